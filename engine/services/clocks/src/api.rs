@@ -1,4 +1,4 @@
-//! The operations for clients: keys with siblings, and logs of events.
+//! Client operations: keys with siblings, and event logs.
 
 use crate::{
     Clocks, ClocksError, Command, Event, Outcome, Stored, Values,
@@ -49,9 +49,9 @@ const DEFINITION: Service = Service {
     ..Service::BARE
 };
 
-/// The scope of reads.
+/// The scope required for reads.
 pub const READS: Scope = Scope::new("clocks:read");
-/// The scope of changes.
+/// The scope required for writes.
 pub const WRITES: Scope = Scope::new("clocks:write");
 
 impl Position for Place {
@@ -301,7 +301,7 @@ async fn put(asked: RequestContext<'_>, request: PutRequest) -> HandlerResult<Wr
     write(asked, request.key, context, Some(value)).await
 }
 
-/// Reads the context that a client sends back.
+/// Decodes the causal context that a client sends back.
 pub(crate) fn context(key: &str, token: Option<&str>) -> Result<Clock<u64>, Problem> {
     let Some(token) = token else {
         return Ok(Clock::default());
@@ -317,7 +317,7 @@ async fn write(
     value: Option<Stored>,
 ) -> Result<Answer<WrittenReply>, Problem> {
     let name = key.clone();
-    // The author knows of no others than this one.
+    // The client has seen only the value that it writes, if any.
     let known = u64::from(value.is_some());
     let command = match value {
         None => Command::Delete { key, context },
@@ -389,10 +389,10 @@ async fn handle_resolve(
 }
 
 impl Rule {
-    /// Makes one value of several, in the order in which they were written.
+    /// Resolves several values, given in write order, into one.
     ///
     /// # Errors
-    /// When a list cannot hold a value because it is no text.
+    /// If there is no value, `Greatest` is given a mix of numbers and other values, or a value for a list is not text.
     pub fn resolve(self, all: &[&Stored]) -> Result<Stored, Problem> {
         let none = || Problem::new(P::NotFound, "the key has no value");
         let last = (*all.last().ok_or_else(none)?).clone();
@@ -526,7 +526,7 @@ async fn list(asked: RequestContext<'_>, request: EventsRequest) -> HandlerResul
     Ok(Answer::from(reply).then(next))
 }
 
-/// The format that ShiViz reads by default.
+/// Formats the events in ShiViz's default input format.
 fn show_list(reply: &EventsReply) -> String {
     let line = |event: &Event| {
         let clock = serde_json::to_string(&event.clock).expect("a clock encodes");

@@ -1,39 +1,39 @@
 use holdfast_causality::{Clock, Siblings};
 use serde::{Deserialize, Serialize};
 
-/// Longest name of a key, log or host, bytes.
+/// The maximum length of a key, log or host name, in bytes.
 pub const MAX_NAME_BYTES: usize = 1024;
-/// Most values of one key.
+/// The maximum number of values per key.
 pub const MAX_SIBLINGS: usize = 100;
-/// Most bytes of a key's values together: each write rewrites them all.
+/// The maximum total size of a key's values, in bytes. Each write rewrites them all.
 pub const MAX_KEY_BYTES: usize = 4 << 20;
-/// Longest text of an event, bytes.
+/// The maximum length of an event's text, in bytes.
 pub const MAX_TEXT_BYTES: usize = 16 << 10;
-/// Most hosts in the clock of an event.
+/// The maximum number of hosts in an event's clock.
 pub const MAX_HOSTS: usize = 1000;
 
-/// The values of a key. The cluster is one server, whose name is 0.
+/// The values of a key. The whole cluster acts as one server, with ID 0.
 pub type Values = Siblings<u64, Stored>;
 
-/// A change of keys or events.
+/// A replicated command that changes keys or events.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Writes a value.
     Put {
         /// The key.
         key: String,
-        /// What the author has read.
+        /// The causal context of the client's read.
         context: Clock<u64>,
         /// The value.
         value: Stored,
-        /// Only if the key has no value.
+        /// Whether to write only if the key has no value.
         is_new: bool,
     },
-    /// Deletes the values that the author has read.
+    /// Deletes the values that the client has read.
     Delete {
         /// The key.
         key: String,
-        /// What the author has read.
+        /// The causal context of the client's read.
         context: Clock<u64>,
     },
     /// Adds events to a log.
@@ -45,16 +45,16 @@ pub enum Command {
     },
 }
 
-/// A value as it was written.
+/// A stored value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stored {
-    /// Its bytes.
+    /// The content.
     pub bytes: Vec<u8>,
-    /// Its media type.
+    /// The media type.
     pub content_type: String,
-    /// Headers that are kept with it.
+    /// The headers stored with the value.
     pub headers: Vec<(String, Vec<u8>)>,
-    /// When it was written, nanoseconds since the epoch.
+    /// The write time, in nanoseconds since the epoch.
     pub written_at: u64,
 }
 
@@ -75,43 +75,43 @@ pub struct Event {
 /// The result of a [`Command`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// The key's values are now these many, and this is the context of the next write.
+    /// The state of the key after a write or delete.
     Key {
-        /// How many there are.
+        /// The number of values.
         values: u64,
-        /// The context.
+        /// The context for the next write.
         context: Clock<u64>,
     },
-    /// So many events are new.
+    /// The number of new events.
     Recorded(u64),
 }
 
-/// Why a [`Command`] was refused.
+/// The reason a [`Command`] was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ClocksError {
-    /// A part of the request is not acceptable.
+    /// A request field is invalid.
     #[error("{field}: {reason}")]
     Invalid {
-        /// Which part.
+        /// The field's name.
         field: String,
-        /// Why.
+        /// The reason it is invalid.
         reason: String,
     },
-    /// The key has a value.
+    /// The key already has a value.
     #[error("the key already has a value")]
     Exists,
-    /// Nobody resolves the values of the key.
+    /// The key's unresolved siblings would exceed the count or size limit.
     #[error(
         "the key would have more than {MAX_SIBLINGS} values or {MAX_KEY_BYTES} bytes of values: write with the context \
          of a read, or resolve the key"
     )]
     TooManyValues,
-    /// The log has another event with this host and number.
+    /// The log has a different event with this host and number.
     #[error("`{host}` already has a different event {number}")]
     OtherEvent {
         /// The host.
         host: String,
-        /// The number.
+        /// The event number.
         number: u64,
     },
 }

@@ -49,14 +49,15 @@ pub(crate) struct ConditionalCommand {
     pub command: Command,
 }
 
-/// Why a [`ConditionalCommand`] was not applied.
+/// The reason a [`ConditionalCommand`] was not applied.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum ConditionalError {
     Failed(Precondition),
     Command(ClocksError),
 }
 
-/// Applies conditional commands to the tables of [`Clocks`]. It is a service of its own because it needs a newer data version.
+/// Applies conditional commands to the tables of [`Clocks`]. This is a separate service because it needs a newer data
+/// version.
 pub(crate) struct Conditional(pub Clocks);
 
 impl Service for Conditional {

@@ -1,13 +1,13 @@
-//! Events in their table.
+//! Queries on the event table.
 
 use crate::Event;
 use holdfast_tables::{Change, Reader, Row, SqlError, params};
 use serde::{Deserialize, Serialize};
 
-/// Most events of one page.
+/// The maximum number of events per page.
 pub const MAX_PAGE: usize = 1000;
 
-/// An event's place in its log. Causes come first.
+/// An event's position in its log. Causes sort before their effects.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Place {
     height: u64,
@@ -16,7 +16,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// The place of an event.
+    /// Returns the position of an event.
     pub fn of(event: &Event) -> Place {
         Place {
             height: event.clock.iter().map(|(_, number)| number).sum(),
@@ -69,7 +69,7 @@ pub fn find(
     )
 }
 
-/// Reads events in an order in which each comes after its causes.
+/// Lists events in causal order.
 pub fn list(
     reader: Reader<'_>,
     log: &str,

@@ -1,8 +1,8 @@
-//! Keys that keep concurrent writes beside each other, and events of other systems with their vector clocks.
+//! Keys that keep concurrent writes as siblings, and events from other systems with their vector clocks.
 //!
-//! A write replaces the values that its author has read, and no others: the *context* of a read says which those are. Values
-//! that were written without knowledge of each other stay as siblings until somebody resolves them. [`api`] has the
-//! operations, [`riak`] the HTTP interface of Riak for the same keys.
+//! A write replaces only the values that the client has read, as identified by the *context* of that read. Concurrently
+//! written values remain siblings until a client resolves them. [`api`] defines the operations, and [`riak`] a
+//! Riak-compatible HTTP interface to the same keys.
 
 pub mod api;
 mod command;

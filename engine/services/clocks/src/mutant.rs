@@ -1,6 +1,6 @@
-/// A bug that the simulator plants, to find out whether it would find it. Has an effect only where debug assertions are on.
+/// A planted bug, used to check that the simulator detects it. Has an effect only with debug assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// The numbers of a key's writes begin anew when it was deleted, so that an old context covers new values.
+    /// A key's write numbers restart after it is deleted, so an old context covers new values.
     NumbersBeginAnew,
 }

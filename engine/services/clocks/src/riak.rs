@@ -1,4 +1,4 @@
-//! Riak's HTTP interface to the keys, for clients that were made for it. The key `lamp` of the bucket `shop` is `shop/lamp` in
+//! A Riak-compatible HTTP interface to the keys. The key `lamp` in the bucket `shop` is `shop/lamp` in
 //! [`api`](crate::api).
 
 mod options;
@@ -26,10 +26,10 @@ use http::{Method, Response, StatusCode, header, response::Builder};
 use options::{InertParameters, VCLOCK};
 use rand_chacha::rand_core::RngCore;
 
-/// The version that clients are told, which decides what they ask for.
+/// The Riak version reported to clients, which determines the features they use.
 const VERSION: &str = "2.2.3";
 
-/// Its paths.
+/// The Riak-compatible routes.
 pub const PATHS: &[Path] = &[
     Path {
         template: "/ping",
@@ -139,7 +139,7 @@ fn check_options(call: &Call<'_>, inert: InertParameters) -> Result<(), Problem>
     options::finish(call.head, Query::parse(call.head.uri.query())?, inert)
 }
 
-/// Answers what clients ask before their first call, and for the properties of a bucket.
+/// Handles `/ping`, `/stats` and reads of bucket properties.
 async fn about(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let body = match call.head.uri.path() {
         "/ping" => return Ok(response(Response::builder(), "OK")),
@@ -155,7 +155,7 @@ async fn about(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     ))
 }
 
-/// Accepts properties that are so anyway.
+/// Accepts a bucket property update only if it changes nothing.
 async fn set_props(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let body: serde_json::Value = call.json().await?;
     check_options(&call, options::OF_PROPERTIES)?;
@@ -166,9 +166,9 @@ async fn set_props(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     ))
 }
 
-/// The bucket, and the key where the path names one, decoded. `+` is a space, as Riak's clients send it.
+/// Returns the decoded bucket, and the key if the path has one. `+` is a space, as Riak clients send it.
 fn parts(call: &Call<'_>) -> Result<(String, Option<String>), Problem> {
-    // Every other segment is a value.
+    // Path segments alternate between a label and a value.
     let path = call.head.uri.path();
     let values = path.split('/').skip(2).step_by(2).map(|value| {
         let text = percent_decode(&value.replace('+', " "))?;
@@ -192,7 +192,7 @@ fn parts(call: &Call<'_>) -> Result<(String, Option<String>), Problem> {
     Ok((format!("{bucket}/"), key.flatten()))
 }
 
-/// The key's name in the tables. Where the path names none, a new one is made.
+/// Returns the key's name in the tables, generating a random key if the path has none.
 fn name(call: &Call<'_>) -> Result<String, Problem> {
     let (bucket, key) = parts(call)?;
     let new = || format!("{:016x}", call.backend.host.rng("riak-key").next_u64());
@@ -231,7 +231,7 @@ async fn list(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     }
 }
 
-/// Lists the buckets without a type.
+/// Lists the buckets of the default type.
 async fn buckets(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     check_options(&call, options::OF_BUCKET_LISTS)?;
     let read = |reader: Reader<'_>| {
@@ -278,7 +278,7 @@ async fn get(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Ok(answer(&call, &name, &found))
 }
 
-/// The key with only the value that has this tag, if any, and with its whole context.
+/// Returns only the sibling with this tag, if any, with the key's full context.
 fn sibling(all: &Values, tag: &str) -> Values {
     let mut one = Values::default();
     let mut values = all.values().iter();
@@ -302,7 +302,7 @@ fn is_unmodified(headers: &http::HeaderMap, current: &Values) -> bool {
         && Precondition::UnmodifiedSince(second).holds(current)
 }
 
-/// Answers with one value, or with all that are there.
+/// Builds the response for a single value, for siblings, or for a missing key.
 fn answer(call: &Call<'_>, name: &str, found: &Values) -> Response<ReplyBody> {
     let all: Vec<_> = found
         .values()
@@ -361,7 +361,7 @@ fn answer(call: &Call<'_>, name: &str, found: &Values) -> Response<ReplyBody> {
     }
 }
 
-/// The headers that go with a value.
+/// Returns the response headers of a value.
 fn headers(value: &Stored) -> impl Iterator<Item = (String, Vec<u8>)> {
     let written = http_date(UnixTime::from_nanos(value.written_at));
     let own = [
@@ -383,7 +383,7 @@ async fn propose(
     let caller = call.caller(body)?;
     let mut preconditions = options::preconditions(&call.head.headers, key)?;
     if let Command::Put { is_new, .. } = &mut command {
-        // Every data version evaluates this one in the log.
+        // All data versions evaluate this precondition in the log.
         *is_new = preconditions
             .pop_if(|last| *last == Precondition::Absent)
             .is_some();
@@ -462,7 +462,7 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Ok(answered)
 }
 
-/// Deletes what the client has read, or else what is there now.
+/// Deletes the values that the client has read, or all current values if it sends no context.
 async fn delete(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let name = name(&call)?;
     check_options(&call, options::OF_OBJECTS)?;

@@ -7,7 +7,7 @@ use holdfast_causality::Clock;
 use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
 
-/// The tables of keys and events, and what commands do to them.
+/// The state machine that applies commands to the key and event tables.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Clocks {
     /// A planted bug.
@@ -54,7 +54,7 @@ impl Service for Clocks {
 }
 
 impl Clocks {
-    /// The number of a key's next write, if the planted bug gives each key numbers of its own.
+    /// Returns a key's next write number if the planted bug numbers writes per key.
     fn own_number(self, reader: Reader<'_>, key: &str) -> Result<Option<u64>, SqlError> {
         if !planted!(self.mutant, NumbersBeginAnew) {
             return Ok(None);
@@ -72,10 +72,10 @@ pub fn values(reader: Reader<'_>, key: &str) -> Result<Values, SqlError> {
     }))
 }
 
-/// Most keys of one page.
+/// The maximum number of keys per page.
 pub const MAX_KEYS: usize = 10_000;
 
-/// Lists the keys that come after `after` in the order of their bytes.
+/// Lists the keys after `after`, in byte order.
 pub fn keys(reader: Reader<'_>, after: &str, limit: usize) -> Result<Vec<String>, SqlError> {
     let sql = "SELECT name FROM clock_keys WHERE name > ?1 ORDER BY name LIMIT ?2";
     reader.all(sql, params![after, limit as i64], |row| row.get(0))
@@ -121,7 +121,7 @@ fn keep(
     values: &Values,
 ) -> Result<Outcome, Fault<ClocksError>> {
     change.concerns(format!("key {key}"));
-    // Numbers are not used again, so a key without values needs no clock.
+    // Write numbers are never reused, so a key without values needs no clock.
     match values.values().is_empty() {
         true => change.execute("DELETE FROM clock_keys WHERE name = ?1", [key])?,
         false => change.execute(
@@ -148,7 +148,7 @@ fn record(
         check_event(event)?;
         let number = event.clock.get(&event.host);
         match events::find(**change, log, &event.host, number)? {
-            // Sent twice.
+            // A duplicate.
             Some(known) if known == *event => {}
             Some(_) => {
                 let host = event.host.clone();

@@ -1,4 +1,4 @@
-//! The operations for clients: documents as JSON, and the endpoint for Yjs clients.
+//! Client operations: documents as JSON, and the endpoint for Yjs clients.
 
 mod versions;
 
@@ -217,7 +217,7 @@ async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<Do
 
 fn show_get(reply: &DocumentReply) -> String {
     match reply.content.iter().next() {
-        // A text alone is printed as it is.
+        // A document that holds a single text is printed as plain text.
         Some((_, Value::String(text))) if reply.content.len() == 1 => format!("{text}\n"),
         _ => format!("{:#}\n", Value::Object(reply.content.clone())),
     }
@@ -284,7 +284,7 @@ async fn delete(
     Ok(Answer::from(()).replayed(carried.replayed))
 }
 
-/// Shows a name in a table, where it must not begin a line or a column.
+/// Replaces control characters in a name, so that it cannot break a table's rows or columns.
 fn in_one_line(name: &str) -> String {
     name.replace(char::is_control, "\u{fffd}")
 }

@@ -1,4 +1,4 @@
-//! Who is here: names and cursors, which nobody stores.
+//! Yjs awareness: the names and cursors of connected clients. This state is not persisted.
 
 use bytes::Bytes;
 use holdfast_crdt::{Malformed, Reader, put_buffer, put_number};
@@ -6,55 +6,55 @@ use holdfast_host::Moment;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
-/// The silence after which a person counts as gone.
+/// The inactivity timeout after which a client is considered offline.
 const GONE_AFTER: Duration = Duration::from_secs(30);
-/// The most people at once.
+/// The maximum number of clients tracked at once.
 const MAX_PEOPLE: usize = 10_000;
 const NOBODY: &str = "null";
 
-/// The connection of people who edit at other nodes.
+/// The connection ID used for clients of other nodes.
 pub const ELSEWHERE: u64 = u64::MAX;
-/// The name of this service among those whose nodes gossip.
+/// The name that identifies this service in gossip messages.
 const SERVICE: &str = "documents";
 
-/// A message between nodes about the people who edit a document.
+/// A gossip message with the awareness states of a document's clients.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Told {
     /// The document.
     pub document: String,
-    /// News of people at the node that tells. None asks for all who are at the others.
+    /// An awareness update for the sending node's clients. `None` requests the states of all other nodes' clients.
     pub people: Option<Vec<u8>>,
 }
 
 impl Told {
-    /// Reads what another node tells; none when it is for another service.
+    /// Decodes a gossip message. Returns `None` if it is for another service.
     pub fn read(gossip: &[u8]) -> Option<Told> {
         let (service, told) = postcard::from_bytes::<(String, Told)>(gossip).ok()?;
         (service == SERVICE).then_some(told)
     }
 
-    /// Writes it for other nodes.
+    /// Encodes the message for gossip.
     pub fn write(&self) -> Bytes {
         let written = postcard::to_stdvec(&(SERVICE, self));
         written.expect("it encodes").into()
     }
 }
 
-/// The states that people share about themselves, such as names and cursors.
+/// The ephemeral states that clients share, such as names and cursors.
 #[derive(Default)]
 pub struct Awareness(BTreeMap<u64, Person>);
 
 struct Person {
     clock: u64,
-    /// JSON; `null` when they have gone.
+    /// JSON; `null` once the client is offline.
     state: String,
     heard: Moment,
-    /// The connection that they came by.
+    /// The connection on which the state arrived.
     connection: u64,
 }
 
 impl Awareness {
-    /// Takes in what came over a connection. Returns what is new of it, for the others.
+    /// Applies an awareness update from a connection. Returns the new entries, for broadcast.
     pub fn take_in(
         &mut self,
         message: &[u8],
@@ -88,13 +88,13 @@ impl Awareness {
         Ok(self.tell(new))
     }
 
-    /// The states of all who are here.
+    /// Encodes the states of all online clients.
     pub fn all(&self) -> Option<Vec<u8>> {
         let here = self.0.iter().filter(|(_, person)| person.state != NOBODY);
         self.tell(here.map(|(client, _)| *client).collect())
     }
 
-    /// The states of those who are at this node.
+    /// Encodes the states of this node's online clients.
     pub fn near(&self) -> Option<Vec<u8>> {
         let near = self
             .0
@@ -103,7 +103,7 @@ impl Awareness {
         self.tell(near.map(|(client, _)| *client).collect())
     }
 
-    /// Says that those have gone who came by this connection, or were not heard of for too long.
+    /// Marks the clients of `connection`, and those that timed out, as offline. Returns the update to broadcast.
     pub fn leave(&mut self, now: Moment, connection: Option<u64>) -> Option<Vec<u8>> {
         let mut gone = Vec::new();
         for (client, person) in &mut self.0 {
@@ -116,7 +116,7 @@ impl Awareness {
             }
         }
         let message = self.tell(gone);
-        // Their clocks are kept for a while, so that old news do not bring them back.
+        // Keep their clocks for a while, so that a stale update cannot bring them back.
         self.0.retain(|_, person| {
             person.state != NOBODY || now.since(person.heard) <= GONE_AFTER * 2
         });

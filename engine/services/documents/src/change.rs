@@ -141,7 +141,7 @@ pub enum Change {
     },
 }
 
-/// Reads a field that may be `null`, which is not the same as a missing one.
+/// Deserializes a field for which `null` differs from a missing value.
 fn given<'a, T: Deserialize<'a>, D: Deserializer<'a>>(field: D) -> Result<Option<T>, D::Error> {
     T::deserialize(field).map(Some)
 }
@@ -169,7 +169,7 @@ fn wins(strict: bool) -> Wins {
     }
 }
 
-/// The number of arrays and objects around the innermost part of a value.
+/// Returns the nesting depth of a value's arrays and objects.
 fn depth(value: &Any) -> usize {
     let deepest = match value {
         Any::Array(elements) => elements.iter().map(depth).max(),
@@ -180,7 +180,7 @@ fn depth(value: &Any) -> usize {
 }
 
 impl Change {
-    /// The values that it stores in Yjs' binary encoding.
+    /// Returns the values that this change stores in Yjs' binary encoding.
     fn values(&self) -> &[Value] {
         match self {
             Change::Insert { values, .. } => values,
@@ -190,7 +190,7 @@ impl Change {
         }
     }
 
-    /// Makes the change. The error says why it is not possible.
+    /// Applies the change, or returns the reason it cannot be applied.
     pub(crate) fn make(&self, edit: &mut Edit<'_>) -> Result<(), String> {
         if self
             .values()
@@ -274,7 +274,7 @@ impl Change {
     }
 }
 
-/// Finds the text, array or map of this name, and its length. The error says that it has another shape.
+/// Returns the location and length of the named text, array or map. Fails if it has a different type.
 fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(Place, u32), String> {
     if edit.document().shared(name).is_some() {
         return Err(format!(
@@ -296,7 +296,7 @@ fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(Place,
     Ok((place, length))
 }
 
-/// Makes, moves or labels a node of a tree.
+/// Creates or moves a tree node, or sets its value.
 fn place(
     edit: &mut Edit<'_>,
     tree: &str,

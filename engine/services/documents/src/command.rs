@@ -1,35 +1,36 @@
 use serde::{Deserialize, Serialize};
 
-/// Longest name of a document, bytes.
+/// The maximum length of a document name, in bytes.
 pub const MAX_NAME_BYTES: usize = 1024;
-/// Largest document, bytes as it is stored.
+/// The maximum stored size of a document, in bytes.
 pub const MAX_DOCUMENT_BYTES: usize = 32 << 20;
-/// Largest document that is stored, bytes. Nodes take updates up to [`MAX_DOCUMENT_BYTES`], each by what it knows: together they may be
-/// more, and what people at other nodes have typed must not be refused for that.
+/// The hard limit on a document's stored size, in bytes. Each node checks updates against [`MAX_DOCUMENT_BYTES`] using
+/// its local state, so concurrent updates can exceed that limit together, and edits that other nodes already accepted
+/// must not be rejected.
 pub const MAX_STORED_BYTES: usize = 2 * MAX_DOCUMENT_BYTES;
-/// Longest name of a version, bytes.
+/// The maximum length of a version name, in bytes.
 pub const MAX_VERSION_BYTES: usize = 256;
-/// Most versions of one document.
+/// The maximum number of versions per document.
 pub const MAX_VERSIONS: usize = 100;
-/// Largest update, bytes.
+/// The maximum size of an update, in bytes.
 pub const MAX_UPDATE_BYTES: usize = 7 << 20;
 
-/// A change of documents.
+/// A replicated command that changes documents.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// Adds updates, in the format of Yjs.
+    /// Appends Yjs updates.
     Append {
-        /// The document, which is made if there is none.
+        /// The document, which is created if it does not exist.
         name: String,
         /// The updates.
         updates: Vec<Vec<u8>>,
     },
     /// Deletes a document.
     Delete {
-        /// Its name.
+        /// The document.
         name: String,
     },
-    /// Keeps a document as it is now.
+    /// Saves the current state of a document as a version.
     Keep {
         /// The document.
         name: String,
@@ -49,34 +50,34 @@ pub enum Command {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome;
 
-/// Why a [`Command`] was refused.
+/// The reason a [`Command`] was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum DocumentsError {
-    /// Its name is too long, or empty.
+    /// The document name is empty or too long.
     #[error("a document name must be 1 to {MAX_NAME_BYTES} bytes long")]
     Name,
-    /// An update is none.
+    /// An update is not a valid Yjs update.
     #[error("invalid Yjs update: {0}")]
     Malformed(String),
     /// The document would be too large.
     #[error("a document cannot exceed {MAX_DOCUMENT_BYTES} bytes")]
     TooLarge,
-    /// It is of a copy of a document that was deleted.
+    /// The update comes from a local copy of a deleted document.
     #[error("the document was deleted: start again with a new local copy")]
     Deleted,
-    /// There is none of this name.
+    /// The document does not exist.
     #[error("document not found")]
     NotFound,
     /// The version's name is too long, or empty.
     #[error("a version name must be 1 to {MAX_VERSION_BYTES} bytes long")]
     VersionName,
-    /// There is one of this name.
+    /// A version with this name already exists.
     #[error("a version with this name already exists: `forget` it first, or choose another name")]
     VersionExists,
-    /// There are too many.
+    /// The document already has the maximum number of versions.
     #[error("a document can have at most {MAX_VERSIONS} versions: `forget` one first")]
     TooManyVersions,
-    /// There is no version of this name.
+    /// The version does not exist.
     #[error("version not found")]
     NoVersion,
 }

@@ -1,9 +1,9 @@
-//! What a document holds, as JSON for people and programs.
+//! Converts a document's content to JSON.
 
 use holdfast_crdt::{Any, Document, Held, Piece};
 use serde_json::{Map, Value, json};
 
-/// Everything at the root, by name.
+/// Returns all root-level values, by name.
 pub fn of(document: &Document) -> Map<String, Value> {
     let roots = document.roots().map(|(name, _)| name.to_owned());
     let held = roots.filter_map(|name| {
@@ -36,7 +36,7 @@ fn written(held: &Held) -> Value {
                     marks,
                 },
             ] if marks.is_empty() => Value::String(text.clone()),
-            // A rich text, as editors take it (Quill's delta).
+            // Rich text, in Quill's Delta format.
             pieces => pieces.iter().map(piece).collect(),
         },
     }

@@ -1,8 +1,9 @@
-//! Documents that many people edit at once. Clients of Yjs edit them unchanged over WebSocket; others read and change them as
-//! JSON.
+//! Collaboratively edited documents. Unmodified Yjs clients edit them over WebSocket; other clients read and change
+//! them as JSON.
 //!
-//! An edit is seen at once by all who edit the document at the same node, and by those at others when it is replicated. The
-//! [`Documents`] of the tables keep the updates, which may come twice and in any order; [`room`] has the people.
+//! An edit is visible immediately to clients of the same node, and to clients of other nodes once it is replicated. The
+//! [`Documents`] service stores the updates, which may arrive duplicated and in any order; [`room`] manages the
+//! connected clients.
 
 pub mod api;
 mod awareness;

@@ -1,6 +1,6 @@
-/// A bug that the simulator plants, to find out whether it would find it. Has an effect only where debug assertions are on.
+/// A planted bug, used to check that the simulator detects it. Has an effect only with debug assertions enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// A node that is behind is not told of updates that were merged meanwhile.
+    /// A lagging node's rooms miss updates that were merged in the meantime.
     MergedNotTold,
 }

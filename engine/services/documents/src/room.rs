@@ -1,4 +1,4 @@
-//! People who edit a document at the same node.
+//! Rooms: the clients that edit a document on the same node.
 
 use crate::{
     Change, Command, Documents, DocumentsError, Mutant,
@@ -27,21 +27,21 @@ use tokio::sync::{
     mpsc,
 };
 
-/// Messages that wait for a slow client, and their bytes. One that lets more come together has to come again, and is told what
-/// it lacks then.
+/// The maximum number of messages, and of bytes, queued for a slow client. A client that exceeds either is
+/// disconnected, and catches up when it reconnects.
 const QUEUE: usize = 1024;
 const MAX_QUEUED: usize = 32 << 20;
-/// Messages of all clients that wait for the room.
+/// The capacity of a room's event queue, shared by all its clients.
 const WAITING: usize = 256;
-/// Clients of Yjs go away when they hear nothing for 30 s.
+/// Yjs clients disconnect after 30 s without a message.
 const HEARTBEAT: Duration = Duration::from_secs(10);
-/// The pause before updates that could not be stored are tried again.
+/// The delay before retrying updates that could not be stored.
 const AGAIN: Duration = Duration::from_millis(500);
-/// Most bytes of updates that are stored by one command, as long as there is more than one.
+/// The maximum bytes of updates stored by one command, unless it holds a single update.
 const MAX_BATCH: usize = 1 << 20;
 /// The node takes a new author ID beyond this clock value, so that no change overflows the clock's 32 bits.
 const MAX_CLOCK: u32 = u32::MAX / 2;
-/// Farewells after which a client of Yjs does not come back.
+/// Close frames after which a Yjs client does not reconnect.
 const DAMAGED: Farewell = (4400, "invalid document update");
 const DELETED: Farewell = (
     4404,
@@ -51,10 +51,10 @@ const FULL: Farewell = (
     4413,
     "too large: the limit is 32 MiB per document and 7 MiB per update (all offline edits form one update)",
 );
-/// One after which it comes again at once.
+/// A close frame after which the client reconnects immediately.
 const AGAIN_PLEASE: Farewell = (1012, "the document is being reopened");
 
-/// A code and a reason.
+/// A WebSocket close code and reason.
 type Farewell = (u16, &'static str);
 
 const SYNC: u64 = 0;
@@ -65,7 +65,7 @@ const STEP_1: u64 = 0;
 const STEP_2: u64 = 1;
 const UPDATE: u64 = 2;
 
-/// The documents that somebody edits at this node.
+/// The documents being edited on this node.
 #[derive(Clone)]
 pub struct Rooms(Arc<Shared>);
 
@@ -74,9 +74,9 @@ struct Shared {
     gossip: Gossip,
     open: Mutex<Open>,
     connections: AtomicU64,
-    /// The author of changes by operations. Nobody else writes under this number.
+    /// The author ID for changes made through the API. No other writer uses it.
     author: AtomicU64,
-    /// Changes of one document by operations are made one after the other.
+    /// Per-document locks that serialize changes made through the API.
     turns: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
     mutant: OnceLock<Mutant>,
 }
@@ -84,30 +84,30 @@ struct Shared {
 #[derive(Default)]
 struct Open {
     rooms: BTreeMap<String, mpsc::Sender<Event>>,
-    /// Whether a task tells rooms what was stored.
+    /// Whether the task that forwards stored updates to rooms is running.
     is_fed: bool,
 }
 
 /// An event in a room.
 enum Event {
-    /// Somebody comes.
+    /// A client connected.
     Join(u64, Person),
-    /// A message of a client, and whether it may change anything.
+    /// A client's message, and whether the client has write access.
     Said(u64, Bytes, bool),
-    /// Somebody goes.
+    /// A client disconnected.
     Leave(u64),
-    /// A command has stored updates, or has not.
+    /// The result of a command that stores updates.
     Stored(Result<(), DocumentsError>),
-    /// Something was stored.
+    /// The stored document changed.
     News(News),
-    /// Another node tells who is there, or asks.
+    /// An awareness update or query from another node.
     Told(Told),
 }
 
-/// The way to a client.
+/// The sending side of a client's connection.
 struct Person {
     sender: mpsc::Sender<Sent>,
-    /// Bytes that wait for it.
+    /// The bytes queued for the client.
     queued: Arc<AtomicUsize>,
 }
 
@@ -118,7 +118,7 @@ enum Sent {
 }
 
 impl Rooms {
-    /// Rooms of this node. None is open.
+    /// Creates this node's set of rooms, with none open.
     pub fn new(backend: Arc<Backend>, gossip: Gossip) -> Rooms {
         Rooms(Arc::new(Shared {
             gossip,
@@ -138,7 +138,7 @@ impl Rooms {
         }
     }
 
-    /// The room of a document, which opens if it is closed.
+    /// Returns a document's room, opening it if necessary.
     fn enter(&self, name: &str) -> mpsc::Sender<Event> {
         let mut open = self.0.open.lock().expect("no panic under this lock");
         if let Some(room) = open.rooms.get(name).filter(|room| !room.is_closed()) {
@@ -158,7 +158,7 @@ impl Rooms {
         sender
     }
 
-    /// Tells rooms what was stored, until none is open.
+    /// Forwards stored updates to the rooms until none is open.
     async fn feed(self) {
         let backend = &self.0.backend;
         let mut changed = backend.tables.changed();
@@ -169,7 +169,7 @@ impl Rooms {
             let after = known;
             let names = self.names();
             let read = backend.read_tables(Consistency::Stale, move |reader| match after {
-                // What came before is told as a whole to rooms that may have been read before it.
+                // Start by sending whole documents, since a room may have loaded its document earlier.
                 None => service::begin(reader, &names),
                 Some(after) => service::news(reader, after, mutant),
             });
@@ -182,7 +182,7 @@ impl Rooms {
             for (name, news) in news {
                 let room = self.room(&name);
                 if let Some(room) = room {
-                    // One that closes needs no news.
+                    // A closing room needs no updates.
                     let _ = room.send(Event::News(news)).await;
                 }
             }
@@ -200,7 +200,7 @@ impl Rooms {
         }
     }
 
-    /// Passes on what other nodes tell about people.
+    /// Forwards awareness gossip from other nodes to the rooms.
     async fn listen(&self, mut heard: broadcast::Receiver<Bytes>) {
         loop {
             match heard.recv().await {
@@ -208,11 +208,11 @@ impl Rooms {
                     let told = Told::read(&gossip);
                     let room = told.as_ref().and_then(|told| self.room(&told.document));
                     if let (Some(told), Some(room)) = (told, room) {
-                        // One that closes needs no news.
+                        // A closing room needs no updates.
                         let _ = room.send(Event::Told(told)).await;
                     }
                 }
-                // People tell again that they are here.
+                // Clients resend their awareness state.
                 Err(RecvError::Lagged(_)) => {}
                 Err(RecvError::Closed) => return,
             }
@@ -229,7 +229,8 @@ impl Rooms {
         open.rooms.get(name).cloned()
     }
 
-    /// Changes a document by an operation. Returns whether an earlier request with the same `Idempotency-Key` has done it.
+    /// Applies changes made through the API. Returns whether an earlier request with the same `Idempotency-Key` already
+    /// applied them.
     pub(crate) async fn change(
         &self,
         asked: &RequestContext<'_>,
@@ -262,7 +263,7 @@ impl Rooms {
             let Some(update) = edit.finish() else {
                 return Ok(false);
             };
-            // To delete something makes room.
+            // A pure deletion frees space, so it is always allowed.
             let inserts = authors(&update).is_ok_and(|authors| !authors.is_empty());
             if inserts && size + update.len() > MAX_DOCUMENT_BYTES {
                 return Err(crate::api::to_problem(DocumentsError::TooLarge));
@@ -277,18 +278,18 @@ impl Rooms {
             {
                 return Ok(carried.replayed);
             }
-            // It may still be carried out: its numbers are not used again.
+            // The command may still be applied, so its clock values must not be reused.
             let next = new_author(&self.0.backend);
             self.0.author.store(next, Ordering::Relaxed);
             match carried?.outcome {
-                // This node has written in the document that was deleted.
+                // The previous author ID had written to the deleted document; retry with the new one.
                 Err(DocumentsError::Deleted) => {}
                 outcome => return outcome.map(|_| false).map_err(crate::api::to_problem),
             }
         }
     }
 
-    /// Speaks with a client of Yjs (`y-websocket`) until it goes.
+    /// Serves a Yjs client (`y-websocket`) until it disconnects.
     pub(crate) async fn talk(self, name: String, may_write: bool, mut socket: Socket) {
         let connection = self.0.connections.fetch_add(1, Ordering::Relaxed);
         let queued = Arc::new(AtomicUsize::new(0));
@@ -302,7 +303,7 @@ impl Rooms {
             if room.send(Event::Join(connection, person)).await.is_ok()
                 && let Some(first) = sent.recv().await
             {
-                // If it has gone, that is found below.
+                // The loop below detects a disconnect.
                 let _ = Self::pass_on(&mut socket, first, &queued).await;
                 break (room, sent);
             }
@@ -321,7 +322,7 @@ impl Rooms {
                 break;
             }
         }
-        // A room that is closed has forgotten it.
+        // A closed room has already dropped the client.
         let _ = room.send(Event::Leave(connection)).await;
     }
 
@@ -339,21 +340,21 @@ impl Rooms {
     }
 }
 
-/// A document, and who edits it.
+/// A document and its connected clients.
 struct Room {
     name: String,
     rooms: Rooms,
     events: mpsc::Sender<Event>,
     document: Document,
-    /// Who had written in deleted documents of this name.
+    /// The authors of deleted documents with this name.
     dead: StateVector,
     people: BTreeMap<u64, Person>,
     awareness: Awareness,
-    /// Updates that are not stored.
+    /// Updates that are not stored yet.
     unsaved: Vec<Vec<u8>>,
-    /// Those that are being stored.
+    /// Updates that are being stored.
     saving: Vec<Vec<u8>>,
-    /// Whether what is stored is another document than this one: whoever comes is led to a new room.
+    /// Whether this copy has diverged from the stored document. Clients then join a new room.
     is_over: bool,
 }
 
@@ -370,7 +371,7 @@ impl Room {
             Ok((service::read(reader, &own)?, service::grave(reader, &own)?))
         });
         let Ok((document, dead)) = read.await else {
-            // Whoever comes tries again.
+            // Joining clients retry.
             return backend.host.sleep(AGAIN).await;
         };
         let mut room = Room {
@@ -437,7 +438,7 @@ impl Room {
                 }
             }
             Event::News(News::Update(update) | News::Whole(update)) => {
-                // It was checked before it was stored.
+                // The update was validated before it was stored.
                 let _ = self.take_in(&update);
             }
             Event::News(News::Deleted) => {
@@ -451,7 +452,7 @@ impl Room {
         }
     }
 
-    /// Takes in a message of a client.
+    /// Handles a client's message.
     fn hear(&mut self, connection: u64, said: &[u8], may_write: bool) -> Result<(), Farewell> {
         let mut reader = Reader(said);
         let kind = reader.number().map_err(|_| DAMAGED)?;
@@ -484,13 +485,13 @@ impl Room {
                     self.tell(connection, message(&[AWARENESS], Some(&all)));
                 }
             }
-            // Other kinds are for others.
+            // Ignore other message types.
             _ => {}
         }
         Ok(())
     }
 
-    /// Takes in an update of a client, and remembers to store it.
+    /// Applies a client's update and queues it for storage.
     fn update(&mut self, update: &[u8]) -> Result<(), Farewell> {
         let authors = authors(update).map_err(|_| DAMAGED)?;
         if authors
@@ -510,9 +511,9 @@ impl Room {
         Ok(())
     }
 
-    /// Takes in an update, and tells all what is new by it.
+    /// Applies an update and broadcasts the resulting changes.
     fn take_in(&mut self, update: &[u8]) -> Result<(), ApplyError> {
-        // What has waited for this comes with it, and nobody was told of that.
+        // The update may unblock pending updates, which have not been broadcast yet.
         let before = self
             .document
             .waiting()
@@ -535,7 +536,7 @@ impl Room {
         let bytes = message.len();
         let queued = person.queued.fetch_add(bytes, Ordering::Relaxed);
         if queued > MAX_QUEUED || person.sender.try_send(Sent::Message(message)).is_err() {
-            // It takes too little: dropped, it comes again.
+            // Drop a slow client; it will reconnect.
             self.leave(connection);
         }
     }
@@ -548,7 +549,7 @@ impl Room {
 
     fn dismiss(&mut self, connection: u64, farewell: Farewell) {
         if let Some(person) = self.people.get(&connection) {
-            // One that takes nothing sees its connection end.
+            // If the queue is full, the client only sees the connection close.
             let _ = person.sender.try_send(Sent::Farewell(farewell));
         }
         self.leave(connection);
@@ -564,7 +565,7 @@ impl Room {
         }
     }
 
-    /// Tells other nodes of people here, or asks who is there.
+    /// Sends an awareness update to other nodes or, given `None`, requests their states.
     fn gossip(&self, people: Option<Vec<u8>>) {
         let told = Told {
             document: self.name.clone(),
@@ -580,7 +581,7 @@ impl Room {
         self.tell_all(&message(&[AWARENESS], Some(&gone)));
     }
 
-    /// Stores what is not stored, unless that is under way.
+    /// Stores unsaved updates, unless a save is in flight.
     fn save(&mut self) {
         if !self.saving.is_empty() || self.unsaved.is_empty() {
             return;
@@ -606,7 +607,7 @@ impl Room {
                 let stored = loop {
                     match backend.tables.propose::<Documents>(None, &command).await {
                         Ok(proposed) => break proposed.outcome.map(drop),
-                        // To store an update twice does no harm.
+                        // Storing an update is idempotent.
                         Err(error) => {
                             if !matches!(error, CallError::Request(_) | CallError::NotUpgraded) {
                                 tracing::warn!(%document, %error, "document edits are not stored yet");
@@ -615,7 +616,7 @@ impl Room {
                         }
                     }
                 };
-                // The room waits for it.
+                // The room stays open until it receives this.
                 let _ = events.send(Event::Stored(stored)).await;
             });
     }
@@ -624,7 +625,7 @@ impl Room {
         self.saving.clear();
         let Err(rejection) = stored else { return };
         tracing::warn!(document = %self.name, "refusal" = %rejection, "document edits were rejected");
-        // All come again, and whoever sends the same again is told what is wrong with it.
+        // All clients reconnect, and one that resends the rejected update then gets the specific error.
         self.is_over = true;
         for connection in self.people.keys().copied().collect::<Vec<_>>() {
             self.dismiss(connection, AGAIN_PLEASE);
@@ -632,7 +633,7 @@ impl Room {
     }
 }
 
-/// A message of y-websocket: numbers, and bytes with their length before them.
+/// Encodes a y-websocket message: type numbers, then an optional length-prefixed body.
 fn message(kind: &[u64], body: Option<&[u8]>) -> Bytes {
     let mut out = Vec::new();
     for number in kind {
@@ -644,7 +645,7 @@ fn message(kind: &[u64], body: Option<&[u8]>) -> Bytes {
     out.into()
 }
 
-/// A number under which nobody has written.
+/// Generates a new random author ID.
 fn new_author(backend: &Backend) -> u64 {
     backend.host.rng("document").next_u64() >> 11
 }

@@ -7,18 +7,19 @@ use holdfast_crdt::{Document, StateVector, authors};
 use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
 
-/// Updates up to this many bytes lie beside what is merged, and up to half of that.
+/// Unmerged updates are merged once they exceed both this many bytes and half the size of the merged state.
 const MAX_REST: usize = 64 << 10;
-/// After so many updates of any document a deletion is forgotten: by then nodes know of it, and old copies are rare.
+/// A deletion's tombstone is dropped after this many updates across all documents. By then all nodes have seen it, and
+/// old copies are rare.
 const REMEMBERED: i64 = 10_000_000;
 
-/// The tables of documents, and what commands do to them.
+/// The state machine that applies commands to the document tables.
 pub struct Documents;
 
-/// The facts about a document that are known without reading it.
+/// Document metadata, available without loading the document.
 #[derive(Default)]
 struct Stored {
-    /// Bytes of what is merged.
+    /// The size of the merged state, in bytes.
     bytes: usize,
     merged: i64,
     rest: usize,
@@ -91,7 +92,7 @@ fn append(
     let mut known = stored(**change, name)?.unwrap_or_default();
     let new = updates.iter().map(Vec::len).sum::<usize>();
     if known.bytes + known.rest + new > MAX_DOCUMENT_BYTES && known.rest > MAX_REST {
-        // In one piece it may be smaller.
+        // Merging may reduce the size.
         merge(change, name, known.merged)?;
         known = stored(**change, name)?.unwrap_or_default();
     }
@@ -110,7 +111,7 @@ fn append(
         let sql = "INSERT INTO document_updates (name, bytes) VALUES (?1, ?2)";
         change.insert(sql, params![name, update])?;
     }
-    // To delete something makes room in a document that is nearly full.
+    // Merging a deletion frees space in a nearly full document.
     let makes_room = !inserts && size > MAX_DOCUMENT_BYTES / 4 * 3;
     if rest > MAX_REST.max(known.bytes / 2) || makes_room {
         merge(change, name, known.merged)?;
@@ -119,7 +120,7 @@ fn append(
     Ok(Outcome)
 }
 
-/// Who had written in deleted documents of this name.
+/// Returns the authors of deleted documents with this name.
 pub fn grave(reader: Reader<'_>, name: &str) -> Result<StateVector, SqlError> {
     let sql = "SELECT authors FROM document_graves WHERE name = ?1";
     let authors = reader.first(sql, [name], |row| row.get::<_, Vec<u8>>(0))?;
@@ -128,8 +129,8 @@ pub fn grave(reader: Reader<'_>, name: &str) -> Result<StateVector, SqlError> {
     Ok(authors.unwrap_or_default())
 }
 
-/// Puts all updates into one. Those that were merged by the time before are dropped: nodes that are told of each update have
-/// read them, or read the whole.
+/// Merges all updates into the stored state, and drops those covered by the previous merge. Nodes that follow the
+/// updates have either read them or will read the whole state.
 fn merge(change: &Change<'_>, name: &str, merged: i64) -> Result<(), SqlError> {
     let updates = updates(**change, name, merged)?;
     let last = updates.last().map_or(merged, |update| update.0);
@@ -139,7 +140,7 @@ fn merge(change: &Change<'_>, name: &str, merged: i64) -> Result<(), SqlError> {
         "DELETE FROM document_updates WHERE name = ?1 AND number <= ?2",
         params![name, merged],
     )?;
-    // What builds on edits that are not there is kept as it is.
+    // Updates with missing dependencies are kept unmerged.
     for update in &waiting {
         let sql = "INSERT INTO document_updates (name, bytes) VALUES (?1, ?2)";
         change.insert(sql, params![name, update])?;
@@ -170,7 +171,8 @@ pub(crate) fn load(state: &[u8], updates: &[(i64, Vec<u8>)]) -> Document {
     let updates = updates.iter().map(|update| &update.1[..]);
     let all = [state].into_iter().filter(|state| !state.is_empty());
     for update in all.chain(updates) {
-        // All were checked. One may build on too much that is not there: whoever made it sends it again with the rest.
+        // All updates were validated. One can still fail if too many dependencies are missing; its author then resends
+        // it with them.
         let _ = document.apply(update);
     }
     document
@@ -211,7 +213,7 @@ fn delete(change: &mut Change<'_>, name: &str) -> Result<Outcome, Fault<Document
     Ok(Outcome)
 }
 
-/// Whether there is a document of this name.
+/// Whether a document with this name exists.
 pub(crate) fn is_there(reader: Reader<'_>, name: &str) -> Result<bool, SqlError> {
     Ok(stored(reader, name)?.is_some())
 }
@@ -225,23 +227,23 @@ pub fn read(reader: Reader<'_>, name: &str) -> Result<Option<Document>, SqlError
     Ok(Some(load(&state(reader, name)?, &updates)))
 }
 
-/// The number of the last update of any document.
+/// Returns the number of the latest update across all documents.
 pub fn last(reader: Reader<'_>) -> Result<i64, SqlError> {
     let sql = "SELECT seq FROM sqlite_sequence WHERE name = 'document_updates'";
     Ok(reader.first(sql, [], |row| row.get(0))?.unwrap_or(0))
 }
 
-/// News of a document, for those who have it open.
+/// A change notification for a document's room.
 pub enum News {
     /// An update.
     Update(Vec<u8>),
-    /// The whole of it, since updates were dropped that were not told.
+    /// The whole document, because updates were dropped before they were delivered.
     Whole(Vec<u8>),
-    /// It was deleted.
+    /// The document was deleted.
     Deleted,
 }
 
-/// Reads these documents, and the number of the last update.
+/// Returns the full state of these documents, and the number of the latest update.
 pub fn begin(reader: Reader<'_>, names: &[String]) -> Result<(Vec<(String, News)>, i64), SqlError> {
     let mut all = Vec::new();
     for name in names {
@@ -253,10 +255,10 @@ pub fn begin(reader: Reader<'_>, names: &[String]) -> Result<(Vec<(String, News)
     Ok((all, last(reader)?))
 }
 
-/// Most updates that are read at once.
+/// The maximum number of updates per read.
 const MAX_NEWS: i64 = 256;
 
-/// Reads what has become of documents since update `after`, and how far that goes.
+/// Returns the changes since update `after`, and the last update number that they cover.
 pub fn news(
     reader: Reader<'_>,
     after: i64,
@@ -287,20 +289,20 @@ pub fn news(
     Ok((all, end))
 }
 
-/// Most documents of one page.
+/// The maximum number of documents per page.
 pub const MAX_DOCUMENTS: usize = 1_000;
 
 /// A document in a list.
 pub struct Listed {
-    /// Its name.
+    /// The name.
     pub name: String,
-    /// Its size, about.
+    /// The approximate size.
     pub bytes: u64,
-    /// When it was changed last, nanoseconds since the epoch.
+    /// The time of the last change, in nanoseconds since the epoch.
     pub changed_at: u64,
 }
 
-/// Lists the documents that come after `after` in the order of their bytes.
+/// Lists the documents after `after`, in byte order of their names.
 pub fn list(reader: Reader<'_>, after: &str, limit: usize) -> Result<Vec<Listed>, SqlError> {
     let sql = "SELECT name, length(state) + rest, changed_at FROM documents
                WHERE name > ?1 ORDER BY name LIMIT ?2";

@@ -1,4 +1,4 @@
-//! Versions: states of a document that somebody kept.
+//! Versions: saved snapshots of a document.
 
 use crate::{
     DocumentsError, Outcome,
@@ -10,11 +10,11 @@ use holdfast_tables::{Change, Fault, Reader, SqlError, params};
 
 /// A version in a list.
 pub struct Version {
-    /// Its name.
+    /// The name.
     pub version: String,
-    /// The time when it was kept, nanoseconds since the epoch.
+    /// The time it was saved, in nanoseconds since the epoch.
     pub kept_at: u64,
-    /// Its size.
+    /// The stored size.
     pub bytes: u64,
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn forget(
     Ok(Outcome)
 }
 
-/// Lists the versions of a document, the oldest first.
+/// Lists the versions of a document, oldest first.
 pub fn list(reader: Reader<'_>, name: &str) -> Result<Vec<Version>, SqlError> {
     let sql = "SELECT version, kept_at, length(state) FROM document_versions
                WHERE name = ?1 ORDER BY kept_at, version";

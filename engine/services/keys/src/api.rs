@@ -1,4 +1,4 @@
-//! The operations for clients: make, list, read and revoke keys.
+//! Client operations: create, list, read and revoke API keys.
 
 use crate::{
     ApiKey, ApiKeyInfo, Command, CreatedKey, KeyId, KeyRecord, Keys, KeysError, KeysReply,
@@ -49,7 +49,7 @@ const ONE: &str = "/v1/keys/{id}";
 /// The start of a page of keys.
 #[derive(Debug, Serialize, Deserialize)]
 struct KeysPosition {
-    /// The number of the last key of the page before.
+    /// The number of the last key on the previous page.
     before: u64,
 }
 
@@ -160,7 +160,7 @@ async fn create(asked: RequestContext<'_>, request: NewKeyRequest) -> HandlerRes
     let is_ours = record.id == key.id();
     let created = CreatedKey {
         key: is_ours.then(|| key.reveal().to_owned()),
-        // What is remembered of a request is its outcome, and that knows no secret.
+        // A replay has only the stored outcome, which does not contain the secret.
         note: (!is_ours).then(|| {
             "created by an earlier request with this Idempotency-Key, whose response contained the key; it is not \
              stored. If it is lost, revoke it and create another"
@@ -178,7 +178,7 @@ async fn create(asked: RequestContext<'_>, request: NewKeyRequest) -> HandlerRes
 fn show_create(reply: &CreatedKey) -> String {
     let info = described(&reply.info);
     match (&reply.key, &reply.note) {
-        // The key on a line of its own, for scripts.
+        // Print the key on its own line, for scripts.
         (Some(key), _) => {
             format!("{key}\n\n{info}Save the key above: it will not be shown again.\n")
         }
@@ -228,14 +228,14 @@ async fn revoke(
     RevokeRequest { id }: RevokeRequest,
 ) -> HandlerResult<()> {
     let carried = asked.propose::<Keys>(&Command::Revoke { id }).await;
-    // Also when it is not known whether it is: then a look tells.
+    // Evict the cached key even if the outcome is unknown; the next lookup reads its current state.
     asked.backend.authenticator.forget(id);
     let carried = carried?;
     carried.outcome.map_err(to_problem)?;
     Ok(Answer::from(()).replayed(carried.replayed))
 }
 
-/// Parses the scopes for a new key. Refuses those that the caller does not have.
+/// Parses the scopes for a new key. Rejects those that the caller does not have.
 fn granted(asked: &RequestContext<'_>, scopes: &[String]) -> Result<Grants, Problem> {
     let known = &asked.backend.scopes;
     let parsed = scopes.iter().map(|scope| Grant::parse_known(scope, known));
@@ -275,7 +275,7 @@ fn info(record: KeyRecord) -> ApiKeyInfo {
     }
 }
 
-/// A key on one line.
+/// Formats a key on one line.
 fn row(key: &ApiKeyInfo) -> String {
     let state = match (&key.revoked_at, &key.expires_at) {
         (Some(at), _) => format!("revoked {at}"),
@@ -286,7 +286,7 @@ fn row(key: &ApiKeyInfo) -> String {
     format!("{}\t{scopes}\t{state}\t{name}\n", key.id)
 }
 
-/// A key on several lines.
+/// Formats a key on several lines.
 fn described(key: &ApiKeyInfo) -> String {
     let some = |time: &Option<String>| time.clone().unwrap_or_default();
     let mut members = vec![
@@ -318,7 +318,7 @@ fn to_problem(rejection: KeysError) -> Problem {
                 "{detail} in the cluster; keys from a node's configuration must be changed there"
             ),
         ),
-        // By chance, which is next to none: asked again, another id is drawn.
+        // A very unlikely id collision; a retry generates a new id.
         KeysError::Taken(_) => Problem::new(P::Internal, detail),
         KeysError::Invalid { field, .. } => Problem::bad_request(detail).with("field", field),
         KeysError::TooMany(most) => Problem::new(P::QuotaReached, detail).with("limit", most),

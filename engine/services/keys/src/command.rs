@@ -1,93 +1,93 @@
-//! What is asked of the service, and what is told of a key. Nothing here holds a secret.
+//! The service's commands and key metadata. Nothing here contains a secret.
 
 use crate::{KeyHash, KeyId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// Keys that are neither revoked nor expired.
+/// The maximum number of keys that are neither revoked nor expired.
 pub const MAX_KEYS: u64 = 10_000;
-/// Longest name, bytes.
+/// The maximum length of a name, in bytes.
 pub const MAX_NAME_BYTES: usize = 200;
-/// Most scopes of one key.
+/// The maximum number of scopes per key.
 pub const MAX_SCOPES: usize = 32;
-/// Longest scope, bytes.
+/// The maximum length of a scope, in bytes.
 pub const MAX_SCOPE_BYTES: usize = 64;
 
-/// A change of keys.
+/// A replicated command that changes API keys.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// A new key.
+    /// Creates a key.
     Create(NewKey),
-    /// From now on the key opens nothing. It stays so: who wants it back makes another.
+    /// Revokes a key permanently.
     Revoke {
-        /// Which.
+        /// The key's id.
         id: KeyId,
     },
 }
 
-/// A key that was just made.
+/// A newly generated key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewKey {
-    /// Its id.
+    /// The key's id.
     pub id: KeyId,
-    /// What remains of its secret.
+    /// The hash of the secret.
     pub hash: KeyHash,
-    /// Whose it is, for people; at most [`MAX_NAME_BYTES`], without control characters.
+    /// A human-readable label: at most [`MAX_NAME_BYTES`], without control characters.
     pub name: String,
-    /// What it may be used for: 1 to [`MAX_SCOPES`] texts of lower-case letters, digits, `:`, `*`, `_` and `-`.
+    /// The granted scopes: 1 to [`MAX_SCOPES`] strings of lower-case letters, digits, `:`, `*`, `_` and `-`.
     pub scopes: BTreeSet<String>,
-    /// From when on it opens nothing, nanoseconds since the epoch.
+    /// The expiry time, in nanoseconds since the epoch.
     pub expires_at: Option<u64>,
-    /// Who made it: the id of a key, or another name.
+    /// The creator: a key id, or another actor's name.
     pub created_by: String,
 }
 
-/// What is told of a key.
+/// A key's metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyRecord {
-    /// Its place among all keys that were ever made; later ones have greater ones.
+    /// The key's sequence number, in order of creation.
     pub number: u64,
-    /// Its id.
+    /// The key's id.
     pub id: KeyId,
-    /// Whose it is, for people.
+    /// A human-readable label.
     pub name: String,
-    /// What it may be used for, in the order of their text.
+    /// The granted scopes, sorted.
     pub scopes: Vec<String>,
-    /// When it was made, nanoseconds since the epoch.
+    /// The creation time, in nanoseconds since the epoch.
     pub created_at: u64,
-    /// Who made it.
+    /// The creator.
     pub created_by: String,
-    /// From when on it opens nothing, nanoseconds since the epoch.
+    /// The expiry time, in nanoseconds since the epoch.
     pub expires_at: Option<u64>,
-    /// When it was taken back, nanoseconds since the epoch.
+    /// The revocation time, in nanoseconds since the epoch.
     pub revoked_at: Option<u64>,
 }
 
-/// What became of a [`Command`].
+/// The result of a [`Command`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// The key as it is now.
+    /// The key's current metadata.
     Key(Box<KeyRecord>),
 }
 
-/// Why a [`Command`] was refused.
+/// The reason a [`Command`] was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum KeysError {
-    /// There is no such key.
+    /// The key does not exist.
     #[error("API key {0} not found")]
     NotFound(KeyId),
-    /// A key has this id already. Ids are drawn at random, so that this is next to never.
+    /// A key with this id already exists. Ids are random, so this is very unlikely.
     #[error("API key {0} already exists")]
     Taken(KeyId),
-    /// What was said of a new key cannot be.
+    /// A field of the new key is invalid.
     #[error("{field}: {reason}")]
     Invalid {
-        /// Of what.
+        /// The field's name.
         field: String,
-        /// Why.
+        /// The reason it is invalid.
         reason: String,
     },
-    /// There are so many keys that can be used, and no more are kept; some must be revoked first.
+    /// The limit on active keys is reached; some must be revoked first.
     #[error("too many API keys: the limit is {0} active keys")]
     TooMany(u64),
 }

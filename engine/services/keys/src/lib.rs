@@ -1,9 +1,9 @@
-//! API keys, and the service that keeps them.
+//! API keys, and the service that stores them.
 //!
-//! The node that is asked for a key generates the [`ApiKey`] and shows it once; the log and the tables get its [`KeyHash`].
-//! [`Keys`] is the service: commands in the replicated log create and revoke keys, so every node knows them. [`query`]
-//! reads, and [`api`] has the operations for clients. Commands and tables hold scopes as text; `api` checks that they exist,
-//! and that the creator may grant them.
+//! The node that receives the request generates the [`ApiKey`] and returns it once; the log and tables store only its
+//! [`KeyHash`]. [`Keys`] is the service: commands in the replicated log create and revoke keys, so every node has them.
+//! [`query`] reads keys, and [`api`] defines the client operations. Commands and tables hold scopes as text; `api`
+//! checks that they exist and that the creator may grant them.
 
 pub mod api;
 mod command;

@@ -1,12 +1,12 @@
-//! Reads of the service's table.
+//! Queries on the API key table.
 
 use crate::{KeyHash, KeyId, KeyRecord};
 use holdfast_tables::{Reader, Row, SqlError, params};
 
-/// Most keys of one page. One more is given when it is asked for, so that who pages knows whether there is one.
+/// The maximum number of keys per page. A caller may request one more, to detect whether another page follows.
 pub const MAX_PAGE: usize = 1_000;
 
-/// The column list is the same in every statement; [`record`] reads it.
+/// Builds a `SELECT` with the column list that [`record`] reads.
 macro_rules! select_key {
     ($rest:literal) => {
         concat!(
@@ -35,12 +35,12 @@ fn record(row: &Row<'_>) -> Result<KeyRecord, SqlError> {
     })
 }
 
-/// One key.
+/// Looks up a key.
 pub fn find(reader: Reader<'_>, id: KeyId) -> Result<Option<KeyRecord>, SqlError> {
     reader.first(select_key!("WHERE id = ?1"), [id.as_str()], record)
 }
 
-/// One key, with the hash by which its secret is known: for who lets somebody in, not for who asks.
+/// Looks up a key and the hash of its secret. For authentication only, not for client responses.
 pub fn credentials(
     reader: Reader<'_>,
     id: KeyId,
@@ -51,7 +51,7 @@ pub fn credentials(
     })
 }
 
-/// Keys, the newest first, those whose number is below `before`; revoked and expired ones among them.
+/// Lists keys numbered below `before`, newest first, including revoked and expired ones.
 pub fn list(
     reader: Reader<'_>,
     before: Option<u64>,

@@ -4,11 +4,11 @@ use crate::{
 };
 use holdfast_tables::{Change, Fault, Migration, Schema, Service, params};
 
-/// Keys that are remembered after they were revoked or have expired; beyond that the oldest are forgotten. A key that
-/// was forgotten is refused as one that never was.
+/// The maximum number of revoked or expired keys retained; the oldest are purged first. A purged key is rejected as
+/// unknown.
 pub const MAX_ENDED: u64 = 10_000;
 
-/// The keys' table, and what commands do to it.
+/// The state machine that applies commands to the API key table.
 pub struct Keys;
 
 impl Service for Keys {
@@ -64,7 +64,7 @@ fn create(change: &mut Change<'_>, new: &NewKey) -> Result<Outcome, Fault<KeysEr
 
 fn revoke(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError>> {
     let now = change.time().as_nanos().cast_signed();
-    // Once more is the same: what counts is when it first was.
+    // Idempotent: the first revocation time is kept.
     let found = change.execute(
         "UPDATE api_keys SET revoked_at = coalesce(revoked_at, ?2) WHERE id = ?1",
         params![id.as_str(), now],
@@ -81,10 +81,11 @@ fn answer(change: &mut Change<'_>, id: KeyId) -> Result<Outcome, Fault<KeysError
     Ok(Outcome::Key(Box::new(record)))
 }
 
-/// Refuses a key more than may be in use, and forgets what ended so long ago that the rows would be too many.
+/// Rejects a new key if the active-key limit is reached, and purges the oldest revoked or expired keys beyond their
+/// limit.
 fn make_room(change: &Change<'_>, now: u64) -> Result<(), Fault<KeysError>> {
     let now = now.cast_signed();
-    // Rows are counted page by page, those in use one by one: mostly that can be spared.
+    // Counting all rows is cheap, but counting active keys reads each row, so skip that when possible.
     let rows: i64 = change.one("SELECT count(*) FROM api_keys", [], |row| row.get(0))?;
     let rows = rows.cast_unsigned();
     if rows >= MAX_KEYS {
@@ -136,7 +137,7 @@ fn check(new: &NewKey, now: u64) -> Result<(), Fault<KeysError>> {
     }
     match new.expires_at {
         Some(at) if at <= now => Err(invalid("expires_at", "must be in the future")),
-        // What SQLite's integers hold; the year 2262.
+        // SQLite's integers overflow in the year 2262.
         Some(at) if i64::try_from(at).is_err() => {
             Err(invalid("expires_at", "is too far in the future"))
         }

@@ -1,10 +1,10 @@
-//! The spelling of scopes in the tables. Every version applies the same commands alike, so the letters that the tables take
-//! are fixed. In a prefix of keys, any other byte is written as `_` and two hexadecimal digits. A version that knows no prefixes
-//! ignores such a scope.
+//! The encoding of scopes in the tables. All versions must apply commands identically, so the set of allowed characters
+//! is fixed. Any other byte in a key prefix is escaped as `_` and two hexadecimal digits. A version without prefix
+//! support ignores such a scope.
 
 use holdfast_api::{Grant, percent_decode};
 
-/// The scope as the tables keep it.
+/// Encodes a scope for storage.
 pub fn stored(grant: &Grant) -> String {
     let spell = |byte: u8| match byte {
         b'a'..=b'z' | b'0'..=b'9' | b':' | b'*' | b'-' => char::from(byte).to_string(),
@@ -13,7 +13,7 @@ pub fn stored(grant: &Grant) -> String {
     grant.as_str().bytes().map(spell).collect()
 }
 
-/// The scope as it was written.
+/// Decodes a stored scope.
 pub fn written(stored: &str) -> String {
     match percent_decode(&stored.replace('_', "%")) {
         Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),

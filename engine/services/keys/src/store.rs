@@ -8,15 +8,15 @@ use holdfast_replica::Consistency;
 use holdfast_tables::TablesHandle;
 use std::sync::Arc;
 
-/// The keys that the cluster keeps in its tables, as far as this node has applied the log.
+/// The API keys in the cluster's tables, as of this node's applied log index.
 ///
-/// A look-up asks nobody else and needs no leader. So a key that was made or revoked through another node is known here
-/// a moment later, when its command was applied; and a node that is cut off from the others goes on with the keys that
-/// it knows, as it goes on with stale reads.
+/// A lookup is local and needs no leader. A key created or revoked through another node therefore takes effect here
+/// only once its command is applied, and a partitioned node keeps using the keys that it has, just as it keeps serving
+/// stale reads.
 pub struct ReplicatedKeys(TablesHandle);
 
 impl ReplicatedKeys {
-    /// Looks keys up in these tables.
+    /// Creates a key store backed by these tables.
     pub fn new(tables: TablesHandle) -> ReplicatedKeys {
         ReplicatedKeys(tables)
     }
@@ -30,7 +30,7 @@ impl KeyStore for ReplicatedKeys {
             });
             let found = read.await.map_err(|error| StoreError(error.to_string()))?;
             Ok(found.map(|(record, hash)| {
-                // A scope that only a newer program knows opens nothing here.
+                // A scope that only a newer version recognizes grants nothing here.
                 let scopes = record
                     .scopes
                     .iter()

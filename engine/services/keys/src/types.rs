@@ -1,4 +1,4 @@
-//! Requests and replies. Times are texts of RFC 3339.
+//! Requests and replies. Times are RFC 3339 strings.
 
 use holdfast_api::Grant;
 use schemars::JsonSchema;
@@ -60,7 +60,7 @@ pub struct CreatedKey {
     pub note: Option<String>,
 }
 
-/// Without the secret: debug output ends in logs.
+/// Omits the secret, because debug output ends up in logs.
 impl fmt::Debug for CreatedKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("CreatedKey")

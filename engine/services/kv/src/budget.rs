@@ -3,21 +3,21 @@ use crate::{
 };
 use bytes::Bytes;
 
-/// The bytes that the numbers of one of etcd's pairs count in the outcome of a command.
+/// The bytes charged for the numeric fields of an etcd pair in a command's outcome.
 const NUMBERS_BYTES: u64 = 32;
 
-/// What is left of the work that one command may make: the same on every replica, for the same command and store.
+/// The remaining work allowed for one command. It is identical on every replica, given the same command and store.
 #[derive(Debug)]
 pub struct Budget {
     keys: u64,
     outcome: u64,
     deleted: u64,
-    /// The bytes that each of etcd's pairs counts beside its key and value.
+    /// The bytes charged per etcd pair in addition to its key and value.
     overhead: u64,
 }
 
 impl Budget {
-    /// All that a command may have.
+    /// Returns the full budget of a command.
     pub fn of_command() -> Self {
         Budget {
             keys: MAX_COMMAND_KEYS,
@@ -27,7 +27,7 @@ impl Budget {
         }
     }
 
-    /// The same for a command of etcd's interface, whose clients know no bound.
+    /// Returns the budget of an etcd API command, whose clients expect no limit.
     pub fn of_order() -> Self {
         Budget {
             overhead: NUMBERS_BYTES,
@@ -35,7 +35,7 @@ impl Budget {
         }
     }
 
-    /// For a read of so many keys, whose answer takes so many bytes of memory.
+    /// Returns a budget for reading `keys` keys, with a response of `outcome` bytes in memory.
     pub fn within(keys: u64, outcome: u64) -> Self {
         Budget {
             keys,
@@ -45,28 +45,28 @@ impl Budget {
         }
     }
 
-    /// For a read outside of commands, which nobody else waits for.
+    /// Returns an unlimited budget, for reads that do not block commands.
     pub fn unlimited() -> Self {
         Budget::within(u64::MAX, u64::MAX)
     }
 
-    /// A key of a range is looked at.
+    /// Charges for scanning one key of a range.
     pub fn look(&mut self) -> Result<(), KvError> {
         self.keys = self.keys.checked_sub(1).ok_or(KvError::TooManyKeys)?;
         Ok(())
     }
 
-    /// A pair becomes part of the outcome.
+    /// Charges for adding a pair to the outcome.
     pub fn tell(&mut self, pair: &KeyValue) -> Result<(), KvError> {
         self.spend(pair.key.len() + pair.value.len())
     }
 
-    /// The same for one of etcd's, whose key and value have so many bytes.
+    /// Charges for an etcd pair whose key and value total `bytes`.
     pub fn tell_message(&mut self, bytes: usize) -> Result<(), KvError> {
         self.spend(bytes + self.overhead as usize)
     }
 
-    /// Returns false if so many of etcd's pairs are too much, however small they are.
+    /// Whether the per-pair overhead of this many etcd pairs fits in the budget.
     pub fn has_room_for(&self, pairs: usize) -> bool {
         pairs as u64 * self.overhead <= self.outcome
     }
@@ -77,7 +77,7 @@ impl Budget {
         Ok(())
     }
 
-    /// A key is deleted.
+    /// Charges for deleting a key.
     pub fn delete(&mut self, key: &Bytes) -> Result<(), KvError> {
         let left = self.deleted.checked_sub(key.len() as u64);
         self.deleted = left.ok_or(KvError::DeletesTooMuch)?;

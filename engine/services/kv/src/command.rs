@@ -3,34 +3,37 @@ use bytes::Bytes;
 use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
 
-/// Largest key, in bytes. A limit of the replicated state: the same on every node, whatever a node is told to accept.
+/// The maximum size of a key, in bytes. This is a state machine limit: the same on every node, regardless of
+/// configuration.
 pub const MAX_KEY_BYTES: usize = 64 << 10;
-/// Largest value, in bytes; likewise.
+/// The maximum size of a value, in bytes. A state machine limit.
 pub const MAX_VALUE_BYTES: usize = 4 << 20;
-/// Most comparisons, and most steps in either branch, of a transaction; likewise (etcd's default is 128).
+/// The maximum number of comparisons, and of steps per branch, in a transaction. A state machine limit (etcd's default
+/// is 128).
 pub const MAX_TXN_STEPS: usize = 1024;
 
-/// Most keys that one command's range reads and range deletions look at together, deleted ones that are still kept
-/// among them; likewise. Every replica carries a command out while all others wait.
+/// The maximum number of keys scanned by one command's range reads and deletions, including tombstones. A state machine
+/// limit, since applying a command blocks all others on every replica.
 pub const MAX_COMMAND_KEYS: u64 = 100_000;
-/// Most bytes of keys and values in one command's outcome; likewise.
+/// The maximum bytes of keys and values in one command's outcome. A state machine limit.
 pub const MAX_OUTCOME_BYTES: u64 = 8 << 20;
-/// Most bytes of keys that one command deletes; likewise. Who watches is told all of a revision's changes at once.
+/// The maximum bytes of keys deleted by one command. A state machine limit, since watchers receive all of a revision's
+/// changes at once.
 pub const MAX_DELETED_BYTES: u64 = 4 << 20;
 
-/// The smallest value that shares its memory with its entry of the log, which it then keeps alive.
+/// The minimum size of a value that shares memory with its log entry, and so keeps that entry alive.
 pub(crate) const SHARED_BYTES: usize = 4 << 10;
 
-/// What changes the store.
+/// A command that changes the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KvCommand {
     /// Sets a key.
     Put(Put),
     /// Removes keys.
     Delete(Delete),
-    /// Several steps at one revision, under a condition.
+    /// Conditionally executes several steps at one revision.
     Txn(Txn),
-    /// Forgets what was before a revision.
+    /// Compacts history up to a revision.
     Compact {
         /// The oldest revision that stays readable.
         revision: u64,
@@ -38,18 +41,18 @@ pub enum KvCommand {
 }
 
 impl KvCommand {
-    /// As it stands in a log.
+    /// Encodes the command for the log.
     pub fn encode(&self) -> Bytes {
         encode(self)
     }
 
-    /// What [`encode`](KvCommand::encode) wrote; `None` for anything else.
+    /// Decodes the output of [`encode`](KvCommand::encode). Returns `None` for anything else.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (command, rest) = postcard::take_from_bytes(bytes).ok()?;
         rest.is_empty().then_some(command)
     }
 
-    /// The same, where the large value of a put stays a part of `bytes`: the log and the store then keep it once.
+    /// Like `decode`, but a put's large value remains a slice of `bytes`, so the log and the store share one copy.
     pub(crate) fn decode_shared(bytes: &Bytes) -> Option<Self> {
         let mut command = KvCommand::decode(bytes)?;
         if let KvCommand::Put(put) = &mut command
@@ -76,40 +79,40 @@ fn encode(value: &impl Serialize) -> Bytes {
 /// Sets a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Put {
-    /// Which.
+    /// The key.
     pub key: Bytes,
-    /// To what.
+    /// The new value.
     pub value: Bytes,
-    /// Whether the outcome tells what was there before.
+    /// Whether the outcome includes the previous pair.
     pub return_previous: bool,
 }
 
 /// Removes keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delete {
-    /// Which.
+    /// The keys to delete.
     pub keys: KeyRange,
-    /// Whether the outcome tells what was there.
+    /// Whether the outcome includes the deleted pairs.
     pub return_previous: bool,
 }
 
-/// Reads keys in the middle of a transaction, which sees what its earlier steps did.
+/// A range read within a transaction. It sees the effects of earlier steps.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RangeRead {
-    /// Which.
+    /// The keys to read.
     pub keys: KeyRange,
-    /// At most so many.
+    /// The maximum number of pairs.
     pub limit: u64,
 }
 
-/// When all comparisons hold does `success`, else `failure`; all steps or none, at one revision.
+/// A transaction: executes `success` if all comparisons hold and `failure` otherwise, atomically and at one revision.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Txn {
-    /// What must hold.
+    /// The conditions.
     pub compare: Vec<Compare>,
-    /// What to do when it does.
+    /// The steps to execute if all conditions hold.
     pub success: Vec<Step>,
-    /// What to do when it does not.
+    /// The steps to execute otherwise.
     pub failure: Vec<Step>,
 }
 
@@ -127,15 +130,15 @@ pub enum Step {
 /// One comparison of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Compare {
-    /// Of which key. One that is not there has revisions and version 0, and differs from every value.
+    /// The key to compare. A missing key has revisions and version 0, and is unequal to every value.
     pub key: Bytes,
-    /// How what is there must relate to `with`.
+    /// The operator, with the stored state on the left and `with` on the right.
     pub comparison: Comparison,
-    /// What it is compared with.
+    /// The operand.
     pub with: CompareWith,
 }
 
-/// How the present side of a comparison must relate to the given side.
+/// A comparison operator, with the stored state on the left and the operand on the right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Comparison {
     /// Equal.
@@ -148,76 +151,76 @@ pub enum Comparison {
     Less,
 }
 
-/// The given side of a comparison.
+/// The target and operand of a comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CompareWith {
-    /// The revision at which the key came to be.
+    /// The revision at which the key was created.
     CreateRevision(u64),
-    /// The revision of its last change.
+    /// The revision of the last modification.
     ModRevision(u64),
-    /// How often it was put since it came to be.
+    /// The number of puts since the key was created.
     Version(u64),
-    /// Its value.
+    /// The key's value.
     Value(Bytes),
 }
 
-/// What a command led to.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum KvOutcome {
-    /// Of [`KvCommand::Put`].
+    /// The result of [`KvCommand::Put`].
     Put {
-        /// The store's revision after it.
+        /// The store's revision after the put.
         revision: u64,
-        /// What was there before, if it was asked for and there was something.
+        /// The previous pair, if it was requested and the key existed.
         previous: Option<KeyValue>,
     },
-    /// Of [`KvCommand::Delete`].
+    /// The result of [`KvCommand::Delete`].
     Delete {
-        /// The store's revision after it; no higher than before when there was nothing to delete.
+        /// The store's revision after the delete; unchanged if nothing was deleted.
         revision: u64,
-        /// How many keys there were.
+        /// The number of deleted keys.
         deleted: u64,
-        /// They, if they were asked for.
+        /// The deleted pairs, if requested.
         previous: Vec<KeyValue>,
     },
-    /// Of [`KvCommand::Txn`].
+    /// The result of [`KvCommand::Txn`].
     Txn {
-        /// The store's revision after it; no higher than before when nothing changed.
+        /// The store's revision after the transaction; unchanged if nothing was modified.
         revision: u64,
         /// Whether the comparisons held.
         succeeded: bool,
-        /// One for each step of the branch taken.
+        /// One result per step of the executed branch.
         steps: Vec<StepOutcome>,
     },
-    /// Of [`KvCommand::Compact`].
+    /// The result of [`KvCommand::Compact`].
     Compact {
         /// The store's revision.
         revision: u64,
         /// The oldest revision that is still readable.
         compact_revision: u64,
     },
-    /// Nothing was done.
+    /// The command was rejected and changed nothing.
     Refused {
         /// The store's revision.
         revision: u64,
-        /// Why.
+        /// The reason.
         error: KvError,
     },
 }
 
 impl KvOutcome {
-    /// As a replica hands it to the proposer.
+    /// Encodes the outcome, as the replica returns it to the proposer.
     pub fn encode(&self) -> Bytes {
         encode(self)
     }
 
-    /// What [`encode`](KvOutcome::encode) wrote; `None` for anything else.
+    /// Decodes the output of [`encode`](KvOutcome::encode). Returns `None` for anything else.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (outcome, rest) = postcard::take_from_bytes(bytes).ok()?;
         rest.is_empty().then_some(outcome)
     }
 
-    /// The store's revision after the command.
+    /// Returns the store's revision after the command.
     pub fn revision(&self) -> u64 {
         match self {
             KvOutcome::Put { revision, .. }
@@ -229,38 +232,38 @@ impl KvOutcome {
     }
 }
 
-/// What one step of a transaction led to.
+/// The result of one transaction step.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum StepOutcome {
-    /// Of [`Step::Put`].
+    /// The result of [`Step::Put`].
     Put {
-        /// What was there before, if it was asked for and there was something.
+        /// The previous pair, if it was requested and the key existed.
         previous: Option<KeyValue>,
     },
-    /// Of [`Step::Delete`].
+    /// The result of [`Step::Delete`].
     Delete {
-        /// How many keys there were.
+        /// The number of deleted keys.
         deleted: u64,
-        /// They, if they were asked for.
+        /// The deleted pairs, if requested.
         previous: Vec<KeyValue>,
     },
-    /// Of [`Step::Range`].
+    /// The result of [`Step::Range`].
     Range(RangeResult),
 }
 
-/// Why a command or a read is refused.
+/// The reason a command or read was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum KvError {
-    /// The bytes are no command; nobody who uses this crate writes such.
+    /// The bytes are not a valid command. This crate never encodes such bytes.
     #[error("failed to decode the command")]
     Malformed,
-    /// A key without bytes.
+    /// The key is empty.
     #[error("the key must not be empty")]
     EmptyKey,
-    /// Longer than [`MAX_KEY_BYTES`].
+    /// The key is longer than [`MAX_KEY_BYTES`].
     #[error("the key is {0} bytes; the limit is {MAX_KEY_BYTES}")]
     KeyTooLarge(u64),
-    /// Longer than [`MAX_VALUE_BYTES`].
+    /// The value is longer than [`MAX_VALUE_BYTES`].
     #[error("the value is {0} bytes; the limit is {MAX_VALUE_BYTES}")]
     ValueTooLarge(u64),
     /// More than [`MAX_TXN_STEPS`] comparisons, or steps in a branch.
@@ -279,30 +282,30 @@ pub enum KvError {
         }
     )]
     Compacted {
-        /// What was asked for.
+        /// The requested revision.
         asked: u64,
-        /// The oldest revision that is readable.
+        /// The oldest readable revision.
         compact_revision: u64,
     },
-    /// There is no such revision yet.
+    /// The revision does not exist yet.
     #[error("revision {asked} is in the future; the current revision is {revision}")]
     Future {
-        /// What was asked for.
+        /// The requested revision.
         asked: u64,
         /// The store's revision.
         revision: u64,
     },
-    /// More than [`MAX_COMMAND_KEYS`].
+    /// The command scans more than [`MAX_COMMAND_KEYS`] keys.
     #[error(
         "the command scans more than {MAX_COMMAND_KEYS} keys; use smaller ranges, as `engine kv delete --prefix` does"
     )]
     TooManyKeys,
-    /// More than [`MAX_OUTCOME_BYTES`].
+    /// The outcome exceeds [`MAX_OUTCOME_BYTES`].
     #[error(
         "the command's result exceeds {MAX_OUTCOME_BYTES} bytes; read fewer keys, or do not request previous values"
     )]
     OutcomeTooLarge,
-    /// More than [`MAX_DELETED_BYTES`].
+    /// The deleted keys exceed [`MAX_DELETED_BYTES`].
     #[error(
         "the keys that the command deletes exceed {MAX_DELETED_BYTES} bytes; use smaller ranges"
     )]
@@ -310,8 +313,8 @@ pub enum KvError {
 }
 
 impl KvCommand {
-    /// Whether the command is well formed, whatever the store holds. [`Kv`](crate::Kv) refuses what is not; a server
-    /// asks before it replicates.
+    /// Checks that the command is well formed, independently of the store's contents. [`Kv`](crate::Kv) rejects
+    /// malformed commands; a server checks before replicating.
     pub fn check(&self) -> Result<(), KvError> {
         self.check_with(None)
     }
@@ -337,7 +340,7 @@ impl Put {
 }
 
 impl Txn {
-    /// Whether what it costs depends on what the store holds, so that it may turn out to be too much.
+    /// Whether the cost depends on the store's contents, and so may exceed the budget.
     pub(crate) fn may_exceed(&self) -> bool {
         let steps = self.success.iter().chain(&self.failure);
         let mut costly = steps.filter(|step| match step {
@@ -362,8 +365,8 @@ impl Txn {
     }
 }
 
-/// A key changes at most once at one revision, so that a revision and a key name one version (as in etcd). Two
-/// deletions may overlap: the later finds nothing.
+/// Checks that a branch changes each key at most once, so that a revision and a key identify one version (as in etcd).
+/// Two deletions may overlap: the later one finds nothing.
 fn check_branch(steps: &[Step], planted: Option<Mutant>) -> Result<(), KvError> {
     let mut puts = std::collections::BTreeSet::new();
     for step in steps {
@@ -398,7 +401,8 @@ fn check_key(key: &Bytes) -> Result<(), KvError> {
     }
 }
 
-/// A range's ends may be one byte longer than the longest key: the successor of that.
+/// Checks the size of a range's bounds. A bound may be one byte longer than a key, to allow the successor of the
+/// longest key.
 fn check_range(range: &KeyRange) -> Result<(), KvError> {
     let longest = range.start().len().max(range.end().map_or(0, Bytes::len));
     if longest > MAX_KEY_BYTES + 1 {

@@ -1,11 +1,9 @@
-//! A multi-version key-value store with the semantics of etcd: one revision number for the whole store, which every
-//! change raises; reads of the past down to the last compaction; compare-and-set transactions; watches that begin at
-//! any revision still kept.
+//! A multi-version key-value store with etcd's semantics: a store-wide revision that every change increments;
+//! historical reads back to the last compaction; compare-and-set transactions; and watches from any retained revision.
 //!
-//! [`Kv`] is the store: a pure state machine without network, clock or disk, whose clones are snapshots. A large one also reads
-//! immutable files, which its replica has it write. A replica
-//! (`holdfast-replica`) applies committed [`KvCommand`]s to it. [`api`] has the operations for clients, and [`etcd`] has
-//! etcd's interface.
+//! [`Kv`] is the store: a pure state machine without network, clock or disk, whose clones are snapshots. A large store
+//! also reads immutable files, which it writes under its replica's control. A replica (`holdfast-replica`) applies
+//! committed [`KvCommand`]s to it. [`api`] defines the client operations, and [`etcd`] the etcd API.
 
 pub mod api;
 mod budget;

@@ -1,5 +1,5 @@
-//! A slow and simple model of the store, which tests and the simulator compare it with. It keeps the whole map of each revision,
-//! and knows none of the limits on sizes.
+//! A slow, simple reference model of the store, for tests and the simulator. It keeps the whole map for each revision,
+//! and enforces no size limits.
 
 use crate::{
     Compare, CompareWith, Comparison, Delete, Event, KeyRange, KeyValue, KvCommand, KvError,
@@ -14,14 +14,14 @@ pub type Map = BTreeMap<Bytes, KeyValue>;
 /// The store as a list of maps.
 #[derive(Clone, Debug)]
 pub struct Model {
-    /// The content as of each revision; there is nothing at 0 and 1.
+    /// The contents at each revision; empty at 0 and 1.
     history: Vec<Map>,
-    /// What each revision changed.
+    /// The events of each revision.
     changes: Vec<Vec<Event>>,
     compacted: u64,
 }
 
-/// A revision in the making.
+/// An uncommitted revision.
 struct Draft {
     revision: u64,
     map: Map,
@@ -39,34 +39,34 @@ impl Default for Model {
 }
 
 impl Model {
-    /// The revision of the last change.
+    /// Returns the revision of the last change.
     pub fn revision(&self) -> u64 {
         self.history.len() as u64 - 1
     }
 
-    /// The oldest revision that can be read.
+    /// Returns the oldest readable revision.
     pub fn compacted(&self) -> u64 {
         self.compacted
     }
 
-    /// The newest map.
+    /// Returns the latest map.
     pub fn now(&self) -> &Map {
         self.history.last().expect("never empty")
     }
 
-    /// The map as of a revision, also one that is compacted.
+    /// Returns the map at a revision, even a compacted one.
     pub fn ever_at(&self, revision: u64) -> Option<&Map> {
         self.history.get(revision as usize)
     }
 
-    /// The changes of keys in a range at a revision, also one that is compacted.
+    /// Returns the events in a range at a revision, even a compacted one.
     pub fn events_at(&self, range: &KeyRange, revision: u64) -> Vec<Event> {
         let all = self.changes.get(revision as usize).into_iter().flatten();
         let watched = all.filter(|event| range.contains(key_of(event)));
         watched.cloned().collect()
     }
 
-    /// The map as of a revision that can be read, else which error there must be.
+    /// Returns the map at a readable revision, or the error that the store must return.
     pub fn at(&self, revision: u64) -> Result<&Map, KvError> {
         if revision > self.revision() {
             Err(KvError::Future {
@@ -89,7 +89,7 @@ impl Model {
         }
     }
 
-    /// The changes of keys in a range from a revision on.
+    /// Returns the events in a range from a revision onward.
     pub fn events(&self, range: &KeyRange, from: u64) -> Result<Vec<(u64, Vec<Event>)>, KvError> {
         self.kept(from)?;
         let revisions = from..=self.revision();
@@ -97,7 +97,7 @@ impl Model {
         Ok(told.filter(|(_, events)| !events.is_empty()).collect())
     }
 
-    /// Carries out a command, or refuses it.
+    /// Executes or rejects a command.
     pub fn execute(&mut self, command: &KvCommand) -> KvOutcome {
         match self.try_execute(command) {
             Ok(outcome) => outcome,
@@ -161,7 +161,7 @@ impl Model {
         }
     }
 
-    /// A draft that changed nothing makes no revision.
+    /// Commits a draft. One without changes creates no revision.
     fn adopt(&mut self, draft: Draft) -> u64 {
         if !draft.events.is_empty() {
             self.history.push(draft.map);
@@ -251,7 +251,7 @@ fn key_of(event: &Event) -> &Bytes {
     }
 }
 
-/// The pairs of a map within a range.
+/// Returns the pairs of a map within a range.
 pub fn in_range(map: &Map, range: &KeyRange) -> Vec<KeyValue> {
     let pairs = map.values();
     pairs
@@ -260,7 +260,7 @@ pub fn in_range(map: &Map, range: &KeyRange) -> Vec<KeyValue> {
         .collect()
 }
 
-/// What a read of `pairs` with a limit returns.
+/// Returns the result of reading `pairs` with a limit.
 pub fn limited(mut pairs: Vec<KeyValue>, limit: usize) -> RangeResult {
     let count = pairs.len() as u64;
     pairs.truncate(limit);
@@ -278,7 +278,7 @@ fn check_key(key: &Bytes) -> Result<(), KvError> {
     }
 }
 
-/// Names some key that a branch changes twice; the store may name another one.
+/// Checks a transaction. If a branch changes several keys twice, the store may report a different one.
 fn check_txn(txn: &Txn) -> Result<(), KvError> {
     for compare in &txn.compare {
         check_key(&compare.key)?;
@@ -307,7 +307,7 @@ fn changes(step: &Step, key: &Bytes) -> bool {
     }
 }
 
-/// Whether two outcomes say the same. A malformed transaction may be wrong in several ways, of which one is told.
+/// Whether two outcomes are equivalent. A malformed transaction may have several errors, any of which may be reported.
 pub fn agree(store: &KvOutcome, model: &KvOutcome) -> bool {
     let malformed = |error: &KvError| matches!(error, KvError::EmptyKey | KvError::DuplicateKey(_));
     match (store, model) {

@@ -2,16 +2,16 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::ops::Bound;
 
-/// A set of keys that are neighbours in byte order.
+/// A contiguous range of keys in byte order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct KeyRange {
     start: Bytes,
-    /// Exclusive; `None` has no end.
+    /// Exclusive; `None` means unbounded.
     end: Option<Bytes>,
 }
 
 impl KeyRange {
-    /// One key.
+    /// Returns the range of a single key.
     pub fn key(key: impl Into<Bytes>) -> Self {
         let start = key.into();
         // The key's successor in byte order.
@@ -22,7 +22,7 @@ impl KeyRange {
         }
     }
 
-    /// From `start` up to and without `end`; empty when that is not above `start`.
+    /// Returns the range from `start` up to but excluding `end`, which is empty unless `end` is greater.
     pub fn between(start: impl Into<Bytes>, end: impl Into<Bytes>) -> Self {
         KeyRange {
             start: start.into(),
@@ -30,7 +30,7 @@ impl KeyRange {
         }
     }
 
-    /// From `start` on.
+    /// Returns the range from `start` onward.
     pub fn from(start: impl Into<Bytes>) -> Self {
         KeyRange {
             start: start.into(),
@@ -38,10 +38,10 @@ impl KeyRange {
         }
     }
 
-    /// Every key that begins with `prefix`; every key there is when it is empty.
+    /// Returns the range of keys that begin with `prefix`. An empty prefix matches all keys.
     pub fn prefix(prefix: impl Into<Bytes>) -> Self {
         let start = prefix.into();
-        // The least string above all that begin so: the last byte that can be raised is, and the rest goes.
+        // The smallest string after all with this prefix: increment the last byte below 0xff, and drop the rest.
         let end = start.iter().rposition(|byte| *byte < u8::MAX).map(|last| {
             let mut end = start[..=last].to_vec();
             end[last] += 1;
@@ -50,39 +50,39 @@ impl KeyRange {
         KeyRange { start, end }
     }
 
-    /// Every key.
+    /// Returns the range of all keys.
     pub fn all() -> Self {
         KeyRange::from(Bytes::new())
     }
 
-    /// The first key that could be in it.
+    /// Returns the inclusive lower bound.
     pub fn start(&self) -> &Bytes {
         &self.start
     }
 
-    /// After the last key that could be in it; `None` when there is no end.
+    /// Returns the exclusive upper bound, or `None` if unbounded.
     pub fn end(&self) -> Option<&Bytes> {
         self.end.as_ref()
     }
 
-    /// Whether `key` is in it.
+    /// Whether the range contains `key`.
     pub fn contains(&self, key: &[u8]) -> bool {
         key >= &self.start[..] && self.end.as_ref().is_none_or(|end| key < &end[..])
     }
 
-    /// Whether every key in it begins with `prefix`.
+    /// Whether every key in the range begins with `prefix`.
     pub fn is_under(&self, prefix: &[u8]) -> bool {
         let all = KeyRange::prefix(Bytes::copy_from_slice(prefix));
         let ends_within = |limit: &Bytes| self.end.as_ref().is_some_and(|end| end <= limit);
         self.start >= all.start && all.end.as_ref().is_none_or(ends_within)
     }
 
-    /// Whether no key can be in it.
+    /// Whether the range is empty.
     pub fn is_empty(&self) -> bool {
         self.end.as_ref().is_some_and(|end| *end <= self.start)
     }
 
-    /// Whether some key can be in both.
+    /// Whether the ranges intersect.
     pub fn overlaps(&self, other: &KeyRange) -> bool {
         let below = |start: &Bytes, end: &Option<Bytes>| end.as_ref().is_none_or(|end| start < end);
         !self.is_empty()
@@ -91,7 +91,7 @@ impl KeyRange {
             && below(&other.start, &self.end)
     }
 
-    /// As bounds of a map; not to be asked of an empty range, at which maps panic.
+    /// Returns the bounds for a map lookup. The range must not be empty, or the lookup may panic.
     pub(crate) fn bounds(&self) -> (Bound<&Bytes>, Bound<&Bytes>) {
         let end = self.end.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
         (Bound::Included(&self.start), end)

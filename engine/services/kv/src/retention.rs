@@ -1,14 +1,14 @@
-//! Decides when the store forgets old versions. The leader asks, and proposes an ordinary compaction: so replicas stay equal
-//! whatever their settings and versions are.
+//! The retention policy for old versions. The leader evaluates it and proposes an ordinary compaction, so replicas stay
+//! identical regardless of their settings and versions.
 
 use crate::Kv;
 use holdfast_api::units;
 use serde::Deserialize;
 use std::{collections::VecDeque, time::Duration};
 
-/// The number of changes that one compaction looks at, about. All other commands wait for it.
+/// The approximate number of changes that one compaction scans. It blocks all other commands.
 pub(crate) const STEP_CHANGES: usize = 10_000;
-/// The number of times within `history_age` at which the revision is noted.
+/// The number of revision samples per `history_age`.
 const NOTES: u32 = 64;
 
 /// `[kv]`: limits of the key-value store. Zero means no limit. Must be the same on all members, except for
@@ -45,23 +45,23 @@ impl Default for KvSection {
     }
 }
 
-/// Watches a store, and says what to compact.
+/// Monitors a store and decides which revision to compact.
 #[derive(Clone, Debug, Default)]
 pub struct Retention {
-    /// Times, and the store's revision then. A restart forgets them, so that history is kept longer, never shorter.
+    /// Samples of the time and the store's revision. They are lost on restart, which can only extend retention.
     notes: VecDeque<(Duration, u64)>,
 }
 
 impl Retention {
-    /// The revision to compact now, if a bound is exceeded. `now` is of a monotonic clock. Ask again after the compaction: a large
-    /// one goes in steps.
+    /// Returns the revision to compact now, if a limit is exceeded. `now` is monotonic time. Call again after
+    /// compacting, since a large compaction proceeds in steps.
     pub fn due(&mut self, bounds: &KvSection, store: &Kv, now: Duration) -> Option<u64> {
-        // Until then the store's size counts versions that are on their way out.
+        // During a sweep, the store's size includes versions that are about to be removed.
         if store.is_sweeping() {
             return None;
         }
         let size = store.size();
-        // An eighth more than the excess, so that not every write needs a compaction.
+        // Free an extra eighth of the limit, so that not every write triggers a compaction.
         let excess = |have: u64, bound: u64| match bound > 0 && have > bound {
             true => have - bound + bound / 8,
             false => 0,
@@ -77,7 +77,7 @@ impl Retention {
         (revision > store.compact_revision()).then_some(revision)
     }
 
-    /// The revision that the store had `age` ago, or an earlier one.
+    /// Returns the store's revision as of `age` ago, or an earlier one.
     fn aged(&mut self, age: Duration, revision: u64, now: Duration) -> u64 {
         if age.is_zero() {
             self.notes.clear();

@@ -1,14 +1,15 @@
-//! The store as bytes.
+//! The store's snapshot format.
 //!
 //! ```text
 //! version u8 | revision u64 | compact_revision u64 | metadata, in version 2 | changes...
 //! metadata: length u64 | postcard (leases, users, ...)
 //! changes: length u64 | postcard (revision, [change]) | postcard [lease], if a change has one
 //! ```
-//! A length of 0 ends the changes. Integers are little-endian. The index is not written: replaying the changes makes it. A store
-//! whose metadata was never used writes version 1, which every program reads.
+//! A length of 0 ends the changes. Integers are little-endian. The index is not written; replaying the changes rebuilds
+//! it. A store whose metadata was never used writes version 1, which every release can read.
 //!
-//! Version 3 is only in the own snapshots of a replica whose store has files. It has one part with a length, which names them.
+//! Version 3 appears only in the local snapshots of a file-backed store. It has one length-prefixed part, which
+//! identifies the files.
 
 use crate::{
     EtcdMutant, Kv,
@@ -27,19 +28,19 @@ use std::{
 const PLAIN: u8 = 1;
 const WITH_METADATA: u8 = 2;
 const IN_FILES: u8 = 3;
-/// Bytes after which a piece ends.
+/// The size at which a chunk ends.
 const PIECE_BYTES: usize = 256 << 10;
 
-/// The bytes of a store's snapshot, in pieces.
+/// An iterator over the chunks of a store's snapshot.
 #[derive(Debug)]
 pub struct SnapshotPieces {
     kv: Kv,
-    /// The revision with which the next piece begins, 0 for the first. `None` after the last.
+    /// The first revision of the next chunk: 0 for the first chunk, and `None` after the last.
     next: Option<u64>,
 }
 
 impl Kv {
-    /// The snapshot of this store, for a reader who takes it at its own pace.
+    /// Returns this store's snapshot as lazily encoded chunks.
     pub fn snapshot_pieces(&self) -> SnapshotPieces {
         SnapshotPieces {
             kv: self.clone(),
@@ -58,7 +59,8 @@ impl Iterator for SnapshotPieces {
     }
 }
 
-/// About `bytes` of a snapshot from a revision on, 0 for its beginning. Returns the revision of the next piece, too.
+/// Encodes about `bytes` of a snapshot from a revision onward; 0 means the start. Also returns the next chunk's
+/// revision.
 pub fn piece(kv: &Kv, from: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
     let mut piece = Vec::new();
     if from == 0 {
@@ -90,7 +92,7 @@ pub fn piece(kv: &Kv, from: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
     (piece, None)
 }
 
-/// The own snapshot of a store with files, which `saved` describes.
+/// Encodes the local snapshot of a file-backed store, which `saved` describes.
 pub fn naming_files(saved: &impl serde::Serialize) -> Vec<u8> {
     let mut bytes = vec![IN_FILES];
     put_part(&mut bytes, |part| encode(saved, part));
@@ -101,7 +103,7 @@ fn encode(value: &impl serde::Serialize, out: &mut Vec<u8>) {
     postcard::to_io(value, out).expect("it is plain data");
 }
 
-/// Writes a part behind its length.
+/// Writes a length-prefixed part.
 fn put_part(piece: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
     let begin = piece.len() + 8;
     piece.resize(begin, 0);
@@ -112,7 +114,7 @@ fn put_part(piece: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
 
 fn take_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
     let len = u64::from_le_bytes(take(source)?);
-    // Not all is allocated before it is there: the length may be a lie.
+    // The length is untrusted, so limit the preallocation.
     let mut bytes = Vec::with_capacity(PIECE_BYTES.min(len as usize));
     match source.take(len).read_to_end(&mut bytes) {
         Ok(read) if read as u64 == len => Ok(bytes),
@@ -145,7 +147,8 @@ pub fn read(source: &mut dyn Read, template: &Kv) -> Result<Kv, CorruptSnapshot>
     Ok(kv)
 }
 
-/// Reads the snapshot of entry `index`, which may name files in `folder`. What is too much for memory goes into new files there.
+/// Reads the snapshot at log index `index`, which may reference files in `folder`. Data that does not fit in memory
+/// spills to new files there.
 pub fn read_with_files(
     source: &mut dyn SnapshotSource,
     template: &Kv,
@@ -164,7 +167,7 @@ pub fn read_with_files(
     Ok(kv)
 }
 
-/// Reads what is between the version and the changes.
+/// Reads the fields between the version and the changes.
 fn read_head(source: &mut dyn Read, version: u8, template: &Kv) -> Result<Kv, CorruptSnapshot> {
     if ![PLAIN, WITH_METADATA].contains(&version) {
         return Err(corrupt(format!("unsupported version {version}")));
@@ -211,14 +214,14 @@ fn read_revision(
     Ok(true)
 }
 
-/// A hash over the bytes of the snapshot.
+/// Returns a hash of the snapshot's bytes.
 pub fn digest(kv: &Kv) -> u64 {
     let mut hash = Hash(FnvHasher::default());
     write(kv, &mut hash).expect("a hash takes everything");
     hash.0.finish()
 }
 
-/// Takes what is written for its hash alone.
+/// A writer that only hashes its input.
 struct Hash(FnvHasher);
 
 impl Write for Hash {

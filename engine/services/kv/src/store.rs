@@ -35,35 +35,35 @@ use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, cmp::Ordering, io, path::Path, sync::Arc};
 use version::{Facts, Pair, Replaced};
 
-/// Most bytes of keys and values that one range read inside a transaction returns: its answer is part of the
-/// replicated outcome. What is beyond is left out, and the result says so.
+/// The maximum bytes of keys and values returned by one range read in a transaction, whose result is part of the
+/// replicated outcome. A larger result is truncated and marked as such.
 pub const MAX_TXN_ANSWER_BYTES: usize = 1 << 20;
 
-/// How far the keys of a range are counted beyond those that are returned.
+/// The count at which a truncated range read stops counting keys.
 pub const MAX_COUNTED: u64 = 10_000;
 
-/// A key's version: what it was set to, and when.
+/// One version of a key: its value and revisions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct KeyValue {
     /// The key.
     pub key: Bytes,
-    /// Its value.
+    /// The value.
     pub value: Bytes,
-    /// The revision at which the key came to be.
+    /// The revision at which the key was created.
     pub create_revision: u64,
     /// The revision that set this value.
     pub mod_revision: u64,
-    /// How often the key was put since it came to be; 1 at first.
+    /// The number of puts since the key was created, starting at 1.
     pub version: u64,
 }
 
-/// A key's value and its age, without the key and the revision under which it is kept.
+/// A stored version of a key, without the key and revision that index it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Stored {
     pub value: Bytes,
     pub create_revision: u64,
     pub version: u64,
-    /// 0 is none. Snapshots write it behind the changes of a revision.
+    /// The lease ID, or 0 for none. Snapshots write it after the changes of a revision.
     #[serde(skip)]
     pub lease: i64,
 }
@@ -80,60 +80,60 @@ impl Stored {
     }
 }
 
-/// One key's change at some revision; `None` removed it.
+/// A change to one key. `stored` is `None` for a deletion.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Change {
     pub key: Bytes,
     pub stored: Option<Stored>,
-    /// Known only in memory. Reading a snapshot finds it again, and files have it in their marks.
+    /// Set only in memory. It is rebuilt when a snapshot is read, and files keep it in their marks.
     #[serde(skip)]
     pub replaced: Option<Replaced>,
 }
 
-/// How much of a range is read.
+/// The limits of a range read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RangeLimits {
-    /// At most so many pairs.
+    /// The maximum number of pairs.
     pub keys: usize,
-    /// At most so many bytes of keys and values; one pair is returned even if it has more.
+    /// The maximum bytes of keys and values. The first pair is returned even if it is larger.
     pub bytes: usize,
 }
 
 impl RangeLimits {
-    /// Everything.
+    /// No limits.
     pub const NONE: RangeLimits = RangeLimits {
         keys: usize::MAX,
         bytes: usize::MAX,
     };
 }
 
-/// What a range read found.
+/// The result of a range read.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RangeResult {
-    /// The pairs, in the order of their keys.
+    /// The pairs, in key order.
     pub pairs: Vec<KeyValue>,
-    /// How many keys there are in the range, whatever the limits. When a limit cut `pairs` short and this is
-    /// [`MAX_COUNTED`] or more, there may be more keys than were counted.
+    /// The number of keys in the range, regardless of the limits. If `pairs` was truncated and this is at least
+    /// [`MAX_COUNTED`], it is only a lower bound.
     pub count: u64,
-    /// Whether a limit cut `pairs` short.
+    /// Whether a limit truncated `pairs`.
     pub more: bool,
 }
 
-/// The store: every key's versions since the last compaction. Clones share what they have in common.
+/// The store: all versions of all keys since the last compaction. Clones use structural sharing.
 ///
-/// The empty store is at revision 1; the first change makes revision 2 (as in etcd).
+/// The empty store is at revision 1; the first change creates revision 2 (as in etcd).
 #[derive(Clone, Debug)]
 pub struct Kv {
     revision: u64,
-    /// The versions before this revision are forgotten. Readers may be refused up to the metadata's floor.
+    /// Versions superseded before this revision are removed. Reads may be rejected up to the metadata's floor.
     compact_revision: u64,
     counts: Counts,
-    /// The latest changes; all that are kept, while there are no older ones.
+    /// The latest changes, or all retained changes if `older` is `None`.
     memory: Memory,
-    /// The weight of the changes that have come into `memory`.
+    /// The size of the changes added to `memory`.
     fresh_bytes: u64,
     older: Option<Older>,
-    /// The bound on its memory, if it has one.
+    /// The memory limit, if any.
     room: Option<Arc<Room>>,
     lent: Lent,
     pub(crate) metadata: Metadata,
@@ -141,13 +141,13 @@ pub struct Kv {
     pub(crate) etcd_mutant: Option<EtcdMutant>,
 }
 
-/// The size of a store. Its own snapshots hold these fields in this order.
+/// The size counters of a store. Local snapshots encode these fields in this order.
 #[derive(Clone, Copy, Debug, Default, serde::Serialize, serde::Deserialize)]
 struct Counts {
-    /// The number and weight of the keys' present versions.
+    /// The number and total size of the keys' current versions.
     live: u64,
     live_bytes: u64,
-    /// The number and weight of all changes that are kept.
+    /// The number and total size of all retained changes.
     versions: u64,
     version_bytes: u64,
 }
@@ -171,38 +171,38 @@ impl Default for Kv {
 }
 
 impl Kv {
-    /// An empty store.
+    /// Creates an empty store.
     pub fn new() -> Self {
         Kv::default()
     }
 
-    /// The same store with a planted bug.
+    /// Sets the planted bug.
     #[must_use]
     pub fn with_mutant(self, mutant: Option<Mutant>) -> Self {
         Kv { mutant, ..self }
     }
 
-    /// The revision of the last change.
+    /// Returns the revision of the last change.
     pub fn revision(&self) -> u64 {
         self.revision
     }
 
-    /// The oldest revision that can be read, and watched from.
+    /// Returns the oldest revision that can be read or watched from.
     pub fn compact_revision(&self) -> u64 {
         self.compact_revision.max(self.metadata.floor.unwrap_or(0))
     }
 
-    /// How many keys there are now.
+    /// Returns the number of current keys.
     pub fn key_count(&self) -> u64 {
         self.counts.live
     }
 
-    /// A key's present version.
+    /// Returns a key's current version.
     pub fn get(&self, key: &[u8]) -> Option<KeyValue> {
         self.key_value_at(key, NOW)
     }
 
-    /// A key's version as of `revision`.
+    /// Returns a key's version as of `revision`.
     pub fn get_at(&self, key: &[u8], revision: u64) -> Result<Option<KeyValue>, KvError> {
         self.check_revision(revision)?;
         Ok(self.key_value_at(key, revision))
@@ -214,7 +214,7 @@ impl Kv {
         Some(self.key_value(pair))
     }
 
-    /// The pairs in a range, as of `revision` or now.
+    /// Returns the pairs in a range, at `revision` or the current revision.
     pub fn range(
         &self,
         range: &KeyRange,
@@ -263,7 +263,7 @@ impl Kv {
         Ok(result)
     }
 
-    /// Carries out a command: all of it, or nothing with [`KvOutcome::Refused`].
+    /// Executes a command atomically. On [`KvOutcome::Refused`], nothing has changed.
     pub fn execute(&mut self, command: &KvCommand) -> KvOutcome {
         let before = self.revision;
         self.try_execute(command)
@@ -317,7 +317,7 @@ impl Kv {
         } else {
             &txn.failure
         };
-        // What the steps before one that is too much have done must not stay.
+        // Keep a snapshot, to roll back earlier steps if one exceeds the budget.
         let before = txn.may_exceed().then(|| self.clone());
         let outcomes: Result<_, KvError> =
             steps.iter().map(|step| self.step(step, batch)).collect();
@@ -341,7 +341,7 @@ impl Kv {
                     keys: usize::try_from(read.limit).unwrap_or(usize::MAX),
                     bytes: MAX_TXN_ANSWER_BYTES,
                 };
-                // The index already stands where this transaction's earlier steps left it.
+                // The index already reflects this transaction's earlier steps.
                 let (revision, budget) = (batch.revision, &mut batch.budget);
                 StepOutcome::Range(self.versions(&read.keys, revision, limits, budget)?)
             }
@@ -364,7 +364,7 @@ impl Kv {
                 None if given.is_empty() && planted!(self.mutant, MissingIsEmpty) => {
                     Ordering::Equal
                 }
-                // No value relates to any, except that it is not equal to it.
+                // A missing value satisfies only a not-equal comparison.
                 None => return compare.comparison == Comparison::NotEqual,
             },
         };
@@ -388,7 +388,7 @@ impl Kv {
         Ok(previous)
     }
 
-    /// Makes a key's next version.
+    /// Creates a key's next version.
     fn set(&mut self, key: &[u8], value: Bytes, lease: i64, batch: &mut Batch) {
         let change = self.record(key, batch.revision, Look::Everywhere, |old| {
             Some(Stored {
@@ -407,8 +407,8 @@ impl Kv {
         batch.changes.push(change);
     }
 
-    /// Enters and counts a change, which `make` makes of the key's present facts. The key is copied only if it is new in memory: all
-    /// its versions there share one.
+    /// Indexes and counts a change, which `make` builds from the key's current attributes. The key is copied only if it
+    /// is not yet in memory, where all its versions share one copy.
     fn record(
         &mut self,
         key: &[u8],
@@ -450,7 +450,7 @@ impl Kv {
         change
     }
 
-    /// Deletes all keys of a range, or none when they are too many.
+    /// Deletes all keys in a range, or none if that would exceed the budget.
     fn delete(
         &mut self,
         delete: &Delete,
@@ -477,7 +477,7 @@ impl Kv {
         Ok((doomed.len() as u64, previous))
     }
 
-    /// Makes a batch's changes the store's next revision, if there are any; the revision then.
+    /// Commits a batch's changes, if any, as the next revision. Returns the store's revision.
     fn commit(&mut self, batch: Batch) -> u64 {
         if !batch.changes.is_empty() {
             self.revision = batch.revision;
@@ -503,7 +503,7 @@ impl Kv {
         Ok(())
     }
 
-    /// A store with the settings of this one at `revision`, without any change yet; [`restore`](Kv::restore) adds them.
+    /// Returns an empty store at `revision` with this store's settings; [`restore`](Kv::restore) adds the changes.
     pub(crate) fn empty_at(&self, revision: u64, compact_revision: u64) -> Self {
         Kv {
             revision,
@@ -515,7 +515,7 @@ impl Kv {
         }
     }
 
-    /// Adds a revision's changes, later than all added before.
+    /// Adds a revision's changes. Revisions must be added in ascending order.
     pub(crate) fn restore(&mut self, at: u64, mut changes: Vec<Change>) {
         if planted!(self.mutant, LoneTombstoneDropped) {
             changes
@@ -523,7 +523,7 @@ impl Kv {
         }
         let is_swept = at <= self.compact_revision;
         let record = |change: Change| {
-            // A snapshot has nothing that was replaced at its compaction or before.
+            // A snapshot contains no version that was superseded at or before its compaction revision.
             let is_first = is_swept || change.stored.as_ref().is_some_and(|new| new.version == 1);
             let look = match is_first {
                 true => Look::InMemory,
@@ -536,12 +536,12 @@ impl Kv {
     }
 }
 
-/// The places in which a change looks for the version that it replaces.
+/// The layers to search for the version that a change replaces.
 #[derive(Clone, Copy)]
 enum Look {
     InMemory,
     Everywhere,
-    /// It was just read: its revision and its facts.
+    /// The version was just read: its revision and attributes.
     Found(u64, Facts),
 }
 
@@ -551,7 +551,7 @@ impl Look {
     }
 }
 
-/// The changes of one revision in the making, and what its command may still cost. The index is changed as steps go.
+/// The changes of an uncommitted revision, and its command's remaining budget. Each step updates the index immediately.
 struct Batch {
     revision: u64,
     changes: Vec<Change>,

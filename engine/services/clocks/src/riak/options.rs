@@ -1,4 +1,5 @@
-//! The query parameters, headers and bucket properties of Riak's requests. Whatever is not listed here is rejected by name.
+//! The query parameters, headers and bucket properties of Riak requests. Anything not listed here is rejected with an
+//! error that names it.
 
 use crate::{api::context, conditional::Precondition};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -15,24 +16,24 @@ pub const VCLOCK: HeaderName = HeaderName::from_static("x-riak-vclock");
 const IF_NOT_MODIFIED: HeaderName = HeaderName::from_static("x-riak-if-not-modified");
 /// The prefix of user metadata.
 const META: &str = "x-riak-meta-";
-/// Headers without effect: the server is the only actor of its clocks, and always decodes paths.
+/// Ignored headers: the server is the only actor in its vector clocks, and always decodes paths.
 const INERT_HEADERS: [&str; 2] = ["x-riak-clientid", "x-riak-url-encoding"];
 
-/// The values at which a query parameter cannot change a result.
+/// The values of a query parameter that cannot affect the result.
 #[derive(Clone, Copy)]
 pub enum Inert {
     OneOf(&'static [&'static str]),
-    /// A number of replicas. Reads are linearizable and writes are committed by a majority, whatever it is.
+    /// A number of replicas. Regardless of it, reads are linearizable and writes are committed by a majority.
     Quorum,
     /// Milliseconds. The node's own request timeout applies.
     Timeout,
 }
 
-/// The parameters that a route accepts without effect.
+/// The parameters that a route accepts and ignores.
 pub type InertParameters = &'static [(&'static str, Inert)];
 
 const BOOLEAN: Inert = Inert::OneOf(&["true", "false", "default"]);
-/// A stream of one chunk is a plain response.
+/// A plain response is also a valid stream of one chunk.
 const LISTING: Inert = Inert::OneOf(&["true", "stream"]);
 
 pub const OF_OBJECTS: InertParameters = &[
@@ -51,7 +52,7 @@ pub const OF_OBJECTS: InertParameters = &[
         Inert::OneOf(&["default", "backend", "one", "all"]),
     ),
     ("asis", Inert::OneOf(&["false"])),
-    // Writes consume it first. Some clients also send it with reads and deletes.
+    // Writes consume this parameter earlier. Some clients also send it with reads and deletes.
     ("returnbody", BOOLEAN),
     ("timeout", Inert::Timeout),
 ];
@@ -113,7 +114,7 @@ pub fn is_stored(name: &HeaderName) -> bool {
     name.as_str().starts_with(META) || name == header::CONTENT_ENCODING || name == header::LINK
 }
 
-/// The properties of every bucket.
+/// Returns the fixed properties of every bucket.
 pub fn properties() -> Value {
     json!({
         "allow_mult": true, "last_write_wins": false, "dvv_enabled": true,
@@ -122,7 +123,7 @@ pub fn properties() -> Value {
     })
 }
 
-/// Accepts only the values that the properties have anyway.
+/// Rejects any property value that differs from the fixed one.
 pub fn check_properties(body: &Value) -> Result<(), Problem> {
     let only_member = body.as_object().filter(|members| members.len() == 1);
     let Some(given) = only_member.and_then(|members| members.get("props")?.as_object()) else {
@@ -155,7 +156,7 @@ pub fn vclock(
     context(key, Some(&String::from_utf8_lossy(&token))).map(Some)
 }
 
-/// The seconds since the epoch in a date header.
+/// Parses a date header into seconds since the epoch.
 pub fn date(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, Problem> {
     let Some(value) = headers.get(name) else {
         return Ok(None);
@@ -170,7 +171,7 @@ pub fn date(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, Probl
     }
 }
 
-/// The preconditions of a request for `key`, in the order of RFC 9110, section 13.2.2.
+/// Returns the preconditions of a request for `key`, in the order of RFC 9110, section 13.2.2.
 pub fn preconditions(headers: &HeaderMap, key: &str) -> Result<Vec<Precondition>, Problem> {
     let conditions = Conditions::of(headers)?;
     let expected = match conditions.if_match {
@@ -194,14 +195,14 @@ pub fn preconditions(headers: &HeaderMap, key: &str) -> Result<Vec<Precondition>
         .collect())
 }
 
-/// The number of the write that has this entity tag.
+/// Returns the write number encoded in an entity tag.
 fn write_number(tag: &EntityTag) -> Option<u64> {
     let text = str::from_utf8(&tag.opaque).ok()?;
     let number = u64::from_str_radix(text, 16).ok()?;
     (format!("{number:x}") == text).then_some(number)
 }
 
-/// The error for a precondition that does not hold. Riak reports its own one as a conflict.
+/// Returns the error for a failed precondition. As in Riak, a failed `X-Riak-If-Not-Modified` is a conflict.
 pub fn failed(precondition: &Precondition) -> Problem {
     let (kind, name) = match precondition {
         Precondition::Exists | Precondition::OneOf(_) => {

@@ -1,4 +1,4 @@
-//! The operations about versions of a document.
+//! Operations on document versions.
 
 use super::{READS, WRITES, in_one_line, to_problem};
 use crate::{Command, Documents, DocumentsError, content, service, versions};
@@ -254,10 +254,10 @@ fn show_compare(reply: &CompareReply) -> String {
     shown
 }
 
-/// Characters of a text that stayed which are shown beside a change.
+/// The number of unchanged characters shown on each side of a change.
 const CONTEXT: usize = 60;
 
-/// The parts of a text beside the changes before and after it.
+/// Shortens unchanged text to the parts adjacent to the previous and next changes.
 fn around(text: &str, is_first: bool, is_last: bool) -> String {
     let begin = text.char_indices().nth(CONTEXT).filter(|_| !is_first);
     let end = text
@@ -315,13 +315,13 @@ fn compare(earlier: &Document, later: &Document) -> CompareReply {
     reply
 }
 
-/// The marks of a rich text's pieces, one after the other.
+/// Returns the marks of a rich text's spans, in order.
 fn marks(text: &Value) -> Vec<&Value> {
     let pieces = text.as_array().into_iter().flatten();
     pieces.filter_map(|piece| piece.get("attributes")).collect()
 }
 
-/// Leaves what is the same out of two values.
+/// Strips the common parts from two values.
 fn differing(from: Value, to: Value) -> (Value, Value) {
     match (from, to) {
         (Value::Object(from), Value::Object(mut to)) => {

@@ -20,9 +20,9 @@ use std::{
     time::Duration,
 };
 
-/// Most pairs asked for at once by `list`; it goes on until it has all.
+/// The maximum number of pairs that `list` requests per page.
 const PAGE: u64 = 1000;
-/// The time between two lines that say how far a long command is.
+/// The interval between progress reports of a long-running command.
 const TELL: Duration = Duration::from_secs(2);
 
 /// Read and write keys.
@@ -118,7 +118,7 @@ pub struct Compact {
     revision: u64,
 }
 
-/// Carries out one command.
+/// Runs one command.
 pub async fn run(host: Host, kv: Kv, connection: Connection) -> ExitCode {
     let (host, connection) = (&host, &connection);
     finish(match kv {
@@ -259,7 +259,7 @@ impl List {
     }
 }
 
-/// Reads page after page, all as of the first one's revision.
+/// Reads all pages, at the revision of the first page.
 async fn all_pages(
     client: &Client,
     mut query: RangeQuery,
@@ -284,7 +284,7 @@ async fn all_pages(
         let (true, Some(last)) = (page.more, last) else {
             return Ok(());
         };
-        // The first key after the last one is that with a zero byte behind it.
+        // Appending a zero byte gives the next possible key.
         let next = [&last.key.0[..], &[0]].concat();
         query.keys = KeySet {
             start: Some(next.into()),

@@ -1,4 +1,4 @@
-//! Keys as JSON lines, out of the store and into it.
+//! Export and import of keys as JSON lines.
 
 use super::{
     TELL, all_pages,
@@ -20,9 +20,9 @@ use std::{
     path::PathBuf,
 };
 
-/// Largest file that is imported. All of it is checked in memory first.
+/// The maximum size of an import file. The whole file is validated in memory first.
 const MAX_FILE_BYTES: u64 = 4 << 30;
-/// Most keys, and about the most bytes, that are put at one revision.
+/// The maximum number of keys, and approximate maximum bytes, written per revision.
 const BATCH_KEYS: usize = 1000;
 const BATCH_BYTES: usize = 512 << 10;
 const KEYS_ONLY: &str = "all values in this etcd export are empty, so importing it would erase the existing values. Export again without \
@@ -110,7 +110,7 @@ impl Import {
             let batch = batch_of(&pairs[done..], most_bytes);
             match put(&client, batch).await {
                 Ok(at) => revision = Some(at),
-                // The node's limits are lower than the usual ones.
+                // The node's limits are below the defaults.
                 Err(error)
                     if error.problem_kind() == Some(ProblemKind::TooLarge) && batch.len() > 1 =>
                 {
@@ -138,7 +138,8 @@ impl Import {
     }
 }
 
-/// Asks whether the node would take the longest key, the largest value, and the first and last key, under a condition that never holds.
+/// Checks that the node would accept the longest key, the largest value, and the first and last key, using puts whose
+/// condition never holds.
 async fn try_extremes(client: &Client, pairs: &[Pair]) -> Result<(), Failure> {
     let extremes = [
         pairs.iter().max_by_key(|(key, _)| key.len()),
@@ -161,7 +162,7 @@ async fn try_extremes(client: &Client, pairs: &[Pair]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The pairs at the beginning that one transaction can put: it takes each key once.
+/// Returns the leading pairs that fit in one transaction, which cannot contain duplicate keys.
 fn batch_of(pairs: &[Pair], most_bytes: usize) -> &[Pair] {
     let (mut keys, mut bytes) = (BTreeSet::new(), 0);
     let fitting = pairs.iter().take(BATCH_KEYS).take_while(|pair| {
@@ -177,7 +178,7 @@ fn weight((key, value): &Pair) -> usize {
 
 async fn put(client: &Client, pairs: &[Pair]) -> Result<u64, ClientError> {
     if let [(key, value)] = pairs {
-        // The largest values do not fit into JSON.
+        // The largest values do not fit in a JSON request.
         return Ok(client
             .put(key, value.clone(), Condition::None)
             .await?

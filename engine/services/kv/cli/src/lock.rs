@@ -14,11 +14,11 @@ use holdfast_kv::api::leases::{
 };
 use std::{ffi::OsString, time::Duration};
 
-/// The longest time that one request waits for the lock.
+/// The maximum time that one request waits for the lock.
 const TURN: Duration = Duration::from_secs(1);
-/// The pause between two looks at the command.
+/// The interval for polling the child process.
 const LOOK: Duration = Duration::from_millis(20);
-/// The pause between two looks at the key of the lock.
+/// The interval for polling the lock's key.
 const KEY_LOOK: Duration = Duration::from_millis(250);
 
 /// Acquire a lock and hold it while a command runs, or until Ctrl-C.
@@ -41,7 +41,7 @@ pub struct Lock {
     command: Vec<OsString>,
 }
 
-/// Reads a time such as `10s`. A number alone counts seconds, as in etcdctl.
+/// Parses a duration such as `10s`. A bare number means seconds, as in etcdctl.
 fn parse_time(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().map(Duration::from_secs);
     seconds.or_else(|_| parse_duration(text))
@@ -61,7 +61,7 @@ impl Lock {
         let lease = LeaseRequest {
             lease: granted.lease,
         };
-        // A node that hangs must leave time to ask the others.
+        // Use a short timeout, so that an unresponsive node leaves time to try the others.
         let renewer = connection.client_within(host, ttl / 5).await?;
         let renewing = keep_alive(host, &renewer, &lease, ttl, asked_at);
         let ended = match first(self.hold(host, &client, &lease), renewing).await {
@@ -135,7 +135,8 @@ impl Lock {
         client: &Client,
         LeaseRequest { lease }: &LeaseRequest,
     ) -> Result<LockReply, Failure> {
-        // A request that gives up removes only a key that it has made. So this one keeps its place in the queue.
+        // A lock request that times out deletes only a key that it created, so creating the key first preserves the
+        // queue position.
         let key = format!("{}/{}", self.name, lease.trim_start_matches('0'));
         client
             .put_leased(key.as_bytes(), "", Condition::None, lease)
@@ -163,12 +164,12 @@ impl Lock {
     }
 }
 
-/// Completes when the key of a lock is gone.
+/// Completes when the lock's key is deleted.
 async fn deletion(host: &Host, client: &Client, held: &LockReply) {
     loop {
         host.sleep(KEY_LOOK).await;
         let found = client.get(&held.key.0, None, Consistency::Linearizable);
-        // Without an answer, the lease decides.
+        // If the read fails, rely on the lease to detect a lost lock.
         if let Ok(found) = found.await
             && found.is_none_or(|found| found.pair.create_revision != held.fence)
         {
@@ -177,7 +178,8 @@ async fn deletion(host: &Host, client: &Client, held: &LockReply) {
     }
 }
 
-/// Renews a lease. Completes, with the reason, when it may have ended: `ttl` after the last request that has succeeded was sent.
+/// Keeps a lease alive. Returns a reason once the lease may have expired: `ttl` after the last successful renewal was
+/// sent.
 async fn keep_alive(
     host: &Host,
     client: &Client,

@@ -1,4 +1,4 @@
-//! Reads files of keys and values: our JSON lines, and the exports of etcd and Consul.
+//! Parses import files: Holdfast's JSON lines, and etcd and Consul exports.
 
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
@@ -16,11 +16,11 @@ pub struct Parsed {
     pub pairs: Vec<Pair>,
     /// The attributes that the store cannot keep, each with the number of keys that have it.
     pub dropped: BTreeMap<&'static str, usize>,
-    /// True if an export of etcd has keys and no value at all, as with `--keys-only`.
+    /// Whether an etcd export has keys but no values, as with `--keys-only`.
     pub lacks_values: bool,
 }
 
-/// The text of a file in UTF-8, or in UTF-16 as PowerShell writes it.
+/// Decodes a file in UTF-8, or in UTF-16 as PowerShell writes it.
 pub fn text_of(mut bytes: Vec<u8>) -> Result<String, String> {
     bytes.shrink_to_fit();
     if bytes.starts_with(MAGIC) {
@@ -29,7 +29,7 @@ pub fn text_of(mut bytes: Vec<u8>) -> Result<String, String> {
     holdfast_text::decode_unicode(bytes).map_err(|error| error.to_string())
 }
 
-/// A line of ours, an entry of Consul's export, or etcd's answer to a range read or one of its pairs.
+/// A `kv export` line, a Consul export entry, or an etcd range response or one of its pairs.
 #[derive(Deserialize)]
 struct Record<'a> {
     #[serde(alias = "Key")]
@@ -38,14 +38,14 @@ struct Record<'a> {
     #[serde(alias = "Value", borrow, default, deserialize_with = "even_null")]
     value: Option<&'a RawValue>,
     value_base64: Option<String>,
-    /// Only Consul has them, and writes values in base64.
+    /// Present only in Consul exports, whose values are in base64.
     #[serde(alias = "Flags", borrow, default, deserialize_with = "even_null")]
     flags: Option<&'a RawValue>,
     #[serde(alias = "Namespace")]
     namespace: Option<String>,
     #[serde(borrow)]
     lease: Option<&'a RawValue>,
-    /// Only etcd has it, and writes the keys and values of `kvs` in base64.
+    /// Present only in etcd exports, whose `kvs` keys and values are in base64.
     header: Option<serde::de::IgnoredAny>,
     mod_revision: Option<serde::de::IgnoredAny>,
     #[serde(borrow, default)]
@@ -138,14 +138,14 @@ impl Record<'_> {
         if key.is_empty() {
             return Err("the key is empty".to_owned());
         }
-        // Without spare room, each is one allocation.
+        // Without spare capacity, each `Bytes` needs only one allocation.
         let [key, value] = [key, value].map(|bytes| Bytes::from(bytes.into_boxed_slice()));
         parsed.pairs.push((key, value));
         Ok(())
     }
 }
 
-/// Reads objects that follow each other, or arrays of them.
+/// Parses a sequence of JSON objects or arrays of objects.
 pub fn parse(text: &str) -> Result<Parsed, String> {
     let (text, mut parsed) = (text.trim_start_matches('\u{feff}'), Parsed::default());
     for value in serde_json::Deserializer::from_str(text).into_iter::<&RawValue>() {

@@ -1,8 +1,8 @@
-//! The errors. Clients recognise them by code and text, so both are etcd's to the letter.
+//! etcd's errors. Clients recognise them by code and text, so both match etcd's exactly.
 
 use std::{borrow::Cow, fmt};
 
-/// gRPC's kinds of failure, with their numbers.
+/// The gRPC status codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "they have gRPC's names")]
 pub enum Code {
@@ -23,7 +23,7 @@ pub enum Code {
 }
 
 impl Code {
-    /// The code with this number. Those that etcd does not use are `Unknown`.
+    /// Returns the code with this number, or `Unknown` if etcd does not use it.
     pub fn of(number: u16) -> Code {
         use Code::*;
         let all = [
@@ -45,7 +45,7 @@ impl Code {
         found.unwrap_or(Unknown)
     }
 
-    /// The status with which the JSON gateway answers.
+    /// Returns the HTTP status that the JSON gateway uses for this code.
     pub fn http_status(self) -> u16 {
         match self {
             Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => 400,
@@ -62,12 +62,12 @@ impl Code {
     }
 }
 
-/// The reason why a call has failed.
+/// The error of a failed call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error {
-    /// Its kind.
+    /// The status code.
     pub code: Code,
-    /// Its text.
+    /// The message.
     pub text: Cow<'static, str>,
 }
 
@@ -82,7 +82,7 @@ impl std::error::Error for Error {}
 macro_rules! errors {
     ($($name:ident $code:ident $text:literal;)+) => {
         impl Error {
-            /// An error that etcd does not have.
+            /// Creates an error that etcd does not define.
             pub fn new(code: Code, text: impl Into<Cow<'static, str>>) -> Error {
                 Error { code, text: text.into() }
             }

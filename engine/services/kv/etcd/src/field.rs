@@ -1,4 +1,4 @@
-//! The types that a field can have, in protobuf and in JSON, and the macros that declare messages.
+//! Field types with their protobuf and JSON encodings, and the macros that declare messages.
 //!
 //! These messages are not generated from `.proto` files: one declaration also yields the JSON of etcd's gateway, and the check for
 //! unknown members, neither of which prost provides.
@@ -20,21 +20,22 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// A value as etcd's JSON gateway writes it: bytes in base64, long numbers as text, and no member that has its default.
+/// A value in the format of etcd's JSON gateway: bytes as base64, 64-bit integers as strings, and default values
+/// omitted.
 pub trait Json: Sized {
-    /// Writes the value.
+    /// Encodes the value.
     fn to_json(&self) -> Value;
 
-    /// Reads the value. Unknown members are ignored, as in etcd. The error names the member that is wrong.
+    /// Decodes the value, ignoring unknown members as etcd does. The error names the invalid member.
     fn from_json(value: &Value) -> Result<Self, String>;
 
-    /// The path of a member that [`from_json`](Json::from_json) would ignore.
+    /// Returns the path of a member that [`from_json`](Json::from_json) would ignore.
     fn unknown_member(_value: &Value) -> Option<String> {
         None
     }
 }
 
-/// One value of a field, on the wire.
+/// The wire encoding of a single field value.
 pub trait Item: Json + Default {
     fn put(&self, tag: u32, out: &mut impl BufMut);
 
@@ -42,7 +43,7 @@ pub trait Item: Json + Default {
 
     fn take(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken;
 
-    /// Adds what one occurrence of a repeated field holds. Numbers may come packed.
+    /// Appends the values in one occurrence of a repeated field. Numbers may be packed.
     fn take_more(
         all: &mut Vec<Self>,
         wire: WireType,
@@ -58,9 +59,9 @@ pub trait Item: Json + Default {
 
 pub type Taken = Result<(), DecodeError>;
 
-/// A field: one value, an optional one, or many.
+/// A singular, optional or repeated field.
 pub trait Field: Json {
-    /// Whether it has its default, and so is left out.
+    /// Whether the field has its default value and is therefore omitted.
     fn is_absent(&self) -> bool;
 
     fn write(&self, tag: u32, out: &mut impl BufMut);
@@ -70,7 +71,7 @@ pub trait Field: Json {
     fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken;
 }
 
-/// Makes a field of a single value, which is left out while it is the default.
+/// Implements a singular field that is omitted when it has its default value.
 macro_rules! plain_field {
     ($type:ty) => {
         impl $crate::field::Field for $type {
@@ -277,7 +278,7 @@ impl Json for Bytes {
     }
 
     fn from_json(value: &Value) -> Result<Self, String> {
-        // `base64` breaks its lines, and some clients take the alphabet for URLs.
+        // The `base64` command wraps lines, and some clients use the URL-safe alphabet.
         let letters = String::from_json(value)?.replace(['\r', '\n'], "");
         let decoded = BASE64.decode(letters.replace('-', "+").replace('_', "/"));
         Ok(decoded.map_err(|_| "expected base64")?.into())
@@ -292,7 +293,7 @@ pub fn names(member: &str, field: &str) -> bool {
     member.map(lower).eq(field.map(lower))
 }
 
-/// Declares enumerations. A number that is not listed is kept.
+/// Declares enumerations. Unknown values are preserved.
 macro_rules! enumerations {
     ($($(#[$doc:meta])* $name:ident { $($number:literal $variant:ident),+ })+) => {$(
         $(#[$doc])*
@@ -357,7 +358,7 @@ macro_rules! enumerations {
     )+};
 }
 
-/// Declares messages. Each field has its number, its name, its name in JSON where that differs, and its type.
+/// Declares messages. Each field lists its number, its name, its JSON name if different, and its type.
 macro_rules! messages {
     ($($(#[$doc:meta])* $name:ident { $($tag:literal $field:ident $($json:literal)?: $type:ty),* $(,)? })+) => {$(
         $(#[$doc])*

@@ -1,7 +1,7 @@
-//! etcd's interface v3 as data: its [messages], its [`Method`]s and its [`Error`]s.
+//! The types of etcd's v3 API: its [messages], [`Method`]s and [`Error`]s.
 //!
-//! Each message is declared once. The declaration gives its protobuf form ([`Message`]) and the form that etcd's JSON gateway
-//! uses ([`Json`]). A `oneof` is a set of optional fields, which is the same on the wire.
+//! Each message is declared once, which yields both its protobuf encoding ([`Message`]) and that of etcd's JSON gateway
+//! ([`Json`]). A `oneof` is represented as a set of optional fields, which has the same wire format.
 
 mod error;
 mod field;

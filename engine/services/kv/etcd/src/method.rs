@@ -1,21 +1,21 @@
-//! The methods: their names in gRPC, their paths in the gateway, and their messages.
+//! The API's methods, with their gRPC names, gateway paths and message types.
 
 use crate::{Json, Message, messages::*};
 use bytes::Bytes;
 use serde_json::Value;
 
-/// The number of messages that each side of a call sends.
+/// The streaming mode of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flow {
-    /// One each.
+    /// One request and one response.
     Unary,
-    /// One request, and many answers.
+    /// One request and a stream of responses.
     Answers,
-    /// Many each.
+    /// Streams in both directions.
     Duplex,
 }
 
-/// A method with the types of its messages, for clients.
+/// A method with its request and response types, for clients.
 #[derive(Debug)]
 pub struct Call<Q, A> {
     /// The method.
@@ -41,7 +41,7 @@ fn to_json<A: Message + Json + Default>(answer: Bytes) -> Option<Value> {
 
 macro_rules! methods {
     ($($service:literal { $($name:ident $call:ident $path:literal $flow:ident: $request:ty => $answer:ty;)+ })+) => {
-        /// A method of the interface.
+        /// An API method.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[allow(missing_docs, reason = "they have etcd's names")]
         pub enum Method {
@@ -55,19 +55,19 @@ macro_rules! methods {
         }
 
         impl Method {
-            /// All methods, in the order of their numbers.
+            /// All methods, in discriminant order.
             pub const ALL: &[Method] = &[$($(Method::$name,)+)+];
             /// The names of the gRPC services.
             pub const SERVICES: &[&str] = &[$($service,)+];
 
-            /// The method's path in gRPC, such as `/etcdserverpb.KV/Put`.
+            /// Returns the method's gRPC path, such as `/etcdserverpb.KV/Put`.
             pub const fn path(self) -> &'static str {
                 match self {
                     $($(Method::$name => concat!("/", $service, "/", stringify!($name)),)+)+
                 }
             }
 
-            /// The method that has this [path](Method::path).
+            /// Returns the method with this [path](Method::path).
             pub fn of_path(path: &str) -> Option<Method> {
                 match path {
                     $($(concat!("/", $service, "/", stringify!($name)) => Some(Method::$name),)+)+
@@ -75,7 +75,7 @@ macro_rules! methods {
                 }
             }
 
-            /// The method that has this path in the gateway, after `/v3/`.
+            /// Returns the method with this gateway path, relative to `/v3/`.
             pub fn of_gateway(path: &str) -> Option<Method> {
                 match path {
                     $($($path => Some(Method::$name),)+)+
@@ -86,21 +86,21 @@ macro_rules! methods {
                 }
             }
 
-            /// The number of messages that each side sends.
+            /// Returns the method's streaming mode.
             pub fn flow(self) -> Flow {
                 match self {
                     $($(Method::$name => Flow::$flow,)+)+
                 }
             }
 
-            /// Turns a request in JSON into protobuf. The error names the member that is wrong.
+            /// Converts a JSON request to protobuf. The error names the invalid member.
             pub fn request_of(self, json: &Value) -> Result<Bytes, String> {
                 match self {
                     $($(Method::$name => from_json::<$request>(json),)+)+
                 }
             }
 
-            /// Turns an answer in protobuf into JSON. `None` if it does not decode.
+            /// Converts a protobuf response to JSON. Returns `None` if it does not decode.
             pub fn answer_to_json(self, answer: Bytes) -> Option<Value> {
                 match self {
                     $($(Method::$name => to_json::<$answer>(answer),)+)+

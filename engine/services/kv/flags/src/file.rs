@@ -1,4 +1,4 @@
-//! Reads etcd's configuration file. Its keys are the names of flags, except in the two sections about TLS.
+//! Parses etcd's configuration file. Its keys are flag names, except in the two TLS sections.
 
 use super::{
     flags::{Flags, hint},
@@ -7,13 +7,13 @@ use super::{
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use std::collections::BTreeMap;
 
-/// The sections, and what the names of their flags begin with.
+/// The sections, each with the prefix of its flag names.
 const SECTIONS: [(&str, &str); 2] = [
     ("client-transport-security", ""),
     ("peer-transport-security", "peer-"),
 ];
 
-/// Reads the text of a file. `file` names it in messages.
+/// Parses a configuration file. `file` is its name in error messages.
 pub fn parse(text: &str, file: &str) -> Result<Flags, String> {
     let mut events = Vec::new();
     for event in Parser::new_from_str(text.trim_start_matches('\u{feff}')) {
@@ -76,7 +76,7 @@ impl<'a> Reader<'a> {
         format!("{}:{}: {why}", self.file, self.line)
     }
 
-    /// Reads the keys of the file, or those of a section whose flags begin with `prefix`.
+    /// Parses the top-level keys, or those of a section whose flags begin with `prefix`.
     fn mapping(&mut self, prefix: Option<&str>) -> Result<(), String> {
         loop {
             let key = match self.next() {

@@ -1,4 +1,4 @@
-//! Reads etcd's flags from the command line and the environment, as Go programs do.
+//! Parses etcd's flags from the command line and the environment, following Go's conventions.
 
 use super::{
     file,
@@ -7,39 +7,39 @@ use super::{
 use std::{collections::BTreeMap, time::Duration};
 
 const PREFIX: &str = "ETCD_";
-/// Variables of images and wrappers that are no flags, without the prefix.
+/// Variables set by container images and wrappers that are not flags, without the prefix.
 const FOREIGN: [&str; 3] = ["VERSION", "UNSUPPORTED_ARCH", "CONF_FILE"];
 
-/// A command line that was read.
+/// A parsed command line.
 #[derive(Debug)]
 pub enum Asked {
     /// `--help`
     Help,
     /// `--version`
     Version,
-    /// A node is to run.
+    /// Run a node with these flags.
     Run(Flags),
 }
 
-/// The flags that were given, each with a value of its type.
+/// The given flags, with type-checked values.
 #[derive(Clone, Debug, Default)]
 pub struct Flags {
     values: BTreeMap<&'static str, Value>,
-    /// Remarks on input that has no effect.
+    /// Warnings about input that has no effect.
     #[doc(hidden)]
     pub warnings: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
 struct Value {
-    /// Switches are `true` or `false`, and a time of zero is `0`.
+    /// The normalized value: `true` or `false` for a boolean, and `0` for a zero duration.
     text: String,
-    /// The flag, variable or line that gave it, for messages.
+    /// The flag, variable or line that set the value, for error messages.
     origin: String,
 }
 
 impl Asked {
-    /// Reads the words after the command, and the variables of the environment.
+    /// Parses the command's arguments and the environment variables.
     pub fn read(words: &[String], variables: &[(String, String)]) -> Result<Asked, String> {
         let (mut flags, mut words) = (Flags::default(), words.iter());
         while let Some(word) = words.next() {
@@ -81,8 +81,8 @@ impl Asked {
 }
 
 impl Flags {
-    /// The flags that count: those of the configuration file if there is one, or else these. `read` returns the text
-    /// of a file. Fails if one of the flags is refused.
+    /// Returns the effective flags: those of the configuration file if there is one, otherwise these. `read` returns a
+    /// file's text. Fails if a flag is unsupported.
     pub fn effective(&self, read: fn(&str) -> Result<String, String>) -> Result<Flags, String> {
         let flags = match self.text("config-file") {
             None => self.clone(),
@@ -117,21 +117,21 @@ impl Flags {
         }
     }
 
-    /// The names of the given flags that have no meaning here.
+    /// Returns the names of the given flags that are ignored.
     pub fn idle(&self) -> Vec<&'static str> {
         let flags = self.given().map(|(flag, _)| flag);
         let idle = flags.filter(|flag| matches!(flag.class, Class::Idle(_)));
         idle.map(|flag| flag.name).collect()
     }
 
-    /// A flag's value, unless it is missing or empty.
+    /// Returns a flag's value, unless it is missing or empty.
     pub fn text(&self, name: &str) -> Option<&str> {
         debug_assert!(Flag::named(name).is_some(), "unknown flag {name}");
         let text = &self.values.get(name)?.text;
         (!text.is_empty()).then_some(text)
     }
 
-    /// The parts of a value with commas.
+    /// Returns the items of a comma-separated value.
     pub fn list(&self, name: &str) -> Vec<&str> {
         let parts = self.text(name).unwrap_or_default().split(',');
         let parts = parts.map(str::trim);
@@ -148,7 +148,7 @@ impl Flags {
         self.text(name)?.parse().ok()
     }
 
-    /// A number that must be above zero.
+    /// Returns a flag's number, which must be positive.
     #[doc(hidden)]
     pub fn count(&self, name: &str) -> Result<Option<u64>, String> {
         match self.number(name) {
@@ -162,7 +162,7 @@ impl Flags {
         self.text(name).and_then(duration)
     }
 
-    /// A message about a flag's value, which names the place where it was given.
+    /// Formats an error about a flag's value, including where it was set.
     pub fn fault(&self, name: &str, why: &str) -> String {
         match self.values.get(name) {
             Some(Value { text, origin }) => format!("{origin} is `{text}`: {why}"),
@@ -170,7 +170,7 @@ impl Flags {
         }
     }
 
-    /// Checks a value's type, and keeps it. Of two values the later one counts.
+    /// Type-checks and stores a value, replacing any earlier one.
     #[doc(hidden)]
     pub fn set(&mut self, flag: &'static Flag, text: &str, origin: String) -> Result<(), String> {
         let checked = match flag.kind {
@@ -230,7 +230,7 @@ impl Flags {
     }
 }
 
-/// Kubernetes sets these for each service whose name begins with `etcd`.
+/// Whether this is a variable that Kubernetes sets for each service whose name begins with `etcd`.
 fn is_of_kubernetes(variable: &str) -> bool {
     variable.ends_with("_PORT")
         || variable.ends_with("_SERVICE_HOST")
@@ -249,7 +249,7 @@ fn no_flag(word: &str) -> String {
     }
 }
 
-/// The end of a message about an unknown name: the flag that may be meant, after `prefix`.
+/// Returns the suffix of an unknown-name error, which suggests a similar flag, written with `prefix`.
 pub fn hint(name: &str, prefix: &str) -> String {
     let name = name.to_ascii_lowercase().replace('_', "-");
     let experimental = Flag::named(&format!("experimental-{name}"));
@@ -269,7 +269,7 @@ fn switch(text: &str) -> Option<bool> {
     }
 }
 
-/// Reads one of Go's durations, unless it is negative: numbers with units, such as `1h30m` or `1.5s`.
+/// Parses a non-negative Go duration, such as `1h30m` or `1.5s`.
 pub fn duration(text: &str) -> Option<Duration> {
     let mut rest = text.strip_prefix('+').unwrap_or(text);
     if rest == "0" {

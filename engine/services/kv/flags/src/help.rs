@@ -1,9 +1,9 @@
-//! The answers to `--help` and `--version`.
+//! The output of `--help` and `--version`.
 
 use super::table::{Class, FLAGS, Kind};
 use std::fmt::Write;
 
-/// The version of etcd whose interface the node has.
+/// The etcd version whose API the node implements.
 const ETCD_VERSION: &str = "3.5.13";
 const WIDTH: usize = 116;
 
@@ -18,7 +18,7 @@ flag, use variables such as HOLDFAST_LIMITS__CONNECTIONS. An existing data direc
 regardless of the --initial-* flags.
 ";
 
-/// The answer to `--version`.
+/// Returns the output of `--version`.
 pub fn version() -> String {
     let own = env!("CARGO_PKG_VERSION");
     format!(
@@ -26,7 +26,7 @@ pub fn version() -> String {
     )
 }
 
-/// The answer to `--help`.
+/// Returns the output of `--help`.
 pub fn help() -> String {
     let mut text = format!("{USAGE}\nFlags [defaults]:\n");
     for flag in FLAGS {

@@ -1,5 +1,6 @@
-//! Parses etcd's flags, variables and configuration file for `engine etcd`; `README.md` is its manual. Errors are messages that name
-//! the flag, the variable or the line. The hidden modules serve the node, which makes its configuration of them.
+//! Parses etcd's flags, environment variables and configuration file for `engine etcd`; `README.md` is its manual.
+//! Errors are messages that name the flag, variable or line. The hidden modules are for the node, which builds its
+//! configuration from them.
 
 #[doc(hidden)]
 pub mod file;

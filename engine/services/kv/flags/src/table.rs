@@ -1,24 +1,24 @@
-//! All of etcd's flags, each in one class.
+//! All of etcd's flags, classified as supported, ignored or rejected.
 
 /// The type of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// `true` or `false`. On the command line it is true without a value.
+    /// `true` or `false`. On the command line, a flag without a value is true.
     Switch,
     Number,
-    /// A duration as Go writes it, such as `1h30m`.
+    /// A Go duration, such as `1h30m`.
     Time,
     Text,
 }
 
-/// The way a flag is treated.
+/// The level of support for a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
-    /// It has an effect, which the text describes.
+    /// Supported, with this help text.
     Taken(&'static str),
-    /// It is accepted, and has no effect for this reason.
+    /// Accepted but ignored, for this reason.
     Idle(&'static str),
-    /// It is refused for a reason, unless it is empty or has the value that asks for nothing.
+    /// Rejected for `reason`, unless the value is empty or equals `unless`.
     Refused {
         unless: &'static str,
         reason: &'static str,
@@ -38,7 +38,7 @@ impl Flag {
         FLAGS.iter().find(|flag| flag.name == name)
     }
 
-    /// The flag whose name is closest to `name`, with the number of edits between the two.
+    /// Returns the flag whose name is closest to `name`, and the edit distance.
     pub fn closest(name: &str) -> (&'static Flag, usize) {
         let distances = FLAGS
             .iter()
@@ -47,7 +47,7 @@ impl Flag {
         closest.expect("there are flags")
     }
 
-    /// The name of its variable in the environment.
+    /// Returns the name of the flag's environment variable.
     pub fn variable(&self) -> String {
         format!("ETCD_{}", self.name.to_ascii_uppercase().replace('-', "_"))
     }

@@ -29,7 +29,7 @@ impl Url {
         }
     }
 
-    /// The URLs of a flag, without repetitions.
+    /// Parses the URLs of a flag, removing duplicates.
     pub fn all(flags: &Flags, name: &str) -> Result<Vec<Url>, String> {
         let mut urls = Vec::new();
         for text in flags.list(name) {
@@ -41,7 +41,7 @@ impl Url {
         Ok(urls)
     }
 
-    /// The address to listen on.
+    /// Returns the address to listen on.
     fn socket(&self) -> Result<SocketAddr, String> {
         let local = self.address.strip_prefix("localhost:");
         let local = local.and_then(|port| Some((Ipv4Addr::LOCALHOST, port.parse().ok()?).into()));

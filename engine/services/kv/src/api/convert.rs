@@ -1,4 +1,4 @@
-//! Between the JSON of the interface and the store's own types.
+//! Conversions between the API's JSON types and the store's types.
 
 use super::types::{self, KeySet};
 use crate::{KeyRange, KeyValue, KvError, RangeResult};
@@ -36,7 +36,7 @@ pub(super) fn event(event: crate::Event) -> types::WatchEvent {
     }
 }
 
-/// The keys that a query's `key`, `prefix`, `start` and `end` name.
+/// Parses the `key`, `prefix`, `start` and `end` query parameters.
 pub(super) fn key_set(query: &mut Query) -> KeySet {
     let mut key = |name| query.bytes(name).map(types::Key);
     KeySet {
@@ -47,7 +47,7 @@ pub(super) fn key_set(query: &mut Query) -> KeySet {
     }
 }
 
-/// The range that a key set names, when it names one.
+/// Converts a key set to a range. Fails if it does not specify exactly one.
 pub(super) fn key_range(keys: KeySet) -> Result<KeyRange, Problem> {
     let bytes = |key: Option<types::Key>| key.map(|key| key.0);
     let (key, prefix) = (bytes(keys.key), bytes(keys.prefix));
@@ -72,7 +72,7 @@ pub(super) fn empty_key() -> Problem {
     Problem::bad_request(KvError::EmptyKey.to_string())
 }
 
-/// What a client is told when the store refuses.
+/// Converts a store error into a problem document.
 pub(super) fn to_problem(error: KvError) -> Problem {
     let detail = error.to_string();
     match error {

@@ -1,4 +1,4 @@
-//! Keeps the store within its bounds: compacts old versions, and refuses puts beyond the quota.
+//! Enforces the store's limits: compacts old versions, and rejects puts that exceed the quota.
 
 use crate::{Kv, KvCommand, KvSection, Put, Retention, Step, retention::STEP_CHANGES};
 use bytes::Bytes;
@@ -16,21 +16,21 @@ use std::{
     time::Duration,
 };
 
-/// The pause between two looks at a store that changes, and at one that does not.
+/// The check intervals for a busy store and for an idle one.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
 const QUIET_PAUSE: Duration = Duration::from_secs(1);
-/// Within so many bytes of the quota, each put looks at the store itself.
+/// Within this many bytes of the quota, each put checks the store's current size.
 const NEAR_BYTES: u64 = 64 << 20;
 
-/// Keeps the store of one node within its bounds. Clones share them.
+/// Enforces the limits of one node's store. Clones share the limits.
 #[derive(Clone)]
 pub struct Keeper {
     host: Host,
     replica: ReplicaHandle<Kv>,
     bounds: Arc<Mutex<KvSection>>,
-    /// The weight of the keys at the last look.
+    /// The size of the current keys at the last check.
     seen: Arc<AtomicU64>,
-    /// The revisions and old versions that a compaction would have had to look at then.
+    /// The number of revisions and old versions that a compaction would have scanned at the last check.
     uncompacted: Arc<AtomicU64>,
 }
 
@@ -52,7 +52,7 @@ impl Task for Compaction<'_> {
 }
 
 impl Keeper {
-    /// A keeper that does not [run](Keeper::run) yet.
+    /// Creates a keeper. Compaction starts with [run](Keeper::run).
     pub fn new(host: &Host, replica: ReplicaHandle<Kv>, bounds: KvSection) -> Keeper {
         Keeper {
             host: host.clone(),
@@ -63,17 +63,17 @@ impl Keeper {
         }
     }
 
-    /// The bounds that hold.
+    /// Returns the current limits.
     pub fn bounds(&self) -> KvSection {
         *self.bounds.lock().expect("no panic under this lock")
     }
 
-    /// Changes the bounds.
+    /// Sets the limits.
     pub fn set_bounds(&self, bounds: KvSection) {
         *self.bounds.lock().expect("no panic under this lock") = bounds;
     }
 
-    /// Watches the store, and compacts it while this node leads. Ends with the replica.
+    /// Monitors the store, and compacts it while this node is the leader. Runs until the replica stops.
     pub fn run(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let mut task = Compaction {
@@ -88,7 +88,7 @@ impl Keeper {
         })
     }
 
-    /// Returns true if it has compacted.
+    /// Checks the store and compacts it if due. Returns whether it compacted.
     async fn look(&self, retention: &mut Retention) -> Result<bool, RequestError> {
         let store = self.replica.read(Consistency::Stale).await?;
         self.seen.store(store.size().bytes, Ordering::Relaxed);
@@ -96,7 +96,7 @@ impl Keeper {
         self.uncompacted.store(uncompacted, Ordering::Relaxed);
         let now = Duration::from_nanos(self.host.now().as_nanos());
         let due = retention.due(&self.bounds(), &store, now);
-        // A state that is held makes every change copy what it shares.
+        // Holding a snapshot forces every write to copy the data that it shares.
         drop(store);
         let leads = self.replica.disk().standing().borrow().leads;
         let Some(revision) = due.filter(|_| leads) else {
@@ -108,7 +108,7 @@ impl Keeper {
         Ok(true)
     }
 
-    /// Compacts a long history in steps until `revision` is near, since all other commands wait for a compaction.
+    /// Compacts a long history in steps until `revision` is near, since a compaction blocks all other commands.
     pub(super) async fn approach(&self, revision: u64) -> Result<(), RequestError> {
         if self.uncompacted.load(Ordering::Relaxed) <= STEP_CHANGES as u64 {
             return Ok(());
@@ -116,7 +116,7 @@ impl Keeper {
         loop {
             let store = self.replica.read(Consistency::Stale).await?;
             let step = store.revision_freeing(u64::MAX, 0, STEP_CHANGES);
-            // Once the metadata is in use, a compaction only raises the floor.
+            // Once the metadata is in use, a compaction only advances the compaction revision.
             if store.metadata.is_used || step >= revision || revision > store.revision() {
                 return Ok(());
             }
@@ -126,7 +126,7 @@ impl Keeper {
         }
     }
 
-    /// Refuses a command that may add a key or make a value longer while the store is full.
+    /// Rejects a command that may add a key or grow a value while the store is full.
     pub(super) async fn admit(&self, command: &KvCommand) -> Result<(), Problem> {
         if !self.is_near_quota() {
             return Ok(());
@@ -136,19 +136,19 @@ impl Keeper {
         self.admit_puts(&puts).await
     }
 
-    /// Whether puts have to ask [`admit_puts`](Keeper::admit_puts).
+    /// Whether puts must be checked with [`admit_puts`](Keeper::admit_puts).
     pub(crate) fn is_near_quota(&self) -> bool {
         let quota = self.bounds().quota_bytes;
         quota > 0 && self.seen.load(Ordering::Relaxed) + NEAR_BYTES >= quota
     }
 
-    /// The same for keys and the lengths of their new values.
+    /// Rejects puts, given as keys and new value lengths, that would grow a full store.
     pub(crate) async fn admit_puts(&self, puts: &[(&Bytes, usize)]) -> Result<(), Problem> {
         let quota = self.bounds().quota_bytes;
         if puts.is_empty() {
             return Ok(());
         }
-        // A deletion that was acknowledged makes room at once, also at a node that is behind.
+        // An acknowledged deletion must free space immediately, even on a lagging node.
         for consistency in [Consistency::Stale, Consistency::Linearizable] {
             let store = self.replica.read(consistency).await.map_err(unread)?;
             let grows = |(key, len): &(&Bytes, usize)| {
@@ -163,7 +163,7 @@ impl Keeper {
     }
 }
 
-/// The puts of a command, in either branch.
+/// Returns the puts of a command, from both branches.
 fn puts_of(command: &KvCommand) -> Vec<&Put> {
     match command {
         KvCommand::Put(put) => vec![put],
@@ -179,7 +179,7 @@ fn puts_of(command: &KvCommand) -> Vec<&Put> {
     }
 }
 
-/// Says that the store is full, and what helps.
+/// Returns the error message for a full store, including the remedy.
 pub fn full(quota: u64) -> String {
     format!(
         "the key-value store has reached its quota of {} and cannot grow. Delete keys, or raise kv.quota_bytes on all \

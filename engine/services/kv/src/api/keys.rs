@@ -131,14 +131,14 @@ impl KvApi {
         }))
     }
 
-    /// The key that a path names.
+    /// Returns the validated key in the request path.
     fn key(&self, call: &Call<'_>) -> Result<Bytes, Problem> {
         let key = call.path.get("key");
         self.check_key(&key)?;
         Ok(key)
     }
 
-    /// Does `step` when all of `compare` hold: the store's revision then, and what came of it.
+    /// Executes `step` if all of `compare` hold. Returns the store's revision and the step's outcome.
     async fn when(
         &self,
         session: Option<Session>,
@@ -165,7 +165,7 @@ impl KvApi {
         Ok((revision, step))
     }
 
-    /// Replicates a command; its outcome, unless the store refused it.
+    /// Replicates a command and returns its outcome, or an error if the store rejected it.
     pub(super) async fn carry_out(
         &self,
         session: Option<Session>,
@@ -186,14 +186,14 @@ impl KvApi {
     }
 }
 
-/// What every command's request may say beside the command: `prev_kv`, and a session's ticket.
+/// Parses the options common to all commands: `prev_kv` and the session ticket.
 fn command_options(mut query: Query, head: &Parts) -> Result<(bool, Option<Session>), Problem> {
     let return_previous = query.switch("prev_kv")?;
     query.finish()?;
     Ok((return_previous, session(&head.headers)?))
 }
 
-/// The outcome of another command than the one that was given: the session's ticket was used for two.
+/// Returns the error for a mismatched outcome, which means that a session ticket was reused for a different command.
 pub(super) fn unexpected(outcome: &dyn std::fmt::Debug) -> Problem {
     tracing::debug!(?outcome, "outcome belongs to a different command");
     Problem::new(
@@ -209,8 +209,8 @@ pub(super) fn precondition_failed() -> Problem {
     )
 }
 
-/// What `If-Match` and `If-None-Match` ask of a key, as conditions of a transaction. A key's entity tag is the revision
-/// of its last change, and one that is not there has revision 0.
+/// Converts `If-Match` and `If-None-Match` into transaction conditions. A key's entity tag is its last modified
+/// revision; a missing key has revision 0.
 fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem> {
     let asked = Conditions::of(headers)?;
     let compare = |comparison, revision| Compare {
@@ -218,7 +218,7 @@ fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem>
         comparison,
         with: CompareWith::ModRevision(revision),
     };
-    // What is no tag of a key's is none that any key has.
+    // A tag that is not a valid revision matches no key.
     let revisions = |tags: &[EntityTag]| {
         let revisions = tags.iter().filter_map(EntityTag::version);
         revisions
@@ -234,7 +234,7 @@ fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem>
             match (revisions.first(), revisions.len()) {
                 (Some(revision), 1) => all.push(compare(Comparison::Equal, *revision)),
                 (None, _) => return Err(precondition_failed()),
-                // All conditions of a transaction must hold; there is none for "one of these".
+                // All conditions of a transaction must hold, so "one of these" cannot be expressed.
                 _ => return Err(Problem::bad_request("If-Match accepts only one ETag")),
             }
         }
@@ -243,7 +243,7 @@ fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem>
         None => {}
         Some(Tags::Any) => all.push(compare(Comparison::Equal, 0)),
         Some(Tags::These(mut tags)) => {
-            // A weak tag means the same version (RFC 9110, §13.1.2).
+            // `If-None-Match` uses weak comparison (RFC 9110, §13.1.2).
             tags.iter_mut().for_each(|tag| tag.is_weak = false);
             let revisions = revisions(&tags).into_iter();
             all.extend(revisions.map(|revision| compare(Comparison::NotEqual, revision)));

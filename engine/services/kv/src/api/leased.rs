@@ -1,4 +1,4 @@
-//! A put with a lease in the REST interface.
+//! Puts with a lease in the REST API.
 
 use super::{
     KvApi,
@@ -18,7 +18,7 @@ use holdfast_api::{Problem, table::Call};
 use holdfast_etcd::{Message, messages as etcd};
 use holdfast_replica::Session;
 
-/// The same condition on a key's last change, in etcd's form.
+/// Converts a condition on a key's last modified revision to etcd's form.
 fn condition(compare: &Compare) -> etcd::Compare {
     let CompareWith::ModRevision(revision) = compare.with else {
         unreachable!("headers compare only revisions");
@@ -38,7 +38,7 @@ fn condition(compare: &Compare) -> etcd::Compare {
 }
 
 impl KvApi {
-    /// Returns the revision of the put, and what was there before if that was asked for.
+    /// Puts a key with a lease. Returns the revision of the put, and the previous pair if requested.
     pub(super) fn put_leased<'a>(
         &'a self,
         call: &Call<'a>,

@@ -1,4 +1,4 @@
-//! Leases and locks in the REST interface. They are those of etcd's.
+//! Leases and locks in the REST API. They are shared with the etcd API.
 
 use super::types::Key;
 use crate::etcd::{Etcd, serve::Caller};
@@ -16,10 +16,10 @@ use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The most leases in one page.
+/// The maximum number of leases per page.
 const PAGE: usize = 1_000;
 
-/// Their paths.
+/// The lease and lock routes.
 pub(super) const PATHS: &[Path] = typed_paths!("leases":
     Leases, Grant;
     Show, Revoke;
@@ -31,7 +31,7 @@ pub(super) const PATHS: &[Path] = typed_paths!("leases":
 /// The problem kinds of any operation here, in addition to those of the replica.
 const OWN: &[P] = &[P::NotFound, P::QuotaReached, P::OutcomeUnknown];
 
-/// Reads the id of a lease: up to 16 hexadecimal digits, as etcdctl writes it.
+/// Parses a lease ID: up to 16 hexadecimal digits, as etcdctl prints it.
 pub(super) fn lease_id(text: &str) -> Result<i64, Problem> {
     let is_plain = text.bytes().all(|letter| letter.is_ascii_hexdigit());
     let id = u64::from_str_radix(text, 16).ok();
@@ -68,7 +68,7 @@ fn parts<'a>(asked: &RequestContext<'a>) -> (&'a Etcd, Caller) {
     (etcd, Caller::of_identity(asked.identity.clone()))
 }
 
-/// Reads a time such as `30s`. A number alone counts seconds.
+/// Parses a duration such as `30s`. A bare number means seconds.
 fn time(name: &str, text: &str) -> Result<std::time::Duration, Problem> {
     let seconds = text.parse().map(std::time::Duration::from_secs);
     let time = seconds.or_else(|_| units::parse_duration(text));
@@ -165,7 +165,8 @@ impl Position for LeasePosition {
     const LIST: u8 = 31;
 }
 
-/// Declares a change. None takes an `Idempotency-Key`: asked twice, each leaves at most a lease that expires.
+/// Declares a write operation. None takes an `Idempotency-Key`: a duplicate request at worst leaves an extra lease,
+/// which expires.
 const fn change<T: Typed>(
     method: Method,
     id: &'static str,

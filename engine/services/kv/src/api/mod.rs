@@ -1,4 +1,4 @@
-//! The operations for clients: keys, ranges, transactions, watches, leases and locks.
+//! Client operations: keys, ranges, transactions, watches, leases and locks.
 
 mod convert;
 mod keeper;
@@ -27,17 +27,17 @@ use watch::Watches;
 /// Limits on keys, commands and range reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KvLimits {
-    /// Bytes of a key.
+    /// The maximum size of a key, in bytes.
     pub key_bytes: u64,
-    /// Bytes of a command as it stands in the log.
+    /// The maximum size of an encoded command, in bytes.
     pub command_bytes: u64,
-    /// Pairs of one answer to a range read.
+    /// The maximum number of pairs in a range response.
     pub range_keys: usize,
-    /// Bytes of keys and values of one answer to a range read.
+    /// The maximum bytes of keys and values in a range response.
     pub range_bytes: u64,
 }
 
-/// The state behind the service's operations.
+/// The state shared by the service's handlers.
 pub struct KvApi {
     backend: Arc<Backend>,
     replica: ReplicaHandle<Kv>,
@@ -46,13 +46,13 @@ pub struct KvApi {
     keeper: Option<Keeper>,
 }
 
-/// The state behind the service's operations.
+/// Returns the state shared by the service's handlers.
 fn kv<'a>(call: &Call<'a>) -> &'a KvApi {
     call.parts.get().expect("the node brings its store")
 }
 
-/// Refuses (403) a client that lacks `scope` for any of these keys. Every operation asks: the dispatcher lets a client in that has
-/// the scope for some prefix.
+/// Rejects (403) a client that lacks `scope` for any of these keys. Every operation must call this, because the
+/// dispatcher admits a client that has the scope for any prefix.
 fn check_scope(call: &Call<'_>, scope: Scope, keys: &KeyRange) -> Result<(), Problem> {
     let identity = call.identity.as_ref();
     identity.map_or(Ok(()), |identity| {
@@ -60,7 +60,7 @@ fn check_scope(call: &Call<'_>, scope: Scope, keys: &KeyRange) -> Result<(), Pro
     })
 }
 
-/// The same for a change. If its answer `tells` what was there, the client must be allowed to read that.
+/// Checks the scope for a write. If the response includes previous values (`tells`), the client also needs read access.
 fn check_change(call: &Call<'_>, keys: &KeyRange, tells: bool) -> Result<(), Problem> {
     check_scope(call, Scope::KV_WRITE, keys)?;
     match tells {
@@ -70,7 +70,7 @@ fn check_change(call: &Call<'_>, keys: &KeyRange, tells: bool) -> Result<(), Pro
 }
 
 impl KvApi {
-    /// Answers from the store of this replica.
+    /// Creates the API for this replica's store.
     pub fn new(backend: Arc<Backend>, replica: ReplicaHandle<Kv>, limits: KvLimits) -> KvApi {
         let watches = Watches::start(&backend.host, &backend.listeners, replica.clone());
         KvApi {
@@ -82,14 +82,14 @@ impl KvApi {
         }
     }
 
-    /// The same, within the quota of `keeper`.
+    /// Enforces the quota of `keeper`.
     #[must_use]
     pub fn kept_by(mut self, keeper: Keeper) -> KvApi {
         self.keeper = Some(keeper);
         self
     }
 
-    /// A snapshot of the store with the given consistency.
+    /// Returns a snapshot of the store with the given consistency.
     async fn read(&self, consistency: Consistency) -> Result<Kv, Problem> {
         self.replica.read(consistency.into()).await.map_err(unread)
     }

@@ -16,12 +16,12 @@ use holdfast_planted::planted;
 use http::{Response, header};
 use serde::{Deserialize, Serialize};
 
-/// Where a page of a range begins.
+/// The start of a page of a range.
 #[derive(Debug, Serialize, Deserialize)]
 struct RangePosition {
     /// The revision of all pages.
     revision: u64,
-    /// The last key of the page before.
+    /// The last key of the previous page.
     after: Bytes,
 }
 
@@ -30,7 +30,8 @@ impl Position for RangePosition {
 }
 
 impl RangePosition {
-    /// What is left of `keys`, and at which revision. A query that names others than the page before is another list.
+    /// Returns the rest of `keys`, and the revision to read at. Rejects a cursor that belongs to a different range or
+    /// revision.
     fn rest_of(
         self,
         keys: &KeyRange,
@@ -41,7 +42,7 @@ impl RangePosition {
         if !is_within || asked.is_some_and(|asked| asked != self.revision) {
             return Err(invalid_cursor());
         }
-        // The least key that is greater.
+        // The smallest key after the last one.
         let start = Bytes::from([&self.after[..], b"\0"].concat());
         let rest = match keys.end() {
             Some(end) => KeyRange::between(start, end.clone()),
@@ -52,14 +53,14 @@ impl RangePosition {
 }
 
 impl KvApi {
-    /// The keys that a query names.
+    /// Parses and validates the key range of a query.
     fn keys(&self, query: &mut Query) -> Result<KeyRange, Problem> {
         let keys = convert::key_range(convert::key_set(query))?;
         self.check_range(&keys)?;
         Ok(keys)
     }
 
-    /// Reads many keys.
+    /// Reads a range of keys.
     pub(super) async fn read_range(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let mut query = Query::parse(call.head.uri.query())?;
         let keys = self.keys(&mut query)?;
@@ -80,11 +81,12 @@ impl KvApi {
             Some(from) => from.rest_of(&keys, revision)?,
         };
         let store = self.read(consistency).await?;
-        // All pages tell the revision of the first, or who watches from there on would miss what came between them.
+        // Every page reports the first page's revision; otherwise a watch started from it would miss changes made
+        // between pages.
         let now = first_at.unwrap_or(store.revision());
         let revision =
             revision.filter(|_| first_at.is_none() || !planted!(store.mutant, PageOfNow));
-        // It may have to look at every key of the store, of which there may be many: not where others wait.
+        // The read may scan the whole store, so run it on a blocking thread.
         let found = self
             .backend
             .host
@@ -93,7 +95,7 @@ impl KvApi {
             .map_err(convert::to_problem)?;
         let mut reply = convert::range(found, now);
         if count_only {
-            // No pairs were asked for; what can have been cut short is the counting.
+            // No pairs were requested, so only the count can have been truncated.
             reply.more = reply.count >= MAX_COUNTED;
         }
         if keys_only {
@@ -101,7 +103,7 @@ impl KvApi {
                 pair.value = None;
             }
         }
-        // A page may end before its first pair, when that is larger than all of them may be.
+        // A page can be empty if its first pair alone exceeds the byte limit.
         if let Some(last) = reply.kvs.last().filter(|_| reply.more) {
             let position = RangePosition {
                 revision: revision.unwrap_or(now),
@@ -117,7 +119,7 @@ impl KvApi {
         Ok(response)
     }
 
-    /// Deletes many keys.
+    /// Deletes a range of keys.
     pub(super) async fn delete_range(
         &self,
         call: Call<'_>,
@@ -146,14 +148,14 @@ impl KvApi {
         }
     }
 
-    /// Forgets what was before a revision.
+    /// Compacts history up to a revision.
     pub(super) async fn compact(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         Query::parse(call.head.uri.query())?.finish()?;
         check_scope(&call, Scope::KV_WRITE, &KeyRange::all())?;
         let session = session(&call.head.headers)?;
         let CompactRequest { revision } = call.json().await?;
         if let Some(keeper) = &self.keeper {
-            // What stops the steps stops the compaction itself, which then tells why.
+            // An error here also fails the final compaction, which reports it.
             let _ = keeper.approach(revision).await;
         }
         match self
@@ -171,7 +173,7 @@ impl KvApi {
         }
     }
 
-    /// How many pairs an answer may have when `limit` are asked for; 0 asks for as many as are allowed.
+    /// Returns the maximum number of pairs in a response for the requested `limit`; 0 means the node's limit.
     pub(super) fn most_keys(&self, limit: u64) -> usize {
         let most = self.limits.range_keys;
         match limit {
@@ -180,7 +182,8 @@ impl KvApi {
         }
     }
 
-    /// A range's ends may be one byte longer than a key: the successor of the longest.
+    /// Checks the size of a range's bounds. A bound may be one byte longer than a key, to allow the successor of the
+    /// longest key.
     pub(super) fn check_range(&self, keys: &KeyRange) -> Result<(), Problem> {
         let longest = keys.start().len().max(keys.end().map_or(0, Bytes::len));
         check_size("a range bound", longest, self.limits.key_bytes + 1)

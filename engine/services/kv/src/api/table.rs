@@ -1,4 +1,4 @@
-//! The key-value store's part of the table.
+//! The key-value store's routes.
 
 use super::types::{
     CompactReply, CompactRequest, DeleteReply, GetReply, PutReply, RangeReply, TxnReply,
@@ -132,7 +132,7 @@ const LAST_EVENT_ID: Parameter = Parameter::header(
     "The ID of the last event received. The watch resumes after it (WHATWG HTML, §9.2).",
 );
 
-/// Why a read may have no answer.
+/// The problem kinds of a read.
 const READ: &[P] = &[
     P::NoLeader,
     P::Overloaded,
@@ -140,7 +140,7 @@ const READ: &[P] = &[
     P::ReadTimeout,
     P::TooLarge,
 ];
-/// Why a command may not be carried out, or not be known to have been.
+/// The problem kinds of a command that failed or whose outcome is unknown.
 const COMMAND: &[P] = &[
     P::NoLeader,
     P::Overloaded,
@@ -154,7 +154,7 @@ const COMMAND: &[P] = &[
 ];
 /// The problem kinds of a put when the store is full.
 const QUOTA: &[P] = &[P::QuotaReached, P::ReadTimeout];
-/// What may be wrong with a revision.
+/// The problem kinds of an unavailable revision.
 const PAST: &[P] = &[P::Compacted, P::FutureRevision];
 
 const ETAG: (&str, &str) = (

@@ -15,14 +15,14 @@ use holdfast_api::{
 };
 use http::Response;
 
-/// Refuses (403) a client that may not do all that either branch does, or may not know what a comparison tells.
+/// Rejects (403) a client that lacks the scope for any comparison, or for any operation in either branch.
 fn check_scopes(call: &Call<'_>, txn: &Txn) -> Result<(), Problem> {
     for compare in &txn.compare {
         let key = KeyRange::key(compare.key.clone());
         let read = check_scope(call, Scope::KV_READ, &key);
         match compare.with {
             CompareWith::Value(_) => read?,
-            // A put tells revisions, too.
+            // A put also reveals revisions, so the write scope suffices.
             _ => read.or_else(|_| check_scope(call, Scope::KV_WRITE, &key))?,
         }
     }
@@ -35,7 +35,7 @@ fn check_scopes(call: &Call<'_>, txn: &Txn) -> Result<(), Problem> {
 }
 
 impl KvApi {
-    /// A transaction.
+    /// Executes a transaction.
     pub(super) async fn txn(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         Query::parse(call.head.uri.query())?.finish()?;
         let session = session(&call.head.headers)?;

@@ -1,5 +1,5 @@
-//! Requests and replies. Keys are any bytes and are written as they stand in a URL: percent-encoded, with unreserved
-//! characters and `/` as they are. Values are any bytes, in base64.
+//! Requests and replies. Keys are arbitrary bytes, percent-encoded as in a URL, except for unreserved characters and
+//! `/`. Values are arbitrary bytes, in base64.
 
 use bytes::Bytes;
 use holdfast_api::{Value, percent_decode, percent_encode};
@@ -7,7 +7,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{borrow::Cow, fmt};
 
-/// A key, in JSON percent-encoded.
+/// A key, percent-encoded in JSON.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Key(pub Bytes);
 
@@ -258,7 +258,7 @@ pub struct KeySet {
 }
 
 impl KeySet {
-    /// One key.
+    /// Selects one key.
     pub fn one(key: impl Into<Key>) -> Self {
         KeySet {
             key: Some(key.into()),
@@ -266,7 +266,7 @@ impl KeySet {
         }
     }
 
-    /// All keys that begin with `prefix`.
+    /// Selects all keys that begin with `prefix`.
     pub fn prefix(prefix: impl Into<Key>) -> Self {
         KeySet {
             prefix: Some(prefix.into()),

@@ -1,7 +1,7 @@
-//! Watches: a revision's changes as a line of JSON each, for as long as the client listens.
+//! Watches: streams each revision's changes as a line of JSON until the client disconnects.
 //!
-//! A watcher keeps no queue of events: it remembers the revision to go on from, and reads what came after out of the
-//! store, which keeps every change down to the last compaction. What waits for a slow client is a few encoded pieces.
+//! A watcher has no event queue: it tracks the next revision and reads the changes from the store, which keeps all of
+//! them since the last compaction. Only a few encoded chunks are buffered for a slow client.
 
 use super::{KvApi, check_scope, convert, types::WatchLine};
 use crate::{Events, KeyRange, Kv, KvError};
@@ -27,20 +27,20 @@ use std::{
 };
 use tokio::sync::{mpsc, watch};
 
-/// Most encoded pieces that wait for a slow client; until there is room nothing more is read for it.
+/// The maximum number of encoded chunks buffered for a slow client. Reading pauses while the buffer is full.
 const PIECES: usize = 4;
-/// Bytes above which lines are sent, and the most that are sent at once.
+/// The buffered size at which lines are flushed, and the maximum size of a chunk.
 const PIECE_BYTES: usize = 64 << 10;
-/// About how many events are read out of the store at once.
+/// The approximate number of events per read from the store.
 const EVENTS: usize = 256;
-/// A quiet watch ends when its node has known no leader for so long. An election takes less.
+/// An idle watch ends after its node has had no leader for this long. An election takes less time.
 const LEADERLESS: Duration = Duration::from_secs(4);
 
-/// The newest state of the store, shared by all watches of a node; `None` until the first watch begins.
+/// The latest state of the store, shared by all of a node's watches; `None` until the first watch starts.
 pub(super) struct Watches(watch::Receiver<Option<Kv>>);
 
 impl Watches {
-    /// Begins to follow the replica, as long as anybody listens.
+    /// Spawns the task that follows the replica while watches are open.
     pub fn start(host: &Host, listeners: &Listeners, replica: ReplicaHandle<Kv>) -> Self {
         let (states, state) = watch::channel(None);
         host.spawn("watch-follow", follow(replica, states, listeners.counter()));
@@ -48,7 +48,7 @@ impl Watches {
     }
 }
 
-/// Hands each applied state to the watchers, while there are any: one read for all of them. Ends with the replica.
+/// Publishes each applied state while there are watchers, with one read for all of them. Runs until the replica stops.
 async fn follow(
     replica: ReplicaHandle<Kv>,
     states: watch::Sender<Option<Kv>>,
@@ -56,12 +56,12 @@ async fn follow(
 ) {
     let mut applied = replica.applied();
     while applied.changed().await.is_ok() {
-        // The API has gone.
+        // The API was dropped.
         if states.is_closed() {
             return;
         }
         if open.load(Ordering::Relaxed) == 0 {
-            // An old state that is held makes every change copy what it shares.
+            // Holding an old snapshot forces every write to copy the data that it shares.
             states.send_if_modified(|state| state.take().is_some());
             continue;
         }
@@ -70,14 +70,14 @@ async fn follow(
                 states.send_replace(Some(state));
             }
             Err(holdfast_replica::RequestError::Stopped) => return,
-            // Too many requests wait; what is applied next, or a watch's sign of life, makes up for it.
+            // The replica is overloaded; watches catch up at the next applied state or progress notification.
             Err(error) => tracing::debug!(%error, "failed to notify watches of an applied state"),
         }
     }
 }
 
 impl KvApi {
-    /// Begins a watch.
+    /// Starts a watch.
     pub(super) async fn watch(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let head = call.head;
         let mut query = Query::parse(head.uri.query())?;
@@ -87,12 +87,12 @@ impl KvApi {
         let from = query.number("from_revision")?;
         query.finish()?;
         let format = Format::asked_for(&head.headers);
-        // Who reconnects says both: where it once began, and how far it has come.
+        // A reconnecting client sends both its original start revision and its last event ID.
         let seen = last_event_id::<u64>(&head.headers)?;
         let from = from.max(seen.map(|seen| seen.saturating_add(1)));
         let listener = self.backend.listeners.admit()?;
-        // Without a beginning, "now" must come after everything that was acknowledged. With one, any state will do:
-        // this node will come to it.
+        // Without a start revision, the watch must begin after all acknowledged writes. With one, a stale read
+        // suffices, because this node will catch up.
         let consistency = match from {
             None => Consistency::Linearizable,
             Some(_) => Consistency::Stale,
@@ -101,7 +101,7 @@ impl KvApi {
         state.mark_unchanged();
         let store = self.read(consistency).await?;
         let next = from.unwrap_or(store.revision() + 1);
-        // Zero, like one, is before everything.
+        // Revision 0, like 1, means the start of history.
         let next = next.max(1);
         if next < store.compact_revision() {
             return Err(convert::to_problem(KvError::Compacted {
@@ -136,7 +136,7 @@ impl KvApi {
     }
 }
 
-/// How lines are written.
+/// The output format of a watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Format {
     /// A JSON document and a newline.
@@ -166,7 +166,7 @@ impl Format {
             out.push(b'\n');
             return;
         }
-        // Where the client would go on: only what has been told counts.
+        // The client resumes from the ID, so set it only for revisions that have been sent.
         let id = match line {
             WatchLine::Events { revision, .. } | WatchLine::Progress { revision } => {
                 Some(revision.to_string())
@@ -183,35 +183,35 @@ impl Format {
     }
 }
 
-/// One watch: reads on from `next` whenever the state moves, and writes what it finds.
+/// A single watch, which sends the events from `next` onward whenever the state changes.
 struct Watcher {
     host: Host,
     replica: ReplicaHandle<Kv>,
     metrics: Arc<Metrics>,
     keys: KeyRange,
-    /// The revision to go on from.
+    /// The next revision to read.
     next: u64,
-    /// Everything up to this revision was told, as far as it is watched.
+    /// The revision up to which all watched events have been sent.
     told: u64,
-    /// The first of the looks in a row at which the node knew no leader.
+    /// The time of the first of the consecutive checks that found no leader.
     leaderless_since: Option<Moment>,
     format: Format,
     pieces: mpsc::Sender<Bytes>,
-    /// When something was sent last.
+    /// The time of the last send.
     sent_at: Moment,
     state: watch::Receiver<Option<Kv>>,
     closing: watch::Receiver<bool>,
     progress: Duration,
-    /// How long the client may take nothing.
+    /// The maximum time to wait for the client to accept data.
     write_timeout: Duration,
     _listener: Listener,
 }
 
-/// Why a watch ends.
+/// The reason a watch ends.
 enum End {
-    /// The client has gone: nobody is told.
+    /// The client disconnected, so nothing more is sent.
     Gone,
-    /// The client is told with a last line.
+    /// The client is sent this final line.
     Told(WatchLine),
 }
 
@@ -229,20 +229,20 @@ impl End {
     }
 }
 
-/// What a watcher waits for.
+/// An event that wakes a watcher.
 enum Moved {
-    /// There is a newer state.
+    /// A newer state is available.
     To(Kv),
-    /// The client has been told nothing for long.
+    /// Nothing was sent for a whole progress interval.
     Quiet,
-    /// The node is to stop.
+    /// The node is shutting down.
     Stopping,
 }
 
 impl Watcher {
     async fn run(mut self, store: Kv) {
         if let Err(End::Told(line)) = self.tell(store).await {
-            // It may have gone meanwhile.
+            // The client may have disconnected.
             let _ = self.send(&line).await;
         }
     }
@@ -267,7 +267,7 @@ impl Watcher {
                     self.send(&WatchLine::Progress { revision }).await?;
                 }
                 Moved::Stopping => {
-                    // What was acknowledged before the node was told to stop is still told.
+                    // Deliver the changes that were acknowledged before shutdown began.
                     self.look().await?;
                     return Err(End::closing("the node is stopping"));
                 }
@@ -280,7 +280,7 @@ impl Watcher {
             self.pieces.closed(),
             self.closing.wait_for(|closing| *closing),
         );
-        // A store that is busy with other keys moves all the time, and its client hears nothing of that.
+        // Measure from the last send, since writes to other keys change the state without producing events.
         let quiet = self.host.now().since(self.sent_at);
         let Some(left) = self.progress.checked_sub(quiet) else {
             return Ok(Moved::Quiet);
@@ -293,12 +293,12 @@ impl Watcher {
             First::Other(Ok(Err(_))) => return Err(End::closing("the replica has stopped")),
             First::Other(Ok(Ok(()))) => {}
         }
-        // Dropped between two watches: there is a newer one.
+        // The state was dropped while no watch was open; a newer one exists.
         let state = self.state.borrow_and_update().clone();
         Ok(state.map_or(Moved::Quiet, Moved::To))
     }
 
-    /// Ends the watch if this node hears of no changes any more, because it is cut off or was removed.
+    /// Ends the watch if this node no longer receives changes, because it is partitioned or was removed.
     fn check_leader(&mut self) -> Result<(), End> {
         if self.replica.disk().standing().borrow().leader.is_some() {
             self.leaderless_since = None;
@@ -313,7 +313,7 @@ impl Watcher {
         }
     }
 
-    /// Tells what this node's state has beyond what was told.
+    /// Reads the local state and sends any new events.
     async fn look(&mut self) -> Result<(), End> {
         let read = self.replica.read(holdfast_replica::Consistency::Stale);
         match read.await {
@@ -321,12 +321,12 @@ impl Watcher {
             Err(holdfast_replica::RequestError::Stopped) => {
                 Err(End::closing("the replica has stopped"))
             }
-            // Too many requests wait: then a later look does it.
+            // The replica is overloaded; a later read catches up.
             Err(_) => Ok(()),
         }
     }
 
-    /// The next page of events. Files are read where that holds up nobody else.
+    /// Returns the next page of events. File reads run on a blocking thread.
     async fn events(&self, store: &Kv) -> Result<Events, KvError> {
         if !store.is_in_file(self.next) {
             return store.events(&self.keys, self.next, EVENTS);
@@ -338,7 +338,7 @@ impl Watcher {
         read.await
     }
 
-    /// Tells everything that `store` knows and the client does not.
+    /// Sends all events in `store` that the client has not received.
     async fn catch_up(&mut self, store: Kv) -> Result<(), End> {
         let mut piece = Vec::new();
         while self.next <= store.revision() {
@@ -373,8 +373,8 @@ impl Watcher {
         self.send_piece(piece).await
     }
 
-    /// Sends bytes on, as fast as the client takes them. One that takes nothing for long has gone, whatever its
-    /// connection says: what waits here holds a whole state of the store.
+    /// Sends bytes at the client's pace. A client that stalls past the write timeout is treated as disconnected,
+    /// because a blocked watcher pins a whole snapshot of the store.
     async fn send_piece(&mut self, piece: Vec<u8>) -> Result<(), End> {
         let mut piece = Bytes::from(piece);
         while !piece.is_empty() {

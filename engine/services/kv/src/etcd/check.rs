@@ -1,11 +1,11 @@
-//! Checks of requests that need no store: their form, and the rights that they need.
+//! Request checks that need no store: well-formedness and required permissions.
 
 use crate::KeyRange;
 use bytes::Bytes;
 use holdfast_etcd::{Code, Error, messages::*};
 use std::collections::BTreeSet;
 
-/// The keys that etcd's pair of a key and an end names.
+/// Converts etcd's `key` and `range_end` to a key range.
 pub fn span(key: &Bytes, end: &Bytes) -> KeyRange {
     match &end[..] {
         [] => KeyRange::key(key.clone()),
@@ -14,7 +14,7 @@ pub fn span(key: &Bytes, end: &Bytes) -> KeyRange {
     }
 }
 
-/// A request on keys, by itself or as a step of a transaction.
+/// A key-value request, standalone or as a step of a transaction.
 #[derive(Clone, Copy)]
 pub enum Op<'a> {
     Range(&'a RangeRequest),
@@ -32,7 +32,8 @@ pub fn op(step: &RequestOp) -> Result<Op<'_>, Error> {
     found.ok_or(Error::KEY_NOT_FOUND)
 }
 
-/// Rejects a step with several requests, of which [`op`] would take one. It runs only before the log, which may hold such steps.
+/// Rejects a step with several requests, of which [`op`] would pick only one. Runs only before proposing, because the
+/// log may already contain such steps.
 pub fn check_one_request_per_step(txn: &TxnRequest) -> Result<(), Error> {
     for step in txn.success.iter().chain(&txn.failure) {
         let requests = [
@@ -53,26 +54,26 @@ pub fn check_one_request_per_step(txn: &TxnRequest) -> Result<(), Error> {
     Ok(())
 }
 
-/// The steps of both branches.
+/// Returns the steps of both branches.
 fn steps(txn: &TxnRequest) -> impl Iterator<Item = Op<'_>> {
     let all = txn.success.iter().chain(&txn.failure);
     all.filter_map(|step| op(step).ok())
 }
 
-/// A right that a request needs.
+/// A permission that a request requires.
 #[derive(Clone, Copy)]
 pub enum Need<'a> {
     Read(&'a Bytes, &'a Bytes),
     Write(&'a Bytes, &'a Bytes),
-    /// The right to write all keys of this lease.
+    /// Write permission on all keys attached to this lease.
     Lease(i64),
 }
 
-/// The end of a range of one key.
+/// The `range_end` that selects a single key.
 pub static SINGLE: Bytes = Bytes::new();
 
 impl<'a> Op<'a> {
-    /// Whether it looks at one key only.
+    /// Whether the request accesses a single key.
     pub fn is_single(&self) -> bool {
         match self {
             Op::Range(range) => range.range_end.is_empty(),
@@ -82,7 +83,7 @@ impl<'a> Op<'a> {
         }
     }
 
-    /// Whether `is_so` holds for every range, put and deletion in it, in any branch.
+    /// Whether `is_so` holds for every range, put and delete in the request, in all branches.
     pub fn all(self, is_so: &mut impl FnMut(Op<'a>) -> bool) -> bool {
         match self {
             Op::Txn(txn) => steps(txn).all(|step| step.all(is_so)),
@@ -90,7 +91,7 @@ impl<'a> Op<'a> {
         }
     }
 
-    /// Asks `allow` for each right that it needs, in any branch.
+    /// Calls `allow` for each permission that the request requires, in all branches.
     pub fn needs(self, allow: &mut impl FnMut(Need<'_>) -> Result<(), Error>) -> Result<(), Error> {
         let (key, end, tells) = match self {
             Op::Range(range) => return allow(Need::Read(&range.key, &range.range_end)),
@@ -115,7 +116,7 @@ impl<'a> Op<'a> {
         }
     }
 
-    /// Refuses a request that is malformed, has more than `most` steps, or may change a key twice.
+    /// Rejects a request that is malformed, has more than `most` steps, or may change a key twice.
     pub fn check(self, most: usize) -> Result<(), Error> {
         self.check_form(most)?;
         if let Op::Txn(txn) = self {
@@ -156,7 +157,8 @@ impl<'a> Op<'a> {
     }
 }
 
-/// The keys that some steps may change. A revision and a key name one version, so no key may be put twice, or put and deleted.
+/// The keys that a set of steps may change. A revision and a key identify one version, so no key may be put twice, or
+/// both put and deleted.
 #[derive(Default)]
 struct Touched<'a> {
     puts: BTreeSet<&'a Bytes>,
@@ -172,7 +174,7 @@ impl<'a> Touched<'a> {
                 Op::Range(_) => {}
                 Op::Put(put) => own.puts = [&put.key].into(),
                 Op::Delete(delete) => own.deleted.push(span(&delete.key, &delete.range_end)),
-                // Only one of its branches is taken, so they may overlap.
+                // Only one of its branches executes, so they may overlap.
                 Op::Txn(nested) => {
                     own = Touched::of(&nested.success)?;
                     own.add(Touched::of(&nested.failure)?);

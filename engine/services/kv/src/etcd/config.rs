@@ -1,4 +1,4 @@
-//! The section `[etcd]`, and the numbers of members that are named by URLs.
+//! The `[etcd]` section, and member IDs derived from peer URLs.
 
 use fnv::FnvHasher;
 use holdfast_api::units;
@@ -64,7 +64,7 @@ impl Default for EtcdSection {
 }
 
 impl EtcdSection {
-    /// The first key whose value cannot work, and why.
+    /// Returns an error message for the first invalid setting, if any.
     pub fn fault(&self) -> Option<String> {
         let ranges = [
             ("max_txn_ops", self.max_txn_ops as u64, 1, 1 << 16),
@@ -96,7 +96,7 @@ impl EtcdSection {
     }
 }
 
-/// The `host:port` of a URL such as `http://10.0.0.2:2380`.
+/// Returns the `host:port` of a URL such as `http://10.0.0.2:2380`.
 pub fn peer_address(url: &str) -> Option<String> {
     let rest = url
         .strip_prefix("http://")
@@ -107,7 +107,7 @@ pub fn peer_address(url: &str) -> Option<String> {
     (is_host && port.parse::<u16>().is_ok()).then(|| address.to_owned())
 }
 
-/// The number of the member that first listens for peers at `address`. It has 48 bits, so JavaScript reads it exactly.
+/// Derives a member's ID from its initial peer `address`. The ID has 48 bits, so JavaScript represents it exactly.
 pub fn member_id(address: &str) -> u64 {
     let mut hash = FnvHasher::default();
     hash.write(address.as_bytes());

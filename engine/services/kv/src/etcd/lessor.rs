@@ -1,7 +1,8 @@
-//! The deadlines of leases on one node.
+//! Lease deadlines on one node.
 //!
-//! Every node counts a lease's time on its own monotonic clock, from the moment at which it saw the last renewal. The client sent that
-//! renewal before, so no node finds a lease due early, and a new leader knows the deadlines already. Nodes never compare clocks.
+//! Every node times a lease on its own monotonic clock, starting when it observes the last renewal. The client sent
+//! that renewal earlier, so no node expires a lease early, and a new leader already has the deadlines. Nodes never
+//! compare clocks.
 
 use crate::store::Leases;
 use std::{
@@ -11,15 +12,15 @@ use std::{
 
 #[derive(Debug, Default)]
 pub struct Lessor {
-    /// The last stamp that was looked at.
+    /// The last stamp processed.
     seen: u64,
-    /// The stamp and the end of each lease.
+    /// The stamp and deadline of each lease.
     ends: BTreeMap<i64, (u64, Duration)>,
     queue: BTreeSet<(Duration, i64)>,
 }
 
 impl Lessor {
-    /// Takes note of new grants and renewals. `now` must be read after the leases were. Each time is longer by `drift_ppm`, since
+    /// Records new grants and renewals. `now` must be read after `leases`. Each TTL is extended by `drift_ppm`, since
     /// this clock may run fast.
     pub fn look(&mut self, leases: &Leases, now: Duration, drift_ppm: u32) {
         if leases.last_stamp() < self.seen {
@@ -33,14 +34,14 @@ impl Lessor {
             self.queue.insert((end, id));
         }
         self.seen = leases.last_stamp();
-        // Revoked leases would stay until they are due.
+        // Prune revoked leases, which would otherwise remain until their deadline.
         if self.ends.len() > 2 * leases.len() + 1024 {
             self.ends.retain(|id, _| leases.get(*id).is_some());
             self.queue.retain(|(_, id)| leases.get(*id).is_some());
         }
     }
 
-    /// Passes over all grants and renewals so far.
+    /// Skips all grants and renewals so far.
     pub fn overlook(&mut self, leases: &Leases) {
         self.seen = self.seen.max(leases.last_stamp());
     }
@@ -51,7 +52,7 @@ impl Lessor {
         }
     }
 
-    /// Up to `most` leases that have run out, with their stamps. They stay due until they are gone or renewed.
+    /// Returns up to `most` expired leases, with their stamps. A lease stays due until it is removed or renewed.
     pub fn due(&mut self, leases: &Leases, now: Duration, most: usize) -> Vec<(i64, u64)> {
         let (mut due, mut gone) = (Vec::new(), Vec::new());
         for (_, id) in self.queue.range(..=(now, i64::MAX)) {
@@ -59,7 +60,7 @@ impl Lessor {
             match leases.get(*id) {
                 _ if due.len() == most => break,
                 Some(_) => due.push((*id, stamp)),
-                // Another caller may have looked at a newer state.
+                // Another caller may have recorded a newer state.
                 None if stamp <= leases.last_stamp() => gone.push(*id),
                 None => {}
             }
@@ -68,12 +69,12 @@ impl Lessor {
         due
     }
 
-    /// The time that a lease has left.
+    /// Returns a lease's remaining time.
     pub fn left(&self, id: i64, now: Duration) -> Option<Duration> {
         Some(self.ends.get(&id)?.1.saturating_sub(now))
     }
 
-    /// The leases that have more than `least` left: their stamps, and their seconds, rounded up.
+    /// Returns the leases with more than `least` remaining, with their stamps and remaining seconds, rounded up.
     pub fn long_lived(&self, now: Duration, least: Duration) -> Vec<(i64, u64, u64)> {
         let late = self.queue.range((now + least, i64::MIN)..);
         let told = late.map(|(end, id)| (*id, self.ends[id].0, (*end - now).as_secs() + 1));

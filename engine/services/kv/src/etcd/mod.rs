@@ -1,6 +1,6 @@
-//! etcd's interface v3 on the store: gRPC and the JSON gateway.
+//! etcd's v3 API on top of the store: gRPC and the JSON gateway.
 //!
-//! The modules here are pure: commands of the log, users, watchers, and the deadlines of leases. [`serve`] drives them on a node.
+//! The modules here are pure: log commands, users, watchers and lease deadlines. [`serve`] drives them on a node.
 
 pub(crate) mod check;
 mod config;
@@ -16,5 +16,5 @@ mod watchers;
 pub use config::{EtcdSection, member_id, peer_address};
 pub use serve::{Backups, Etcd, EtcdParts, Pulse};
 
-/// The version of etcd whose interface is spoken. Kubernetes chooses its features by it.
+/// The etcd version whose API is implemented. Kubernetes enables features based on it.
 pub const VERSION: &str = "3.5.13";

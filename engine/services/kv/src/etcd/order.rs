@@ -1,11 +1,12 @@
-//! The commands of the log that came with data version 14, and how the store applies them.
+//! Orders: the log commands introduced in data version 14, and the code that applies them.
 //!
 //! ```text
 //! order:    0x40 | postcard (who, action) | etcd's request in protobuf, for actions on keys
 //! outcome:  0 | revision u64 | etcd's answer without its header, or what the action says
 //!           code of the error | its text
 //! ```
-//! A [`KvCommand`](crate::KvCommand) begins with a byte below 4. Everything random is drawn before an order is proposed.
+//! A [`KvCommand`](crate::KvCommand) begins with a byte below 4. All random values are generated before an order is
+//! proposed.
 
 use super::{
     check::{Need, Op},
@@ -27,7 +28,7 @@ pub enum Action {
     Compact {
         revision: i64,
     },
-    /// Removes the compacted versions among about so many changes.
+    /// Scans about this many changes and removes the compacted versions.
     Sweep {
         changes: u32,
     },
@@ -38,18 +39,18 @@ pub enum Action {
     Revoke {
         id: i64,
     },
-    /// The outcome has the time of each lease in eight bytes; 0 for one that is gone.
+    /// Renews leases. The outcome has each lease's TTL in eight bytes; 0 if it no longer exists.
     Renew(Vec<i64>),
-    /// Leases, each with the stamp that has run out.
+    /// Expires leases, each given with the stamp that timed out.
     Expire(Vec<(i64, u64)>),
-    /// Leases, each with its stamp and the seconds that it has left.
+    /// Checkpoints leases, each given with its stamp and remaining seconds.
     Checkpoint(Vec<(i64, u64, u64)>),
     Users(UserChange),
     Card {
         node: u64,
         card: Card,
     },
-    /// Raises or ends an alarm. The outcome is an `AlarmResponse`.
+    /// Raises or clears an alarm. The outcome is an `AlarmResponse`.
     Alarm {
         node: u64,
         kind: i32,
@@ -64,7 +65,7 @@ pub struct Order {
     request: Bytes,
 }
 
-/// The outcome of an order that was carried out.
+/// The outcome of a successfully applied order.
 #[derive(Clone, Debug, Default)]
 pub struct Applied {
     pub revision: u64,
@@ -80,7 +81,7 @@ impl Order {
         bytes.into()
     }
 
-    /// `None` for anything that is no order.
+    /// Decodes an order. Returns `None` for anything else.
     pub fn decode(bytes: &Bytes) -> Option<Order> {
         let head = bytes.strip_prefix(&[MARK])?;
         let ((who, action), request) = postcard::take_from_bytes(head).ok()?;
@@ -108,7 +109,7 @@ impl Applied {
     }
 }
 
-/// Decodes a message of etcd's interface.
+/// Decodes an etcd API message.
 pub fn read<M: Message + Default>(bytes: &Bytes) -> Result<M, Error> {
     M::decode(bytes.clone()).map_err(|error| {
         let text = format!("grpc: error unmarshalling request: {error}");
@@ -233,8 +234,8 @@ impl Kv {
         }
     }
 
-    /// Checks the form of a request, the alarms, and the rights of its user. The log is not trusted with the form: a key that changed
-    /// twice would break the store.
+    /// Checks a request's well-formedness, the alarms, and the user's permissions. Logged requests are validated again,
+    /// because changing a key twice would corrupt the store.
     fn admit(&self, who: &Who, op: Op<'_>) -> Result<(), Error> {
         op.check(usize::MAX)?;
         if self.has_alarm(AlarmType::CORRUPT) {
@@ -246,13 +247,13 @@ impl Kv {
         self.allow_all(who, op)
     }
 
-    /// Refuses a user who lacks a right that a request needs.
+    /// Rejects a user who lacks any permission that a request requires.
     pub(crate) fn allow_all(&self, who: &Who, op: Op<'_>) -> Result<(), Error> {
         self.metadata.users.check_known(who)?;
         op.needs(&mut |need| self.allow(who, need))
     }
 
-    /// Refuses a user who lacks a right.
+    /// Rejects a user who lacks a permission.
     pub(crate) fn allow(&self, who: &Who, need: Need<'_>) -> Result<(), Error> {
         let Some(rights) = self.metadata.users.rights(who)? else {
             return Ok(());
@@ -263,7 +264,7 @@ impl Kv {
         }
     }
 
-    /// Whether `covers` accepts all keys of a right.
+    /// Whether `covers` accepts all keys of a required permission.
     pub(crate) fn has_right(
         &self,
         need: Need<'_>,

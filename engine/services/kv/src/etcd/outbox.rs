@@ -1,14 +1,14 @@
-//! The answers that wait for one stream of watches. An event is encoded once, and all streams share its bytes.
+//! The queued responses of one watch stream. Each event is encoded once, and all streams share its bytes.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use holdfast_etcd::{Message, messages::*};
 use holdfast_http::grpc::put_prefix;
 
-/// Answers of one watcher are joined up to this size.
+/// A watcher's responses are coalesced up to this size.
 const JOINED_BYTES: usize = 64 << 10;
-/// Events of this size are passed on without a copy.
+/// Events of at least this size are sent without copying.
 const SHARED_BYTES: usize = 4 << 10;
-/// The weight of an answer beside its events.
+/// The bytes charged per response in addition to its events.
 const ANSWER_BYTES: usize = 64;
 
 /// Encodes an event as one element of a `WatchResponse`.
@@ -20,7 +20,7 @@ pub fn encoded(event: Event) -> Bytes {
     holder.encode_to_vec().into()
 }
 
-/// One answer. Its events stand beside it, encoded.
+/// A response, with its encoded events stored separately.
 #[derive(Debug)]
 struct Answer {
     head: WatchResponse,
@@ -36,12 +36,12 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// The weight of all that waits.
+    /// Returns the total size of the queued responses.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Adds an answer without events.
+    /// Queues a response without events.
     pub fn tell(&mut self, head: WatchResponse, revision: u64) {
         self.bytes += ANSWER_BYTES;
         self.answers.push(Answer {
@@ -52,7 +52,8 @@ impl Outbox {
         });
     }
 
-    /// Adds a watcher's events of one revision. They stay in one answer, unless they are cut into fragments of about `fragment` bytes.
+    /// Queues a watcher's events for one revision. They stay in one response unless they are split into fragments of
+    /// about `fragment` bytes.
     pub fn add(
         &mut self,
         (watch_id, revision): (i64, u64),
@@ -83,14 +84,14 @@ impl Outbox {
         }
     }
 
-    /// Ends the last answer, so that the next events are not joined to it.
+    /// Closes the last response, so that later events are not coalesced into it.
     pub fn seal(&mut self) {
         if let Some(last) = self.answers.last_mut() {
             last.bytes = 0;
         }
     }
 
-    /// Encodes all answers as the bytes of a gRPC stream, in pieces.
+    /// Encodes all responses as chunks of a gRPC stream.
     pub fn into_pieces(self, mut header: ResponseHeader) -> Vec<Bytes> {
         let mut pieces = Vec::new();
         let mut piece = BytesMut::with_capacity(self.bytes.min(JOINED_BYTES));

@@ -1,4 +1,4 @@
-//! etcd's users, their roles, and the roles' ranges of keys, as replicated state.
+//! etcd's users, roles and key range permissions, as replicated state.
 
 use super::check::span;
 use crate::KeyRange;
@@ -10,10 +10,10 @@ use holdfast_etcd::{
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The user and the role that may do everything.
+/// The name of the user and the role with full access.
 const ROOT: &str = "root";
 
-/// The author of a request.
+/// The principal that makes a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Who {
     /// A client without a token.
@@ -24,7 +24,7 @@ pub enum Who {
     User(String, u64),
 }
 
-/// A password after PBKDF2 with HMAC-SHA-256.
+/// A password hashed with PBKDF2-HMAC-SHA-256.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Password {
     pub rounds: u32,
@@ -36,7 +36,7 @@ pub struct Password {
 pub struct User {
     pub password: Option<Password>,
     pub roles: BTreeSet<String>,
-    /// Rises when the user's tokens become void.
+    /// Increases when the user's tokens are invalidated.
     pub epoch: u64,
 }
 
@@ -78,10 +78,10 @@ pub struct Users {
     pub is_on: bool,
     /// The number of changes so far.
     changes: u64,
-    /// The number of attempts, which tells the newer of two states.
+    /// The number of attempted changes, used to determine which of two states is newer.
     pub generation: u64,
     pub users: BTreeMap<String, User>,
-    /// The permissions of each role, in the order of their first keys.
+    /// The permissions of each role, sorted by start key.
     pub roles: BTreeMap<String, Vec<Grant>>,
 }
 
@@ -89,7 +89,7 @@ pub struct Users {
 pub struct Rights<'a>(&'a Users, &'a User);
 
 impl Rights<'_> {
-    /// Whether its ranges together leave no gap in `keys`.
+    /// Whether the user's ranges together cover all of `keys`.
     pub fn cover(&self, kind: PermissionType, keys: &KeyRange) -> bool {
         let roles = self
             .1
@@ -101,7 +101,7 @@ impl Rights<'_> {
         let mut ranges: Vec<KeyRange> = grants.map(|grant| span(&grant.key, &grant.end)).collect();
         ranges.sort_by(|a, b| a.start().cmp(b.start()));
         let mut reached = keys.start();
-        // No key is empty, so a range that begins before the least key begins with it.
+        // Keys are never empty, so clamp the start to the smallest possible key.
         let least = Bytes::from_static(&[0]);
         reached = reached.max(&least);
         for range in ranges.iter() {
@@ -117,12 +117,12 @@ impl Rights<'_> {
 }
 
 impl Users {
-    /// etcd's revision of the users.
+    /// Returns etcd's auth revision.
     pub fn revision(&self) -> u64 {
         self.changes + 1
     }
 
-    /// The permissions of a request's author; `None` if it may do everything.
+    /// Returns a principal's permissions, or `None` if it has full access.
     pub fn rights(&self, who: &Who) -> Result<Option<Rights<'_>>, Error> {
         match who {
             Who::Node => Ok(None),
@@ -145,7 +145,7 @@ impl Users {
         rights.map_or(Ok(()), |_| Err(Error::PERMISSION_DENIED))
     }
 
-    /// Whether a watcher that has begun may go on. A new password does not end it.
+    /// Whether an existing watcher may continue. A password change does not cancel it.
     pub fn may_watch(&self, who: &Who, keys: &KeyRange) -> bool {
         let renewed = match who {
             Who::User(name, _) => self
@@ -176,7 +176,7 @@ impl Users {
         self.roles.get_mut(name).ok_or(Error::ROLE_NOT_FOUND)
     }
 
-    /// Refuses to take away what root needs while authentication is on.
+    /// Rejects removing the root user or role while authentication is enabled.
     fn keep_root(&self, names: &[&String]) -> Result<(), Error> {
         match self.is_on && names.iter().all(|name| *name == ROOT) {
             true => Err(Error::INVALID_AUTH_MANAGEMENT),
@@ -219,7 +219,7 @@ impl Users {
             }
             UserChange::SetPassword(name, password) => {
                 let user = self.user(&name)?;
-                // A user that was made without a password never gets one.
+                // A user created without a password never gets one.
                 user.password = user.password.as_ref().map(|_| password);
                 user.epoch = epoch;
             }

@@ -1,4 +1,4 @@
-//! Pages of events for watches over REST, and for programs that use the store directly.
+//! Pages of events for REST watches, and for programs that use the store directly.
 
 use super::{Change, KeyValue, Kv, lookup::Revision, version};
 use crate::{KeyRange, KvError, Mutant};
@@ -9,7 +9,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-/// The weight of the changes in files after which a look for events ends, whatever it has found.
+/// The size of the changes read from files after which an event scan ends, even if it found nothing.
 const SCANNED_BYTES: u64 = 4 << 20;
 
 /// One change of a key, as a watch or a subscriber receives it.
@@ -19,7 +19,7 @@ pub enum Event {
     Put(KeyValue),
     /// The key was removed.
     Delete {
-        /// Which.
+        /// The key.
         key: Bytes,
     },
 }
@@ -27,13 +27,14 @@ pub enum Event {
 /// Changes in the order in which they happened.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Events {
-    /// Each revision that changed a watched key, with all its changes of watched keys.
+    /// Each revision that changed a watched key, with all its events for watched keys.
     pub revisions: Vec<(u64, Vec<Event>)>,
-    /// The revision to go on from: all events before it have been told.
+    /// The revision to continue from. All earlier events have been returned.
     pub next: u64,
 }
 
-/// The changes to which [`Kv::visit_events`] has given out references: a list that only grows. A clone begins without any.
+/// An append-only list that owns the changes to which [`Kv::visit_events`] has returned references. A clone starts
+/// empty.
 #[derive(Debug, Default)]
 pub(super) struct Lent(OnceLock<Box<(Vec<Revision>, Lent)>>);
 
@@ -77,8 +78,9 @@ impl Kv {
         Ok(Events { revisions, next })
     }
 
-    /// Tells of the same events one by one, without making anything of them: revision, key, and the value that it was
-    /// set to (`None`: removed). Returns the revision to go on from. What it reads from files stays in memory as long as this clone.
+    /// Visits the same events one by one without building them, passing the revision, key and new value (`None` for a
+    /// deletion). Returns the revision to continue from. Data read from files stays in memory until this clone is
+    /// dropped.
     pub fn visit_events<'a>(
         &'a self,
         range: &KeyRange,
@@ -118,7 +120,7 @@ impl Kv {
         })
     }
 
-    /// Tells of those changes that belong to a page of events, and returns the revision to go on from.
+    /// Visits the changes in one page of events, and returns the revision to continue from.
     fn select<C: Borrow<Change>>(
         &self,
         changes: impl Iterator<Item = (u64, impl Iterator<Item = C>)>,

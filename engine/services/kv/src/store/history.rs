@@ -1,4 +1,4 @@
-//! Counts the size of the store, and compacts its history.
+//! Size accounting and history compaction.
 
 use super::{
     Change, Kv,
@@ -8,17 +8,17 @@ use crate::{EtcdMutant, KvError, Mutant};
 use holdfast_planted::planted;
 use std::ops::ControlFlow;
 
-/// The overhead in bytes that each version counts beside its key and value.
+/// The bytes charged per version in addition to its key and value.
 pub const VERSION_BYTES: u64 = 256;
 
-/// The size of a store. Each version counts its key, its value and [`VERSION_BYTES`].
+/// The size of a store. Each version is charged for its key, its value and [`VERSION_BYTES`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Size {
-    /// The weight of the keys as they are now.
+    /// The total size of the current keys.
     pub bytes: u64,
-    /// The number of earlier versions and deletions that are kept.
+    /// The number of retained old versions and tombstones.
     pub old_versions: u64,
-    /// Their weight.
+    /// The total size of old versions and tombstones.
     pub old_bytes: u64,
 }
 
@@ -32,8 +32,8 @@ impl Kv {
         }
     }
 
-    /// Raises the revision by `revisions` and forgets all history. Whoever goes on from an earlier revision is told that it
-    /// is compacted.
+    /// Advances the revision by `revisions` and compacts all history. Clients that resume from an earlier revision get
+    /// a compaction error.
     pub fn skip(&mut self, revisions: u64) {
         if revisions > 0 {
             self.revision += revisions;
@@ -41,8 +41,8 @@ impl Kv {
         }
     }
 
-    /// The first revision whose compaction forgets at least `versions` old versions and everything before `least`. Stops short
-    /// after about `changes` changes, which a compaction has to look at.
+    /// Returns the first revision whose compaction discards at least `versions` old versions and all history before
+    /// `least`. Stops early after about `changes` changes, since the compaction must scan them.
     pub(crate) fn revision_freeing(&self, versions: u64, least: u64, changes: usize) -> u64 {
         let (mut freed, mut seen, mut found) = (0, 0, self.revision);
         self.visit_marks(self.compact_revision, |at, marks| {
@@ -53,7 +53,7 @@ impl Kv {
                     return ControlFlow::Break(());
                 }
             }
-            // A deletion stays until its own revision is gone.
+            // A tombstone remains until its own revision is compacted.
             freed += marks.iter().filter(|mark| mark.is_deletion).count() as u64;
             seen += marks.len();
             ControlFlow::Continue(())
@@ -74,7 +74,7 @@ impl Kv {
         count
     }
 
-    /// Counts a change that takes the place of `old`, and moves the key to its new lease.
+    /// Accounts for a change that replaces `old`, and moves the key to its new lease.
     pub(super) fn count(&mut self, change: &Change, old: Option<Facts>) {
         let from = old.map_or(0, |old| old.lease);
         let to = change.stored.as_ref().map_or(0, |new| new.lease);
@@ -93,8 +93,9 @@ impl Kv {
         }
     }
 
-    /// Forgets what was before a revision. The work follows the changes since the last compaction, not the number of keys. A store with
-    /// files only counts what it forgets, and leaves it out of the files that it writes later.
+    /// Compacts history up to a revision. The cost is proportional to the changes since the last compaction, not the
+    /// number of keys. A file-backed store only counts the discarded versions, and omits them from files that it writes
+    /// later.
     pub(super) fn compact(&mut self, revision: u64) -> Result<(), KvError> {
         if revision > self.revision {
             return Err(KvError::Future {

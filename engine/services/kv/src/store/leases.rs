@@ -1,4 +1,5 @@
-//! Leases as replicated state. It has no time: the [`Lessor`](crate::etcd::lessor::Lessor) of each node counts that.
+//! Leases as replicated state. This state has no clock: each node's [`Lessor`](crate::etcd::lessor::Lessor) tracks the
+//! deadlines.
 
 use super::{Batch, Kv, Look, lookup::NOW};
 use crate::EtcdMutant;
@@ -10,13 +11,13 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Lease {
-    /// The granted time, in seconds.
+    /// The granted TTL, in seconds.
     pub ttl: u64,
-    /// The seconds that were left at the last checkpoint, for a node that has just started.
+    /// The seconds remaining at the last checkpoint, used by a node that has just started.
     pub left: u64,
-    /// The number of its grant or last renewal among those of all leases.
+    /// The sequence number of its grant or last renewal, across all leases.
     pub stamp: u64,
-    /// Reading the changes of a snapshot finds them again.
+    /// The attached keys, rebuilt from the changes when a snapshot is read.
     #[serde(skip)]
     pub keys: OrdSet<Bytes>,
 }
@@ -37,7 +38,7 @@ impl Leases {
         self.all.len()
     }
 
-    /// The ids from `first` on, ascending.
+    /// Returns the IDs from `first` onward, in ascending order.
     pub fn ids(&self, first: i64) -> impl Iterator<Item = i64> {
         self.all.range(first..).map(|(id, _)| *id)
     }
@@ -46,7 +47,7 @@ impl Leases {
         self.last_stamp
     }
 
-    /// The leases that were granted or renewed after a stamp.
+    /// Returns the leases granted or renewed after a stamp.
     pub fn stamped_after(&self, stamp: u64) -> impl Iterator<Item = (i64, &Lease)> {
         let ids = self.by_stamp.range(stamp + 1..);
         ids.map(|(_, id)| (*id, &self.all[id]))
@@ -67,7 +68,7 @@ impl Leases {
         Ok(())
     }
 
-    /// Returns the granted time, or 0 if there is no such lease.
+    /// Renews a lease. Returns its TTL, or 0 if it does not exist.
     pub fn renew(&mut self, id: i64) -> u64 {
         let Some(lease) = self.all.get_mut(&id) else {
             return 0;
@@ -79,19 +80,19 @@ impl Leases {
         lease.ttl
     }
 
-    /// Notes the time that a lease has left, unless it was renewed since that was measured.
+    /// Records a lease's remaining time, unless it was renewed after that was measured.
     pub fn checkpoint(&mut self, id: i64, stamp: u64, left: u64) {
         if let Some(lease) = self.all.get_mut(&id).filter(|lease| lease.stamp == stamp) {
             lease.left = lease.left.min(left);
         }
     }
 
-    /// The keys of each lease.
+    /// Returns the keys of each lease.
     pub(super) fn all_keys(&self) -> Vec<(i64, OrdSet<Bytes>)> {
         Vec::from_iter(self.all.iter().map(|(id, lease)| (*id, lease.keys.clone())))
     }
 
-    /// Gives leases their keys back.
+    /// Reattaches keys to their leases.
     pub(super) fn attach(&mut self, keys: Vec<(i64, OrdSet<Bytes>)>) {
         for (id, keys) in keys {
             if let Some(lease) = self.all.get_mut(&id) {
@@ -100,7 +101,7 @@ impl Leases {
         }
     }
 
-    /// Moves a key from one lease to another. 0 is none.
+    /// Moves a key from one lease to another; 0 means no lease.
     pub(super) fn move_key(&mut self, key: &Bytes, from: i64, to: i64) {
         if from == to {
             return;
@@ -115,13 +116,13 @@ impl Leases {
 }
 
 impl Kv {
-    /// The lease of a key, if it has one.
+    /// Returns a key's lease, if it has one.
     pub fn lease_of(&self, key: &[u8]) -> Option<i64> {
         let lease = self.find(key, NOW)?.facts?.lease;
         (lease != 0).then_some(lease)
     }
 
-    /// Ends a lease, and deletes its keys at one revision.
+    /// Revokes a lease, and deletes its keys at one revision.
     pub(crate) fn revoke(&mut self, id: i64) -> Result<(), Error> {
         let leases = &mut self.metadata.leases;
         let lease = leases.all.remove(&id).ok_or(Error::LEASE_NOT_FOUND)?;
@@ -134,7 +135,8 @@ impl Kv {
         Ok(())
     }
 
-    /// Revokes a lease unless it was renewed after `stamp`. So an expiry is safe whoever proposes it, and however late it comes.
+    /// Revokes a lease unless it was renewed after `stamp`. This makes an expiry safe regardless of which node proposes
+    /// it and how late it is applied.
     pub(crate) fn expire(&mut self, id: i64, stamp: u64) {
         let is_due = |lease: &Lease| {
             lease.stamp == stamp || planted!(self.etcd_mutant, EtcdMutant::ExpiryIgnoresRenewal)

@@ -1,7 +1,7 @@
-//! Finds versions and changes in memory and in files alike.
+//! Looks up versions and changes across memory and files.
 //!
-//! Files, and the memory above them, also hold versions that a compaction has forgotten. Nothing here shows them, so two stores with
-//! the same commands answer alike whatever their files are.
+//! Files, and the memtables above them, may still hold compacted versions. Lookups never expose these, so two stores
+//! that applied the same commands respond identically regardless of their file layout.
 
 use super::{
     Change, KeyValue, Kv,
@@ -13,7 +13,7 @@ use crate::KeyRange;
 use bytes::Bytes;
 use std::{borrow::Cow, iter::Peekable, ops::ControlFlow, sync::Arc};
 
-/// The revision at which a read sees everything, also the earlier steps of its transaction.
+/// The revision at which a read sees all changes, including earlier steps of its transaction.
 pub(super) const NOW: u64 = u64::MAX;
 
 /// The changes of one revision.
@@ -21,7 +21,7 @@ pub(crate) type Revision = (u64, Arc<[Change]>);
 
 type Indexes<'a> = Peekable<Box<dyn Iterator<Item = (&'a Bytes, &'a Index)> + 'a>>;
 
-/// The keys of one layer, in order.
+/// An iterator over the keys of one layer, in order.
 enum Walker<'a> {
     Memory(&'a Memory, Indexes<'a>),
     File(KeyCursor<'a>),
@@ -42,7 +42,7 @@ impl<'a> Walker<'a> {
         }
     }
 
-    /// Passes the present key. Returns its last version in this layer, and the last one that is not after `revision`.
+    /// Advances past the current key. Returns its latest version in this layer, and its latest at or before `revision`.
     fn pass(&mut self, key: &[u8], revision: u64) -> (Version<'a>, Option<Version<'a>>) {
         match self {
             Walker::Memory(memory, indexes) => {
@@ -55,24 +55,25 @@ impl<'a> Walker<'a> {
 }
 
 impl Kv {
-    /// The layers in memory, the newest first.
+    /// Returns the in-memory layers, newest first.
     fn memories(&self) -> impl DoubleEndedIterator<Item = &Memory> {
         let sealed = self.older.iter().flat_map(|older| older.sealed());
         std::iter::once(&self.memory).chain(sealed.rev().map(|sealed| &sealed.memory))
     }
 
-    /// The key's last change that is not after `revision`, which must be readable.
+    /// Returns the key's latest change at or before `revision`, which must be readable.
     pub(super) fn find(&self, key: &[u8], revision: u64) -> Option<Version<'_>> {
         let found = self.memory.find(key, revision);
         found.or_else(|| self.older.as_ref()?.find(key, revision))
     }
 
-    /// The key as of `revision`, if it exists then.
+    /// Returns the key's pair at `revision`, if it existed then.
     pub(super) fn pair_at<'a>(&'a self, key: &'a Bytes, revision: u64) -> Option<Pair<'a>> {
         self.find(key, revision)?.of(Cow::Borrowed(key))
     }
 
-    /// Whether the store still knows a key whose last change is this. Only such keys count for a budget.
+    /// Whether a key with this latest change is live or has an uncompacted tombstone. Only such keys count against a
+    /// budget.
     pub(super) fn is_known(&self, last: &Version<'_>) -> bool {
         last.facts.is_some() || last.modified >= self.compact_revision
     }
@@ -95,7 +96,7 @@ impl Kv {
         }
     }
 
-    /// One item for each [known](Kv::is_known) key of a range, in order: its pair, if it exists at `revision`.
+    /// Yields one item per [known](Kv::is_known) key in a range, in order: its pair, if it exists at `revision`.
     pub(super) fn walk<'a>(
         &'a self,
         range: &KeyRange,
@@ -129,7 +130,7 @@ impl Kv {
         })
     }
 
-    /// The changes that are kept, in order, from a revision on.
+    /// Returns the retained changes from a revision onward, in order.
     pub(crate) fn changes_from(&self, first: u64) -> impl Iterator<Item = Revision> {
         let older = self.older.as_ref().filter(|older| first <= older.end());
         let older = older.map(|older| older.changes_from(self, first));
@@ -142,7 +143,7 @@ impl Kv {
         older.into_iter().flatten().chain(latest)
     }
 
-    /// The changes of a revision that no compaction has forgotten, if there are any.
+    /// Returns the changes of a revision that have survived compaction, if any.
     pub(super) fn kept_of(&self, (at, changes): Revision) -> Option<Revision> {
         if at >= self.compact_revision {
             return Some((at, changes));
@@ -154,13 +155,13 @@ impl Kv {
         (!kept.is_empty()).then_some((at, kept))
     }
 
-    /// Whether a read at `revision` shows this change of revision `at`.
+    /// Whether this change, made at revision `at`, is visible to a read at `revision`.
     pub(super) fn is_shown(&self, change: &Change, at: u64, revision: u64) -> bool {
         let is_it = |version: Version<'_>| version.modified == at;
         change.stored.is_some() && self.find(&change.key, revision).is_some_and(is_it)
     }
 
-    /// Visits the marks of each revision from `first` on, which must not be swept.
+    /// Visits the marks of each revision from `first` onward. `first` must not have been swept.
     pub(super) fn visit_marks(
         &self,
         first: u64,

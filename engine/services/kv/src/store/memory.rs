@@ -1,4 +1,4 @@
-//! The changes of some revisions in memory: all of a small store, and the latest of a large one.
+//! The memtable: all changes of a small store, or the latest changes of a large one.
 
 use super::{Change, Stored, version::Version};
 use bytes::Bytes;
@@ -9,14 +9,14 @@ use std::{
     sync::Arc,
 };
 
-/// The places of a key's versions.
+/// The index of one key's versions.
 #[derive(Clone, Debug)]
 pub(super) struct Index {
     /// The revision of the last change.
     pub modified: u64,
     /// The value that the last change stored; `None` for a deletion.
     pub stored: Option<Stored>,
-    /// The revisions of the changes before, ascending, as far as they are here.
+    /// The revisions of earlier changes in this memtable, in ascending order.
     past: Vector<u64>,
 }
 
@@ -39,7 +39,7 @@ impl Index {
     }
 }
 
-/// Changes by key and by revision. Clones share what they have in common.
+/// Changes indexed by key and by revision. Clones use structural sharing.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Memory {
     pub keys: OrdMap<Bytes, Index>,
@@ -47,12 +47,12 @@ pub(super) struct Memory {
 }
 
 impl Memory {
-    /// The key's last change here that is not after `revision`.
+    /// Returns the key's latest change in this memtable at or before `revision`.
     pub fn find(&self, key: &[u8], revision: u64) -> Option<Version<'_>> {
         self.version_at(key, self.keys.get(key)?, revision)
     }
 
-    /// The same for a key whose index is known.
+    /// Like `find`, given the key's index.
     pub fn version_at<'a>(
         &'a self,
         key: &[u8],
@@ -73,8 +73,8 @@ impl Memory {
         Some(Version::in_memory(at, stored.as_ref()))
     }
 
-    /// Drops the versions that were replaced after `deletions.start` and up to `revision`, and the deletions of that range. Only for a
-    /// store that has all its changes here.
+    /// Drops the versions superseded after `deletions.start` and up to `revision`, and the tombstones in `deletions`.
+    /// Valid only if this memtable holds all of the store's changes.
     pub fn forget(&mut self, revision: u64, deletions: Range<u64>) {
         let mut gone: Vec<(u64, Bytes)> = Vec::new();
         for (at, changes) in self.changes.range(deletions.start..=revision) {
@@ -97,7 +97,7 @@ impl Memory {
                 }
             }
         }
-        // Most revisions have one change. The others are written anew once.
+        // Most revisions have a single change. The others are rebuilt once each.
         let mut in_part: BTreeMap<u64, BTreeSet<Bytes>> = BTreeMap::new();
         for (at, key) in gone {
             match self.changes.remove(&at) {

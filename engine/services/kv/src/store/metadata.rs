@@ -1,4 +1,4 @@
-//! The state that the store has beside its keys once etcd's interface or a lease has been used.
+//! The store's state besides its keys, present once the etcd API or a lease has been used.
 
 use super::{Kv, leases::Leases};
 use crate::{EtcdMutant, KvError, etcd::users::Users};
@@ -11,29 +11,30 @@ use std::{
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Metadata {
-    /// Whether an [`Order`](crate::etcd::order::Order) was applied. Until then, programs before data version 14 read the snapshots.
+    /// Whether an [`Order`](crate::etcd::order::Order) was applied. Until then, releases before data version 14 can
+    /// read the snapshots.
     pub is_used: bool,
-    /// The revision of the last compaction. The versions before it go in later steps.
+    /// The revision of the last compaction. Earlier versions are removed incrementally afterwards.
     pub floor: Option<u64>,
     pub leases: Leases,
     pub users: Arc<Users>,
     pub cards: Arc<BTreeMap<u64, Card>>,
-    /// The alarms that clients have raised: their members and kinds.
+    /// The alarms raised by clients, as member ID and kind.
     pub alarms: Arc<BTreeSet<(u64, i32)>>,
 }
 
-/// The things that etcd's clients are told of a member beside its number.
+/// The attributes of a member that are reported to etcd clients along with its ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Card {
     pub name: String,
     pub client_urls: Vec<String>,
     pub has_peer_tls: bool,
-    /// It was added as a learner, so somebody will ask to promote it.
+    /// Whether the member was added as a learner, so a promotion request is expected.
     pub was_learner: bool,
 }
 
 impl Kv {
-    /// The same store with a planted bug of etcd's interface.
+    /// Sets the planted bug for the etcd API.
     #[must_use]
     pub fn with_etcd_mutant(self, etcd_mutant: Option<EtcdMutant>) -> Self {
         Kv {
@@ -42,7 +43,7 @@ impl Kv {
         }
     }
 
-    /// The revision of the last compaction as etcd tells it: -1 before the first.
+    /// Returns the last compaction revision as etcd reports it: -1 before the first compaction.
     pub(crate) fn compacted_at(&self) -> i64 {
         match self.metadata.floor {
             None if self.compact_revision == 1 => -1,
@@ -51,17 +52,17 @@ impl Kv {
         }
     }
 
-    /// The oldest revision whose changes are all still kept.
+    /// Returns the oldest revision whose changes are all still retained.
     pub(crate) fn swept_revision(&self) -> u64 {
         self.compact_revision
     }
 
-    /// Whether compacted versions wait to be removed.
+    /// Whether compacted versions are waiting to be removed.
     pub fn is_sweeping(&self) -> bool {
         self.compact_revision < self.compact_revision()
     }
 
-    /// Compacts at once for readers, and leaves the work to [`sweep`](Kv::sweep).
+    /// Makes a compaction visible to readers immediately, and defers the removal to [`sweep`](Kv::sweep).
     pub(crate) fn raise_floor(&mut self, revision: i64) -> Result<(), Error> {
         if revision <= self.compacted_at() {
             return Err(Error::COMPACTED);
@@ -73,7 +74,7 @@ impl Kv {
         Ok(())
     }
 
-    /// Carries out [`KvCommand::Compact`](crate::KvCommand::Compact).
+    /// Executes [`KvCommand::Compact`](crate::KvCommand::Compact).
     pub(super) fn compact_or_raise(&mut self, revision: u64) -> Result<(), KvError> {
         if !self.metadata.is_used || revision > self.revision {
             return self.compact(revision);
@@ -88,7 +89,7 @@ impl Kv {
         Ok(())
     }
 
-    /// Removes the compacted versions among about so many changes.
+    /// Scans about `changes` changes and removes the compacted versions.
     pub(crate) fn sweep(&mut self, changes: usize) {
         if self.is_sweeping() {
             let step = self.revision_freeing(u64::MAX, 0, changes);

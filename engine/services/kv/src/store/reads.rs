@@ -1,4 +1,4 @@
-//! Ranges, comparisons, events and hashes, as etcd answers them.
+//! Ranges, comparisons, events and hashes, with etcd's semantics.
 
 use super::{
     Change, Kv,
@@ -10,7 +10,7 @@ use bytes::Bytes;
 use holdfast_etcd::{Code, Error, messages::*};
 use std::{borrow::Cow, cmp::Ordering};
 
-/// The pairs beyond twice its limit at which a sorted range drops those that it will not tell.
+/// A sorted range read discards excess pairs once it holds twice its limit plus this many.
 const SPARE_PAIRS: usize = 64;
 
 impl Pair<'_> {
@@ -26,7 +26,7 @@ impl Pair<'_> {
     }
 }
 
-/// The error of a request that has used up its [`Budget`].
+/// The error for a request that has exhausted its [`Budget`].
 pub(crate) const TOO_MUCH: Error = Error {
     code: Code::ResourceExhausted,
     text: Cow::Borrowed(
@@ -53,8 +53,8 @@ fn passes(request: &RangeRequest, pair: &Pair<'_>) -> bool {
     ) && within(pair.facts.create_revision, created.0, created.1)
 }
 
-/// The number of pairs that a range needs before it is sorted and cut. Like etcd, it takes only the first ones in the order of
-/// their keys if the request names no order and no filter, whatever it sorts by.
+/// Returns the number of pairs to collect before sorting and truncating. As in etcd, a request with no sort order and
+/// no filter takes only the first pairs in key order, regardless of its sort target.
 fn needed(request: &RangeRequest) -> usize {
     let filters = [
         request.min_mod_revision,
@@ -113,7 +113,7 @@ impl Kv {
         }
     }
 
-    /// Reads a pair's value, and describes it.
+    /// Reads a pair's value and builds its etcd message.
     pub(super) fn message(&self, pair: Pair<'_>) -> KeyValue {
         let value = self.value_of(&pair);
         pair.message(value)
@@ -143,14 +143,15 @@ impl Kv {
         }
     }
 
-    /// Answers a range request, without a header. It reads no value before it knows that the answer is within the budget.
+    /// Executes a range request; the response has no header. Values are read only once the response is known to fit the
+    /// budget.
     pub(crate) fn answer_range(
         &self,
         request: &RangeRequest,
         budget: &mut Budget,
     ) -> Result<RangeResponse, Error> {
         self.check_readable(request.revision.max(0))?;
-        // In a transaction, the index stands where its earlier steps have left it.
+        // In a transaction, the index reflects the earlier steps.
         let revision = match request.revision {
             ..=0 => NOW,
             asked => asked as u64,
@@ -190,7 +191,8 @@ impl Kv {
         Ok(answer)
     }
 
-    /// Whether a comparison holds for all its keys. If there is none, it is made with zeros, and no value relates to any.
+    /// Whether a comparison holds for all its keys. If no key exists, numeric targets compare as zero and value
+    /// comparisons fail.
     pub(super) fn is_true(&self, compare: &Compare, budget: &mut Budget) -> Result<bool, Error> {
         let (keys, mut holds) = ((&compare.key, &compare.range_end), None);
         self.each(keys, NOW, budget, |pair, _| {
@@ -208,7 +210,7 @@ impl Kv {
         }))
     }
 
-    /// Describes a change for a watcher, without what was before.
+    /// Builds the watch event for a change, without the previous pair.
     pub(crate) fn event(change: &Change, revision: u64) -> Event {
         let version = Version::in_memory(revision, change.stored.as_ref());
         let value = version.value.cloned().unwrap_or_default();
@@ -230,14 +232,15 @@ impl Kv {
         }
     }
 
-    /// The version that a key had before a revision, unless it is swept.
+    /// Returns the version that a key had before a revision, unless it has been swept.
     pub(crate) fn before(&self, key: &Bytes, revision: u64) -> Option<KeyValue> {
         let pair =
             (revision > self.compact_revision).then(|| self.pair_at(key, revision - 1))??;
         Some(self.message(pair))
     }
 
-    /// Hashes all versions up to a revision that the last compaction has left. It does not matter how far they are swept.
+    /// Hashes all versions up to a revision that survive the last compaction. The result is independent of the sweep's
+    /// progress.
     pub(crate) fn hash_up_to(&self, revision: i64) -> Result<u32, Error> {
         self.check_readable(revision.max(0))?;
         let last = if revision > 0 {

@@ -1,11 +1,11 @@
-//! The versions of keys as the store finds them, whether their values are in memory or in a file.
+//! Key versions as returned by lookups, with values either in memory or in a file.
 
 use super::{Change, Stored, VERSION_BYTES};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 
-/// Everything that a put has left, except the value itself.
+/// The attributes of a put, without the value itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Facts {
     pub create_revision: u64,
@@ -31,7 +31,7 @@ pub(super) struct Version<'a> {
     pub modified: u64,
     /// `None` for a deletion.
     pub facts: Option<Facts>,
-    /// `None` if it is in a file.
+    /// `None` if the value is in a file.
     pub value: Option<&'a Bytes>,
 }
 
@@ -44,7 +44,7 @@ impl<'a> Version<'a> {
         }
     }
 
-    /// Returns `None` for a deletion.
+    /// Combines the version with its key. Returns `None` for a deletion.
     pub fn of(self, key: Cow<'a, Bytes>) -> Option<Pair<'a>> {
         Some(Pair {
             key,
@@ -65,20 +65,20 @@ pub(super) struct Pair<'a> {
 }
 
 impl Pair<'_> {
-    /// The bytes of its key and its value.
+    /// Returns the size of the key and value.
     pub fn bytes(&self) -> usize {
         self.key.len() + self.facts.value_bytes
     }
 }
 
-/// The put whose place a change has taken.
+/// The put that a change superseded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Replaced {
     pub revision: u64,
     pub value_bytes: usize,
 }
 
-/// The part of a change that a compaction needs. With it, a compaction counts what goes without looking up a key.
+/// The part of a change that compaction needs to account for discarded versions without key lookups.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Mark {
     pub key_bytes: usize,
@@ -86,7 +86,7 @@ pub(super) struct Mark {
     pub replaced: Option<Replaced>,
 }
 
-/// The weight of a version whose key and value have so many bytes.
+/// Returns the charged size of a version whose key and value total `bytes`.
 pub(super) fn weight(bytes: usize) -> u64 {
     bytes as u64 + VERSION_BYTES
 }
@@ -100,7 +100,7 @@ impl Change {
         }
     }
 
-    /// The bytes of its key and its value.
+    /// Returns the size of the key and value.
     pub(crate) fn bytes(&self) -> usize {
         self.key.len() + self.stored.as_ref().map_or(0, |stored| stored.value.len())
     }

@@ -1,4 +1,4 @@
-//! Puts, deletions and nested transactions, as etcd carries them out.
+//! Puts, deletes and nested transactions, with etcd's semantics.
 
 use super::{
     Batch, Kv, Look,
@@ -15,10 +15,10 @@ use bytes::Bytes;
 use holdfast_etcd::{Error, messages::*};
 use holdfast_planted::planted;
 
-/// So many steps on single keys stay within every budget of a command.
+/// Up to this many single-key steps cannot exceed a command's budget.
 const CHEAP_STEPS: usize = 8;
 
-/// The branches that a transaction takes, and their steps. All comparisons are made before the first step.
+/// The branches that a transaction takes, and their steps. All comparisons are evaluated before the first step.
 #[derive(Default)]
 struct Course<'a> {
     verdicts: Vec<bool>,
@@ -26,7 +26,7 @@ struct Course<'a> {
 }
 
 impl Batch {
-    /// The revision that a step is told.
+    /// Returns the revision to report in a step's response.
     fn reached(&self) -> u64 {
         self.revision - u64::from(self.changes.is_empty())
     }
@@ -46,7 +46,7 @@ impl Kv {
         Ok(answer)
     }
 
-    /// Carries out a put by itself. A large value stays a part of its entry of the log.
+    /// Executes a standalone put. A large value remains a slice of its log entry.
     pub(crate) fn answer_put(&mut self, request: &PutRequest) -> Result<PutResponse, Error> {
         self.check_lease(request)?;
         self.check_present(request)?;
@@ -68,7 +68,7 @@ impl Kv {
         })
     }
 
-    /// Carries out all of a transaction, or nothing.
+    /// Executes a transaction atomically.
     pub(crate) fn answer_txn(
         &mut self,
         request: &TxnRequest,
@@ -88,11 +88,11 @@ impl Kv {
                 self.check_readable(range.revision)?;
             }
         }
-        // A put that tells nothing takes nothing of the budget.
+        // A put without `prev_kv` consumes no budget.
         let is_free = |step: &Op<'_>| matches!(step, Op::Put(put) if !put.prev_kv);
         let is_cheap = course.steps.len() <= CHEAP_STEPS && course.steps.iter().all(Op::is_single)
             || course.steps.iter().all(is_free);
-        // If the budget runs out, the steps before must not stay.
+        // Keep a snapshot, to roll back earlier steps if the budget runs out.
         let before = (!is_cheap).then(|| self.clone());
         let mut batch = Batch::new(self.revision + 1);
         batch.budget = budget;

@@ -3,18 +3,18 @@ use crate::field::{enumerations, messages};
 use bytes::Bytes;
 
 enumerations! {
-    /// The things that a permission allows.
+    /// The access that a permission grants.
     PermissionType { 0 READ, 1 WRITE, 2 READWRITE }
 }
 
 messages! {
-    /// Allows something for a range of keys.
+    /// A permission on a key range.
     Permission { 1 perm_type "permType": PermissionType, 2 key: Bytes, 3 range_end: Bytes }
-    /// Tells whether clients must log in.
+    /// Reports whether authentication is enabled.
     AuthStatusResponse { 1 header: Option<ResponseHeader>, 2 enabled: bool, 3 auth_revision "authRevision": u64 }
-    /// Logs in.
+    /// An authentication request.
     Credentials { 1 name: String, 2 password: String }
-    /// The token that later calls carry in the header `token`.
+    /// The token that later calls send in the `token` header.
     AuthenticateResponse { 1 header: Option<ResponseHeader>, 2 token: String }
     /// The options of a new user.
     UserAddOptions { 1 no_password: bool }
@@ -28,13 +28,13 @@ messages! {
     Name { 1 name: String }
     /// Names a role.
     RoleName { 1 role: String }
-    /// Gives a user a role.
+    /// Grants a role to a user.
     AuthUserGrantRoleRequest { 1 user: String, 2 role: String }
-    /// Takes a role from a user.
+    /// Revokes a role from a user.
     AuthUserRevokeRoleRequest { 1 name: String, 2 role: String }
-    /// Gives a role a permission.
+    /// Grants a permission to a role.
     AuthRoleGrantPermissionRequest { 1 name: String, 2 perm: Option<Permission> }
-    /// Takes a permission from a role.
+    /// Revokes a permission from a role.
     AuthRoleRevokePermissionRequest { 1 role: String, 2 key: Bytes, 3 range_end: Bytes }
     /// All roles, or those of a user.
     RolesResponse { 1 header: Option<ResponseHeader>, 2 roles: Vec<String> }

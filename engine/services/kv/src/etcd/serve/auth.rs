@@ -1,4 +1,4 @@
-//! The service Auth.
+//! The Auth service.
 
 use super::{Caller, Etcd, locked};
 use crate::etcd::{
@@ -11,14 +11,15 @@ use rand_chacha::rand_core::RngCore;
 use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use std::num::NonZeroU32;
 
-/// The largest request that changes users or roles.
+/// The maximum size of a request that changes users or roles.
 const REQUEST_BYTES: usize = 256 << 10;
 
 fn rounds(password: &Password) -> NonZeroU32 {
     NonZeroU32::new(password.rounds).unwrap_or(NonZeroU32::MIN)
 }
 
-/// Answers a method that reads users and roles. A user may read itself and its roles. `None` for another method.
+/// Handles a method that reads users or roles; returns `None` for other methods. A user may read its own record and
+/// roles.
 fn inquire(
     method: Method,
     caller: &Caller,
@@ -165,7 +166,8 @@ impl Etcd {
         })
     }
 
-    /// Hashes a new password. etcd also takes one that bcrypt has hashed. That is refused: the user would get an empty one.
+    /// Hashes a new password. Unlike etcd, rejects a bcrypt-hashed password, because the user would end up with an
+    /// empty one.
     async fn hash(&self, text: String, hashed: &str) -> Result<Password, Error> {
         if text.is_empty() && !hashed.is_empty() {
             let text = "etcdserver: hashedPassword is not supported; send the password";
@@ -192,7 +194,7 @@ impl Etcd {
         Ok(hashed.await)
     }
 
-    /// Returns the token for a name and a password. An API key is its own token, whatever the name.
+    /// Returns a token for a name and password. An API key is its own token, regardless of the name.
     async fn log_in(&self, users: &Users, given: Credentials) -> Result<String, Error> {
         let has_keys = self.parts.backend.authenticator.asks_for_keys();
         if has_keys && let Ok(key) = given.password.parse() {

@@ -1,4 +1,5 @@
-//! The work in the background: a node publishes its card, and the leader expires leases and sweeps compacted versions.
+//! Background tasks: each node publishes its name and URLs, and the leader expires leases and removes compacted
+//! versions.
 
 use super::{Etcd, locked};
 use crate::{
@@ -14,22 +15,23 @@ use holdfast_replica::{
 };
 use std::time::Duration;
 
-/// The pause between two looks at the leases while they change, and while they do not.
+/// The lease check intervals, while leases are changing and while they are idle.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
 const QUIET_PAUSE: Duration = Duration::from_millis(200);
-/// The most leases that expire in one command.
+/// The maximum number of leases expired by one command.
 const EXPIRIES: usize = 256;
-/// The time between two checkpoints of the leases that have more than this left, and the most in one command.
+/// The checkpoint interval, for leases with more than this time remaining, and the maximum number of leases per
+/// checkpoint command.
 const CHECKPOINT: Duration = Duration::from_secs(300);
 const CHECKPOINTS: usize = 1024;
-/// The changes that one step of a sweep looks at, and the least pause after it. All other commands wait for a step.
+/// The number of changes scanned per sweep step, and the minimum delay after a step. A step blocks all other commands.
 const SWEEP_CHANGES: u64 = 64;
-/// A store with files only counts what it forgets, so its steps are larger.
+/// A file-backed store only counts the versions that it discards, so its steps are larger.
 const SWEEP_CHANGES_IN_FILES: u64 = 1024;
 const MOST_SWEEP_CHANGES: u64 = 256 * SWEEP_CHANGES;
 const SWEEP_PAUSE: Duration = Duration::from_millis(2);
 
-/// The changes of one step of a sweep while nobody writes.
+/// Returns the number of changes per sweep step when there are no writes.
 pub(super) fn least_step(store: &Kv) -> u64 {
     match store.has_files() {
         true => SWEEP_CHANGES_IN_FILES,
@@ -38,7 +40,7 @@ pub(super) fn least_step(store: &Kv) -> u64 {
 }
 
 impl Etcd {
-    /// Does the work in the background, until the replica stops. It rests until etcd's interface or a lease is first used.
+    /// Runs the background tasks until the replica stops. They stay idle until the etcd API or a lease is first used.
     pub fn tend(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let publishing = async {
@@ -76,7 +78,7 @@ impl Etcd {
         used.expect("the pulse is held here");
     }
 
-    /// Completes when the cluster has a leader, and knows this node's name and URLs.
+    /// Completes once the cluster has a leader and this node's name and URLs are published.
     pub fn ready(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             while let Err(error) = self.publish().await {
@@ -86,7 +88,7 @@ impl Etcd {
         })
     }
 
-    /// Returns true if the cluster did not have this card before.
+    /// Publishes this node's name and URLs. Returns whether they changed.
     pub(super) async fn publish(&self) -> Result<bool, Error> {
         let store = self.current().await?;
         let (node, card) = (self.parts.node, self.own_card(&store));
@@ -99,7 +101,7 @@ impl Etcd {
         Ok(is_news)
     }
 
-    /// The term in which this node leads, if it does.
+    /// Returns the current term if this node is the leader.
     fn leads(&self) -> Option<u64> {
         let standing = *self.parts.replica.disk().standing().borrow();
         standing.leads.then_some(standing.term)
@@ -111,7 +113,7 @@ impl Etcd {
             .run(&self.host, &self.parts.replica.disk(), task)
     }
 
-    /// Takes one step of a sweep, and rests as long as that took.
+    /// Runs one sweep step, then sleeps for as long as it took.
     pub(super) async fn sweep(&self, changes: u64) -> Result<(), Error> {
         let changes = changes.min(MOST_SWEEP_CHANGES) as u32;
         let began = self.host.now();
@@ -126,7 +128,7 @@ impl Etcd {
 /// Tracks leases on every node, and expires them on the leader.
 struct LeaseExpiry<'a> {
     etcd: &'a Etcd,
-    /// The term that this node leads, and when it first noticed that.
+    /// The term in which this node is the leader, and the time it first observed that.
     leading_since: Option<(u64, Moment)>,
     checkpointed: Moment,
 }
@@ -146,7 +148,7 @@ impl Task for LeaseExpiry<'_> {
                     known.filter(|_| planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal))
                 }
             };
-            // Nobody could renew without a leader, so clients get some time to find the new one.
+            // Leases cannot be renewed without a leader, so clients get a grace period to find the new one.
             let grace = 2 * etcd.parts.election_timeout;
             let may_expire = self
                 .leading_since
@@ -175,7 +177,7 @@ impl Task for LeaseExpiry<'_> {
     }
 }
 
-/// Removes compacted versions in steps that outrun new writes. Only the leader proposes them.
+/// Removes compacted versions in steps large enough to outpace new writes. Only the leader proposes them.
 struct Sweep<'a> {
     etcd: &'a Etcd,
     /// The compaction that started the last sweep.
@@ -194,7 +196,7 @@ impl Task for Sweep<'_> {
                 self.floor = floor;
                 self.is_done = false;
                 self.revision = etcd.parts.pulse.revision();
-                // Watchers that are current get the compacted revisions meanwhile.
+                // Give up-to-date watchers time to receive the compacted revisions.
                 etcd.host.sleep(BUSY_PAUSE).await;
             }
             if self.is_done {

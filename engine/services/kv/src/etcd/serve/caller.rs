@@ -1,7 +1,8 @@
-//! Finds out who calls: a user of etcd by a token, or the holder of an API key.
+//! Authenticates callers: etcd users by token, and API key holders.
 //!
-//! A token is `etcd.<name>.<second of issue>.<signature>`, signed with the hash of its user's password. So every member can check it,
-//! and none keeps a list. A member takes it for `etcd.token_ttl` after its issue or its last use there.
+//! A token is `etcd.<name>.<issue time in seconds>.<signature>`, signed with the user's password hash, so any member
+//! can verify it without keeping a list. A member accepts it for `etcd.token_ttl` after it was issued or last used on
+//! that member.
 
 use super::{Etcd, locked};
 use crate::{
@@ -23,18 +24,18 @@ use ring::hmac;
 use std::{collections::BTreeMap, sync::Arc};
 
 const BEGIN: &str = "etcd.";
-/// The most tokens whose last use is remembered.
+/// The maximum number of tokens whose last use is tracked.
 const MAX_TOKENS: usize = 100_000;
 
 /// The client of a call.
 #[derive(Clone)]
 pub(crate) struct Caller {
     pub(super) who: Who,
-    /// The holder of an API key. The node checks its scopes, and `who` is the node itself.
+    /// The identity of an API key. If set, the node checks its scopes, and `who` is the node itself.
     pub(super) identity: Option<Identity>,
-    /// The key, for a stream that has to look at it again.
+    /// The API key, kept so that a stream can revalidate it.
     pub(super) key: Option<Arc<HeaderMap>>,
-    /// It wants an error, and no wait, from a node that knows no leader.
+    /// Whether the call fails instead of waiting when the node has no leader.
     pub(super) needs_leader: bool,
 }
 
@@ -51,7 +52,7 @@ impl Caller {
         }
     }
 
-    /// A client of the REST interface.
+    /// Creates the caller for a REST API client.
     pub fn of_identity(identity: Identity) -> Caller {
         Caller {
             identity: Some(identity),
@@ -59,7 +60,7 @@ impl Caller {
         }
     }
 
-    /// Whether its API key, if it has one, has the scope for all of `keys`.
+    /// Whether the caller's API key, if any, has the scope for all of `keys`.
     pub(super) fn has_scope(&self, kind: PermissionType, keys: &KeyRange) -> bool {
         let scope = match kind {
             PermissionType::READ => Scope::KV_READ,
@@ -69,7 +70,7 @@ impl Caller {
         identity.is_none_or(|own| own.check_keys(scope, |p| keys.is_under(p)).is_ok())
     }
 
-    /// Refuses an API key that has `scope` for no key at all.
+    /// Rejects an API key that does not have `scope` for any key.
     pub(super) fn check_some(&self, scope: Scope) -> Result<(), Error> {
         match &self.identity {
             Some(own) if own.check_keys(scope, |_| true).is_err() => Err(Error::PERMISSION_DENIED),
@@ -77,7 +78,7 @@ impl Caller {
         }
     }
 
-    /// Refuses an API key that lacks a right. The store checks those of users.
+    /// Rejects an API key that lacks a permission. The store checks the permissions of etcd users.
     pub(super) fn check_scope(&self, store: &Kv, need: Need<'_>) -> Result<(), Error> {
         match store.has_right(need, &|kind, keys| self.has_scope(kind, keys)) {
             true => Ok(()),
@@ -85,7 +86,7 @@ impl Caller {
         }
     }
 
-    /// Refuses a client of either kind that may not do all of a request.
+    /// Rejects an etcd user or API key that lacks any permission that a request requires.
     pub(super) fn check_all(&self, store: &Kv, op: Op<'_>) -> Result<(), Error> {
         store.allow_all(&self.who, op)?;
         match self.identity {
@@ -94,7 +95,7 @@ impl Caller {
         }
     }
 
-    /// Refuses a client that is neither root nor has the scope `admin`.
+    /// Rejects a client that is not root and does not have the `admin` scope.
     pub(super) fn check_admin(&self, users: &Users) -> Result<(), Error> {
         match &self.identity {
             Some(own) => own
@@ -110,7 +111,7 @@ fn signer(user: &User) -> Option<hmac::Key> {
     Some(hmac::Key::new(hmac::HMAC_SHA256, &secret))
 }
 
-/// The user of a token that is signed rightly, and the second of its issue.
+/// Verifies a token's signature. Returns its user and its issue time in seconds.
 fn verified(token: &str, users: &Users) -> Option<(Who, u64)> {
     let (signed, signature) = token.rsplit_once('.')?;
     let (name, issued) = signed.strip_prefix(BEGIN)?.split_once('.')?;
@@ -126,7 +127,7 @@ impl Etcd {
         self.host.unix_time().as_nanos() / 1_000_000_000
     }
 
-    /// Makes a token for a user who has a password.
+    /// Issues a token for a user who has a password.
     pub(super) fn issue(&self, name: &str, user: &User) -> Option<String> {
         let signed = format!("{BEGIN}{}.{}", BASE64.encode(name), self.second());
         let signature = hmac::sign(&signer(user)?, signed.as_bytes());
@@ -135,7 +136,7 @@ impl Etcd {
         Some(token)
     }
 
-    /// Whether a token has not expired. Notes its use.
+    /// Returns whether a token is unexpired, and records its use.
     fn is_alive(&self, token: &str, issued: u64) -> bool {
         let (ttl, now) = (self.parts.config.token_ttl, self.host.now());
         let mut tokens = locked(&self.tokens);
@@ -150,7 +151,7 @@ impl Etcd {
             return false;
         }
         if tokens.len() >= MAX_TOKENS {
-            // The half that was not used for longest. Their clients log in again.
+            // Evict the least recently used half. Those clients authenticate again.
             let mut times: Vec<Moment> = tokens.values().copied().collect();
             let middle = *times.select_nth_unstable(MAX_TOKENS / 2).1;
             tokens.retain(|_, used| *used > middle);
@@ -171,7 +172,7 @@ impl Etcd {
             _ if method == Method::Authenticate => Caller::of(Who::Anonymous),
             None if !has_keys => Caller::of(Who::Anonymous),
             _ => match Box::pin(self.identify_by(token, headers)).await {
-                // As in etcd, the stream opens, and each of its watchers is refused: no user has this name.
+                // As in etcd, the stream opens but each watcher is rejected, since no user has this name.
                 Err(error) if method == Method::Watch && error == Error::INVALID_TOKEN => {
                     Caller::of(Who::User(String::new(), 0))
                 }
@@ -199,7 +200,7 @@ impl Etcd {
         let mut users = self.parts.pulse.users();
         let mut found = verified(text, &users);
         if found.is_none() && text.starts_with(BEGIN) {
-            // Another member may have issued it for a user that this one does not know yet.
+            // Another member may have issued the token for a user that has not replicated here yet.
             users = self.current().await?.metadata.users;
             found = verified(text, &users);
         }
@@ -210,7 +211,7 @@ impl Etcd {
         }
     }
 
-    /// The client that has this API key.
+    /// Authenticates an API key.
     pub(super) async fn holder(&self, key: &HeaderValue) -> Result<Caller, Error> {
         let headers = HeaderMap::from_iter([(header::AUTHORIZATION, key.clone())]);
         match self.parts.backend.authenticator.identify(&headers).await {
@@ -225,8 +226,8 @@ impl Etcd {
         }
     }
 
-    /// Completes when a stream has to end: the node stops, its API key is revoked, or it needs a leader and there has been none for
-    /// three election timeouts.
+    /// Completes when a stream must end: the node is stopping, the API key was revoked, or the caller requires a leader
+    /// and there has been none for three election timeouts.
     pub(super) async fn end_of(&self, caller: &Caller) -> Error {
         let mut closing = self.parts.backend.listeners.closing();
         let closed = closing.wait_for(|closing| *closing);
@@ -256,7 +257,7 @@ impl Etcd {
         }
     }
 
-    /// Runs `work` until it ends, or until [`end_of`](Etcd::end_of) says so.
+    /// Runs `work` until it or [`end_of`](Etcd::end_of) completes.
     pub(super) async fn while_allowed<T>(
         &self,
         caller: &Caller,

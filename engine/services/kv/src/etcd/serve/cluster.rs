@@ -1,4 +1,4 @@
-//! The service Cluster, on the members of the replica's group.
+//! The Cluster service, backed by the membership of the Raft group.
 
 use super::{Caller, Etcd, RETRY, VERSION_TIMEOUT, unanswered};
 use crate::{
@@ -15,10 +15,10 @@ use bytes::Bytes;
 use holdfast_etcd::{Code, Error, Method, messages::*};
 use holdfast_replica::{GroupCommand, MemberRole, MemberStatus, MembershipError, meet};
 
-/// The number of times that a request looks whether something that it has begun is over, [`RETRY`] apart.
+/// The maximum number of times that a request polls for completion, at intervals of [`RETRY`].
 const LOOKS: usize = 40;
 
-/// The address in the one URL of a member.
+/// Validates a member's peer URLs and returns the address of the first.
 fn address_in(urls: &[String]) -> Result<String, Error> {
     let mut addresses = urls.iter().map(|url| peer_address(url));
     let first = addresses.next().flatten();
@@ -69,7 +69,7 @@ impl Etcd {
         })
     }
 
-    /// The members that stay.
+    /// Returns the members, except those that are leaving.
     pub(super) async fn members(&self) -> Result<Vec<MemberStatus>, Error> {
         let mut members = self
             .parts
@@ -82,7 +82,8 @@ impl Etcd {
         Ok(members)
     }
 
-    /// Makes the list of members current. In a cluster that has not used etcd's interface yet, it has the members publish their cards.
+    /// Brings the member list up to date. On the cluster's first use of the etcd API, triggers the members to publish
+    /// their names and URLs.
     async fn introduce(&self, request: MemberListRequest) -> Result<(), Error> {
         if request.linearizable {
             self.current().await?;
@@ -141,8 +142,8 @@ impl Etcd {
         Ok(node)
     }
 
-    /// Refuses to remove a member unless a majority of the other voters answers. The removal would wait for that, while its client
-    /// takes it for done and stops the member.
+    /// Rejects a removal unless a majority of the other voters is reachable. Otherwise the removal would stall, while
+    /// the client assumes that it is done and stops the member.
     async fn check_quorum_without(&self, node: u64) -> Result<(), Error> {
         let (own, host, mut voters) = (
             self.parts.node,
@@ -181,7 +182,7 @@ impl Etcd {
         }
     }
 
-    /// Every new member votes by itself as soon as it has the data. So this only tells whether it does.
+    /// New members are promoted automatically once they have caught up, so this only reports whether that has happened.
     async fn promote(&self, MemberId { id }: MemberId) -> Result<(), Error> {
         let (members, cards) = (self.members().await?, self.local().await?.metadata.cards);
         let member = members.iter().find(|member| member.id == id);
@@ -196,7 +197,7 @@ impl Etcd {
 
     async fn regroup(&self, command: GroupCommand) -> Result<(), Error> {
         let change = || self.parts.replica.change_group(command.clone());
-        // A new leader first has to meet all members.
+        // A new leader must first contact all members.
         for _ in 0..LOOKS {
             return match self.patiently(change).await? {
                 Ok(()) => Ok(()),

@@ -1,4 +1,4 @@
-//! etcd's routes over HTTP: the JSON gateway, `/health`, `/livez` and `/version`.
+//! etcd's HTTP routes: the JSON gateway, `/health`, `/livez` and `/version`.
 
 use super::{Etcd, Reply, grpc::Requests};
 use crate::etcd::VERSION;
@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use std::{collections::VecDeque, time::Duration};
 use tokio::sync::mpsc;
 
-/// The time within which a healthy node confirms that its state is current.
+/// The time within which a healthy node completes a linearizable read.
 const HEALTHY_WITHIN: Duration = Duration::from_secs(1);
 
 const fn path(template: &'static str, operations: &'static [Operation]) -> Path {
@@ -77,7 +77,7 @@ const GATEWAY: Operation = Operation {
     method: http::Method::POST,
     head: Head::No,
     id: "etcdGateway",
-    // Each method checks its client, and is audited if it changes something.
+    // Each method authorizes its own caller, and is audited if it makes a change.
     access: Access::Open,
     request: Some(RequestBody {
         content: Content::Bytes,
@@ -100,7 +100,8 @@ fn refused(error: &Error) -> Response<ReplyBody> {
     response
 }
 
-/// Rejects an unknown member of a request that changes keys. Ignoring a `limit` or a misspelt `compare`, as etcd does, loses data.
+/// Rejects unknown fields in a request that changes keys. Ignoring a `limit` or a misspelt `compare`, as etcd does,
+/// loses data.
 fn check_members(method: Method, request: &Value) -> Result<(), Error> {
     let unknown = match method {
         Method::Put => PutRequest::unknown_member(request),
@@ -119,7 +120,7 @@ fn invalid(reason: String) -> Error {
     Error::new(Code::InvalidArgument, reason)
 }
 
-/// Turns a body of JSON objects into protobuf. An empty one is a request without fields.
+/// Converts a body of JSON objects to protobuf. An empty body is a request without fields.
 fn requests(method: Method, body: &[u8]) -> Result<Requests, Error> {
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let objects = serde_json::Deserializer::from_slice(body).into_iter::<Value>();
@@ -142,7 +143,7 @@ fn requests(method: Method, body: &[u8]) -> Result<Requests, Error> {
     Ok(Requests::Read(all))
 }
 
-/// Writes each answer of a stream as a line of JSON.
+/// Writes each response of a stream as a line of JSON.
 async fn transcribe(
     method: Method,
     mut pieces: mpsc::Receiver<Result<Bytes, Error>>,
@@ -198,7 +199,7 @@ impl Etcd {
         })
     }
 
-    /// Answers `/health`. With `serializable=true` it needs no quorum, and `exclude` names alarms that do not count.
+    /// Handles `/health`. With `serializable=true` it needs no quorum, and `exclude` names alarms to ignore.
     pub async fn health(&self, query: Option<&str>) -> Response<ReplyBody> {
         let asks = |part: &str| query.is_some_and(|all| all.split('&').any(|one| one == part));
         let store = match asks("serializable=true") {

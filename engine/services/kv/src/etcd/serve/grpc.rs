@@ -1,4 +1,4 @@
-//! Calls over gRPC.
+//! The gRPC transport.
 
 use super::{Etcd, Reply};
 use bytes::Bytes;
@@ -21,19 +21,19 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-/// A message may be so much larger than `etcd.request_bytes` before gRPC itself refuses it, as in etcd.
+/// The margin by which a message may exceed `etcd.request_bytes` before gRPC itself rejects it, as in etcd.
 const OVERHEAD_BYTES: usize = 512 << 10;
-/// The most bytes of an answer that are handed over at once: a client's pace is told by how it takes them.
+/// The maximum bytes of a response written at once. The client's pace is measured by how fast it consumes these chunks.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// The messages of a client in one call.
+/// The request messages of one call.
 pub(super) enum Requests {
     Coming(Incoming, Deframer),
     Read(VecDeque<Bytes>),
 }
 
 impl Requests {
-    /// `None` once the client has sent all.
+    /// Polls for the next message. Returns `None` at the end of the client's stream.
     pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Error>> {
         let (body, messages) = match self {
             Requests::Read(all) => return Poll::Ready(Ok(all.pop_front())),
@@ -55,12 +55,12 @@ impl Requests {
         }
     }
 
-    /// Dropping the future loses nothing.
+    /// Returns the next message. Cancellation safe.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         poll_fn(|cx| self.poll_next(cx)).await
     }
 
-    /// The next message, if it has come already.
+    /// Returns the next message if it has already arrived.
     pub async fn waiting(&mut self) -> Result<Option<Bytes>, Error> {
         poll_fn(|cx| match self.poll_next(cx) {
             Poll::Pending => Poll::Ready(Ok(None)),
@@ -69,7 +69,8 @@ impl Requests {
         .await
     }
 
-    /// The one message of a call that has no stream of them. It waits for the end, or the answer would reset the call.
+    /// Returns the single request of a call without client streaming. Waits for the end of the stream, since responding
+    /// earlier would reset the call.
     pub async fn only(&mut self) -> Result<Bytes, Error> {
         match (self.next().await?, self.next().await?) {
             (Some(message), None) => Ok(message),
@@ -86,7 +87,7 @@ fn write_end(end: Result<(), Error>, trailers: &mut HeaderMap) {
     Status::write(end.as_ref().copied(), trailers);
 }
 
-/// The messages of an answer, and then its status.
+/// A response body: the messages, followed by the status.
 struct Answer {
     left: Bytes,
     rest: Option<Reply>,
@@ -136,7 +137,7 @@ impl Etcd {
         Method::SERVICES.iter().fold(services, add)
     }
 
-    /// Identifies a client and answers it. Counts the call, and audits it if it asks for a change.
+    /// Authenticates the client and handles the call. Counts it, and audits it if it requests a change.
     pub(super) async fn call(
         &self,
         method: Method,

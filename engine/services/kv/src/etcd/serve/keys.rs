@@ -1,4 +1,4 @@
-//! The service KV.
+//! The KV service.
 
 use super::{Caller, Etcd, background::least_step};
 use crate::{
@@ -17,16 +17,16 @@ use holdfast_etcd::{Error, Message, Method, messages::*};
 use holdfast_replica::{Consistency, StateFiles};
 use std::sync::Arc;
 
-/// A read of more keys or bytes than these runs where it holds up no other request.
+/// A read of more keys or bytes than these runs on a blocking thread.
 const SHORT_KEYS: u64 = 1_000;
 const SHORT_BYTES: u64 = 2 << 20;
-/// The same in a store with files, where each key may wait for the disk.
+/// The key threshold for a file-backed store, where each key may need a disk read.
 const SHORT_KEYS_IN_FILES: u64 = 8;
-/// Answers above this size are made one at a time.
+/// Responses above this size are built one at a time.
 const LARGE_BYTES: u64 = 16 << 20;
 
 impl Etcd {
-    /// Answers a read from a store: at once if it is short, else on a thread for blocking work.
+    /// Serves a read: inline if it is small, otherwise on a blocking thread.
     async fn look_up<A: Message>(
         &self,
         mut store: Kv,
@@ -60,10 +60,10 @@ impl Etcd {
         })
     }
 
-    /// The store for a request that only reads, after its checks.
+    /// Authorizes a read-only request and returns the snapshot to serve it from.
     async fn store_for(&self, caller: &Caller, op: Op<'_>, bug: EtcdMutant) -> Result<Kv, Error> {
         let is_local = op.all(&mut |step| matches!(step, Op::Range(range) if range.serializable));
-        // Comparisons alone are linearizable, too.
+        // A transaction with only comparisons is also linearizable.
         let has_range = !op.all(&mut |_| false);
         let consistency = if is_local && has_range
             || holdfast_planted::ENABLED && self.parts.mutant == Some(bug)
@@ -89,7 +89,7 @@ impl Etcd {
         self.look_up(store, answer).await
     }
 
-    /// Answers a put or a deletion.
+    /// Handles a put or a delete.
     pub(super) async fn change(
         &self,
         method: Method,
@@ -119,7 +119,7 @@ impl Etcd {
         self.look_up(store, answer).await
     }
 
-    /// Carries out a transaction that the node has made for a client. Returns the revision, too.
+    /// Executes a transaction that the node built on a client's behalf. Also returns the revision.
     pub(super) async fn transact(
         &self,
         caller: &Caller,
@@ -140,7 +140,7 @@ impl Etcd {
         if caller.identity.is_some() || self.parts.keeper.is_near_quota() {
             Box::pin(self.admit(caller, op)).await?;
         }
-        // An unauthorized client must not fill the log with requests that the store will refuse.
+        // An unauthorized client must not fill the log with requests that the store will reject.
         if caller.who == Who::Anonymous && self.parts.pulse.is_locked() {
             Box::pin(self.current()).await?.allow_all(&caller.who, op)?;
         }
@@ -163,7 +163,7 @@ impl Etcd {
             true
         });
         if caller.identity.is_some() {
-            // Only the keys of a lease depend on the store.
+            // Only the check of a lease's keys needs the store.
             let store = if has_lease {
                 self.current().await?
             } else {

@@ -1,4 +1,4 @@
-//! The service Lease. Grants, renewals and revocations are commands of the log.
+//! The Lease service. Grants, renewals and revocations go through the log.
 
 use super::{Answers, Caller, Etcd, Reply, grpc::Requests, locked, watch::send};
 use crate::{
@@ -15,9 +15,9 @@ use holdfast_planted::planted;
 use rand_chacha::rand_core::RngCore;
 use std::time::Duration;
 
-/// The longest lease, in seconds, as in etcd.
+/// The maximum TTL in seconds, as in etcd.
 const MAX_TTL: i64 = 9_000_000_000;
-/// The most renewals of one stream in one command.
+/// The maximum number of a stream's renewals batched into one command.
 const RENEWALS: usize = 1024;
 
 impl Etcd {
@@ -50,7 +50,7 @@ impl Etcd {
         })
     }
 
-    /// Grants a lease. Returns the store's revision, too.
+    /// Grants a lease. Also returns the store's revision.
     pub(crate) async fn grant(
         &self,
         caller: &Caller,
@@ -60,7 +60,7 @@ impl Etcd {
         if request.ttl > MAX_TTL {
             return Err(Error::LEASE_TTL_TOO_LARGE);
         }
-        // A shorter one would not outlive an election.
+        // A shorter lease would not survive an election.
         let least = (self.parts.election_timeout * 3 / 2)
             .as_millis()
             .div_ceil(1000);
@@ -88,7 +88,7 @@ impl Etcd {
         Ok(applied.revision)
     }
 
-    /// Renews leases. Returns the store's revision, and the time of each; 0 for one that is gone.
+    /// Renews leases. Returns the store's revision and each lease's TTL, or 0 if it no longer exists.
     pub(crate) async fn renew(
         &self,
         caller: &Caller,
@@ -100,7 +100,7 @@ impl Etcd {
         Ok((applied.revision, times))
     }
 
-    /// The current store, for a client that may know its leases.
+    /// Checks that the client may read leases, and returns an up-to-date snapshot.
     pub(crate) async fn leases_for(&self, caller: &Caller) -> Result<Kv, Error> {
         (caller.check_some(Scope::KV_READ)).or_else(|_| caller.check_some(Scope::KV_WRITE))?;
         let store = self.current().await?;
@@ -123,7 +123,7 @@ impl Etcd {
             let now = self.note_leases(&store);
             let left = locked(&self.lessor).left(request.id, now);
             let left = left.map_or(0, |left| left.as_secs());
-            // Some time has passed since the renewal, whatever margin the deadline has.
+            // Report less than the full TTL, regardless of the drift margin: some time has passed since the renewal.
             answer.ttl = left.min(lease.ttl.saturating_sub(1)) as i64;
             answer.granted_ttl = lease.ttl as i64;
             for key in lease.keys.iter().filter(|_| request.keys) {
@@ -135,7 +135,7 @@ impl Etcd {
         Ok((store.revision(), answer))
     }
 
-    /// Starts the clocks of the grants and renewals that are new in `store`. Returns the time.
+    /// Starts the timers for new grants and renewals in `store`. Returns the current time.
     pub(super) fn note_leases(&self, store: &Kv) -> Duration {
         let now = Duration::from_nanos(
             if planted!(self.parts.mutant, EtcdMutant::LeaseOnWallClock) {

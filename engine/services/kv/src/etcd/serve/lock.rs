@@ -1,7 +1,8 @@
-//! The services Lock and Election.
+//! The Lock and Election services.
 //!
-//! Each candidate has the key `<name>/<its lease in hexadecimal>`. The oldest key holds the lock, and each other candidate waits for
-//! the one before it. etcd's client libraries do the same by themselves, so both kinds can share a lock.
+//! Each candidate has the key `<name>/<lease ID in hexadecimal>`. The oldest key holds the lock, and every other
+//! candidate waits for its predecessor. etcd's client libraries implement the same protocol, so both kinds of client
+//! can share a lock.
 
 use super::{
     Answers, Caller, Etcd, Reply,
@@ -19,14 +20,14 @@ use holdfast_http::grpc::Deframer;
 use holdfast_planted::planted;
 use std::time::Duration;
 
-/// The seconds of the lease that a candidate gets if it brings none.
+/// The TTL in seconds of the lease granted to a candidate that has none.
 const DEFAULT_TTL: i64 = 60;
 
-/// The place of a candidate in its queue. If it is dropped before its turn, it leaves the queue.
+/// A candidate's position in the queue. Dropping it before it acquires the lock removes the candidate.
 struct Place {
     etcd: Etcd,
     key: Bytes,
-    /// The revision that created the key, if this request did that and still waits.
+    /// The revision that created the key, if this request created it and is still waiting.
     own: Option<i64>,
 }
 
@@ -35,7 +36,7 @@ impl Drop for Place {
         let Some(revision) = self.own else {
             return;
         };
-        // If the client has asked again meanwhile, the key has changed, and belongs to that request.
+        // If the client has retried in the meantime, the key has changed and belongs to the new request.
         let unchanged = Compare {
             target: CompareTarget::MOD,
             key: self.key.clone(),
@@ -44,7 +45,7 @@ impl Drop for Place {
         };
         let (etcd, txn) = (self.etcd.clone(), when(unchanged, delete(&self.key)));
         self.etcd.host.spawn("etcd-unlock", async move {
-            // If this fails, the key goes with its lease.
+            // If this fails, the key is deleted when its lease ends.
             let _ = etcd.transact(&Caller::of(Who::Node), txn).await;
         });
     }
@@ -85,7 +86,7 @@ fn still_leads(leader: &LeaderKey) -> Compare {
     }
 }
 
-/// etcd's locks are clients of its own store, and tell of a dead lease without the error's code.
+/// Drops the code of a lease-not-found error, as etcd does because its locks are clients of its own store.
 fn passed_on(error: Error) -> Error {
     match error == Error::LEASE_NOT_FOUND {
         true => Error::new(Code::Unknown, error.text),
@@ -93,7 +94,7 @@ fn passed_on(error: Error) -> Error {
     }
 }
 
-/// Asks for the oldest candidate.
+/// Builds the request for the oldest candidate.
 fn queue(name: &[u8]) -> RangeRequest {
     RangeRequest {
         key: [name, b"/"].concat().into(),
@@ -214,7 +215,7 @@ impl Etcd {
         Ok(self.transact(caller, txn).await?.0)
     }
 
-    /// Joins a queue, and waits to be its first. Returns the revision at which that was so.
+    /// Joins the queue and waits to reach its head. Returns the revision at which that was observed.
     pub(crate) async fn win(
         &self,
         caller: &Caller,
@@ -285,7 +286,7 @@ impl Etcd {
         };
         let mut has_waited = false;
         loop {
-            // It has the candidate's own key, and so all older ones. Those only ever go.
+            // The local state has the candidate's key, and therefore all older ones, which can only be deleted.
             let store = self.local().await?;
             let is_own = |pair: crate::KeyValue| pair.create_revision == own.rev as u64;
             if !store.get(&own.key).is_some_and(is_own) {
@@ -294,7 +295,7 @@ impl Etcd {
             let is_hasty = has_waited && planted!(self.parts.mutant, EtcdMutant::LockWaitsOnce);
             let revision = store.revision();
             let Some(other) = first_of(&store, &before)?.filter(|_| !is_hasty) else {
-                // This node may be behind, and the lease may have ended meanwhile.
+                // This node may be lagging, and the lease may have ended in the meantime.
                 let store = self.current().await?;
                 let is_held = store.get(&own.key).is_some_and(is_own);
                 return is_held
@@ -320,7 +321,7 @@ impl Etcd {
         }
     }
 
-    /// The store's revision, and the leader of an election then.
+    /// Returns the store's revision, and the election's leader at that revision.
     async fn leader(
         &self,
         caller: &Caller,
@@ -342,7 +343,7 @@ impl Etcd {
         })
     }
 
-    /// Tells each leader, and each value that it proclaims.
+    /// Streams each leader, and each value that it proclaims.
     async fn keep_observing(
         &self,
         caller: &Caller,

@@ -1,4 +1,4 @@
-//! The service Maintenance.
+//! The Maintenance service.
 
 use super::{Answers, Caller, Etcd, RETRY, Reply, unanswered, watch::send};
 use crate::{
@@ -17,16 +17,16 @@ use holdfast_replica::{Consistency, MemberRole};
 use ring::digest;
 use tokio::sync::mpsc;
 
-/// The pieces of a backup.
+/// The chunks of a backup.
 type Pieces = mpsc::Receiver<Result<Bytes, BrokenOff>>;
 
-/// Begins a backup of the node.
+/// A function that starts a backup of the node.
 pub type Backups =
     Box<dyn Fn(Consistency) -> BoxFuture<'static, Result<Pieces, Problem>> + Send + Sync>;
 
-/// etcd's clients take a snapshot only if it is a multiple of this, and a hash.
+/// etcd clients accept a snapshot only if its size is a multiple of this, plus a hash.
 const BLOCK_BYTES: usize = 512;
-/// The most bytes of a snapshot in one message.
+/// The maximum bytes of a snapshot per message.
 const BLOB_BYTES: usize = 256 << 10;
 
 impl Etcd {
@@ -96,7 +96,7 @@ impl Etcd {
         Ok(self.reply(store.revision(), &answer))
     }
 
-    /// The alarms that clients have raised, and that of the quota. The latter ends with its cause.
+    /// Returns the alarms raised by clients, plus the quota alarm, which clears once the store is below its quota.
     pub(super) fn alarms(&self, store: &Kv) -> Vec<AlarmMember> {
         let mut all = (*store.metadata.alarms).clone();
         if (1..=store.size().bytes).contains(&self.parts.keeper.bounds().quota_bytes) {
@@ -186,15 +186,15 @@ impl Etcd {
     }
 }
 
-/// The size of a store as etcd's clients are told it: all versions that it keeps.
+/// Returns the store size reported to etcd clients, which includes all retained versions.
 pub(super) fn weight(store: &Kv) -> u64 {
     store.size().bytes + store.size().old_bytes
 }
 
-/// Sends a backup, zeros up to a whole block, and the SHA-256 of both.
+/// Sends a backup, zero padding to a whole block, and the SHA-256 of both.
 async fn send_snapshot(mut pieces: Pieces, out: &Answers) -> Result<(), Error> {
     let (mut hash, mut sent) = (digest::Context::new(&digest::SHA256), 0_usize);
-    // The size is not known before the end. Clients read on while anything remains.
+    // The size is unknown until the end. Clients keep reading while `remaining_bytes` is nonzero.
     let message = |blob: &[u8], remaining_bytes| {
         let blob = Bytes::copy_from_slice(blob);
         framed(

@@ -1,4 +1,4 @@
-//! Counts and audits calls, and writes the metrics that etcd's dashboards and alerts ask for.
+//! Counts and audits calls, and exports the metrics that etcd's dashboards and alerts use.
 
 use super::{Caller, Etcd, locked, maintenance::weight};
 use crate::{Kv, etcd::users::Who};
@@ -15,11 +15,11 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-/// The number of gRPC's codes.
+/// The number of gRPC status codes.
 const CODES: usize = 17;
 
 pub(super) struct Calls {
-    /// By method and code.
+    /// Completed calls, by method and status code.
     ended: Vec<[AtomicU64; CODES]>,
     failed_proposals: AtomicU64,
 }
@@ -96,7 +96,7 @@ fn asks_for_change(method: Method) -> bool {
     !reads.contains(&method) && !others.contains(&method)
 }
 
-/// A call in progress. It is counted and audited when this is dropped, so also when its client has gone.
+/// A call in progress. It is counted and audited on drop, so even if the client disconnects.
 pub(super) struct Witness<'a> {
     etcd: &'a Etcd,
     method: Method,

@@ -1,4 +1,4 @@
-//! Answers etcd's methods on a node. [`grpc`] and [`gateway`] bring the requests, as protobuf.
+//! Serves etcd's methods on a node. [`grpc`] and [`gateway`] deliver the requests as protobuf.
 
 mod auth;
 mod background;
@@ -43,31 +43,31 @@ use std::{
 };
 use tokio::sync::{Notify, mpsc};
 
-/// The data version that brought [`Order`]s.
+/// The data version that introduced [`Order`]s.
 const SINCE_VERSION: u32 = 14;
 const _: () = assert!(SINCE_VERSION <= DATA_VERSION);
-/// The longest time that a member may take to tell its data version.
+/// The timeout for a member to report its data version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(1);
-/// The pause before a request that has found no leader is tried again.
+/// The delay before retrying a request that found no leader.
 const RETRY: Duration = Duration::from_millis(25);
 
-/// The parts of a node that etcd's interface uses.
+/// The node components that the etcd API uses.
 pub struct EtcdParts {
     /// The host, API keys, limits and the audit log.
     pub backend: Arc<Backend>,
     /// The replica of the store.
     pub replica: ReplicaHandle<Kv>,
-    /// It must observe that replica.
+    /// The observer of that replica.
     pub pulse: Arc<Pulse>,
-    /// Knows the quota.
+    /// The enforcer of the quota.
     pub keeper: Keeper,
     /// The configuration. `name` and `client_urls` are filled in.
     pub config: EtcdSection,
-    /// The cluster's identity.
+    /// The cluster ID.
     pub cluster_id: u64,
-    /// This node's number.
+    /// This node's ID.
     pub node: u64,
-    /// Whether members encrypt.
+    /// Whether peer connections use TLS.
     pub has_peer_tls: bool,
     /// `raft.election_timeout`
     pub election_timeout: Duration,
@@ -75,32 +75,32 @@ pub struct EtcdParts {
     pub drift_ppm: u32,
     /// `limits.request_timeout`
     pub request_timeout: Duration,
-    /// Makes the node's backups.
+    /// The source of the node's backups.
     pub backups: Backups,
     /// A bug to plant.
     pub mutant: Option<EtcdMutant>,
 }
 
-/// etcd's interface on one node. Clones are the same.
+/// The etcd API on one node. Clones share the same state.
 #[derive(Clone)]
 pub struct Etcd(Arc<Shared>);
 
-/// The state behind an [`Etcd`].
+/// The shared state of an [`Etcd`].
 #[doc(hidden)]
 pub struct Shared {
     parts: EtcdParts,
     host: Host,
     rng: Mutex<ChaCha8Rng>,
     watchers: Mutex<Watchers>,
-    /// Wakes the task that feeds the watchers. Both begin with the first watcher.
+    /// Wakes the task that feeds the watchers. Both are created with the first watcher.
     feeder: OnceLock<Arc<Notify>>,
     lessor: Mutex<Lessor>,
     tokens: Mutex<caller::Tokens>,
-    /// Each hash of a password takes a core for a while.
+    /// Limits concurrent password hashing, which is CPU-intensive.
     hashing: tokio::sync::Semaphore,
-    /// Lets one read at a time make a large answer, or hash the whole store.
+    /// Allows one read at a time to build a large response or hash the whole store.
     large_reads: tokio::sync::Semaphore,
-    /// Held while the members are asked for their versions.
+    /// Held while querying the members' data versions.
     meeting: tokio::sync::Mutex<()>,
     calls: metrics::Calls,
 }
@@ -113,10 +113,10 @@ impl Deref for Etcd {
     }
 }
 
-/// The answer to a call, as the bytes of a gRPC body.
+/// The response to a call, as the bytes of a gRPC body.
 enum Reply {
     One(Bytes),
-    /// Pieces as they come. An error is the last.
+    /// A stream of chunks. An error ends the stream.
     Many(mpsc::Receiver<Result<Bytes, Error>>),
 }
 
@@ -139,7 +139,7 @@ fn unanswered(error: RequestError) -> Error {
 }
 
 impl Etcd {
-    /// Starts no task. [`tend`](Etcd::tend) must run beside it.
+    /// Creates the API without starting any task. The caller must run [`tend`](Etcd::tend).
     pub fn new(parts: EtcdParts) -> Etcd {
         let bounds = Bounds {
             watchers: parts.config.watchers,
@@ -162,7 +162,7 @@ impl Etcd {
         }))
     }
 
-    /// Answers a call whose client is known.
+    /// Handles a call from an authenticated client.
     async fn answer(
         &self,
         method: Method,
@@ -190,7 +190,7 @@ impl Etcd {
         }))
     }
 
-    /// The other methods, each in a future of its own, so that those of the frequent ones stay small.
+    /// Handles the less frequent methods in boxed futures, to keep the future of the frequent ones small.
     fn answer_rare<'a>(
         &'a self,
         method: Method,
@@ -208,7 +208,7 @@ impl Etcd {
         }
     }
 
-    /// Whether the store has data of version 14, which older programs would misread.
+    /// Whether the store has version 14 data, which older releases would misread.
     pub fn is_used(&self) -> bool {
         self.parts.pulse.is_extended()
     }
@@ -226,7 +226,7 @@ impl Etcd {
         }
     }
 
-    /// Frames an answer of `len` bytes that lacks its header. Every answer has that as its first field.
+    /// Frames a response of `len` bytes, prepending the header, which is the first field of every response.
     fn frame(&self, revision: u64, len: usize, write: impl FnOnce(&mut Vec<u8>)) -> Bytes {
         let header = Some(self.header(revision));
         let head = Done { header };
@@ -247,7 +247,8 @@ impl Etcd {
         self.frame(applied.revision, applied.answer.len(), write)
     }
 
-    /// Asks the replica, and again while it has no leader. etcd's clients expect to wait out an election, and do not repeat a write.
+    /// Sends a request to the replica, retrying while there is no leader. etcd clients expect a request to wait out an
+    /// election, and do not retry writes.
     async fn patiently<T, F: Future<Output = Result<T, RequestError>>>(
         &self,
         ask: impl Fn() -> F,
@@ -266,12 +267,12 @@ impl Etcd {
         }
     }
 
-    /// The store, with everything that was acknowledged before.
+    /// Returns a linearizable snapshot of the store.
     pub(crate) async fn current(&self) -> Result<Kv, Error> {
         self.read(Consistency::Linearizable).await
     }
 
-    /// The store as far as this node has it.
+    /// Returns this node's local snapshot of the store, which may be stale.
     async fn local(&self) -> Result<Kv, Error> {
         self.read(Consistency::Stale).await
     }
@@ -281,7 +282,7 @@ impl Etcd {
             .await
     }
 
-    /// Refuses the first order of a cluster until all members have a program that applies it.
+    /// Rejects the cluster's first order until all members run a version that can apply it.
     pub(crate) async fn check_versions(&self) -> Result<(), Error> {
         if self.parts.pulse.is_extended() {
             return Ok(());
@@ -299,7 +300,7 @@ impl Etcd {
              that supports them. Start or upgrade all members";
             return Err(Error::new(Error::NOT_CAPABLE.code, text));
         }
-        // Those who wait need not ask again.
+        // Record the result in the log, so that waiting requests skip the check.
         let first = Order::encode(&Who::Node, &Action::Sweep { changes: 0 }, &[]);
         self.propose(first).await.map(drop)
     }
@@ -330,7 +331,7 @@ impl Etcd {
         }
     }
 
-    /// This node's card, as its configuration has it.
+    /// Returns this node's member attributes, from its configuration.
     fn own_card(&self, store: &Kv) -> Card {
         let known = store.metadata.cards.get(&self.parts.node);
         Card {

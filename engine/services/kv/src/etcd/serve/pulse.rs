@@ -1,4 +1,4 @@
-//! A few facts about a replica's state that every request needs, without a message to the replica's task.
+//! Cached replica state that every request needs, readable without messaging the replica's task.
 
 use super::locked;
 use crate::{Kv, etcd::users::Users};
@@ -9,27 +9,27 @@ use std::sync::{
 };
 use tokio::sync::watch;
 
-/// Follows the replica of a store as its [`Observer`]. It is never behind an answer of that replica.
+/// An [`Observer`] of the store's replica. It is never staler than a response from that replica.
 pub struct Pulse {
     applied: AtomicU64,
     revision: AtomicU64,
     term: AtomicU64,
-    /// 0 is none.
+    /// The leader's ID, or 0 if there is none.
     leader: AtomicU64,
     is_extended: AtomicBool,
     is_locked: Arc<AtomicBool>,
     users: Mutex<Arc<Users>>,
-    /// Changes when there may be work in the background.
+    /// Changes when there may be background work.
     pending_work: watch::Sender<PendingWork>,
-    /// Another observer, which is told everything, too.
+    /// The next observer, to which all callbacks are forwarded.
     next: Option<Arc<dyn Observer<Kv>>>,
 }
 
-/// Whether the metadata is used, the last stamp of a lease, and the last compaction.
+/// Whether the metadata is in use, the last lease stamp, and the last compaction revision.
 type PendingWork = (bool, u64, Option<u64>);
 
 impl Pulse {
-    /// A pulse that passes everything on to `next`.
+    /// Creates an observer that forwards all callbacks to `next`.
     pub fn new(next: Option<Arc<dyn Observer<Kv>>>) -> Arc<Pulse> {
         Arc::new(Pulse {
             applied: AtomicU64::new(u64::MAX),
@@ -44,7 +44,7 @@ impl Pulse {
         })
     }
 
-    /// The flag that is set while etcd's authentication is on.
+    /// Returns the flag that is set while etcd authentication is enabled.
     pub fn lock(&self) -> Arc<AtomicBool> {
         self.is_locked.clone()
     }
@@ -83,7 +83,7 @@ impl Pulse {
             (&self.term, raft.term()),
             (&self.leader, raft.leader().unwrap_or(0)),
         ] {
-            // Other threads read them all the time.
+            // Store only on change, since other threads read these constantly.
             if known.load(Ordering::Relaxed) != now {
                 known.store(now, Ordering::Relaxed);
             }

@@ -1,4 +1,4 @@
-//! The service Watch: a task for each stream, and one that feeds all watchers of the node.
+//! The Watch service: one task per stream, and one that feeds all of the node's watchers.
 
 use super::{Answers, Caller, Etcd, RETRY, Reply, grpc::Requests, locked};
 use crate::{
@@ -16,10 +16,10 @@ use holdfast_host::race::{First, first};
 use std::sync::{Arc, MutexGuard};
 use tokio::sync::{Notify, mpsc};
 
-/// The most requests of one stream that are taken before it answers.
+/// The maximum number of requests that a stream handles before it sends responses.
 const REQUESTS: usize = 256;
 
-/// A stream of watchers. Dropping it ends them.
+/// A stream of watchers. Dropping it cancels them.
 pub(super) struct Stream {
     etcd: Etcd,
     number: u64,
@@ -46,14 +46,14 @@ impl Stream {
         locked(&self.etcd.watchers)
     }
 
-    /// Begins a watcher for the node itself.
+    /// Creates a watcher for the node's own use.
     pub fn follow(&self, keys: KeyRange, request: WatchCreateRequest) {
         let mut watchers = self.watchers();
         watchers.create(self.number, keys, request, self.etcd.parts.pulse.revision());
         self.etcd.feed();
     }
 
-    /// Waits for answers, and returns them as the bytes of a gRPC stream. Dropping the future loses nothing.
+    /// Waits for responses and returns them as the bytes of a gRPC stream. Cancellation safe.
     pub async fn answers(&self) -> Result<Vec<Bytes>, Error> {
         loop {
             let (outbox, is_behind) = self.watchers().take(self.number);
@@ -76,10 +76,10 @@ impl Stream {
 
     fn handle(&self, caller: &Caller, request: WatchRequest) {
         let mut watchers = self.watchers();
-        // Under the lock, it is not behind what the watchers were fed.
+        // Read under the lock, so that it is at least the revision delivered to the watchers.
         let now = self.etcd.parts.pulse.revision();
         if let Some(mut create) = request.create_request {
-            // They must not keep the bytes of the connection.
+            // Copy the bounds, so that they do not pin the connection's buffer.
             let key = match &std::mem::take(&mut create.key)[..] {
                 [] => Bytes::from_static(&[0]),
                 key => Bytes::copy_from_slice(key),
@@ -110,7 +110,8 @@ impl Stream {
         }
     }
 
-    /// Takes requests and sends answers in turns. While the client takes no answers, its requests wait.
+    /// Alternates between handling requests and sending responses. If the client stops reading, its requests are not
+    /// handled.
     async fn serve(
         &self,
         caller: &Caller,
@@ -128,7 +129,7 @@ impl Stream {
             };
             match first(first(asked, &mut tick), self.answers()).await {
                 First::One(First::One(request)) => {
-                    // A client that has closed its half still gets its events.
+                    // A client that has half-closed the stream still receives its events.
                     let mut request = request?;
                     is_open = request.is_some();
                     for taken in 1..=REQUESTS {
@@ -152,7 +153,7 @@ impl Stream {
     }
 }
 
-/// Sends pieces of an answer as fast as the client takes them.
+/// Sends response chunks at the client's pace.
 pub(super) async fn send(
     out: &Answers,
     pieces: impl IntoIterator<Item = Bytes>,
@@ -164,7 +165,8 @@ pub(super) async fn send(
 }
 
 impl Etcd {
-    /// Runs a stream in a task of its own, until its work ends, its client goes, or it is not allowed any more.
+    /// Runs a stream in its own task until the work completes, the client disconnects, or the call is no longer
+    /// allowed.
     pub(super) fn stream<F: Future<Output = Result<(), Error>> + Send + 'static>(
         &self,
         name: &'static str,
@@ -180,7 +182,7 @@ impl Etcd {
         self.host.spawn(name, async move {
             let work = etcd.while_allowed(&caller, work);
             if let First::One(Err(error)) = first(work, out.closed()).await {
-                // The client may have gone meanwhile.
+                // The client may have disconnected.
                 let _ = out.send(Err(error)).await;
             }
         });
@@ -194,7 +196,7 @@ impl Etcd {
         })
     }
 
-    /// Has the watchers fed now, and from now on.
+    /// Wakes the task that feeds the watchers, starting it if necessary.
     fn feed(&self) {
         let wake = self.feeder.get_or_init(|| {
             let wake = Arc::new(Notify::new());
@@ -205,7 +207,7 @@ impl Etcd {
         wake.notify_one();
     }
 
-    /// Gives each applied state to the watchers, with one read for all. Ends with the replica.
+    /// Delivers each applied state to the watchers, with one read for all of them. Runs until the replica stops.
     async fn keep_feeding(self, wake: Arc<Notify>) {
         let (pulse, mut applied) = (&self.parts.pulse, self.parts.replica.applied());
         while !matches!(

@@ -1,18 +1,18 @@
-//! Finds the watchers of a key without looking at the others.
+//! An index that finds the watchers of a key without scanning the others.
 
 use crate::KeyRange;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A stream, and a watcher's id in it.
+/// A stream ID, and a watcher ID within that stream.
 pub type Place = (u64, i64);
 
 #[derive(Debug, Default)]
 pub struct Index {
     keys: BTreeMap<Bytes, BTreeSet<Place>>,
-    /// By their length: a key has one prefix of each.
+    /// Prefixes by length, since a key has exactly one prefix of each length.
     prefixes: BTreeMap<usize, BTreeMap<Bytes, BTreeSet<Place>>>,
-    /// The other ranges by their start, with their ends. They are rare, and are searched one by one.
+    /// All other ranges, by start and end. They are rare, and are scanned linearly.
     ranges: BTreeMap<(Bytes, Option<Bytes>), BTreeSet<Place>>,
 }
 

@@ -1,8 +1,9 @@
 //! All watchers of a node.
 //!
-//! A watcher is either *current* or *behind*. Current ones get each new revision from [`Watchers::advance`], which looks at a change
-//! once. One is behind if it begins in the past, or if its stream was full; it then reads the store at its client's pace. If the
-//! revisions that it needs are compacted, it is cancelled. So memory is bounded, and no event is skipped in silence.
+//! A watcher is either *current* or *behind*. Current watchers receive each new revision from [`Watchers::advance`],
+//! which processes each change once. A watcher is behind if it starts in the past or its stream was full; it then reads
+//! the store at its client's pace, and is cancelled if the revisions that it needs are compacted. Memory is therefore
+//! bounded, and no event is silently skipped.
 
 mod index;
 #[cfg(test)]
@@ -23,14 +24,14 @@ use std::{
 };
 use tokio::sync::Notify;
 
-/// The id in answers that concern no single watcher.
+/// The watch ID of responses that are not for a specific watcher.
 const NOBODY: i64 = -1;
-/// The most changes that one turn of catching up looks at.
+/// The maximum number of changes scanned per catch-up round.
 const TURN_CHANGES: usize = 4096;
-/// A large change counts once more for so many bytes, since it may have to be read from a file.
+/// A change counts once more for each multiple of this size, since it may have to be read from a file.
 const CHANGE_BYTES: usize = 4096;
 
-/// Bounds on the watchers of a node.
+/// Limits on a node's watchers.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     pub watchers: usize,
@@ -42,10 +43,10 @@ pub struct Bounds {
 struct Watcher {
     keys: KeyRange,
     request: WatchCreateRequest,
-    /// It is told nothing before this revision. A watcher that is behind goes on here.
+    /// The first revision to deliver. A watcher that is behind resumes here.
     next: u64,
     is_behind: bool,
-    /// It has had events since the last regular notification.
+    /// Whether it has had events since the last periodic progress notification.
     is_active: bool,
 }
 
@@ -70,11 +71,11 @@ impl Watcher {
 struct Stream {
     who: Who,
     watchers: BTreeMap<i64, Watcher>,
-    /// The watchers that are behind, in their turns.
+    /// The watchers that are behind, in round-robin order.
     behind: VecDeque<i64>,
     outbox: Outbox,
     next_id: i64,
-    /// The least revision that a requested notification of progress must tell.
+    /// The minimum revision that a requested progress notification must report.
     progress: Option<u64>,
     wake: Arc<Notify>,
 }
@@ -92,21 +93,21 @@ impl Stream {
 
 #[derive(Debug)]
 pub struct Watchers {
-    /// All current watchers have been given everything up to this revision.
+    /// The revision up to which all current watchers have received their events.
     revision: u64,
     streams: BTreeMap<u64, Stream>,
     next_stream: u64,
     index: Index,
     count: usize,
-    /// The users whose rights the watchers were last checked against.
+    /// The users against which the watchers' permissions were last checked.
     users: Arc<Users>,
     bounds: Bounds,
     mutant: Option<EtcdMutant>,
-    /// The number of events that were given to watchers.
+    /// The number of events delivered to watchers.
     pub told: u64,
 }
 
-/// The reason of a cancellation, as etcd's clients compare it.
+/// Formats a cancellation reason exactly as etcd clients expect it.
 pub fn reason(error: &Error) -> String {
     format!("rpc error: code = {:?} desc = {error}", error.code)
 }
@@ -126,18 +127,18 @@ impl Watchers {
         }
     }
 
-    /// The numbers of streams, of watchers, and of those that are behind.
+    /// Returns the numbers of streams, watchers, and watchers that are behind.
     pub fn counts(&self) -> [usize; 3] {
         let behind = self.streams.values().map(|stream| stream.behind.len());
         [self.streams.len(), self.count, behind.sum()]
     }
 
-    /// Whether [`advance`](Watchers::advance) has work in a store with this revision and these users.
+    /// Whether [`advance`](Watchers::advance) has work to do for a store with this revision and these users.
     pub fn lag(&self, revision: u64, users: &Users) -> bool {
         self.count > 0 && (self.revision < revision || self.users.generation < users.generation)
     }
 
-    /// Begins a stream. `wake` is notified when it has answers, or watchers that are behind.
+    /// Opens a stream. `wake` is notified when it has responses, or watchers that are behind.
     pub fn open(&mut self, who: Who, wake: Arc<Notify>) -> u64 {
         self.next_stream += 1;
         let stream = Stream {
@@ -165,7 +166,7 @@ impl Watchers {
         self.streams.get_mut(&stream).expect("it is open")
     }
 
-    /// Tells a client that a watcher does not begin. `now` is the store's revision.
+    /// Rejects a request to create a watcher. `now` is the store's revision.
     pub fn refuse(&mut self, stream: u64, cancel_reason: String, now: u64) {
         let answer = WatchResponse {
             watch_id: NOBODY,
@@ -177,7 +178,7 @@ impl Watchers {
         self.stream(stream).outbox.tell(answer, now);
     }
 
-    /// Begins a watcher of `keys`. `now` is the store's revision.
+    /// Creates a watcher of `keys`. `now` is the store's revision.
     pub fn create(&mut self, number: u64, keys: KeyRange, request: WatchCreateRequest, now: u64) {
         let is_taken = self.stream(number).watchers.contains_key(&request.watch_id);
         let rejection = match request.start_revision {
@@ -231,7 +232,7 @@ impl Watchers {
         }
     }
 
-    /// Ends a watcher, if there is one of the answer's id, and tells its client so.
+    /// Cancels the watcher with the response's ID, if it exists, and notifies its client.
     pub fn cancel(&mut self, number: u64, answer: WatchResponse, revision: u64) {
         let (stream, id) = (self.stream(number), answer.watch_id);
         let Some(watcher) = stream.watchers.remove(&id) else {
@@ -247,7 +248,7 @@ impl Watchers {
         self.count -= 1;
     }
 
-    /// Notes that a client wants to be told when all its watchers have everything up to `now`.
+    /// Requests a progress notification once all of the stream's watchers have caught up to `now`.
     pub fn request_progress(&mut self, stream: u64, now: u64) {
         if self.count == 0 {
             self.revision = now;
@@ -260,7 +261,7 @@ impl Watchers {
         }
     }
 
-    /// Tells the progress to the quiet watchers of a stream that have asked for regular notifications.
+    /// Sends progress to a stream's idle watchers that requested periodic notifications.
     pub fn notify(&mut self, stream: u64) {
         let revision = self.revision;
         let stream = self.stream(stream);
@@ -273,7 +274,7 @@ impl Watchers {
         }
     }
 
-    /// Takes the answers that wait. Also tells whether a watcher is behind.
+    /// Takes the queued responses. Also returns whether any watcher is behind.
     pub fn take(&mut self, stream: u64) -> (Outbox, bool) {
         let revision = self.revision;
         let stream = self.stream(stream);
@@ -288,14 +289,14 @@ impl Watchers {
         (outbox, !stream.behind.is_empty())
     }
 
-    /// Gives the current watchers the revisions that are new in `store`.
+    /// Delivers the new revisions in `store` to the current watchers.
     pub fn advance(&mut self, store: &Kv) {
         self.check_rights(&store.metadata.users);
         if store.revision() < self.revision {
             return;
         }
         let first = self.revision + 1;
-        // After a snapshot from another member, the new revisions may be gigabytes.
+        // After installing another member's snapshot, the new revisions may total gigabytes.
         if first < store.swept_revision() || store.is_in_file(first) {
             for stream in self.streams.values_mut() {
                 let starts = stream.watchers.iter().map(|(id, one)| (*id, one.next));
@@ -314,7 +315,7 @@ impl Watchers {
         }
     }
 
-    /// Cancels the watchers whose users have lost their rights.
+    /// Cancels the watchers whose users have lost read permission.
     pub fn check_rights(&mut self, users: &Arc<Users>) {
         if users.generation <= self.users.generation {
             return;
@@ -347,7 +348,7 @@ impl Watchers {
             return;
         }
         hits.sort_unstable();
-        // Each event without and with what was before.
+        // Each event's encoding, without and with the previous pair.
         let mut events: Vec<[Option<Bytes>; 2]> = vec![[None, None]; changes.len()];
         for own in hits.chunk_by(|a, b| a.0 == b.0) {
             let (number, id) = own[0].0;
@@ -376,9 +377,10 @@ impl Watchers {
         }
     }
 
-    /// Reads on for the watchers of a stream that are behind, for one turn.
+    /// Runs one catch-up round for the watchers of a stream that are behind.
     pub fn catch_up(&mut self, number: u64, store: &Kv) {
-        // Then a watcher that reaches the end of this store is current, however fast others write.
+        // Advance first, so that a watcher that reaches the end of this snapshot is current, regardless of the write
+        // rate.
         self.advance(store);
         let mut left = TURN_CHANGES;
         for _ in 0..self.stream(number).behind.len() {
@@ -445,7 +447,7 @@ fn progress_of(watch_id: i64) -> WatchResponse {
     }
 }
 
-/// Encodes a change for a watcher. The version before it is left out if that is compacted at `floor`.
+/// Encodes a change for a watcher. The previous version is omitted if it is compacted at `floor`.
 fn describe(store: &Kv, watcher: &Watcher, change: &Change, revision: u64, floor: u64) -> Bytes {
     let mut event = Kv::event(change, revision);
     if watcher.request.prev_kv && revision > floor {
@@ -454,7 +456,7 @@ fn describe(store: &Kv, watcher: &Watcher, change: &Change, revision: u64, floor
     encoded(event)
 }
 
-/// The keys of a watcher that its user must be allowed to read.
+/// Returns the keys for which a watcher's user needs read permission.
 pub fn checked_keys(keys: &KeyRange, mutant: Option<EtcdMutant>) -> KeyRange {
     if planted!(mutant, EtcdMutant::WatchChecksFirstKey) {
         KeyRange::key(keys.start().clone())

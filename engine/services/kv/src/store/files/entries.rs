@@ -6,7 +6,7 @@
 //! | history | none | a revision that is not swept | its marks |
 //! | history | the revision (8 bytes, big endian), the key | the order within the revision | facts, the value |
 //!
-//! Facts (`None` for a deletion) and marks are in postcard.
+//! Facts (`None` for a deletion) and marks are encoded with postcard.
 
 use super::run::Draft;
 use crate::store::{
@@ -22,12 +22,12 @@ use std::io;
 /// A revision, and the marks of its changes.
 pub(in crate::store) type Marks = (u64, Vec<Mark>);
 
-/// Room for any facts.
+/// An upper bound on the encoded size of `Facts`.
 const FACTS_BYTES: usize = 48;
-/// After so many versions of one key, seeking is faster than walking.
+/// Beyond this many versions of one key, seeking is faster than scanning.
 const WALKED_VERSIONS: usize = 16;
 
-/// Decodes the beginning of a value, and returns the rest of it, too.
+/// Decodes the start of a value, and also returns the rest.
 fn decode<'a, T: DeserializeOwned>(
     file: &SortedFile,
     value: &'a [u8],
@@ -39,7 +39,7 @@ fn encode(facts: Option<Facts>, room: &mut [u8; FACTS_BYTES]) -> &[u8] {
     postcard::to_slice(&facts, room).expect("there is room for any facts")
 }
 
-/// The revision of an entry in a file of keys, and whether it is a deletion.
+/// Returns the revision of a key file entry, and whether it is a tombstone.
 pub(super) fn describe(entry: &Entry<'_>) -> (u64, bool) {
     (!entry.number, entry.value == [0])
 }
@@ -72,16 +72,16 @@ fn place(revision: u64, key: &[u8]) -> Vec<u8> {
     [&revision.to_be_bytes(), key].concat()
 }
 
-/// A place in a file of keys.
+/// A cursor in a key file.
 pub(in crate::store) struct KeyCursor<'a> {
     file: &'a SortedFile,
     cursor: Cursor<'a>,
-    /// The first key that it does not show.
+    /// The exclusive upper bound.
     end: Option<Bytes>,
 }
 
 impl<'a> KeyCursor<'a> {
-    /// Stands at the key's last version that is not after `revision`, or at a later key.
+    /// Seeks to the key's latest version at or before `revision`, or else to the next key.
     pub(super) fn new(file: &'a SortedFile, key: &[u8], revision: u64) -> io::Result<Self> {
         Ok(KeyCursor {
             file,
@@ -99,7 +99,7 @@ impl<'a> KeyCursor<'a> {
         self.end.as_ref().is_none_or(|end| key < end).then_some(key)
     }
 
-    /// The version at which it stands, if that is one of this key.
+    /// Returns the version at the cursor, if it belongs to this key.
     pub(super) fn version_of(&self, key: &[u8]) -> io::Result<Option<Version<'static>>> {
         let Some(entry) = self.cursor.entry().filter(|entry| entry.key == key) else {
             return Ok(None);
@@ -111,7 +111,7 @@ impl<'a> KeyCursor<'a> {
         }))
     }
 
-    /// Passes the key at which it stands. Returns its last version, and the last one that is not after `revision`.
+    /// Advances past the current key. Returns its latest version, and its latest at or before `revision`.
     pub fn pass(
         &mut self,
         key: &[u8],
@@ -128,7 +128,7 @@ impl<'a> KeyCursor<'a> {
         Ok((last, found))
     }
 
-    /// Goes on past the key's versions after `revision`.
+    /// Skips the key's versions after `revision`.
     fn go_to(&mut self, key: &[u8], revision: u64) -> io::Result<()> {
         for _ in 0..WALKED_VERSIONS {
             match self.cursor.entry() {
@@ -142,7 +142,7 @@ impl<'a> KeyCursor<'a> {
     }
 }
 
-/// Reads the value that a key got at a revision.
+/// Reads the value written to a key at a revision.
 pub(super) fn value_in(history: &SortedFile, revision: u64, key: &[u8]) -> io::Result<Bytes> {
     let place = place(revision, key);
     let cursor = history.seek(&place, 0)?;
@@ -152,7 +152,7 @@ pub(super) fn value_in(history: &SortedFile, revision: u64, key: &[u8]) -> io::R
     Ok(cursor.keep(decode::<Option<Facts>>(history, entry.value)?.1))
 }
 
-/// The marks in a history from a revision on.
+/// Reads the marks in a history file from a revision onward.
 pub(super) fn marks_in(
     history: &SortedFile,
     first: u64,
@@ -168,7 +168,7 @@ pub(super) fn marks_in(
     })
 }
 
-/// The changes in a history from a revision on.
+/// Reads the changes in a history file from a revision onward.
 pub(super) fn changes_in(
     history: &SortedFile,
     first: u64,

@@ -1,4 +1,4 @@
-//! Writes sealed changes into files.
+//! Flushes sealed changes to files.
 
 use super::{
     LatestFiles, Older, Sealed,
@@ -22,16 +22,16 @@ use std::{
     sync::{Arc, atomic::AtomicBool},
 };
 
-/// The files of keys above which they are merged while a snapshot is read.
+/// The number of key files above which they are merged while reading a snapshot.
 const MOST_UNMERGED: usize = 16;
 
-/// Decides which versions a new file of keys needs. It is shown them by key, the newest of each first.
+/// Filters the versions for a new key file. Versions must arrive in key order, newest first within each key.
 pub(super) struct Sieve {
-    /// The oldest revision that can be read.
+    /// The oldest readable revision.
     floor: u64,
-    /// No older file can have a version that a deletion has to hide.
+    /// Whether there is no older file with versions that a tombstone must shadow.
     is_oldest: bool,
-    /// The last key whose version at the floor was shown.
+    /// The last key whose version at the floor has been seen.
     done: Option<Vec<u8>>,
 }
 
@@ -45,7 +45,7 @@ impl Sieve {
         }
     }
 
-    /// Takes a version's key, its revision, and whether it is a deletion.
+    /// Returns whether to keep a version, given its key, its revision and whether it is a tombstone.
     pub fn keeps(&mut self, key: &[u8], (revision, is_deletion): (u64, bool)) -> bool {
         if revision > self.floor {
             return true;
@@ -58,7 +58,8 @@ impl Sieve {
     }
 }
 
-/// Writes the sealed changes of a store that no clone has written. The files are durable, and recorded as the family's latest.
+/// Writes the sealed changes that no clone has written yet. The files are made durable and recorded as the family's
+/// latest.
 pub(super) fn flush(
     store: &Kv,
     older: &Older,
@@ -75,7 +76,7 @@ pub(super) fn flush(
         let readable = sealed.memory.changes.range(store.compact_revision..);
         let marks = readable.map(|(at, changes)| (*at, changes.iter().map(Change::mark).collect()));
         let mut courtesy = Courtesy::default();
-        // Clients that have filled the memory must not keep it from being emptied.
+        // Do not yield to clients once memory is overfull, or they could starve the flush.
         let has_time = sealed.weight <= latest.room.file_bytes();
         let changes = older.kept_in(store, sealed, 0).inspect(|(_, changes)| {
             let work = changes
@@ -121,7 +122,7 @@ fn write_keys(
     })
 }
 
-/// Writes a file of history with these marks and changes.
+/// Writes a history file with these marks and changes.
 pub(super) fn write_history(
     store: &Kv,
     latest: &LatestFiles,
@@ -148,8 +149,8 @@ pub(super) fn write_history(
 }
 
 impl Kv {
-    /// Moves the changes of a snapshot that is being read into files, if memory is full or `last` is the store's revision and it has
-    /// files already. `last` is the revision that was read last, and `index` the snapshot's entry.
+    /// While reading a snapshot, spills its changes to files if memory is full, or if `last` is the store's revision
+    /// and it already has files. `last` is the last revision read, and `index` the snapshot's log index.
     pub(crate) fn make_room(
         &mut self,
         disk: &mut dyn Disk,
@@ -166,7 +167,7 @@ impl Kv {
         let older = self.older.as_ref().expect("it was sealed");
         flush(self, older, disk, folder)?;
         self.older.iter_mut().for_each(Older::refresh);
-        // Later changes look for the versions that they replace, and must not ask hundreds of files.
+        // Later changes look up the versions that they replace, and must not search hundreds of files.
         let older = self.older.as_ref().expect("it was sealed");
         if older.layers.runs.keys.len() > MOST_UNMERGED {
             tidy::merge(self, older, disk, folder, &AtomicBool::new(false))?;

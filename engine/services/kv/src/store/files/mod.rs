@@ -1,7 +1,7 @@
-//! The older revisions of a store that has outgrown memory: a log-structured merge tree whose values lie apart from its keys.
+//! The older revisions of a store that has outgrown memory: a log-structured merge tree with key-value separation.
 //!
-//! At a snapshot the changes in memory are sealed, and written as one file of keys and one of history. [`tidy`] merges files later.
-//! `FILES.md` beside the crate's README says why that is safe.
+//! At each snapshot, the in-memory changes are sealed and written as one key file and one history file. [`tidy`] merges
+//! files later. `FILES.md`, next to the crate's README, explains why that is safe.
 
 mod entries;
 mod flush;
@@ -33,19 +33,20 @@ use std::{
     },
 };
 
-/// The memory of a store that has files, unless it is told otherwise.
+/// The default memory limit of a file-backed store.
 pub const DEFAULT_MEMORY_BYTES: u64 = 128 << 20;
 
-/// The advice for the operator when a file cannot be read.
+/// The advice to the operator when a file cannot be read.
 const REMEDY: &str = "The other members have the data: move this node's data directory aside and restart with an empty one. A single-node \
  cluster must be restored from a backup";
 
-/// Unwraps what was read from a file. A store cannot answer without it, and a replica that went on would differ from the others.
+/// Unwraps the result of a file read. The store cannot respond without it, and a replica that continued would diverge
+/// from the others.
 pub(super) fn sound<T>(read: io::Result<T>) -> T {
     read.unwrap_or_else(|error| panic!("the key-value store cannot continue: {error}. {REMEDY}"))
 }
 
-/// Makes an iterator of a reader of a file.
+/// Converts a file reader into an iterator.
 fn read_all<T>(
     reader: io::Result<impl FnMut() -> io::Result<Option<T>>>,
 ) -> impl Iterator<Item = T> {
@@ -53,12 +54,12 @@ fn read_all<T>(
     std::iter::from_fn(move || sound(next()))
 }
 
-/// The memory that all stores of one replica share.
+/// The memory budget and cache shared by all stores of one replica.
 #[derive(Debug)]
 pub(super) struct Room {
     bytes: u64,
     cache: Cache,
-    /// The last number that a family or a file has got.
+    /// The last number assigned to a family or a file.
     numbers: AtomicU64,
 }
 
@@ -71,7 +72,7 @@ impl Room {
         })
     }
 
-    /// The weight of the changes that make one pair of files.
+    /// Returns the target size of the changes in one pair of files.
     fn file_bytes(&self) -> u64 {
         self.bytes / 4
     }
@@ -80,14 +81,15 @@ impl Room {
         self.numbers.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Makes sure that later numbers are above those in a folder.
+    /// Ensures that new numbers are greater than those of existing files.
     fn go_on_after(&self, names: &[Name]) {
         let used = names.iter().map(|name| name.serial).max();
         self.numbers.fetch_max(used.unwrap_or(0), Ordering::Relaxed);
     }
 }
 
-/// The newest files of a family. Clones of a store write them, and each takes them up when it is [refreshed](StateFiles::refresh).
+/// The latest files of a family. Any clone of the store may write them, and each clone picks them up when it is
+/// [refreshed](StateFiles::refresh).
 #[derive(Debug)]
 struct LatestFiles {
     room: Arc<Room>,
@@ -110,7 +112,7 @@ impl LatestFiles {
     }
 }
 
-/// Changes in memory that wait for their files.
+/// An immutable memtable that is waiting to be flushed.
 #[derive(Clone, Debug)]
 pub(super) struct Sealed {
     span: Span,
@@ -122,17 +124,17 @@ pub(super) struct Sealed {
 struct Layers {
     latest: Arc<LatestFiles>,
     runs: Runs,
-    /// They follow the files, the oldest first.
+    /// The layers newer than the files, oldest first.
     sealed: Vec<Sealed>,
 }
 
-/// The revisions before those that a store changes in memory.
+/// The revisions that precede the store's mutable memtable.
 #[derive(Clone, Debug)]
 pub(super) struct Older {
     layers: Arc<Layers>,
-    /// The weight of the versions that no compaction has forgotten, for spans of revisions, by the revision before each.
+    /// The size of the uncompacted versions in each span of revisions, keyed by the revision before the span.
     kept: OrdMap<u64, u64>,
-    /// The weight that compactions have forgotten here since the last snapshot.
+    /// The size freed here by compactions since the last snapshot.
     freed: u64,
 }
 
@@ -155,7 +157,7 @@ impl Older {
         }
     }
 
-    /// The last revision that is here.
+    /// Returns the last revision in these layers.
     pub fn end(&self) -> u64 {
         let sealed = self.layers.sealed.last();
         sealed.map_or(self.layers.runs.end(), |sealed| sealed.span.last)
@@ -165,7 +167,7 @@ impl Older {
         self.layers.sealed.iter()
     }
 
-    /// The key's last change here that is not after `revision`.
+    /// Returns the key's latest change in these layers at or before `revision`.
     pub fn find(&self, key: &[u8], revision: u64) -> Option<Version<'_>> {
         let mut sealed = self.sealed().rev();
         let found = sealed.find_map(|sealed| sealed.memory.find(key, revision));
@@ -176,14 +178,14 @@ impl Older {
         })
     }
 
-    /// A cursor over a range in each file of keys, the newest first.
+    /// Returns a cursor over a range for each key file, newest first.
     pub fn cursors(&self, range: &KeyRange) -> Vec<KeyCursor<'_>> {
         let runs = self.layers.runs.keys.iter().rev();
         let cursors = runs.map(|run| sound(run.keys_from(range.start(), u64::MAX)));
         Vec::from_iter(cursors.map(|cursor| cursor.until(range.end().cloned())))
     }
 
-    /// The files of history from the one with this revision on.
+    /// Returns the history files, starting with the one that contains this revision.
     fn history_from(&self, revision: u64) -> &[Arc<Run>] {
         let history = &self.layers.runs.history;
         &history[history.partition_point(|run| run.name.span.last < revision)..]
@@ -197,13 +199,13 @@ impl Older {
         sound(entries::value_in(history, pair.modified, &pair.key))
     }
 
-    /// The marks in the files, from a revision on.
+    /// Returns the marks in the files from a revision onward.
     pub fn marks_from(&self, first: u64) -> impl Iterator<Item = (u64, Vec<Mark>)> {
         let runs = self.history_from(first).iter();
         runs.flat_map(move |run| read_all(entries::marks_in(&run.file, first)))
     }
 
-    /// The changes here that `store` keeps, from a revision on.
+    /// Returns the changes in these layers that `store` retains, from a revision onward.
     pub fn changes_from<'a>(
         &'a self,
         store: &'a Kv,
@@ -237,13 +239,13 @@ impl Older {
         only_kept(store, all, self.kept(sealed.span), sealed.weight)
     }
 
-    /// The weight of the versions of a span that are kept.
+    /// Returns the size of the retained versions in a span.
     fn kept(&self, span: Span) -> u64 {
         let parts = self.kept.range(span.after..span.last);
         parts.map(|(_, weight)| weight).sum()
     }
 
-    /// Notes that a compaction has forgotten a version of this revision.
+    /// Records that a compaction has discarded a version written at this revision.
     pub fn forget(&mut self, revision: u64, weight: u64) {
         if revision <= self.end() {
             let (_, kept) = self
@@ -275,7 +277,7 @@ impl Older {
     }
 }
 
-/// Leaves out the forgotten changes of a layer that has the weight `all`, of which so much is `kept`.
+/// Filters out the compacted changes of a layer whose total size is `all`, of which `kept` is retained.
 fn only_kept<'a>(
     store: &'a Kv,
     changes: impl Iterator<Item = Revision> + 'a,
@@ -289,14 +291,15 @@ fn only_kept<'a>(
 }
 
 impl Kv {
-    /// The same empty store with a bound on its memory; 0 is none. In a replica, it moves into files when it weighs half of that.
+    /// Sets the memory limit of an empty store; 0 means no limit. In a replica, the store moves to files once it
+    /// reaches half this size.
     #[must_use]
     pub fn with_memory(self, bytes: u64) -> Self {
         let room = (bytes > 0).then(|| Room::new(bytes));
         Kv { room, ..self }
     }
 
-    /// The number of its files, and their bytes.
+    /// Returns the number of files and their total size in bytes.
     pub fn file_sizes(&self) -> (u64, u64) {
         let runs = self.older.iter().flat_map(|older| older.layers.runs.all());
         runs.fold((0, 0), |(files, bytes), run| {
@@ -304,13 +307,13 @@ impl Kv {
         })
     }
 
-    /// Whether reading the changes of a revision takes a file.
+    /// Whether a revision's changes must be read from a file.
     pub(crate) fn is_in_file(&self, revision: u64) -> bool {
         let is_in = |older: &Older| revision <= older.layers.runs.end();
         self.older.as_ref().is_some_and(is_in)
     }
 
-    /// Whether the changes in memory are to go into files.
+    /// Whether the in-memory changes should be flushed to files.
     fn is_full(&self) -> bool {
         match (&self.older, &self.room) {
             (Some(older), _) => self.fresh_bytes > older.layers.latest.room.file_bytes(),
@@ -319,7 +322,8 @@ impl Kv {
         }
     }
 
-    /// Sets the changes in memory aside, which end with revision `last`. A store without files begins a family at entry `index`.
+    /// Seals the in-memory changes, which end at revision `last`. A store without files starts a family at log index
+    /// `index`.
     fn seal_through(&mut self, last: u64, index: u64) {
         if let (None, Some(room)) = (&self.older, &self.room) {
             tracing::info!(
@@ -356,7 +360,7 @@ impl StateFiles for Kv {
     }
 
     fn wants_snapshot(&self) -> bool {
-        // Files lose only what the durable snapshot has forgotten.
+        // Files can drop only versions that are compacted in the durable snapshot.
         let frees_much = |older: &Older| older.freed > older.layers.latest.room.file_bytes();
         self.is_full() || self.older.as_ref().is_some_and(frees_much) && !self.is_sweeping()
     }

@@ -1,4 +1,4 @@
-//! The files of a store: their names, and how they are written and found again.
+//! A store's files: naming, writing and opening.
 
 use super::entries::{self, KeyCursor};
 use crate::EtcdMutant;
@@ -13,19 +13,19 @@ use std::{
     sync::Arc,
 };
 
-/// The bytes that are written at once, and those after which they are synced. A long sync would hold up those of the log.
+/// The write size, and the bytes written between fsyncs. A long fsync would stall the log's fsyncs.
 const WRITE_BYTES: usize = 128 << 10;
 const SYNC_BYTES: u64 = 1 << 20;
 
-/// The files that make up one store. A store that is read from another member's snapshot begins a new family.
+/// The set of files that make up one store. A store read from another member's snapshot starts a new family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Family {
-    /// The entry of the log at which it began.
+    /// The log index at which the family started.
     pub born: u64,
     pub number: u64,
 }
 
-/// The revisions after one, and up to another.
+/// The revisions after `after`, up to and including `last`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Span {
     pub after: u64,
@@ -34,9 +34,9 @@ pub(super) struct Span {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// The versions in the order of their keys, without values.
+    /// The versions in key order, without values.
     Keys,
-    /// The changes with their values, in the order of their revisions.
+    /// The changes with their values, in revision order.
     History,
 }
 
@@ -49,12 +49,12 @@ impl Kind {
     }
 }
 
-/// A file's name says what it covers, so no list of files has to be kept.
+/// A file name. It encodes the revisions that the file covers, so no manifest is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Name {
     pub family: Family,
     pub span: Span,
-    /// A file takes the place of those with a lower serial in its span.
+    /// A file supersedes those with a lower serial in its span.
     pub serial: u64,
     pub kind: Kind,
 }
@@ -86,7 +86,7 @@ impl Name {
     }
 }
 
-/// An open file. That of a history has the weight of its changes as its note.
+/// An open file. A history file's note is the total size of its changes.
 #[derive(Debug)]
 pub(super) struct Run {
     pub name: Name,
@@ -94,7 +94,7 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// Opens the file at `path`, which has or gets this name.
+    /// Opens the file at `path`, whose final name is `name`.
     fn open(disk: &mut dyn Disk, path: &Path, name: Name, cache: &Cache) -> io::Result<Arc<Run>> {
         let told = path.with_file_name(name.to_string()).display().to_string();
         let file = SortedFile::open(told, disk.freeze(path)?, cache)?;
@@ -106,7 +106,7 @@ impl Run {
     }
 }
 
-/// The files of both kinds, the oldest first. Those of each kind cover all revisions up to the same one, without a gap.
+/// The files of both kinds, oldest first. Each kind covers the same revisions, without gaps.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Runs {
     pub keys: Vec<Arc<Run>>,
@@ -114,7 +114,7 @@ pub(super) struct Runs {
 }
 
 impl Runs {
-    /// The last revision that they cover.
+    /// Returns the last revision that the files cover.
     pub fn end(&self) -> u64 {
         self.keys.last().map_or(0, |run| run.name.span.last)
     }
@@ -161,7 +161,7 @@ impl Runs {
     }
 }
 
-/// The finished files in a folder, which need not exist.
+/// Lists the finished files in a directory, which need not exist.
 pub(super) fn names_in(disk: &mut dyn Disk, folder: &Path) -> io::Result<Vec<Name>> {
     match disk.list(folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
@@ -172,7 +172,7 @@ pub(super) fn names_in(disk: &mut dyn Disk, folder: &Path) -> io::Result<Vec<Nam
     }
 }
 
-/// Removes a file, unless other work has done so.
+/// Removes a file, unless another task already has.
 pub(super) fn remove(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
     match disk.remove(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -180,15 +180,15 @@ pub(super) fn remove(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
     }
 }
 
-/// Lets other threads run after every tenth of a millisecond of work, about. Otherwise a command waits for a whole slice of the
-/// scheduler whenever all processors are taken.
+/// Yields to other threads after about every 0.1 ms of work. Otherwise a command waits for a whole scheduler time slice
+/// whenever all CPUs are busy.
 #[derive(Default)]
 pub(super) struct Courtesy(usize);
 
 impl Courtesy {
-    /// The bytes that are copied in that time.
+    /// The bytes that can be copied in that time.
     const TURN_BYTES: usize = 128 << 10;
-    /// Passing an entry and looking up a key take as long as copying so many bytes.
+    /// The costs of scanning an entry and of looking up a key, as the equivalent number of bytes copied.
     pub const ENTRY_BYTES: usize = 128;
     pub const LOOKUP_BYTES: usize = 4 << 10;
 
@@ -210,7 +210,8 @@ pub(super) struct Draft<'a> {
 }
 
 impl Draft<'_> {
-    /// Writes the file that `fill` fills and whose note it returns. It is synced and has its name, but the folder is not synced yet.
+    /// Writes a file, whose entries `fill` adds and whose note it returns. The file is fsynced and renamed, but the
+    /// directory is not fsynced yet.
     pub fn write(
         disk: &mut dyn Disk,
         (folder, name): (&Path, Name),
@@ -240,7 +241,7 @@ impl Draft<'_> {
         let run = written.and_then(|()| Run::open(disk, &path, name, cache));
         match run {
             Ok(_) => disk.rename(&path, &name.path(folder))?,
-            // On a full disk, the next start needs that room.
+            // If the disk is full, the next startup needs this space.
             Err(_) => drop(disk.remove(&path)),
         }
         run

@@ -1,4 +1,4 @@
-//! The store in a replica's own snapshot, once it has files: its counts, its metadata, and the family of the files.
+//! The local snapshot of a file-backed store: its counters, its metadata and its file family.
 
 use super::{
     DEFAULT_MEMORY_BYTES, Older, REMEDY, Room,
@@ -24,7 +24,7 @@ struct Saved {
     family: Family,
     kept: OrdMap<u64, u64>,
     metadata: Metadata,
-    /// The keys of each lease. Finding them in the files would take a look at all keys.
+    /// The keys of each lease. Rebuilding them from the files would require a scan of all keys.
     leased: Vec<(i64, OrdSet<Bytes>)>,
 }
 
@@ -45,7 +45,7 @@ pub(super) fn encode(store: &Kv, older: &Older) -> Vec<u8> {
 }
 
 impl Kv {
-    /// Opens the store that an own snapshot describes in `part`. It gets the settings of this one.
+    /// Opens the store that a local snapshot describes in `part`, with this store's settings.
     pub(crate) fn open_saved(
         &self,
         part: &[u8],

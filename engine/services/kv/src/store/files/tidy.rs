@@ -1,4 +1,5 @@
-//! Merges files, and removes those that nobody needs. It works on the state of a durable snapshot, beside reads and writes.
+//! Merges files and removes obsolete ones. Operates on the state of a durable snapshot, concurrently with reads and
+//! writes.
 
 use super::{
     Older, entries,
@@ -21,12 +22,13 @@ use std::{
     },
 };
 
-/// The least number of files that are merged only because they are many.
+/// The minimum number of files for a merge that only reduces the file count.
 const LEAST_MERGED: usize = 4;
-/// The most half-forgotten files of one step. Removing many at once holds up the file system's journal, and with it the log.
+/// The maximum number of half-obsolete files per step. Removing many at once stalls the file system's journal, and with
+/// it the log.
 const MOST_SPARSE: usize = 3;
 
-/// Removes everything in the folder but the files of a store.
+/// Removes temporary and obsolete store files from the directory.
 pub(super) fn clear_up(
     older: Option<&Older>,
     disk: &mut dyn Disk,
@@ -34,7 +36,7 @@ pub(super) fn clear_up(
 ) -> io::Result<()> {
     let runs = older.iter().flat_map(|older| older.layers.runs.all());
     let own: BTreeSet<String> = runs.map(|run| run.name.to_string()).collect();
-    // A merged file may have got its name just before a process ended.
+    // A merged file may have been renamed just before the process exited.
     disk.sync_dir(folder)?;
     for name in disk.list(folder)? {
         let is_ours = Name::parse(name.strip_suffix(".tmp").unwrap_or(&name)).is_some();
@@ -45,7 +47,7 @@ pub(super) fn clear_up(
     disk.sync_dir(folder)
 }
 
-/// Does the most urgent piece of work. Returns false if there is none.
+/// Performs the most urgent maintenance step. Returns false if there is none.
 pub(super) fn step(
     store: &Kv,
     disk: &mut dyn Disk,
@@ -94,7 +96,8 @@ pub(super) fn merge(
     Ok(true)
 }
 
-/// Removes the files of earlier stores. A family that began at `index` or later may be that of a snapshot which is being received.
+/// Removes the files of earlier stores. A family that started at `index` or later may belong to a snapshot that is
+/// being received.
 fn remove_other_families(
     older: Option<&Older>,
     disk: &mut dyn Disk,
@@ -117,8 +120,8 @@ fn span_of(runs: &[Arc<Run>]) -> Span {
     }
 }
 
-/// Chooses all files of keys if half of their entries are forgotten. Otherwise it chooses the newest ones, from the first that is not
-/// larger than all after it. So their number grows with the logarithm of the store's size.
+/// Chooses all key files if over half of their entries are obsolete. Otherwise chooses the newest ones, starting at the
+/// first that is no larger than all newer ones combined. This keeps the file count logarithmic in the store's size.
 fn choose_keys(runs: &[Arc<Run>], versions: u64) -> Option<Range<usize>> {
     let mut newer: u64 = runs.iter().map(|run| run.file.entries()).sum();
     if newer > 2 * versions {
@@ -131,7 +134,7 @@ fn choose_keys(runs: &[Arc<Run>], versions: u64) -> Option<Range<usize>> {
     (runs.len() - first >= LEAST_MERGED).then_some(first..runs.len())
 }
 
-/// Chooses neighbouring files of history that fit into one: those that are half forgotten, or else several small ones.
+/// Chooses adjacent history files that fit into one: those that are over half obsolete, or else several small ones.
 fn choose_history(older: &Older) -> Option<Range<usize>> {
     let runs = &older.layers.runs.history;
     let kept: Vec<u64> = runs.iter().map(|run| older.kept(run.name.span)).collect();
@@ -150,7 +153,7 @@ fn choose_history(older: &Older) -> Option<Range<usize>> {
     }
     (0..runs.len()).find_map(|first| {
         let (mut largest, mut all) = (0, 0);
-        // A large file is not written again for the sake of tiny ones.
+        // Do not rewrite a large file just to absorb tiny ones.
         let ends = fitting(first).filter(|at| {
             (largest, all) = (kept[*at].max(largest), all + kept[*at]);
             2 * largest <= all
