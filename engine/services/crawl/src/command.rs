@@ -1,67 +1,67 @@
-//! The commands in the crawler's log. Variants and members are only ever added at the end.
+//! The commands in the crawler's log. New variants and fields may only be appended.
 
 use crate::{CrawlJob, foreign};
 use holdfast_web::sitemap::Facts;
 use serde::{Deserialize, Serialize};
 
-/// A command for [`Crawls`](crate::Crawls). Options are JSON, so that later versions can add some.
+/// A command for [`Crawls`](crate::Crawls). Options are JSON, so that later versions can add fields.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Starts a job with these [checked](crate::Options::checked) options.
     Start(String),
     /// Pauses a job.
     Pause {
-        /// Its id.
+        /// The job id.
         job: String,
-        /// The cause, if nobody has asked for it.
+        /// The reason, if the pause was not requested through the API.
         reason: Option<String>,
     },
-    /// Lets a paused job go on, or one that has used up a budget. Any other job that has ended visits its pages again.
+    /// Resumes a job that is paused or has exhausted a budget. Any other job that has ended recrawls its pages.
     Resume {
-        /// Its id.
+        /// The job id.
         job: String,
-        /// Options in place of its own, except for the start URLs.
+        /// Replacement options. The start URLs are not replaced.
         options: Option<String>,
     },
     /// Deletes a job.
     Delete(String),
-    /// A node begins to crawl. From now on the results of earlier ones are refused.
+    /// Makes a node the active crawler. Results from previous crawlers are rejected from now on.
     Begin {
-        /// Its number.
+        /// The node id.
         node: u64,
-        /// Its wall clock, in milliseconds.
+        /// The node's wall clock, in milliseconds.
         wall: i64,
     },
-    /// Results of the node that crawls. Without any, it only confirms that this node still does.
+    /// Records results from the active crawler. An empty batch only confirms that the node is still the active crawler.
     Record(Results),
-    /// Does a piece of the work that deletions and resumed jobs have left.
+    /// Does one batch of the deferred work from deletions and resumed jobs.
     Sweep,
-    /// A call of a URLFrontier client.
+    /// A call from a URLFrontier client.
     Foreign(foreign::Call),
 }
 
 /// The outcome of a [`Command`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Done {
-    /// There is nothing to tell.
+    /// No result.
     Nothing,
     /// The job, in JSON.
     Job(String),
-    /// The answer to [`Command::Begin`].
+    /// The response to [`Command::Begin`].
     Begun {
-        /// The number for the node's results.
+        /// The epoch that the node must attach to its results.
         epoch: i64,
-        /// The crawler's clock. It never goes back.
+        /// The crawler's clock, which is monotonic.
         clock: i64,
-        /// True if another node may still have requests under way.
+        /// Whether another node may still have requests in flight.
         must_wait: bool,
     },
-    /// The answer to a URLFrontier client.
+    /// The response to a URLFrontier client.
     Foreign(foreign::Answer),
 }
 
 impl Done {
-    /// The job that a command was about.
+    /// Returns the job that the command applied to.
     pub fn job(&self) -> Option<CrawlJob> {
         match self {
             Done::Job(json) => serde_json::from_str(json).ok(),
@@ -70,16 +70,16 @@ impl Done {
     }
 }
 
-/// The reason why a command was refused.
+/// The reason why a command was rejected.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum CrawlError {
     /// The job does not exist.
     #[error("job {0} not found; list jobs with `engine crawl list`")]
     NoJob(String),
-    /// The job's status, or the number of running jobs, does not allow it.
+    /// The job's status, or the number of running jobs, does not allow the command.
     #[error("{0}")]
     NotNow(String),
-    /// Another node crawls now.
+    /// Another node has taken over the crawl.
     #[error("another node has taken over the crawl")]
     Fenced,
 }
@@ -90,9 +90,9 @@ pub struct Results {
     pub(crate) epoch: i64,
     pub(crate) node: u64,
     pub(crate) clock: i64,
-    /// Each with the number of its job.
+    /// The reports, each with its job number.
     pub(crate) reports: Vec<(i64, Report)>,
-    /// For some jobs, an archive and its length with these results.
+    /// For jobs that archive: the job number, the archive, and its length including these results.
     pub(crate) archived: Vec<(i64, String, u64)>,
 }
 
@@ -104,7 +104,7 @@ pub(crate) enum Report {
         copy: RobotsCopy,
     },
     Visited(Box<Visited>),
-    /// A queue is done with for now, and its host is owed so many milliseconds.
+    /// A queue is released, and its host must not be contacted for `pause` milliseconds.
     Left {
         queue: i64,
         pause: i64,
@@ -114,7 +114,7 @@ pub(crate) enum Report {
         count: u64,
         example: String,
     },
-    /// A host is owed a longer pause than usual.
+    /// A host requires a longer delay than usual.
     SlowDown {
         host: String,
         pause: i64,
@@ -124,13 +124,13 @@ pub(crate) enum Report {
 /// The reason for fetching a URL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Kind {
-    /// A start URL, or the target of its redirect. The scope is measured from these.
+    /// A start URL, or the target of its redirect. These define the crawl scope.
     Root,
     Page,
     Asset,
     /// A sitemap.
     List,
-    /// A place where a sitemap may be. It is no fault if there is none.
+    /// A guessed sitemap location. A missing file is not an error.
     Guess,
 }
 
@@ -145,11 +145,11 @@ impl Kind {
     }
 }
 
-/// Links from one place.
+/// Links found in one source.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Found {
     pub depth: u32,
-    /// The share of PageRank that each gets.
+    /// The share of PageRank that each link receives.
     pub cash: i64,
     pub trail: Trail,
     pub links: Vec<Link>,
@@ -160,11 +160,11 @@ pub(crate) struct Link {
     pub url: String,
     pub kind: Kind,
     pub family: Option<Family>,
-    /// A sitemap says that it has changed lately.
+    /// Whether a sitemap reports a recent change.
     pub is_fresh: bool,
 }
 
-/// URLs of which only so many are followed.
+/// A group of URLs of which only a limited number are followed.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Family {
     pub name: i64,
@@ -172,22 +172,22 @@ pub(crate) struct Family {
     pub note: Note,
 }
 
-/// The page on which a URL was found first.
+/// Information about the page on which a URL was first found.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Trail {
     pub print: Option<Print>,
-    /// The number of pages in a row that looked like the one before.
+    /// The number of consecutive pages that resembled their predecessor.
     pub alike: u16,
-    /// The number of redirects in a row.
+    /// The number of consecutive redirects.
     pub redirects: u8,
 }
 
-/// The look of a page.
+/// The fingerprint of a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Print {
     pub simhash: i64,
     pub words: u32,
-    /// A hash of its images and of the number of its links.
+    /// A hash of the page's images and link count.
     pub shape: u16,
 }
 
@@ -201,12 +201,12 @@ impl Print {
     }
 }
 
-/// The answer to a request for robots.txt.
+/// The result of fetching robots.txt.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct RobotsCopy {
-    /// The crawler's clock when it has to be read again.
+    /// The expiry time, on the crawler's clock.
     pub until: i64,
-    /// The file, empty if the host has none; or why it is not known.
+    /// The file (empty if the host has none), or the error that prevented fetching it.
     pub file: Result<bytes::Bytes, String>,
 }
 
@@ -217,7 +217,7 @@ pub(crate) struct Visited {
     pub url: String,
     /// The wall clock, in milliseconds.
     pub wall: i64,
-    /// The PageRank that it had when its links got their shares.
+    /// The URL's PageRank at the time it was distributed to its links.
     pub cash: i64,
     pub status: Option<u16>,
     pub visit: Visit,
@@ -229,12 +229,12 @@ pub(crate) enum Visit {
     Unchanged,
     Redirected(String),
     Forbidden,
-    /// It may work at the next attempt.
+    /// A transient failure; a retry may succeed.
     Missed(String),
     /// There is no response, and a retry would not help.
     Unasked(String),
     Failed(String),
-    /// The job's options have changed, and rule it out.
+    /// The job's options have changed and now exclude the URL.
     Excluded,
 }
 
@@ -245,21 +245,21 @@ pub(crate) struct Read {
     /// A hash of the visible text.
     pub content: u64,
     pub validators: Validators,
-    /// The time of the last change by the server's header, in milliseconds.
+    /// The modification time from the response header, in milliseconds.
     pub modified: Option<i64>,
     pub print: Option<Print>,
-    /// Set if it can be in a sitemap.
+    /// Set if the page is eligible for a sitemap.
     pub facts: Option<Facts>,
 }
 
-/// The headers by which a server can tell that a page has not changed.
+/// The validator headers for conditional requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Validators {
     pub etag: Option<String>,
     pub last_modified: Option<String>,
 }
 
-/// Something that a job's report tells.
+/// A category of findings in a job's report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Note {
     Outside,
@@ -284,7 +284,7 @@ pub(crate) enum Note {
 }
 
 impl Note {
-    /// Its name for programs, and its words for people.
+    /// Returns the machine-readable name and the human-readable description.
     pub fn words(self) -> (&'static str, &'static str) {
         match self {
             Note::Outside => ("outside", "links out of the scope"),

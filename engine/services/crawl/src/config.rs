@@ -27,7 +27,7 @@ impl Default for CrawlSection {
 }
 
 impl CrawlSection {
-    /// Describes what is wrong with it.
+    /// Returns an error message if the section is invalid.
     pub fn fault(&self) -> Option<String> {
         let is_wrong = !(1..=10_000).contains(&self.in_flight);
         is_wrong.then(|| "crawl.in_flight must be between 1 and 10,000".to_owned())

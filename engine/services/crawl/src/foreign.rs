@@ -1,4 +1,4 @@
-//! The crawls of URLFrontier's clients, which fetch the pages themselves. Their times are those of the log.
+//! Crawls run by URLFrontier clients, which fetch the pages themselves. All times are log timestamps.
 
 use crate::{
     frontier::{self, DONE, Entry, LEASED, NEW, PIECE, Queue, SCHEDULED, Touched},
@@ -9,12 +9,12 @@ use holdfast_tables::{Change, Reader, SqlError, params};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The most URLs, and the most bytes of them, that one call takes.
+/// The maximum number and total size in bytes of the URLs that one call leases.
 const TAKEN: (usize, usize) = (10_000, 4 << 20);
-/// The most crawls that are listed, or asked for URLs in one call.
+/// The maximum number of crawls that one call lists or takes URLs from.
 const CRAWLS: i64 = 10_000;
 
-/// A change that a client asks for.
+/// A change requested by a client.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Call {
     Put(Vec<Item>),
@@ -31,7 +31,7 @@ pub enum Call {
         key: String,
     },
     DeleteCrawl(String),
-    /// Removes the URLs that are older than `age`, in one piece of a queue.
+    /// Removes the URLs that are older than `age` from one chunk of a queue.
     Purge {
         crawl: String,
         key: String,
@@ -59,7 +59,7 @@ pub struct Item {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Take {
-    /// `None` for any.
+    /// `None` matches any.
     pub crawl: Option<String>,
     pub key: Option<String>,
     pub queues: usize,
@@ -70,10 +70,10 @@ pub struct Take {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Answer {
     Nothing,
-    /// For each item, false if it was discovered and known already.
+    /// For each item, false if it was submitted as discovered but was already known.
     Put(Vec<bool>),
     Taken(Vec<Item>),
-    /// The number of URLs, and the last one that was looked at if there are more.
+    /// The number of URLs removed and, if more remain, the last URL examined.
     Removed(u64, Option<String>),
 }
 
@@ -166,7 +166,7 @@ pub(crate) fn apply(change: &Change<'_>, call: Call) -> Result<Answer, SqlError>
             let queue = queues.open(change, &key)?;
             match setting {
                 Setting::Delay(delay) => {
-                    // It counts from the last time that the queue gave URLs.
+                    // The delay runs from the last time that URLs were leased from the queue.
                     if queue.leased(**change, now)? > 0 || queue.ready_at > now {
                         queue.ready_at +=
                             delay - queue.delay.map_or_else(|| default_delay(change), Ok)?;
@@ -267,7 +267,7 @@ fn put(change: &Change<'_>, items: Vec<Item>, now: i64) -> Result<Vec<bool>, Sql
 fn take(change: &Change<'_>, asked: &Take, now: i64) -> Result<Vec<Item>, SqlError> {
     let (usual, mut items) = (default_delay(change)?, Vec::new());
     let (mut queues, mut bytes) = (0, 0);
-    // Some queues have all their URLs out already.
+    // Read extra queues, because some already have all their URLs leased.
     let most = asked
         .queues
         .saturating_mul(4)
@@ -283,7 +283,7 @@ fn take(change: &Change<'_>, asked: &Take, now: i64) -> Result<Vec<Item>, SqlErr
             .min(TAKEN.0 - items.len());
         let entries = queue.next(**change, now, room, room)?;
         queues += usize::from(!entries.is_empty());
-        // A queue that gives nothing goes to the end of the line, too.
+        // A queue that yields no URLs also moves to the back of the order.
         queue.ready_at = now
             + if entries.is_empty() {
                 0

@@ -1,7 +1,7 @@
-//! The frontier: a queue of URLs for each host. Nothing of it is in memory between two commands.
+//! The frontier: a queue of URLs for each host. No state is kept in memory between commands.
 //!
-//! New URLs are ordered by their rank, and the others by the time at which they are due. Queues are ordered by the time from which
-//! they have something to give.
+//! New URLs are ordered by rank, and the others by due time. Queues are ordered by the time at which they next have a
+//! URL ready.
 
 use holdfast_tables::{Change, Reader, Row, SqlError, params};
 use std::collections::BTreeMap;
@@ -11,12 +11,12 @@ pub(crate) const NEW: i64 = 0;
 pub(crate) const SCHEDULED: i64 = 1;
 pub(crate) const LEASED: i64 = 2;
 pub(crate) const DONE: i64 = 3;
-/// The most rows that one command removes or goes through.
+/// The maximum number of rows that one command removes or scans.
 pub(crate) const PIECE: usize = 4000;
-/// The low bits of a rank, which keep URLs of one priority in the order of their arrival.
+/// The number of low bits of a rank that keep URLs of equal priority in arrival order.
 pub(crate) const SERIAL_BITS: u32 = 40;
 
-/// Adds the columns of a [`Queue`] or an [`Entry`] to the rest of a statement.
+/// Prepends the column list of a [`Queue`] or an [`Entry`] to the rest of a statement.
 macro_rules! queues {
     ($rest:literal) => {
         concat!(
@@ -38,18 +38,18 @@ macro_rules! entries {
 pub(crate) struct Queue {
     pub id: i64,
     pub key: String,
-    /// The number of its URLs, of those that are not done, and of those that count against `most`.
+    /// The numbers of URLs in total, not yet done, and counted against `most`.
     pub known: i64,
     pub open: i64,
     pub fetched: i64,
-    /// Its budget; 0 for none.
+    /// The URL budget; 0 means unlimited.
     pub most: i64,
     pub delay: Option<i64>,
     pub ready_at: i64,
     pub blocked_until: i64,
 }
 
-/// A URL in its queue. The schema explains the members.
+/// A URL in its queue. The fields are documented in the schema.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Entry {
     pub url: String,
@@ -88,7 +88,7 @@ impl Queue {
         )
     }
 
-    /// Reads the queues of a crawl in the order of their keys.
+    /// Reads the queues of a crawl in key order.
     pub fn after(
         reader: Reader<'_>,
         crawl: i64,
@@ -99,7 +99,7 @@ impl Queue {
         reader.all(sql, params![crawl, key, most as i64], Queue::read)
     }
 
-    /// Reads the queues that have something to give, the one that has waited longest first.
+    /// Reads the queues that have a URL ready, longest-waiting first.
     pub fn ripe(
         reader: Reader<'_>,
         crawl: i64,
@@ -110,7 +110,7 @@ impl Queue {
         reader.all(sql, params![crawl, now, most as i64], Queue::read)
     }
 
-    /// The number of new URLs that its budget leaves room for.
+    /// Returns the number of new URLs that the budget still allows.
     pub fn room(&self, most: i64) -> usize {
         match most {
             0 => usize::MAX,
@@ -126,7 +126,7 @@ impl Queue {
         )
     }
 
-    /// Reads its URLs in their alphabetical order.
+    /// Reads the queue's URLs in lexicographic order.
     pub fn entries_after(
         &self,
         reader: Reader<'_>,
@@ -137,8 +137,8 @@ impl Queue {
         reader.all(sql, params![self.id, url, most as i64], Entry::read)
     }
 
-    /// Reads the next URLs, at most `most_new` new ones among them. Those that are due again and new ones take turns, so that neither
-    /// kind starves.
+    /// Reads the next URLs, including at most `most_new` new ones. Due and new URLs alternate, so that neither kind
+    /// starves.
     pub fn next(
         &self,
         reader: Reader<'_>,
@@ -169,14 +169,14 @@ impl Queue {
         Ok(all)
     }
 
-    /// Counts the URLs that a client has and may still answer for.
+    /// Counts the URLs with an unexpired lease.
     pub fn leased(&self, reader: Reader<'_>, now: i64) -> Result<i64, SqlError> {
         let sql = "SELECT count(*) FROM crawl_urls INDEXED BY crawl_open \
                    WHERE queue = ?1 AND state = 2 AND state < 3 AND rank > ?2";
         reader.one(sql, params![self.id, now], |row| row.get(0))
     }
 
-    /// Adds a URL. The rank of a new one gets its serial number here.
+    /// Adds a URL. If it is new, its serial number is added to its rank.
     pub fn insert(&mut self, change: &Change<'_>, entry: &Entry) -> Result<(), SqlError> {
         let rank = entry.rank + if entry.state == NEW { self.known } else { 0 };
         change.execute(
@@ -199,7 +199,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Stores a URL that was read and changed, in another state.
+    /// Writes back a modified entry with a new state and rank.
     pub fn update(
         &mut self,
         change: &Change<'_>,
@@ -229,7 +229,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Stores the queue, with the time from which it has something to give. Only URLs in the `states` count for that.
+    /// Stores the queue and the time at which it next has a URL ready, considering only URLs in `states`.
     pub fn save(&self, change: &Change<'_>, states: &[i64]) -> Result<(), SqlError> {
         let mut due: Option<i64> = None;
         for state in states {
@@ -251,7 +251,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Takes the queue out of its crawl. [`sweep`] removes its rows.
+    /// Detaches the queue from its crawl. [`sweep`] removes its rows.
     pub fn discard(&self, change: &Change<'_>) -> Result<(), SqlError> {
         let sql = "UPDATE crawl_queues SET crawl = 0, key = CAST(id AS TEXT), next_at = NULL WHERE id = ?1";
         change.execute(sql, [self.id]).map(drop)
@@ -293,7 +293,7 @@ impl Touched {
         }
     }
 
-    /// Returns a queue, which is made if there is none.
+    /// Returns a queue, creating it if necessary.
     pub fn open(&mut self, change: &Change<'_>, key: &str) -> Result<&mut Queue, SqlError> {
         if !self.queues.contains_key(key) {
             let queue = match Queue::find(**change, self.crawl, key)? {
@@ -318,7 +318,7 @@ impl Touched {
     }
 }
 
-/// The earliest time after `now` from which a queue of the crawl has something to give.
+/// Returns the earliest time after `now` at which a queue of the crawl has a URL ready.
 pub(crate) fn next_after(
     reader: Reader<'_>,
     crawl: i64,
@@ -328,7 +328,7 @@ pub(crate) fn next_after(
     reader.first(sql, params![crawl, now], |row| row.get(0))
 }
 
-/// Takes a crawl's name away. [`sweep`] removes its rows.
+/// Marks a crawl as deleted by clearing its name. [`sweep`] removes its rows.
 pub(crate) fn discard_crawl(change: &Change<'_>, crawl: i64) -> Result<(), SqlError> {
     let sql = "UPDATE crawl_crawls SET name = NULL, is_running = 0, job = NULL WHERE number = ?1";
     change.execute(sql, [crawl]).map(drop)
@@ -346,7 +346,7 @@ pub(crate) fn has_garbage(reader: Reader<'_>) -> Result<bool, SqlError> {
     Ok(discarded_crawl(reader)?.is_some() || !Queue::after(reader, 0, "", 1)?.is_empty())
 }
 
-/// Removes a piece of what was discarded.
+/// Removes one batch of discarded rows.
 pub(crate) fn sweep(change: &Change<'_>) -> Result<(), SqlError> {
     const OF_QUEUE: [&str; 5] = [
         "DELETE FROM crawl_urls WHERE queue = ?1 AND url IN (SELECT url FROM crawl_urls WHERE queue = ?1 ORDER BY url LIMIT ?2)",
@@ -363,7 +363,7 @@ pub(crate) fn sweep(change: &Change<'_>) -> Result<(), SqlError> {
         "DELETE FROM crawl_crawls WHERE number = ?1 AND ?2",
     ];
     let mut left = PIECE as i64;
-    // A statement runs only when those before it have left nothing.
+    // A statement runs only when the previous ones have no rows left to delete.
     let mut remove = |statements: &[&'static str], id: i64| {
         statements.iter().try_for_each(|sql| {
             if left > 0 {

@@ -1,4 +1,4 @@
-//! The way from a request to the crawler's tables.
+//! Access to the crawler's tables for request handlers.
 
 use crate::{Command, CrawlError, CrawlJob, Crawls, Done, newest_jobs, sitemap::Published};
 use holdfast_api::{Backend, Consistency, LateGroup, Parts, Problem, ProblemKind};
@@ -6,10 +6,10 @@ use holdfast_tables::{Caller, Proposed, Reader, SqlError, TablesHandle};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::watch;
 
-/// The most jobs that alarms and metrics look at, and the time that this may take.
+/// The maximum number of jobs to read for alarms and metrics, and the timeout for that read.
 const RECENT: (usize, Duration) = (200, Duration::from_secs(1));
 
-/// Reaches the frontier and the jobs from any node. Clones reach the same.
+/// A handle to the frontier and the jobs, usable on any node. Clones share the same state.
 #[derive(Clone)]
 pub struct CrawlHandle {
     pub(crate) group: LateGroup,
@@ -19,7 +19,8 @@ pub struct CrawlHandle {
 }
 
 impl CrawlHandle {
-    /// Makes a handle to a group that starts when it is founded. Jobs may name an index if the node has search.
+    /// Creates a handle to a group that starts once it is bootstrapped. With `has_search`, jobs may specify a search
+    /// index.
     pub fn new(group: LateGroup, backend: Arc<Backend>, has_search: bool) -> CrawlHandle {
         CrawlHandle {
             group,
@@ -36,7 +37,8 @@ impl CrawlHandle {
             .ok_or_else(|| Problem::new(ProblemKind::NotFound, off))
     }
 
-    /// Reads the tables. Before the first job or URL there are none, and the answer is the default one.
+    /// Reads the tables. Returns the default value if they do not exist yet, which is the case before the first job or
+    /// URL.
     pub async fn read<T: Default + Send + 'static>(
         &self,
         consistency: Consistency,
@@ -47,7 +49,8 @@ impl CrawlHandle {
             .await
     }
 
-    /// Reads the newest jobs as this node has them, for alarms and metrics. It asks no other node, and does not wait for a slow disk.
+    /// Reads the newest jobs from the local replica, for alarms and metrics. Contacts no other node, and times out if
+    /// the disk is slow.
     pub async fn recent_jobs(&self) -> Vec<CrawlJob> {
         let Some(replica) = self.group.group.begun() else {
             return Vec::new();
@@ -65,7 +68,7 @@ impl CrawlHandle {
             .unwrap_or_default()
     }
 
-    /// Replicates a command. Founds the group if need be.
+    /// Replicates a command, bootstrapping the group if necessary.
     pub(crate) async fn propose(
         &self,
         caller: Option<Caller>,

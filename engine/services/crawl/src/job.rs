@@ -1,4 +1,4 @@
-//! Crawl jobs, as the API shows them and as the tables store them.
+//! The API and storage representations of crawl jobs.
 
 use crate::{
     Options,
@@ -92,7 +92,7 @@ pub struct CrawlJob {
 }
 
 impl CrawlJob {
-    /// Sums up its results in one line.
+    /// Returns a one-line summary of the job's results.
     pub fn totals(&self) -> String {
         let further = [
             (self.redirects, "redirects"),
@@ -113,14 +113,14 @@ impl CrawlJob {
         )
     }
 
-    /// Writes a line for each of its notes.
+    /// Formats the job's notes, one per line.
     pub fn report(&self) -> String {
         let line =
             |note: &Noted| format!("{}: {}, such as {}\n", note.what, note.count, note.example);
         self.notes.values().map(line).collect()
     }
 
-    /// Takes back the note on a URL.
+    /// Retracts a note for a URL.
     pub(crate) fn retract(&mut self, note: Note, url: &str) {
         let name = note.words().0;
         match self.notes.get_mut(name) {
@@ -145,38 +145,38 @@ impl CrawlJob {
     }
 }
 
-/// A job as it is stored.
+/// The stored form of a job.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Job {
     #[serde(skip)]
     pub number: i64,
     pub told: CrawlJob,
-    /// The number of its roots.
+    /// The number of root URLs.
     pub roots: usize,
-    /// Its first root after redirects.
+    /// The first root URL, after redirects.
     pub home: String,
-    /// The number of URLs that count against its budget, and of those among them that wait for another attempt.
+    /// The number of URLs that count against the budget, and the number of those that await a retry.
     pub fetched: i64,
     pub retrying: i64,
-    /// The time that it has run, and the epoch and clock at which that was last added to.
+    /// The accumulated run time, and the epoch and clock of its last update.
     pub ran: i64,
     pub ticked: Option<(i64, i64)>,
-    /// True if a budget has ended it.
+    /// Whether the job ended because it exhausted a budget.
     pub is_spent: bool,
-    /// The lengths of its archives, by node and file name.
+    /// The lengths of the job's archives, keyed by node and file name.
     pub archived: BTreeMap<String, u64>,
-    /// Set while its queues are gone through, after it had ended.
+    /// Set while the queues of a resumed job are being rescanned.
     pub reopening: Option<Reopening>,
-    /// Rises whenever its sitemap may have changed.
+    /// Incremented whenever the sitemap may have changed.
     pub version: u64,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Reopening {
-    /// True if the pages are to be visited again.
+    /// Whether the pages are to be fetched again.
     pub refetches: bool,
-    /// The last queue that is done, and the last URL of the next one.
+    /// The last completed queue, and the last URL processed in the next one.
     pub queue: String,
     pub url: String,
 }
@@ -230,7 +230,7 @@ impl Job {
         )
     }
 
-    /// The number of new URLs that the budgets leave for a queue, beside `taken` that are under way in others.
+    /// Returns the number of new URLs that the budgets allow for a queue, given `taken` URLs in flight in other queues.
     pub fn room(&self, queue: &Queue, taken: usize) -> usize {
         let options = &self.told.options;
         let of_job = (options.most_pages() - self.fetched - taken as i64).max(0);

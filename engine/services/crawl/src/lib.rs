@@ -1,12 +1,12 @@
 //! A polite crawler on a replicated URL frontier.
 //!
-//! - [`Crawls`] is a service of tables, in a Raft group of its own. Its frontier has a queue of URLs for each host, on the disk.
+//! - [`Crawls`] is a table service in its own Raft group. Its frontier has an on-disk queue of URLs for each host.
 //! - A [`Worker`] on the leader fetches the URLs of [`CrawlJob`]s and proposes the results. Other crawlers use the frontier through
 //!   URLFrontier's gRPC interface.
-//! - [`api`] has the REST operations, and [`sitemap`] turns a job's pages into sitemaps.
+//! - [`api`] contains the REST operations, and [`sitemap`] builds sitemaps from a job's pages.
 //!
-//! A URL stays in its queue until its result is in the log, and a result comes after the links that it has found. So a crash loses
-//! nothing, and repeats only the requests whose results were not in the log yet.
+//! A URL stays in its queue until its result is in the log, and a page's result is logged after its links. A crash
+//! therefore loses nothing, and repeats only the requests whose results were not yet logged.
 
 pub mod api;
 mod command;
@@ -50,7 +50,7 @@ fn encode(value: &impl serde::Serialize) -> Vec<u8> {
     postcard::to_stdvec(value).expect("plain data encodes")
 }
 
-/// Decodes a column that [`encode`] has written.
+/// Decodes a column written by [`encode`].
 fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, holdfast_tables::SqlError> {
     postcard::from_bytes(bytes).map_err(unreadable)
 }
@@ -63,7 +63,7 @@ fn millis(time: holdfast_host::UnixTime) -> i64 {
     (time.as_nanos() / 1_000_000) as i64
 }
 
-/// Writes milliseconds since 1970 in RFC 3339, to the second.
+/// Formats a Unix time in milliseconds as RFC 3339, with second precision.
 fn date(millis: i64) -> String {
     let nanos = (millis.max(0) as u64).saturating_mul(1_000_000);
     holdfast_api::rfc3339(holdfast_host::UnixTime::from_nanos(nanos))

@@ -31,7 +31,7 @@ fn stuck(job: &CrawlJob) -> String {
     )
 }
 
-/// Writes the numbers of the crawl jobs that have not ended.
+/// Writes the URL counts of unfinished crawl jobs.
 fn write_crawls(page: &mut Page, jobs: &[CrawlJob]) {
     page.family(
         "holdfast_crawl_urls",

@@ -1,17 +1,17 @@
-/// A bug that the simulator plants, to find out whether it would find it. Has an effect only where debug assertions are on.
+/// A planted bug, used to verify that the simulator detects it. Has an effect only when debug assertions are enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// The crawl delay of robots.txt is not kept.
+    /// The crawl delay in robots.txt is ignored.
     CrawlDelayIgnored,
-    /// A new leader asks hosts at once.
+    /// A new leader sends requests without waiting.
     TakeoverAtOnce,
-    /// Each job paces a host by itself.
+    /// Each job paces a host independently.
     PacedByJob,
-    /// `Retry-After` is not kept.
+    /// `Retry-After` is ignored.
     RetryAfterIgnored,
-    /// A robots.txt that answers with a server error allows everything.
+    /// A server error for robots.txt is treated as allowing everything.
     RobotsErrorAllows,
-    /// A job that is resumed fetches its start pages again.
+    /// A resumed job fetches its start pages again.
     ResumeReseeds,
     /// Results that arrive after a pause are dropped.
     PauseDropsResults,
@@ -19,14 +19,14 @@ pub enum Mutant {
     PageBeforeLinks,
     /// URLs that differ only in their dates are not counted.
     CalendarEndless,
-    /// A page that has answered 304 is never visited again.
+    /// A page that returned 304 is never revisited.
     UnchangedForgotten,
     /// Revisits are scheduled by the wall clock.
     WallClockSchedule,
 }
 
 impl Mutant {
-    /// All of them.
+    /// All planted bugs.
     pub const ALL: [Mutant; 11] = [
         Mutant::CrawlDelayIgnored,
         Mutant::TakeoverAtOnce,

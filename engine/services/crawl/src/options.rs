@@ -29,7 +29,7 @@ impl From<Span> for String {
 }
 
 impl Span {
-    /// Its milliseconds, rounded up, and at most those of a century.
+    /// Returns the duration in milliseconds, rounded up and capped at one century.
     pub(crate) fn millis(self) -> i64 {
         self.0.as_micros().div_ceil(1000).min(3_155_760_000_000) as i64
     }

@@ -6,7 +6,7 @@ use holdfast_web::sitemap::Frequency;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A page that has not changed for so many milliseconds gets a `changefreq`.
+/// The time in milliseconds after which an unchanged page gets a `changefreq`.
 const STEADY: i64 = 3 * 86_400_000;
 
 /// The result of the latest visit to a URL.
@@ -30,7 +30,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Its name in JSON.
+    /// Returns the name used in JSON.
     pub fn name(self) -> &'static str {
         [
             "read",
@@ -43,7 +43,7 @@ impl Outcome {
     }
 }
 
-/// A visited URL as it is stored. Times are milliseconds of the wall clock.
+/// The stored form of a visited URL. Times are wall-clock milliseconds.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Page {
     pub outcome: Outcome,
@@ -55,14 +55,14 @@ pub(crate) struct Page {
     pub similar_to: Option<String>,
     pub content: u64,
     pub validators: Validators,
-    /// True if its body is in an archive.
+    /// Whether the body is in an archive.
     pub is_archived: bool,
     pub first_at: i64,
     pub fetched_at: i64,
     pub modified_at: Option<i64>,
     pub visits: u32,
     pub changes: u32,
-    /// The time until its next visit.
+    /// The interval until the next visit.
     pub interval: i64,
 }
 
@@ -74,7 +74,7 @@ impl Page {
         })
     }
 
-    /// Returns the page's rate of change, once it has been watched for long enough.
+    /// Returns the page's change frequency, once it has been observed for long enough.
     pub fn frequency(&self) -> Option<Frequency> {
         let watched = (self.fetched_at - self.first_at).max(0);
         let between = match self.changes {
@@ -120,7 +120,7 @@ pub struct CrawledPage {
     pub changes: u32,
 }
 
-/// Reads the pages of a job whose numbers come after `after`. There are none if the job does not exist.
+/// Reads a job's pages with numbers greater than `after`. Returns an empty list if the job does not exist.
 pub fn pages_after(
     reader: Reader<'_>,
     job: &str,

@@ -1,7 +1,7 @@
-//! Takes the crawler's results into a job's tables.
+//! Applies the crawler's results to a job's tables.
 //!
-//! PageRank is estimated by pushing: a URL gets one unit when it is found, and at each visit it passes on 85 % of what it has got since
-//! the last one.
+//! PageRank is estimated with a push algorithm: a URL receives one unit when it is discovered, and each visit
+//! distributes 85% of what it has received since the previous visit.
 
 use crate::{
     Mutant, Outcome,
@@ -18,22 +18,22 @@ use holdfast_tables::{Change, SqlError, params};
 use holdfast_web::{sitemap::Facts, soft404::MIN_WORDS};
 use std::collections::BTreeMap;
 
-/// The PageRank of a page that nothing links to.
+/// The PageRank of a page with no inbound links.
 pub(crate) const UNIT: i64 = 1 << 16;
-/// The further attempts after a failure that may pass: usually, and when the whole host seems to be down.
+/// The number of retries after a transient failure: by default, and when the whole host appears to be down.
 const RETRIES: (u32, u32) = (2, 4);
-/// The milliseconds before the first of them. Each waits four times as long.
+/// The delay before the first retry, in milliseconds. It quadruples with each retry.
 const RETRY_AFTER: i64 = 1000;
-/// A pause of so many milliseconds is told as the reason why a job waits.
+/// A delay of at least this many milliseconds is reported as the reason why a job is waiting.
 const LONG_PAUSE: i64 = 5000;
-/// A page that never changes is visited so many times less often than one that always does.
+/// The ratio of the longest revisit interval (for pages that never change) to the shortest.
 const SLOWEST: i64 = 32;
-/// So many times a job's budget of URLs may wait, and at least so many.
+/// The limit on waiting URLs: a multiple of the job's URL budget, and a lower bound for the limit.
 const WAITING: (u64, u64) = (10, 100_000);
-/// The most fingerprints with the same quarter that are compared.
+/// The maximum number of fingerprints to compare among those that share a 16-bit quarter.
 const CANDIDATES: i64 = 16;
 
-/// A URL that one command has found, maybe in several places.
+/// A URL that one command has discovered, possibly in several sources.
 struct Gathered {
     link: Link,
     depth: u32,
@@ -41,7 +41,7 @@ struct Gathered {
     trail: Trail,
 }
 
-/// A job while one command changes it.
+/// A job that is being modified by one command.
 pub(crate) struct Recording<'a> {
     change: &'a Change<'a>,
     job: Job,
@@ -111,7 +111,7 @@ impl<'a> Recording<'a> {
         self.change.execute(sql, params![host, pause]).map(drop)
     }
 
-    /// Gathers links, so that those in a site's navigation are written once.
+    /// Merges duplicate links, so that those in a site's navigation are written only once.
     pub fn found(&mut self, found: Found) {
         let Found {
             depth,
@@ -140,7 +140,7 @@ impl<'a> Recording<'a> {
         }
     }
 
-    /// Writes the links and the queues. The job itself is left to the caller.
+    /// Writes the links and the queues. The caller must save the returned job.
     pub fn finish(mut self) -> Result<Job, SqlError> {
         for gathered in std::mem::take(&mut self.gathered) {
             self.add(gathered)?;
@@ -151,7 +151,8 @@ impl<'a> Recording<'a> {
         Ok(self.job)
     }
 
-    /// The high bits of a new URL's rank: lower ones are fetched first. Four steps are twice the PageRank, or four links nearer.
+    /// Returns the high bits of a new URL's rank; lower values are fetched first. Doubling the PageRank counts as much
+    /// as being four links closer to the start.
     fn priority(&self, entry: &Entry) -> i64 {
         let steps = (entry.cash as u128 * 16 / UNIT as u128)
             .saturating_pow(4)
@@ -159,7 +160,7 @@ impl<'a> Recording<'a> {
             - 16;
         let priority = match Kind::of(entry.kind.into()) {
             Kind::Root => 0,
-            // A page that is fetched by a longer way would lose the links that the shorter one has room for.
+            // A page reached by a longer path could lose links to the depth limit that the shorter path would allow.
             _ if self.job.told.options.max_depth.is_some() => 1 + entry.depth,
             kind if kind.is_list() => 1,
             _ => 256 + entry.depth - steps,
@@ -218,7 +219,7 @@ impl<'a> Recording<'a> {
             .insert(change, &entry)
     }
 
-    /// Tells why a URL that is not known yet stays out of the frontier.
+    /// Returns the reason, if any, for not adding a newly discovered URL to the frontier.
     fn skip_reason(&self, queue: i64, link: &Link) -> Result<Option<Note>, SqlError> {
         let told = &self.job.told;
         if told.waiting >= (told.options.most_pages() as u64 * WAITING.0).max(WAITING.1) {
@@ -253,7 +254,7 @@ impl<'a> Recording<'a> {
         }
         self.job.retrying -= i64::from(entry.attempts > 0);
         self.job.told.updated_at = Some(date(visited.wall));
-        // Whoever has mistyped a start URL should hear of it soon.
+        // Start URLs get fewer retries, so that a mistyped one is reported quickly.
         let is_down = matches!(visited.status, None | Some(429 | 502..=504)) && kind != Kind::Root;
         let retries = if is_down { RETRIES.1 } else { RETRIES.0 };
         let is_retried = matches!(visited.visit, Visit::Missed(_)) && entry.attempts < retries;
@@ -293,7 +294,7 @@ impl<'a> Recording<'a> {
             .update(change, &entry, state, rank)
     }
 
-    /// Stores the outcome of a visit. Returns the time until the next one, if there is one.
+    /// Stores the outcome of a visit. Returns the interval until the next visit, if any.
     fn keep(&mut self, entry: &mut Entry, visited: Visited) -> Result<Option<i64>, SqlError> {
         let before = Page::find(**self.change, entry.page)?;
         let mut page = before.clone().unwrap_or(Page {
@@ -340,7 +341,7 @@ impl<'a> Recording<'a> {
                 );
             }
         }
-        // One of several pages that are alike stands for all.
+        // Only the first of several near-duplicate pages has its fingerprint stored.
         if let Some(print) =
             print.filter(|print| page.similar_to.is_none() && print.words >= MIN_WORDS)
         {
@@ -355,7 +356,7 @@ impl<'a> Recording<'a> {
         Ok(shortest.filter(|_| !is_forgotten).map(|_| page.interval))
     }
 
-    /// Changes a page as a visit has found it. Returns its facts for the sitemap, unless the earlier ones hold.
+    /// Updates a page from a visit. Returns its new sitemap facts, or `None` if the previous ones remain valid.
     fn describe(
         &mut self,
         page: &mut Page,
@@ -393,7 +394,7 @@ impl<'a> Recording<'a> {
                 if page.content == 0 {
                     page.modified_at = read.modified;
                 } else if page.content != read.content {
-                    // The header may be that of a template, and older than the change.
+                    // The header may give a template's modification time, which predates the change.
                     let told = read.modified.filter(|told| Some(*told) > page.modified_at);
                     page.modified_at = Some(told.unwrap_or(visited.wall));
                     page.changes += 1;
@@ -407,7 +408,7 @@ impl<'a> Recording<'a> {
                 (whole, None, Some(read.facts))
             }
         };
-        // A 304 would say that facts hold which are gone.
+        // Clear the validators: a 304 would confirm facts that are no longer stored.
         if facts.is_some() && page.outcome != whole {
             page.validators = Default::default();
         }
@@ -465,7 +466,7 @@ impl<'a> Recording<'a> {
         }
     }
 
-    /// Finds an earlier page of the queue with nearly the same words.
+    /// Finds an earlier page in the queue with near-duplicate text.
     fn similar(&self, queue: i64, print: Print) -> Result<Option<String>, SqlError> {
         for quarter in quarters(print) {
             let sql = "SELECT page, simhash, words FROM crawl_prints WHERE queue = ?1 AND quarter = ?2 ORDER BY page LIMIT ?3";

@@ -14,28 +14,29 @@ use regex_lite::Regex;
 use std::{collections::BTreeSet, time::Duration};
 use url::{Host, Url};
 
-/// The most start URLs of a job, and the most bytes of its other options.
+/// The maximum number of start URLs per job, and the maximum size in bytes of its other options.
 const STARTS: usize = 10_000;
 const OPTION_BYTES: usize = 16 << 10;
-/// The longest URL that is followed.
+/// The maximum length of a URL to follow.
 const URL_BYTES: usize = 4096;
 const DELAY: Duration = Duration::from_millis(250);
 const MAX_DELAY: Duration = Duration::from_secs(60);
 const MAX_DEPTH: u32 = 1000;
 const PAGE_BYTES: (u64, u64) = (10 << 20, 128 << 20);
-/// URLs with so many parameters are counted by path, and so many of each path are followed: filters combine without end.
+/// Limits endless combinations of filters: the parameter count from which URLs are grouped by path, and the maximum
+/// number of URLs to follow per path.
 const FILTERS: (usize, u32) = (3, 10_000);
 
-/// The options of a job, ready for use.
+/// The compiled options of a job.
 pub(crate) struct Rules {
     pub options: Options,
     exclude: Vec<Regex>,
     include: Vec<Regex>,
-    /// For each root, its [`site`] and the folder that the scope is limited to.
+    /// For each root, its [`site`] and the directory that the scope is limited to.
     roots: BTreeSet<(String, String)>,
 }
 
-/// Returns the scheme, host and port of a canonical URL, which name its queue.
+/// Returns the scheme, host and port of a canonical URL, which form the key of its queue.
 pub(crate) fn origin(url: &str) -> &str {
     let host = url.find("//").map_or(0, |at| at + 2);
     url[host..].find('/').map_or(url, |end| &url[..host + end])
@@ -61,13 +62,13 @@ fn patterns(name: &str, texts: &[String]) -> Result<Vec<Regex>, String> {
 }
 
 impl Options {
-    /// Returns a test for the URLs that `exclude` and `include` let through.
+    /// Returns a predicate for the URLs that pass `exclude` and `include`.
     pub fn url_filter(&self) -> Result<impl Fn(&str) -> bool + Send + use<>, String> {
         let rules = Rules::new(self.clone(), &[])?;
         Ok(move |url: &str| rules.admits(url, Kind::Page))
     }
 
-    /// Checks the options, and writes the start URLs in their canonical form.
+    /// Validates the options and canonicalizes the start URLs.
     pub fn checked(mut self) -> Result<Options, String> {
         let given = std::mem::take(&mut self.urls);
         if !(1..=STARTS).contains(&given.len()) {
@@ -127,7 +128,7 @@ impl Rules {
             let url = Url::parse(url).ok()?;
             let (folder, last) = url.path().rsplit_once('/')?;
             let folder = match options.scope {
-                // `/docs` is a folder, and `/docs/index.html` is in one.
+                // `/docs` is a directory, and `/docs/index.html` is a file in one.
                 Some(Scope::Prefix) if last.is_empty() || last.contains('.') => folder,
                 Some(Scope::Prefix) => url.path(),
                 _ => "",
@@ -142,14 +143,14 @@ impl Rules {
         })
     }
 
-    /// The folders of the roots on a site.
+    /// Returns the directories of the roots on a site.
     fn folders<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a str> {
         let from = self.roots.range((site.to_owned(), String::new())..);
         from.take_while(move |root| root.0 == site)
             .map(|root| root.1.as_str())
     }
 
-    /// Tells whether the scope has pages on this URL's host.
+    /// Returns whether the scope includes pages on this URL's host.
     pub fn has_site(&self, url: &Url) -> bool {
         let is_root = |site| self.folders(site).next().is_some();
         let own = site(url);
@@ -212,7 +213,7 @@ impl Rules {
         })
     }
 
-    /// The pause after a request, and whether robots.txt has asked for a longer one than is kept.
+    /// Returns the delay after a request, and whether the crawl delay in robots.txt was capped.
     pub fn pause(&self, url: &Url, robots: &Robots) -> (Duration, bool) {
         let is_local = match url.host() {
             Some(Host::Domain(name)) => name == "localhost" || name.ends_with(".localhost"),

@@ -1,4 +1,4 @@
-//! Carries out commands: the life of jobs, and who crawls.
+//! Applies commands: the job lifecycle, and the choice of the active crawler.
 
 use crate::{
     Command, CrawlError, CrawlJob, Done, Mutant, Options, Status,
@@ -15,10 +15,10 @@ use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Schema, Service, SqlError, params};
 use std::collections::BTreeMap;
 
-/// The most jobs that run at once.
+/// The maximum number of concurrently running jobs.
 const RUNNING: usize = 100;
 
-/// The frontier and the jobs, as a service of tables.
+/// The table service that holds the frontier and the jobs.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Crawls {
     /// A planted bug.
@@ -40,7 +40,7 @@ impl Service for Crawls {
             sql: include_str!("schema/001-crawl.sql"),
         }],
     };
-    // Only members that know the service found its group.
+    // Only members that support the service bootstrap its group.
     const SINCE: u32 = 1;
 
     fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied {
@@ -281,7 +281,7 @@ fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlError> {
     Ok(())
 }
 
-/// Goes through a piece of a resumed job's queues.
+/// Rescans one chunk of a resumed job's queues.
 fn reopen(change: &Change<'_>, mut job: Job) -> Result<(), SqlError> {
     let mut at = job.reopening.take().unwrap_or_default();
     let mut left = PIECE;

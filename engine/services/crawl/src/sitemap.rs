@@ -10,21 +10,21 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::Mutex;
 use url::Url;
 
-/// The most pages of one read.
+/// The maximum number of pages per read.
 const PAGES: i64 = 1000;
-/// The sitemap of a running job is made at most once in this time.
+/// The minimum interval between rebuilds of a running job's sitemap.
 const REFRESH: Duration = Duration::from_secs(10);
-/// The most sitemaps that a node keeps in memory.
+/// The maximum number of sitemaps that a node caches in memory.
 const KEPT: usize = 16;
 
 /// The files of a sitemap.
 #[derive(Debug)]
 pub struct Sitemap {
-    /// The folder in which it is to be published.
+    /// The URL of the directory where the sitemap is to be published.
     pub base: Url,
-    /// Names and contents; `sitemap.xml` is the last.
+    /// File names and contents, with `sitemap.xml` last.
     pub files: Vec<(String, Bytes)>,
-    /// Its totals.
+    /// The totals.
     pub summary: Summary,
 }
 
@@ -35,7 +35,7 @@ struct Listed {
     facts: Facts,
 }
 
-/// The place of a pass over a job's pages.
+/// A cursor over a job's pages.
 #[derive(Clone, Debug)]
 struct Place {
     job: i64,
@@ -44,7 +44,7 @@ struct Place {
 }
 
 impl Place {
-    /// Reads the next pages, in the order of their URLs.
+    /// Reads the next pages in URL order.
     fn read(&self, reader: Reader<'_>) -> Result<Vec<Listed>, SqlError> {
         let sql = "SELECT u.url, p.page, p.facts FROM crawl_urls u CROSS JOIN crawl_pages p ON p.id = u.page \
                    WHERE u.queue = (SELECT id FROM crawl_queues WHERE crawl = ?1 AND key = ?2) AND u.url > ?3 \
@@ -67,7 +67,7 @@ impl Place {
     }
 }
 
-/// Makes the sitemap of a job in the tables of a replica. Without `base`, it is for the root of the first start URL's host.
+/// Builds a job's sitemap from a replica's tables. `base` defaults to the root of the first start URL's host.
 pub fn of_job<'a>(
     host: &'a Host,
     tables: &'a TablesHandle,
@@ -129,7 +129,7 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
         for Listed { url, page, facts } in pages {
             match ranked.listing(url.clone(), facts) {
                 Ok(mut listing) => {
-                    // A change that was seen counts for more than what the page says.
+                    // An observed change takes precedence over the date that the page declares.
                     let seen = page.modified_at.map(date);
                     listing.lastmod = match page.changes {
                         0 => listing.lastmod.or(seen),
@@ -155,7 +155,7 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
     })
 }
 
-/// The sitemaps that a node has made, by job and base. One is made at a time.
+/// A node's cache of sitemaps, keyed by job and base. Only one is built at a time.
 #[derive(Default)]
 pub(crate) struct Published(Mutex<BTreeMap<(i64, Option<Url>), Made>>);
 
@@ -166,7 +166,7 @@ struct Made {
 }
 
 impl Published {
-    /// Returns a job's sitemap, which is made anew if the job's pages have changed.
+    /// Returns a job's sitemap, rebuilding it if the job's pages have changed.
     pub async fn get(
         &self,
         handle: &CrawlHandle,

@@ -4,16 +4,16 @@ use regex_lite::Regex;
 use std::{collections::BTreeSet, ops::RangeInclusive};
 use thiserror::Error;
 
-/// Settings of a checker that apply to all its jobs: which URLs it skips and which statuses count as success.
+/// Checker settings that apply to all jobs: the URLs to skip and the statuses that count as success.
 #[derive(Clone, Debug, Default)]
 pub struct Choice {
     /// URLs to skip. Start pages are always checked.
     pub exclude: Vec<Regex>,
     /// URLs to check even if `exclude` matches. If `exclude` is empty, only these are checked.
     pub include: Vec<Regex>,
-    /// Further statuses that count as success.
+    /// Additional statuses that count as success.
     pub accept: Vec<RangeInclusive<u16>>,
-    /// Origins whose robots.txt rules and crawl delay are ignored. Its sitemaps are still read.
+    /// Origins whose robots.txt rules and crawl delay are ignored. Their sitemaps are still read.
     pub open: BTreeSet<Origin>,
     /// Maps URLs to local files, if files are checked. Patterns then match file names.
     pub places: Option<Places>,
@@ -22,12 +22,12 @@ pub struct Choice {
 /// An invalid pattern or status.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum InvalidChoice {
-    /// The pattern is no regular expression.
+    /// The pattern is not a valid regular expression.
     #[error("`{pattern}` is not a valid regular expression: {reason}")]
     Pattern {
         /// The pattern.
         pattern: String,
-        /// What is wrong with it.
+        /// The error message.
         reason: String,
     },
     /// The text is neither a status nor a range of statuses.
@@ -41,7 +41,7 @@ impl Choice {
     /// Parses regular expressions and statuses, such as `403`, `500-599` or a comma-separated list.
     ///
     /// # Errors
-    /// The first invalid pattern or status.
+    /// Returns an error for the first invalid pattern or status.
     pub fn read(
         exclude: &[String],
         include: &[String],
@@ -96,7 +96,7 @@ impl Choice {
         }
     }
 
-    /// Whether `accept` has the status.
+    /// Whether `accept` contains the status.
     pub fn accepts(&self, status: u16) -> bool {
         self.accept.iter().any(|range| range.contains(&status))
     }

@@ -1,93 +1,92 @@
-//! What clients ask of the service, what they are told, and what travels between its outbox and its worker.
+//! The service's commands and outcomes, and the tasks and results exchanged between its outbox and its worker.
 
 use crate::{CheckJob, JobId, JobOptions, Redirect, Status, Timings, Verdict};
 use holdfast_web::{LinkKind, Scheme};
 use serde::{Deserialize, Serialize};
 
-/// Most start pages of one job.
+/// The maximum number of start pages per job.
 pub const MAX_STARTS: usize = 100;
-/// Longest URL, bytes.
+/// The maximum URL length, in bytes.
 pub const MAX_URL_BYTES: usize = 8 << 10;
-/// Redirects that are followed from one link.
+/// The maximum number of redirects to follow from one link.
 pub const MAX_REDIRECTS: usize = 10;
 
-/// A change of jobs.
+/// A command that modifies jobs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// A new job, to be begun when it is its turn.
+    /// Creates and queues a job.
     Create(NewJob),
-    /// Stops a job; what it has found stays.
+    /// Cancels a job. Its results are kept.
     Cancel {
-        /// Which.
+        /// The job id.
         id: JobId,
-        /// Only if it is in this version.
+        /// If set, the version that the job must have.
         version: Option<u64>,
     },
-    /// Goes on with a job that was cancelled or has failed.
+    /// Resumes a cancelled or failed job.
     Resume {
-        /// Which.
+        /// The job id.
         id: JobId,
-        /// Only if it is in this version.
+        /// If set, the version that the job must have.
         version: Option<u64>,
     },
-    /// Forgets a job that is over, and its results: nobody sees them any more, and [`Sweep`](Command::Sweep) removes
-    /// them.
+    /// Deletes a job that has ended. Its results become invisible, and [`Sweep`](Command::Sweep) removes them later.
     Delete {
-        /// Which.
+        /// The job id.
         id: JobId,
-        /// Only if it is in this version.
+        /// If set, the version that the job must have.
         version: Option<u64>,
     },
-    /// Begins jobs whose time has come, by the log's clock.
+    /// Starts the jobs that are due according to the log's clock.
     Tick,
-    /// Removes some of the rows that deleted jobs have left.
+    /// Removes a batch of the rows of deleted jobs.
     Sweep,
 }
 
-/// What a client says of a new job.
+/// The parameters of a new job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewJob {
-    /// Where to begin, absolute URLs.
+    /// The absolute start URLs.
     pub start_urls: Vec<String>,
-    /// How to check.
+    /// The job options.
     pub options: JobOptions,
-    /// When to begin, nanoseconds since the epoch; `None`: at once.
+    /// The start time in nanoseconds since the epoch, or `None` to start immediately.
     pub scheduled_for: Option<u64>,
-    /// How long after its beginning to begin the next one like it.
+    /// The repeat interval, measured from start to start.
     pub every_ms: Option<u64>,
 }
 
-/// What became of a [`Command`].
+/// The outcome of a [`Command`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// The job as it is now.
+    /// The current state of the job.
     Job(Box<CheckJob>),
-    /// It is gone.
+    /// The job was deleted.
     Deleted,
-    /// So many jobs were begun.
+    /// The number of jobs that were started.
     Begun(u32),
-    /// Rows of deleted jobs were removed; whether none are left.
+    /// Rows of deleted jobs were removed. The value is true if none remain.
     Swept(bool),
 }
 
-/// Why a [`Command`] was refused.
+/// The reason why a [`Command`] was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum LinksError {
-    /// There is no such job.
+    /// The job does not exist.
     #[error("job {0} not found")]
     NotFound(JobId),
-    /// The job has changed since.
+    /// The job's version differs from the expected one.
     #[error("the job has changed and is now at version {0}")]
     Changed(u64),
-    /// Not in this status.
+    /// The job's status does not allow the command.
     #[error("this operation is not allowed on a job that is {}", .0.name())]
     WrongStatus(Status),
-    /// What was said of a new job cannot be.
+    /// A parameter of a new job is invalid.
     #[error("{field}: {reason}")]
     Invalid {
-        /// Of what.
+        /// The name of the invalid field.
         field: String,
-        /// Why.
+        /// The error message.
         reason: String,
     },
     /// There are too many jobs; old ones must be deleted first.
@@ -95,14 +94,14 @@ pub enum LinksError {
     TooMany(u64),
 }
 
-/// Pages of these hosts are crawled.
+/// The set of pages to crawl.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scope {
-    /// The hosts of the start pages, with ports where they are not the scheme's.
+    /// The hosts of the start pages, including non-default ports.
     pub hosts: Vec<String>,
-    /// And their subdomains.
+    /// Whether their subdomains are included.
     pub subdomains: bool,
-    /// Only paths that begin so.
+    /// If set, only paths with this prefix are included.
     pub path_prefix: Option<String>,
 }
 
@@ -122,7 +121,7 @@ impl Scope {
     }
 }
 
-/// Host and, where it is not the scheme's, port.
+/// Returns the host, and the port if it is not the scheme's default.
 pub(crate) fn authority(url: &url::Url) -> String {
     let host = url.host_str().unwrap_or("");
     match url.port() {
@@ -136,61 +135,61 @@ pub(crate) fn authority(url: &url::Url) -> String {
 pub struct Task {
     /// The job's number.
     pub job: i64,
-    /// The target's.
+    /// The target's id.
     pub target: i64,
-    /// What to fetch, without a fragment.
+    /// The URL to fetch, without a fragment.
     pub url: String,
-    /// Whether redirects are followed to their end here, and not as targets of their own.
+    /// Whether this task follows redirects to the end, instead of making them separate targets.
     pub follow: bool,
-    /// The page that it was found on first; `None` for start pages and where those redirect to.
+    /// The page on which the target was first found; `None` for start pages and their redirect targets.
     pub referer: Option<String>,
-    /// Its links are wanted if it is in here; `None`: they are not.
+    /// The target's links are extracted if it is within this scope, and never if `None`.
     pub scope: Option<Scope>,
-    /// It is a start page: the sitemaps of its host are wanted too.
+    /// Whether to also read the sitemaps of the host. Only set for start pages.
     pub sitemaps: bool,
-    /// How it is to be read where its media type does not tell.
+    /// The link kind, which determines the parser if the media type does not.
     pub kind: LinkKind,
-    /// From the options.
+    /// The number of retries, from the job options.
     pub retries: u32,
-    /// From the options.
+    /// The delay before the first retry, from the job options.
     pub retry_after_ms: u64,
-    /// From the options.
+    /// The minimum interval between requests to a host, from the job options.
     pub gap_ms: u64,
 }
 
 /// The result of a [`Task`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checked {
-    /// What became of it.
+    /// The verdict.
     pub verdict: Verdict,
-    /// Why, for programs.
+    /// The machine-readable reason.
     pub reason: String,
-    /// Why, for people.
+    /// The human-readable reason.
     pub detail: String,
     /// The final status.
     pub status: Option<u16>,
-    /// Where redirects led.
+    /// The final URL after redirects.
     pub final_url: Option<String>,
     /// The redirects.
     pub redirects: Vec<Redirect>,
-    /// How long it took.
+    /// The timings of the check.
     pub timings: Timings,
-    /// Attempts that were made.
+    /// The number of attempts.
     pub attempts: u32,
-    /// Names that fragments can point to; `None`: not known.
+    /// The anchor names that fragments can refer to, or `None` if unknown.
     pub names: Option<Vec<String>>,
     /// Whether it was read as a page.
     pub is_page: bool,
-    /// Its links.
+    /// The links found in the target.
     pub links: Vec<Found>,
-    /// Links that were left out.
+    /// The number of links that were omitted.
     pub left_out: u32,
-    /// Where its redirects lead, if that is a target of its own.
+    /// The redirect destination, if it is a separate target.
     pub onward: Option<Onward>,
 }
 
 impl Checked {
-    /// A result without a request.
+    /// Creates a result for a target that was not requested.
     pub(crate) fn unasked(reason: &str, detail: &str) -> Checked {
         Checked {
             verdict: Verdict::Unverifiable,
@@ -209,7 +208,7 @@ impl Checked {
         }
     }
 
-    /// It is there, and has said where it should be looked for.
+    /// Marks the target as permanently moved to `url`.
     pub(crate) fn moved_to(self, url: &str) -> Checked {
         Checked {
             verdict: Verdict::Moved,
@@ -220,49 +219,49 @@ impl Checked {
     }
 }
 
-/// Another target that a target leads to by a redirect.
+/// A separate target to which a target redirects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Onward {
-    /// Nobody has asked there yet: its verdict is that of the target that leads there, too.
+    /// The destination has not been requested yet. Its verdict also applies to the redirecting target.
     Unasked(String),
-    /// The chain had cookies, so it was followed; what is there without them is a page of its own.
+    /// The chain set cookies, so it was followed. The destination without those cookies is a separate page.
     Followed(String),
 }
 
 /// A link on a page.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Found {
-    /// Which one, from 0.
+    /// The zero-based index of the link within its page.
     pub ordinal: u32,
     /// Line of its tag.
     pub line: u32,
     /// Column of its tag.
     pub column: u32,
-    /// What it is for.
+    /// The kind of link.
     pub kind: LinkKind,
-    /// The element that it stands in.
+    /// The element that contains the link.
     pub element: String,
-    /// Its text.
+    /// The link text.
     pub text: String,
-    /// As written.
+    /// The link as written in the page.
     pub raw: String,
-    /// Where it leads.
+    /// The link target.
     pub target: FoundTarget,
 }
 
-/// Where a link leads.
+/// The target of a link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FoundTarget {
-    /// Into the web.
+    /// An HTTP or HTTPS URL.
     Web {
         /// The URL without a fragment.
         url: String,
         /// The fragment.
         fragment: Option<String>,
     },
-    /// Somewhere that cannot be fetched.
+    /// A URL with a scheme that cannot be fetched.
     Other(Scheme),
-    /// Nowhere: it is no URL.
+    /// An invalid URL.
     Invalid(String),
 }
 

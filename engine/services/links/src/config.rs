@@ -1,4 +1,4 @@
-//! The section `[links]` of a node's configuration.
+//! The `[links]` section of a node's configuration.
 
 use crate::{Choice, InvalidChoice, LinksSettings, report::Places};
 use holdfast_api::units;
@@ -82,7 +82,7 @@ impl SiteSection {
                 headers.append(header::COOKIE, value);
                 continue;
             }
-            // Whether it can be sent at all.
+            // Check that the HTTP client accepts the header.
             let url = Url::parse("http://localhost/").expect("a URL");
             let request = holdfast_http::Request::get(url).header(name, text);
             request.map_err(|error| error.to_string())?;
@@ -117,7 +117,7 @@ impl Default for LinksSection {
 }
 
 impl LinksSection {
-    /// What is wrong with it.
+    /// Returns an error message if the section is invalid.
     pub fn fault(&self) -> Option<String> {
         if let Err(error) = ProductToken::new(&self.product) {
             return Some(format!("links.product: {error}"));
@@ -180,10 +180,10 @@ impl LinksSection {
         Ok(choice)
     }
 
-    /// What the service is told, given what is in the file of certificates.
+    /// Builds the service's settings. `roots` is the content of the certificate file.
     ///
     /// # Panics
-    /// When the section has a fault.
+    /// Panics if the section is invalid.
     pub fn settings(&self, roots: Option<String>) -> LinksSettings {
         LinksSettings {
             product: ProductToken::new(&self.product).expect("it is valid"),

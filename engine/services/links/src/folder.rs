@@ -16,7 +16,7 @@ use std::{
 };
 use url::Url;
 
-/// Endings and media types of pages, whose links are checked.
+/// File extensions and media types of pages, whose links are checked.
 const PAGES: [(&str, &str); 5] = [
     ("html", "text/html"),
     ("htm", "text/html"),
@@ -25,27 +25,27 @@ const PAGES: [(&str, &str); 5] = [
     ("markdown", "text/markdown"),
 ];
 const MARKDOWN: (&str, &str) = ("md", "text/markdown");
-/// Endings and media types of other files that are served with their content.
+/// File extensions and media types of other files that are served with their content.
 const OTHERS: [(&str, &str); 3] = [
     ("css", "text/css"),
     ("xml", "application/xml"),
     ("txt", "text/plain"),
 ];
-/// Index files, served for their folder.
+/// Index files, served for their directory.
 const INDEX: [&str; 2] = ["index.html", "index.htm"];
-/// The file that GitHub shows for a folder.
+/// The file that GitHub shows for a directory.
 const README: &str = "README.md";
-/// Path of robots.txt, which is at the host's root even for a site in a subfolder.
+/// Path of robots.txt, which is at the host's root even for a site in a subdirectory.
 const ROBOTS: &str = "/robots.txt";
-/// Folders that are skipped because they hold dependencies.
+/// Directories that are skipped because they hold dependencies.
 const FOREIGN: [&str; 1] = ["node_modules"];
 /// Marks the root of a repository.
 const REPOSITORY: &str = ".git";
-/// Most pages of one check.
+/// The maximum number of pages per check.
 const MAX_PAGES: usize = 100_000;
-/// Deepest nesting of folders; symbolic links can form a cycle.
+/// The maximum directory depth; symbolic links can form a cycle.
 const MAX_DEPTH: usize = 64;
-/// Largest file that is served, bytes.
+/// The maximum size of a served file, in bytes.
 const MAX_BYTES: u64 = 64 << 20;
 /// Path of the generated list of start pages. Files whose names begin with a dot are never pages.
 const LIST: &str = ".pages-to-check.txt";
@@ -62,21 +62,22 @@ pub type Named = (String, PathBuf);
 
 /// The files of one check.
 pub struct Folder {
-    /// The folder at the server's root: that of a site, or `/` for Markdown files, whose links may leave their folder.
+    /// The server's root directory: the site's directory, or `/` for Markdown files, whose links may leave their
+    /// directory.
     root: PathBuf,
     /// Pages to check, relative to `root`.
     pages: Vec<String>,
-    /// Whether `pages` are all pages of the site.
+    /// Whether `pages` covers the whole site.
     is_whole: bool,
-    /// For Markdown files: the folders in which links that begin with `/` are looked up.
+    /// For Markdown files: the directories in which links that begin with `/` are resolved.
     tops: Vec<PathBuf>,
 }
 
 impl Folder {
-    /// Finds the pages in these files and folders; `None` when none of the paths exists.
+    /// Finds the pages in these files and directories. Returns `None` if none of the paths exists.
     ///
     /// # Errors
-    /// Some of the paths do not exist, or one is neither HTML nor Markdown.
+    /// Fails if only some of the paths exist, or if a file is neither HTML nor Markdown.
     pub async fn find(host: &Host, paths: &[Named], working: &Path) -> io::Result<Option<Folder>> {
         let (paths, working) = (paths.to_vec(), working.to_owned());
         host.blocking(move |disk| find(disk, &paths, &working))
@@ -101,7 +102,7 @@ impl Folder {
         {
             base.set_path(&format!("{}/", site.path().trim_end_matches('/')));
         }
-        // Reports name files as they are seen from the working directory.
+        // Reports show file paths relative to the working directory.
         let shown = |path: &Path| {
             let path = path.strip_prefix(working).unwrap_or(path).to_string_lossy();
             match &*path {
@@ -202,7 +203,7 @@ fn find(disk: &mut dyn Disk, paths: &[Named], working: &Path) -> io::Result<Opti
     Ok(Some(folder))
 }
 
-/// Finds the root folder of the site; `None` for Markdown files, which are not a site.
+/// Finds the site's root directory. Returns `None` for Markdown files, which are not a site.
 fn site_of(
     disk: &mut dyn Disk,
     paths: &[Named],
@@ -218,7 +219,7 @@ fn site_of(
     if pages.iter().any(|page| is_markdown(page)) {
         return None;
     }
-    // The uppermost folder with a front page that has them all.
+    // Use the topmost directory that has an index file and contains all the paths.
     let first = paths[0].1.parent()?;
     let above = first.ancestors().take_while(|folder| {
         let is_here = first.starts_with(working);
@@ -247,7 +248,7 @@ impl Folder {
     }
 }
 
-/// An absolute path without its leading `/`.
+/// Strips the leading `/` from an absolute path.
 fn below_root(path: &Path) -> String {
     let path = path.strip_prefix("/").unwrap_or(path);
     path.to_string_lossy().into_owned()
@@ -257,7 +258,7 @@ fn is_markdown(page: &str) -> bool {
     media_type(page, &PAGES) == Some(MARKDOWN.1)
 }
 
-/// Adds all pages below a folder.
+/// Adds all pages under a directory, recursively.
 fn walk(
     disk: &mut dyn Disk,
     root: &Path,
@@ -303,7 +304,7 @@ fn media_type(path: &str, known: &[(&str, &'static str)]) -> Option<&'static str
     found.map(|(_, media)| *media)
 }
 
-/// The URL of a file below `base`. An index file has the URL of its folder.
+/// Returns the URL of a file under `base`. An index file has the URL of its directory.
 fn url(base: &Url, path: &str) -> Url {
     let mut url = base.clone();
     let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
@@ -316,11 +317,11 @@ fn url(base: &Url, path: &str) -> Url {
     url
 }
 
-/// Answers requests as common static web servers do.
+/// A request handler that behaves like common static web servers.
 struct Files {
     host: Host,
     base: Url,
-    /// The published site, if links outside the folder may be redirected there.
+    /// The published site, if links outside the directory may be redirected there.
     site: Option<Url>,
     folder: Folder,
 }
@@ -328,7 +329,7 @@ struct Files {
 /// The result of looking up a path.
 enum Found {
     File(Bytes, &'static str),
-    /// The file has this URL or path: redirect.
+    /// A redirect to this URL or path.
     At(String),
     Nothing,
 }
@@ -341,7 +342,7 @@ impl Handler for Files {
     ) -> BoxFuture<'_, Response<ReplyBody>> {
         Box::pin(async move {
             let referer = request.headers().get(header::REFERER);
-            // Links in Markdown lead to files as they are on GitHub.
+            // Links in Markdown are resolved as on GitHub.
             let is_source = referer
                 .and_then(|url| url.to_str().ok())
                 .is_some_and(is_markdown);
@@ -349,7 +350,7 @@ impl Handler for Files {
                 Found::File(body, media) => {
                     (StatusCode::OK, header::CONTENT_TYPE, media.to_owned(), body)
                 }
-                // Where the site will be, it may be there at once.
+                // Use a temporary redirect: the published site may serve the file without one.
                 Found::At(url) => (StatusCode::FOUND, header::LOCATION, url, Bytes::new()),
                 Found::Nothing => {
                     let text = "text/plain".to_owned();
@@ -432,7 +433,7 @@ fn look(disk: &mut dyn Disk, root: &Path, path: &str, is_source: bool) -> Found 
         }
         return match is_folder(disk, &full) && is_source {
             true if is_file(disk, &full.join(README)) => Found::At(format!("{path}{README}")),
-            // Its files are shown there.
+            // GitHub shows a directory listing.
             true => Found::File(Bytes::new(), "text/plain"),
             false => Found::Nothing,
         };
@@ -455,7 +456,7 @@ fn look(disk: &mut dyn Disk, root: &Path, path: &str, is_source: bool) -> Found 
     }
 }
 
-/// Reads a file; content is left empty where only its existence matters.
+/// Reads a file. The content is left empty if only its existence matters.
 fn file(disk: &mut dyn Disk, path: &Path) -> Found {
     let name = path.to_string_lossy();
     let media = media_type(&name, &PAGES).or_else(|| media_type(&name, &OTHERS));

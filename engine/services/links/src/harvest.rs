@@ -8,8 +8,8 @@ use crate::{
 use holdfast_web::{Limits, Link, LinkKind, Problem, Target, urls};
 use url::Url;
 
-/// Most bytes of encoded links in one result; further links are counted as left out. A sitemap of 50,000 pages fits,
-/// and so must the replicated command.
+/// The maximum encoded size of the links in one result, in bytes; further links are counted as omitted. Must hold a
+/// sitemap of 50,000 pages and still fit in a replicated command.
 const LINK_BYTES: usize = 7 << 20;
 
 /// Links that were found in one document.
@@ -19,7 +19,7 @@ pub(crate) struct Harvest<'a> {
     document: &'a Url,
     pub links: Vec<Found>,
     bytes: usize,
-    /// Number of links left out, as far as known.
+    /// The number of links known to be omitted.
     pub left_out: u32,
 }
 
@@ -45,7 +45,7 @@ impl<'a> Harvest<'a> {
             Ok(Target::Other(scheme)) => FoundTarget::Other(*scheme),
             Err(problem) => FoundTarget::Invalid(format!("invalid_url: {problem}")),
         };
-        // Of the many URLs of a sitemap one copy is enough: reading makes the other.
+        // Sitemaps have many URLs, so store each only once; the raw text is restored on read.
         let is_copy = is_complete(link.kind)
             && matches!(&target, FoundTarget::Web { url, fragment: None } if *url == link.raw);
         let found = Found {
@@ -78,7 +78,7 @@ impl<'a> Harvest<'a> {
         self.links.push(found);
     }
 
-    /// Adds a sitemap that robots.txt names.
+    /// Adds a sitemap listed in robots.txt.
     pub fn add_sitemap(&mut self, text: &str) {
         let limits = Limits::default();
         let target = match urls::resolve(text, self.document, limits.url_bytes) {
@@ -109,7 +109,7 @@ impl<'a> Harvest<'a> {
         }
     }
 
-    /// Counts an unread rest of the document as one link left out.
+    /// Counts the unread remainder of the document as one omitted link.
     pub fn count_cut(&mut self, is_truncated: bool, problems: &[Problem]) {
         let is_over = |problem: &Problem| matches!(problem, Problem::TooManyLinks { .. });
         self.left_out += u32::from(is_truncated) + u32::from(problems.iter().any(is_over));
@@ -124,7 +124,7 @@ pub(crate) fn is_complete(kind: LinkKind) -> bool {
     )
 }
 
-/// Whether a fragment is a route of a one-page application, such as `#/orders/7` or `#!orders`, and not an `id`.
+/// Whether a fragment is a route of a single-page application, such as `#/orders/7` or `#!orders`, rather than an `id`.
 fn is_route(fragment: &str) -> bool {
     fragment.starts_with(['/', '!'])
 }

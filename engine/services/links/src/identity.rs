@@ -1,26 +1,25 @@
-//! Which link of one run is which of another.
+//! Identifies links across runs.
 //!
-//! A link is the same by the page that it stands on, what it points to, and its kind: not by its line, which changes
-//! with every edit above it, nor by its ordinal. A page and a target are the same by their keys, see
-//! [`holdfast_web::urls::key`]; fragments count as they are written; what is no URL is the same by its text. Twins
-//! that stand on one page are one link.
+//! A link's identity consists of its page, its target and its kind. Its line and ordinal are excluded, since edits
+//! above it change them. Pages and targets are compared by key (see [`holdfast_web::urls::key`]), fragments as written,
+//! and invalid URLs by their text. Duplicates on one page count as one link.
 //!
-//! The tables keep 64 bits of it, which indexes find, and never the texts: of two runs with 100,000 broken links
-//! each, about one in a thousand million has two that are taken for one. Whoever writes a page can make two such
-//! links on purpose, and hides from nobody but himself that one of them is newly broken.
+//! The tables store only an indexed 64-bit hash, never the texts. For two runs with 100,000 broken links each, the
+//! probability of a collision is about one in a billion. A page's author can craft a collision, but that only hides a
+//! newly broken link on their own page.
 
 use crate::report::fingerprint;
 
-/// What a link points to.
+/// The target of a link.
 pub(crate) enum PointsTo<'a> {
     /// The key of a URL, and the fragment.
     Url(&'a str, Option<&'a str>),
-    /// A text that is no URL, or one that nobody can fetch.
+    /// The text of an invalid URL, or of one that cannot be fetched.
     Text(&'a str),
 }
 
-/// The identity of a link of this kind on the page with this key; start pages stand on none. It must never change:
-/// runs of earlier programs are compared with later ones.
+/// Returns the identity of a link of this kind on the page with this key (`None` for start pages). The hash must never
+/// change, because runs are compared across versions.
 pub(crate) fn identity(page: Option<&str>, kind: &str, points_to: &PointsTo<'_>) -> i64 {
     let page = page.unwrap_or_default();
     let bits = match points_to {
@@ -28,7 +27,7 @@ pub(crate) fn identity(page: Option<&str>, kind: &str, points_to: &PointsTo<'_>)
         PointsTo::Url(key, Some(place)) => fingerprint(&[page, kind, "url", key, place]),
         PointsTo::Text(text) => fingerprint(&[page, kind, "text", text]),
     };
-    // Both halves: the lower one alone mixes worse.
+    // Combine both halves: the lower half alone is less well mixed.
     ((bits >> 64) as u64 ^ bits as u64).cast_signed()
 }
 

@@ -1,4 +1,4 @@
-//! What a job has found: pages, links and targets, and the counts of them.
+//! Stores and counts the pages, links and targets that a job finds.
 
 use crate::{
     CheckJob, Verdict,
@@ -16,7 +16,7 @@ use holdfast_web::{
 use std::{collections::BTreeMap, time::Duration};
 use url::Url;
 
-/// Takes what was found into a job's tables. Its counts are written by [`finish`](Intake::finish).
+/// Writes results into a job's tables. The counts are written by [`finish`](Intake::finish).
 pub(crate) struct Intake<'c, 'a> {
     pub(crate) change: &'c Change<'a>,
     pub(crate) number: i64,
@@ -27,29 +27,29 @@ pub(crate) struct Intake<'c, 'a> {
     pub(crate) pending: i64,
     targets: u64,
     links: u64,
-    /// By how much there are more links with a verdict.
+    /// The change in the number of links per verdict.
     verdicts: BTreeMap<&'static str, i64>,
     broken: i64,
     pages: u64,
     pub(crate) skipped: u64,
 }
 
-/// A page that links stand on.
+/// A page that contains links.
 #[derive(Clone, Copy)]
 struct Page<'a> {
-    /// The target that it is.
+    /// The page's target id.
     target: i64,
     url: &'a str,
     key: &'a str,
 }
 
-/// A target as links to it see it.
+/// A stored target, with the fields that links to it need.
 pub(crate) struct Known {
     pub id: i64,
     pub verdict: Option<Verdict>,
-    /// As it is written there.
+    /// The URL as stored for the target.
     pub url: String,
-    /// Redirects from a target that a link leads to.
+    /// The number of redirects from a directly linked target.
     pub hops: u32,
 }
 
@@ -88,7 +88,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         })
     }
 
-    /// The pages to begin with: links that stand nowhere.
+    /// Adds the start pages, as links without a source page.
     pub fn add_starts(&mut self) -> Result<(), SqlError> {
         for start in &self.job.start_urls {
             if let Ok(url) = Url::parse(start) {
@@ -114,7 +114,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         Ok(())
     }
 
-    /// Pages of the host of `url` are crawled, too.
+    /// Adds the host of `url` to the crawl scope.
     fn widen(&mut self, url: &Url) -> Result<(), SqlError> {
         let host = authority(url);
         if !self.scope.hosts.contains(&host) {
@@ -128,7 +128,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         Ok(())
     }
 
-    /// A target has its verdict, and with it the links that lead there. Whether that is new.
+    /// Stores the verdict of a target and of the links to it. Returns false if it already had one.
     pub(crate) fn judge_one(&mut self, target: i64, checked: &Checked) -> Result<bool, SqlError> {
         let names = checked.names.as_ref();
         let encoded = names.map(|names| postcard::to_stdvec(names).expect("texts encode"));
@@ -183,7 +183,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         Ok(true)
     }
 
-    /// So many more links have a verdict, or fewer.
+    /// Adds `links`, which may be negative, to the count for a verdict.
     fn count(&mut self, verdict: Verdict, links: i64) {
         *self.verdicts.entry(verdict.name()).or_default() += links;
         if verdict.is_broken() {
@@ -191,7 +191,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         }
     }
 
-    /// A link to a target with this verdict points to a place that is not there.
+    /// Marks a link as having a missing fragment. `verdict` is its target's verdict.
     fn miss_fragment(&mut self, link: i64, verdict: Verdict) -> Result<(), SqlError> {
         self.change.execute(
             "UPDATE links_links SET verdict = ?2, reason = 'no_such_fragment', broken = 1 WHERE id = ?1",
@@ -202,9 +202,9 @@ impl<'c, 'a> Intake<'c, 'a> {
         Ok(())
     }
 
-    /// Something was read that has links.
+    /// Adds a fetched document and its links.
     pub fn add_page(&mut self, task: &Task, checked: &Checked) -> Result<(), SqlError> {
-        // A site that moved its start page is the site that was meant.
+        // If a start page redirects to another host, that host is in scope too.
         let document = checked.final_url.as_deref().unwrap_or(&task.url);
         if task.referer.is_none()
             && let Ok(url) = Url::parse(document)
@@ -244,7 +244,7 @@ impl<'c, 'a> Intake<'c, 'a> {
             FoundTarget::Web { url, .. } => Url::parse(url).ok(),
             FoundTarget::Other(_) | FoundTarget::Invalid(_) => None,
         };
-        // What there is to say of the link alone: verdict and reason.
+        // The verdict and reason specific to this link, as opposed to its target.
         let mut own: Option<(Verdict, String)> = None;
         let mut target = None;
         let mut fragment_of = None;
@@ -353,7 +353,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         }
     }
 
-    /// The target for a URL, new or known; or why it is not checked.
+    /// Returns the new or existing target for a URL, or the reason why it is not checked.
     fn target(
         &mut self,
         source: Option<Page<'_>>,
@@ -365,7 +365,7 @@ impl<'c, 'a> Intake<'c, 'a> {
             Some(known) if known.hops == 0 => return Ok(Ok(known)),
             known => known,
         };
-        // That a redirect has led there makes no difference.
+        // This applies even if a redirect has already led to the URL.
         if source.is_some()
             && let Some(reason) = self.unwanted(url)
         {
@@ -418,7 +418,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         )
     }
 
-    /// Why a URL is not asked for, whatever else was found.
+    /// Returns the reason, if any, for skipping a URL regardless of what else was found.
     fn unwanted(&self, url: &Url) -> Option<&'static str> {
         if !self.job.options.external && !self.scope.contains(url) {
             return Some("external");
@@ -426,7 +426,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         traps::by_shape(url).map(Trap::code)
     }
 
-    /// Why a URL is one too many; one that is not is counted.
+    /// Returns the limit that a URL would exceed, if any. Otherwise counts it against the limits.
     fn overflows(&self, url: &Url, depth: u32) -> Result<Option<&'static str>, SqlError> {
         if self.job.targets + self.targets >= self.job.options.max_targets {
             return Ok(Some("max_targets"));
@@ -443,12 +443,12 @@ impl<'c, 'a> Intake<'c, 'a> {
         Ok(None)
     }
 
-    /// Whether one more page, so far away, may be crawled.
+    /// Whether the limits allow crawling another page at this depth.
     fn has_room(&self, depth: u32) -> bool {
         depth <= self.job.options.max_depth && self.planned < self.job.options.max_pages
     }
 
-    /// Whether the page that a redirect leads to is crawled: as if a link led there.
+    /// Whether a redirect's destination is crawled, by the same rules as for a link.
     pub(crate) fn is_page_to_crawl(&self, url: &Url, depth: u32) -> Result<bool, SqlError> {
         Ok(self.scope.contains(url)
             && self.unwanted(url).is_none()
@@ -460,7 +460,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         &self.scope
     }
 
-    /// A new target, to be asked.
+    /// Adds a new target and enqueues its check.
     pub(crate) fn add_target(
         &mut self,
         task: Task,
@@ -496,7 +496,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         })
     }
 
-    /// Asks for a target.
+    /// Enqueues the check of a target in the outbox.
     pub(crate) fn enqueue(&mut self, task: Task, url: &Url) -> Result<(), SqlError> {
         let lane = url.origin().ascii_serialization();
         let effect = self.change.enqueue(&lane, &task, Duration::ZERO)?;
@@ -507,7 +507,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         Ok(())
     }
 
-    /// Takes one more target of a host, if it may have more.
+    /// Returns whether a host has reached its target limit. If not, counts one more target.
     fn is_full(&self, host: &str) -> Result<bool, SqlError> {
         let taken = self.change.execute(
             "INSERT INTO links_hosts (job, host, targets) VALUES (?1, ?2, 1)
@@ -521,7 +521,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         Ok(taken == 0)
     }
 
-    /// Counts one more of the URLs that are the same but for their dates, if there may be more.
+    /// Returns whether a family of URLs that differ only in their dates has reached its limit. If not, counts one more.
     fn is_endless(&self, family: &str) -> Result<bool, SqlError> {
         let taken = self.change.execute(
             "INSERT INTO links_calendars (job, prefix, dates) VALUES (?1, ?2, 1)
@@ -531,7 +531,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         Ok(taken == 0)
     }
 
-    /// Asks again for what has no verdict and waits for no other target's, after a job was stopped.
+    /// Re-enqueues the targets of a resumed job that have no verdict and are not waiting for another target.
     pub fn enqueue_pending(&mut self) -> Result<(), SqlError> {
         let waiting = self.change.all(
             "SELECT target.id, target.url, target.crawled, page.url
@@ -566,7 +566,7 @@ impl<'c, 'a> Intake<'c, 'a> {
         Ok(())
     }
 
-    /// Writes the counts; whether nothing is left to do.
+    /// Writes the counts. Returns whether no targets are pending.
     pub fn finish(self) -> Result<bool, SqlError> {
         self.change.execute(
             "UPDATE links_jobs SET total_links = total_links + ?2, broken_count = broken_count + ?3,
@@ -599,7 +599,7 @@ impl<'c, 'a> Intake<'c, 'a> {
     }
 }
 
-/// Whether a fragment points to one of these names, or to none on purpose; by the rules of
+/// Whether a fragment refers to one of these names, or needs none, by the rules of
 /// [`holdfast_web::Fragments::contains`].
 fn has_name(names: &[String], fragment: &str) -> bool {
     holdfast_web::Fragments::points_into(fragment, |name| {

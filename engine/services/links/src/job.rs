@@ -4,7 +4,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, fmt};
 
-/// The name of a [`CheckJob`]: 128 bits, later jobs have greater ones; in texts 32 hexadecimal digits.
+/// The 128-bit id of a [`CheckJob`], written as 32 hexadecimal digits. Later jobs have greater ids.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct JobId(pub u128);
 
@@ -32,7 +32,7 @@ impl std::str::FromStr for JobId {
     }
 }
 
-/// No name of a job.
+/// The error for a malformed job id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a job ID must be 32 hexadecimal digits")]
 pub struct InvalidJobId;
@@ -84,7 +84,7 @@ pub enum Status {
 }
 
 impl Status {
-    /// Its name in serialised form.
+    /// Returns the serialised name.
     pub fn name(self) -> &'static str {
         match self {
             Status::Queued => "queued",
@@ -95,14 +95,14 @@ impl Status {
         }
     }
 
-    /// The status of that name.
+    /// Parses a status from its name.
     pub fn named(name: &str) -> Option<Status> {
         use Status::*;
         let mut all = [Queued, Running, Completed, Failed, Cancelled].into_iter();
         all.find(|status| status.name() == name)
     }
 
-    /// Whether it is over, unless somebody resumes it.
+    /// Whether the job has ended. It may still be resumed.
     pub fn has_ended(self) -> bool {
         matches!(self, Status::Completed | Status::Failed | Status::Cancelled)
     }
@@ -158,7 +158,7 @@ impl Default for JobOptions {
 }
 
 /// A link check of a site.
-// Times are nanoseconds since the epoch, in JSON texts of RFC 3339.
+// Times are nanoseconds since the epoch, and RFC 3339 strings in JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CheckJob {
     /// The job ID.
@@ -210,7 +210,7 @@ pub struct CheckJob {
 }
 
 impl CheckJob {
-    /// The job without the passwords in its start URLs.
+    /// Returns the job with the passwords removed from its start URLs.
     pub fn without_passwords(mut self) -> CheckJob {
         for url in &mut self.start_urls {
             *url = userinfo::without(url).into_owned();

@@ -1,17 +1,17 @@
-//! From what happened to a verdict.
+//! Maps responses and errors to verdicts.
 
 use crate::Verdict;
 use holdfast_http::{FetchError, Stage};
 
-/// What one attempt came to.
+/// The outcome of one attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Judgement {
     pub verdict: Verdict,
-    /// For programs.
+    /// The machine-readable reason.
     pub reason: String,
-    /// For people.
+    /// The human-readable reason.
     pub detail: String,
-    /// Another attempt may come to something else.
+    /// Whether the failure may be transient.
     pub may_pass: bool,
 }
 
@@ -37,7 +37,7 @@ impl Judgement {
     }
 }
 
-/// What the final status says, no body being looked at.
+/// Classifies the final status, without inspecting the body.
 pub(crate) fn status(status: u16) -> Judgement {
     let reason = format!("status_{status}");
     let with = |verdict, detail: &str| {
@@ -48,11 +48,11 @@ pub(crate) fn status(status: u16) -> Judgement {
         200..=300 => Judgement::new(Verdict::Alive, "ok", ""),
         304 => with(Verdict::Alive, "not modified"),
         301..=399 => with(Verdict::Dead, "redirect without a valid target"),
-        // Something is there, such as an endpoint of a program.
+        // The resource exists; it may be an API endpoint.
         405 => with(Verdict::Unverifiable, "the GET method is not allowed"),
         401 | 407 => with(Verdict::Blocked, "authentication is required"),
         402 | 403 | 451 => with(Verdict::Blocked, "access is denied to automated clients"),
-        // Not of any standard, and what large sites answer to programs.
+        // A non-standard status that large sites return to bots.
         999 => with(Verdict::Blocked, "access is denied to automated clients"),
         404 => with(Verdict::Dead, "page not found"),
         410 => with(Verdict::Dead, "the page is gone"),
@@ -63,7 +63,7 @@ pub(crate) fn status(status: u16) -> Judgement {
     }
 }
 
-/// What the lack of an answer says.
+/// Classifies a request that got no response.
 pub(crate) fn failure(error: &FetchError) -> Judgement {
     let name = error.name().replace('-', "_");
     let detail = error.to_string();
@@ -87,7 +87,7 @@ pub(crate) fn failure(error: &FetchError) -> Judgement {
         }
         FetchError::Timeout { stage, .. } => {
             let name = format!("timeout_{}", stage.name().replace('-', "_"));
-            // Our own queue says nothing about the link.
+            // A timeout in the local queue is unrelated to the link.
             let verdict = match stage {
                 Stage::Queue => Verdict::Unverifiable,
                 _ => Verdict::Dead,
@@ -96,7 +96,7 @@ pub(crate) fn failure(error: &FetchError) -> Judgement {
         }
         FetchError::Busy { .. } => Judgement::new(Verdict::Unverifiable, name, detail).passing(),
         error if error.is_transient() => Judgement::new(Verdict::Dead, name, detail).passing(),
-        // A resolver may have a bad moment, too.
+        // DNS failures can be transient, too.
         FetchError::NameNotFound { .. } | FetchError::BadResponse { .. } => {
             Judgement::new(Verdict::Dead, name, detail).passing()
         }

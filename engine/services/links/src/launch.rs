@@ -14,7 +14,7 @@ pub const MANIFEST: Manifest = Manifest {
     ..Manifest::new(&SERVICE)
 };
 
-/// The largest file of trusted certificates.
+/// The maximum size of the trusted certificates file.
 const MAX_ROOTS_BYTES: u64 = 16 << 20;
 
 impl LinksSection {

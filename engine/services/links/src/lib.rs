@@ -1,12 +1,12 @@
 //! The broken-link checker.
 //!
 //! A [`CheckJob`] crawls a site within its scope, obeys robots.txt (RFC 9309), extracts every kind of link, and checks
-//! each distinct target once; a [`LinkResult`] is one link of one page and what became of it, a [`Verdict`].
+//! each distinct target once. A [`LinkResult`] is one link on one page, with its [`Verdict`].
 //!
-//! [`Links`] is the service as its tables see it: commands, and results taken in, both applied from the replicated log.
-//! [`LinksWorker`] is the part that acts: it fetches what the outbox asks for, on the node that leads, and proposes what
-//! it found. [`query`] reads. To write another service of this kind, copy this shape: a schema, a command enum with
-//! `apply`, tasks in the outbox with a `Performer`, and reads.
+//! [`Links`] is the state machine: it applies commands and results from the replicated log to the tables.
+//! [`LinksWorker`] performs the side effects: on the leader, it runs the tasks in the outbox and proposes their
+//! results. [`query`] reads the tables. To write a similar service, copy this structure: a schema, a command enum with
+//! `apply`, outbox tasks with a `Performer`, and reads.
 
 pub mod api;
 mod choice;

@@ -1,29 +1,28 @@
 use serde::{Deserialize, Serialize};
 
-/// A bug of the zoo, planted in the link checker or in its HTTP client. Has an effect only where debug assertions are
-/// on.
+/// A planted bug in the link checker or its HTTP client. Has an effect only when debug assertions are enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Mutant {
-    /// A redirect back to a URL is a loop, whatever cookies were set on the way.
+    /// A redirect back to a URL counts as a loop, even if cookies were set in between.
     LoopWithoutCookies,
-    /// The gap between two requests to a host is measured by the wall clock.
+    /// The interval between requests to a host is measured by the wall clock.
     GapByWallClock,
-    /// A checker that takes over from another does not read the crawl delays of hosts again.
+    /// A checker that takes over does not re-read the hosts' crawl delays.
     DelayForgotten,
-    /// The robots.txt of one host is believed of all.
+    /// The robots.txt of one host is applied to all hosts.
     RobotsShared,
-    /// Fragments are compared as they are written, percent signs and all.
+    /// Fragments are compared without percent-decoding.
     FragmentsUndecoded,
-    /// A job that is cancelled leaves its rows in the outbox, and a verdict is counted each time it comes in.
+    /// A cancelled job leaves its rows in the outbox, and a verdict is counted each time it arrives.
     CountedTwice,
-    /// A server that says when to come again is asked again as soon as any other that failed.
+    /// `Retry-After` is ignored, and the normal retry delay is used.
     RetryAfterIgnored,
-    /// An origin keeps the gap of the job that asked for its robots.txt, whatever later jobs ask for.
+    /// An origin keeps the request interval of the job that fetched its robots.txt, ignoring that of later jobs.
     GapOfTheFirst,
 }
 
 impl Mutant {
-    /// Whether this is the one that was planted.
+    /// Whether this is the planted bug.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)
     }

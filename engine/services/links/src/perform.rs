@@ -1,4 +1,4 @@
-//! Checks targets: what the outbox of the service asks for.
+//! Checks targets by running the tasks in the service's outbox.
 
 use crate::{
     Choice, Redirect, Timings, Verdict,
@@ -25,38 +25,38 @@ use std::{
 };
 use url::Url;
 
-/// Most bytes read of a page of the checked site.
+/// The maximum bytes to read from a page of the checked site.
 const PAGE_BYTES: u64 = 32 << 20;
-/// Most bytes read of another site's page, to find its anchors.
+/// The maximum bytes to read from an external page, to find its anchors.
 const OTHER_PAGE_BYTES: u64 = 4 << 20;
-/// Most bytes read of a sitemap or feed. sitemaps.org allows 50 MiB.
+/// The maximum bytes to read from a sitemap or feed. sitemaps.org allows 50 MiB.
 const XML_BYTES: u64 = sitemap::BYTE_LIMIT as u64 + 1;
-/// Most links read from one document.
+/// The maximum number of links to read from one document.
 const MAX_LINKS: usize = 100_000;
-/// Bytes of a page above which it is parsed where it delays nobody.
+/// The page size in bytes from which parsing moves to a blocking thread.
 const LARGE_PAGE: usize = 256 << 10;
-/// Encoded bytes of names that fragments can point to; above it none are known.
+/// The maximum encoded size of a page's anchor names, in bytes. Above it, they are treated as unknown.
 const NAME_BYTES: usize = 128 << 10;
-/// Longest time that a server may put off the next try; who asks for more is throttling for good.
+/// The maximum `Retry-After` to wait for. A longer one is treated as permanent throttling.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(120);
-/// The same for pages of the checked site, whose links are lost if the page is not read.
+/// The same limit for pages of the checked site, whose links are lost if the page is not read.
 const MAX_OWN_RETRY_AFTER: Duration = Duration::from_secs(15 * 60);
-/// Shortest crawl delay that is reported.
+/// The minimum crawl delay that is reported.
 const SLOW: Duration = Duration::from_secs(1);
-/// How long a host is left alone when it puts off one request: it may mean that one alone.
+/// The maximum backoff for a host after its first `Retry-After`, which may apply only to that request.
 const FIRST_PUT_OFF: Duration = Duration::from_secs(1);
-/// Hosts whose putting off is remembered.
+/// The maximum number of hosts whose `Retry-After` responses are tracked.
 const MAX_STRIKES: usize = 10_000;
-/// Tries beyond the job's after a server said when to come again.
+/// The number of extra retries, beyond the job's, after a `Retry-After`.
 const THROTTLED_TRIES: u32 = 2;
-/// Reason of a start page whose robots.txt sets a long crawl delay.
+/// The reason code for a start page whose robots.txt sets a long crawl delay.
 pub(crate) const SLOWED: &str = "crawl_delay";
-/// The reason of an attempt that a server put off.
+/// The reason code for an attempt that the server deferred with `Retry-After`.
 const PUT_OFF: &str = "put_off";
-/// Characters of a detail.
+/// The maximum length of a detail message, in characters.
 const MAX_DETAIL: usize = 300;
 
-/// Checks targets with one HTTP client and one memory of robots.txt.
+/// Checks targets, using one HTTP client and one robots.txt cache.
 pub(crate) struct Checker {
     host: Host,
     client: Client,
@@ -64,7 +64,7 @@ pub(crate) struct Checker {
     probes: Probes,
     choice: Choice,
     mutant: Option<Mutant>,
-    /// Requests that each host has put off since it last answered one.
+    /// The number of consecutive requests that each host has deferred with `Retry-After`.
     strikes: Mutex<BTreeMap<Origin, u32>>,
 }
 
@@ -82,7 +82,8 @@ impl Performer for Checking {
     }
 
     fn takes_over(&self) {
-        // Somebody else may have asked these hosts a moment ago: the gap is kept from robots.txt on.
+        // Another node may have just contacted these hosts. Refetch robots.txt, so that the request interval applies
+        // from then on.
         self.0.robots.forget();
     }
 }
@@ -152,10 +153,10 @@ impl Checker {
         End::Done(encoded(&checked))
     }
 
-    /// Asks for the target, and judges what came before looking into it. The last is where it redirects to, if nobody
-    /// asked there.
+    /// Fetches the target and classifies the outcome without parsing the body. Also returns the redirect destination,
+    /// if it was not requested.
     async fn fetch(&self, task: &Task, url: &Url) -> (Fetched, Judgement, Option<Url>) {
-        // A name and a password go along to the end of a chain, and to no other target.
+        // URL credentials apply to the whole redirect chain, but must not pass to another target.
         let has_credentials = !url.username().is_empty() || url.password().is_some();
         let gate = RobotsGate {
             delegates_redirects: !task.follow && !has_credentials,
@@ -188,7 +189,7 @@ impl Checker {
                 status => judge::status(status),
             },
             Err(FetchError::NotAdmitted(rejection)) if rejection.name == UNREACHABLE => {
-                // Who cannot be asked for robots.txt cannot be asked for the page.
+                // If the request for robots.txt cannot reach the host, neither can one for the page.
                 judge::failure(&failure.expect("the gate kept it"))
             }
             Err(error) => judge::failure(error),
@@ -196,7 +197,7 @@ impl Checker {
         (fetched, judgement, onward)
     }
 
-    /// The server said when to come again, and that is worth waiting for.
+    /// Applies the server's `Retry-After`, and returns the delay if a retry is worthwhile.
     fn put_off(&self, task: &Task, effect: &Effect, fetched: &Fetched) -> Option<Duration> {
         let Ok(response) = &fetched.outcome else {
             return None;
@@ -230,7 +231,7 @@ impl Checker {
         self.strikes.lock().expect("nobody panics with it")
     }
 
-    /// How many requests in a row the host has put off, this one included.
+    /// Counts a deferred request, and returns the host's number of consecutive deferrals.
     fn strike(&self, origin: &Origin) -> u32 {
         let mut strikes = self.strikes();
         if strikes.len() >= MAX_STRIKES && !strikes.contains_key(origin) {
@@ -241,7 +242,7 @@ impl Checker {
         *count
     }
 
-    /// Looks into what came.
+    /// Builds the result from the response, parsing its body if needed.
     async fn read(
         &self,
         task: &Task,
@@ -324,13 +325,13 @@ impl Checker {
             .await;
         } else {
             if is_inside {
-                // Its links are its own: it is a target like others.
+                // The destination's links are attributed to it as a separate target.
                 checked.onward = Some(Onward::Followed(document.as_str().to_owned()));
             }
             self.take_names(&response, &document, &mut checked).await;
         }
         if fetched.hops.iter().any(|hop| hop.location.contains('#')) {
-            // The last place that a redirect names counts, and not the link's.
+            // The last fragment in a redirect overrides the link's fragment.
             checked.names = None;
         }
         checked.left_out = harvest.left_out;
@@ -345,7 +346,7 @@ impl Checker {
         }
     }
 
-    /// A document that was asked for by its own URL.
+    /// Processes a document that was requested by its own URL.
     async fn take_in(
         &self,
         task: &Task,
@@ -359,7 +360,7 @@ impl Checker {
         let media = response.head.media_type();
         let content_type = header_text(&response.head, "content-type");
         if is_list(task, &media, &response.body) {
-            // Who names a sitemap of another host vouches for it.
+            // A sitemap on another host is trusted if the site refers to it.
             if is_inside || task.kind == LinkKind::Sitemap {
                 checked.is_page = task.referer.is_none();
                 self.take_list(response, content_type, document, harvest)
@@ -368,7 +369,7 @@ impl Checker {
             return;
         }
         if is_html(&response.head) {
-            // Only a host that has an answer to everything needs a closer look.
+            // Fingerprints are only needed for hosts that return 200 for every path.
             let fingerprints = self.answers_everything(document, task).await;
             let page = self.parse(&response, document, fingerprints).await;
             if fingerprints
@@ -486,7 +487,8 @@ impl Checker {
     }
 }
 
-/// The server named a time to come again, and it was not worth waiting for or has been waited for often enough.
+/// Whether the response is a 429 or 503 with `Retry-After`. This is final once the delay is too long or the retries are
+/// exhausted.
 fn is_put_off_for_good(fetched: &Fetched) -> bool {
     fetched.outcome.as_ref().is_ok_and(|response| {
         matches!(response.head.status.as_u16(), 429 | 503)
@@ -534,7 +536,7 @@ fn is_list(task: &Task, media: &str, body: &[u8]) -> bool {
         "image/svg+xml" | "application/xhtml+xml" => false,
         "text/html" => has(b"<urlset") || has(b"<sitemapindex"),
         _ if task.kind == LinkKind::Sitemap || is_xml(media) => true,
-        // Somebody begins with a list of URLs.
+        // A start URL may be a list of URLs.
         _ if task.referer.is_none() => {
             start.starts_with(&gzip::MAGIC) || start.starts_with(b"http") || has(b"<urlset")
         }
@@ -550,7 +552,7 @@ fn is_packed(media: &str) -> bool {
     )
 }
 
-/// How much of a body to read: a picture's first byte says as much as its last.
+/// Decides how much of a body to read. Bodies without links, such as images, are discarded.
 fn body_policy(head: &Head, is_wanted: bool, may_be_list: bool) -> BodyPolicy {
     let media = head.media_type();
     if !head.status.is_success() {
@@ -606,7 +608,7 @@ fn is_same(one: &Url, other: &Url) -> bool {
     urls::key(one) == urls::key(other)
 }
 
-/// The names of a page, in order, if they are all known and not too many.
+/// Returns a page's anchor names in sorted order, if they are complete and within the size limit.
 fn names(fragments: &Fragments) -> Option<Vec<String>> {
     let bytes: usize = fragments.names().map(|name| name.len() + 2).sum();
     (!fragments.is_cut() && bytes <= NAME_BYTES)

@@ -1,4 +1,4 @@
-//! Hosts that answer everything with 200: what they say to a path that cannot exist.
+//! Detects soft 404s by probing a host with a path that cannot exist.
 
 use crate::perform::is_html;
 use holdfast_http::{BodyPolicy, Client, Gate, Origin, Request};
@@ -13,44 +13,44 @@ use std::{
 use tokio::sync::OnceCell;
 use url::Url;
 
-/// Hosts that are remembered; those that came first are forgotten first.
+/// The maximum number of hosts whose probe results are cached.
 const MAX_ORIGINS: usize = 10_000;
-/// Bytes of an answer that are read.
+/// The maximum bytes to read from a response.
 const MAX_BYTES: u64 = 1 << 20;
 
 #[derive(Default)]
 struct Host {
-    /// What it says to a path that cannot exist, if it says that with 200.
+    /// The response for a nonexistent path, if its status was successful.
     bogus: OnceCell<Option<Answer>>,
-    /// Whether it says the same on its front page: then it is one program that reads the path itself.
+    /// Whether the front page has the same content, which indicates a single-page application.
     is_app: OnceCell<bool>,
 }
 
-/// A page, as far as it is compared.
+/// The features of a page that are compared.
 #[derive(Clone, Copy)]
 struct Answer {
     fingerprint: Fingerprint,
-    /// Whether a script fills it in the browser.
+    /// Whether the page is filled in by a script in the browser.
     is_shell: bool,
-    /// Its title says that something is not there.
+    /// Whether the title indicates a missing page.
     says_so: bool,
 }
 
-/// Words below which a page may be the shell of a program.
+/// The word count below which a page may be an application shell.
 const MIN_WORDS: u32 = 20;
 
-/// What hosts were found to do.
+/// The cache of probe results per host.
 pub(crate) struct Probes {
-    /// A path that nobody has.
+    /// A path that does not exist on any site.
     path: String,
     known: Mutex<BTreeMap<Origin, Arc<Host>>>,
 }
 
 impl Probes {
-    /// `nonce` makes a path that no site has on purpose.
+    /// Creates the cache. `nonce` generates a path that no site serves deliberately.
     pub fn new(nonce: u64) -> Self {
         Probes {
-            // No words in it: a page's own words are not held against it.
+            // The path contains no words, so that it cannot match a page's own words.
             path: format!("/{nonce:016x}"),
             known: Mutex::default(),
         }
@@ -65,7 +65,7 @@ impl Probes {
         Some(known.entry(origin).or_default().clone())
     }
 
-    /// Whether the document's host says 200 to a path that cannot exist.
+    /// Whether the document's host returns 200 for a path that cannot exist.
     pub async fn answers_everything(
         &self,
         client: &Client,
@@ -81,7 +81,7 @@ impl Probes {
         *host.bogus.get_or_init(ask).await
     }
 
-    /// Whether a page of that fingerprint is what its host says of pages that are not there.
+    /// Whether a page with this fingerprint matches the host's response for nonexistent pages.
     pub async fn is_soft_404(
         &self,
         client: &Client,
@@ -95,9 +95,8 @@ impl Probes {
         if document.path() == "/" || !found.is_near(bogus.fingerprint) {
             return false;
         }
-        // The shell of a program that runs in the browser and reads the path itself has next to no words, or shows that it
-        // is one; another page of words that is the same everywhere says nothing of this path, even if it is the front
-        // page.
+        // The shell of a single-page application has almost no words, or is recognisable as a shell. Any other text
+        // page that is served for every path is a soft 404, even if it is the front page.
         let is_wordy = bogus.fingerprint.words >= MIN_WORDS && !bogus.is_shell;
         if bogus.says_so || is_wordy {
             return true;

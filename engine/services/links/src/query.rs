@@ -1,4 +1,4 @@
-//! Reads of the service's tables.
+//! Queries on the service's tables.
 
 use crate::{
     CheckJob, JobId, LinkResult, Redirect, Status, Timings, Verdict,
@@ -10,10 +10,11 @@ use holdfast_tables::{Reader, Row, SqlError, params};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Most jobs or results of one page. One more is given when it is asked for, so that who pages knows whether there is one.
+/// The maximum number of jobs or results per page. Callers may request one extra to detect whether there is a next
+/// page.
 pub const MAX_PAGE: usize = 1_000;
-/// Most broken links of a run, twins counted, that are compared with those of another: a comparison is one read, and
-/// commands wait for it.
+/// The maximum number of broken links per run, including duplicates, for a comparison. A comparison is a single read,
+/// which blocks commands.
 pub const MAX_COMPARED: u64 = 100_000;
 
 /// The column list is the same in every statement; [`job`] reads it.
@@ -38,7 +39,7 @@ fn maybe(row: &Row<'_>, column: usize) -> Result<Option<u64>, SqlError> {
     Ok(row.get::<_, Option<i64>>(column)?.map(i64::cast_unsigned))
 }
 
-/// Texts that this program wrote.
+/// Parses JSON that this service wrote.
 fn json<T: DeserializeOwned + Default>(text: &str) -> T {
     serde_json::from_str(text).unwrap_or_default()
 }
@@ -78,12 +79,12 @@ pub(crate) fn by_id(reader: Reader<'_>, id: JobId) -> Result<Option<(i64, CheckJ
     reader.first(select_job!("WHERE job.id = ?1"), [id.0.to_be_bytes()], job)
 }
 
-/// One job.
+/// Reads one job.
 pub fn find_job(reader: Reader<'_>, id: JobId) -> Result<Option<CheckJob>, SqlError> {
     Ok(by_id(reader, id)?.map(|(_, job)| job.without_passwords()))
 }
 
-/// Jobs, the newest first, those before `before`.
+/// Lists the jobs with ids less than `before`, newest first.
 pub fn jobs(
     reader: Reader<'_>,
     before: Option<JobId>,
@@ -102,7 +103,7 @@ pub fn jobs(
         .collect())
 }
 
-/// When the next queued job is due, nanoseconds since the epoch; 0: at once.
+/// Returns the due time of the next queued job, in nanoseconds since the epoch; 0 means immediately.
 pub fn next_due(reader: Reader<'_>) -> Result<Option<u64>, SqlError> {
     reader.one(
         "SELECT min(coalesce(scheduled_for, 0)) FROM links_jobs WHERE status = 'queued'",
@@ -111,7 +112,7 @@ pub fn next_due(reader: Reader<'_>) -> Result<Option<u64>, SqlError> {
     )
 }
 
-/// How many jobs are running.
+/// Returns the number of running jobs.
 pub fn running(reader: Reader<'_>) -> Result<u64, SqlError> {
     reader.one(
         "SELECT count(*) FROM links_jobs WHERE status = 'running'",
@@ -120,18 +121,18 @@ pub fn running(reader: Reader<'_>) -> Result<u64, SqlError> {
     )
 }
 
-/// Which results to list.
+/// A filter for results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Filter {
-    /// All of them.
+    /// All results.
     #[default]
     All,
-    /// Those that are broken.
+    /// Broken links.
     Broken,
-    /// Those with this verdict.
+    /// Links with this verdict.
     Verdict(Verdict),
-    /// Those that are broken and were not in the previous run; all that are broken when there is none.
+    /// Broken links that were not broken in the previous run, or all broken links if there is no previous run.
     NewlyBroken,
 }
 
@@ -203,7 +204,7 @@ fn result(id: JobId, row: &Row<'_>) -> Result<LinkResult, SqlError> {
     })
 }
 
-/// Results of a job in the order of their ids, those after `after`; `None` when there is no such job.
+/// Lists a job's results with ids greater than `after`, in id order. Returns `None` if the job does not exist.
 pub fn results(
     reader: Reader<'_>,
     id: JobId,
@@ -255,8 +256,8 @@ pub fn results(
     found.map(Some)
 }
 
-/// How many results of a job have which verdict; those without one count as `pending`. They were counted as they came
-/// in, in the same transactions.
+/// Returns a job's number of results per verdict; results without one count as `pending`. The counts are maintained in
+/// the transactions that store the results.
 pub fn verdicts(reader: Reader<'_>, id: JobId) -> Result<BTreeMap<String, u64>, SqlError> {
     let Some((number, job)) = by_id(reader, id)? else {
         return Ok(BTreeMap::new());
@@ -274,7 +275,8 @@ pub fn verdicts(reader: Reader<'_>, id: JobId) -> Result<BTreeMap<String, u64>, 
     Ok(verdicts)
 }
 
-/// Which results of a job, of those after `after` up to `last`, [`Filter::NewlyBroken`] lets through.
+/// Returns the ids of the job's results that match [`Filter::NewlyBroken`], from `after` (exclusive) to `last`
+/// (inclusive).
 pub(crate) fn newly_broken(
     reader: Reader<'_>,
     id: JobId,
@@ -298,10 +300,11 @@ pub(crate) fn newly_broken(
     Ok(found.into_iter().collect())
 }
 
-/// What changed since the run before; `None` when there is none, or the job has not ended, or there is no such job.
+/// Compares a job with its previous run. Returns `None` if there is no previous run, or the job has not ended or does
+/// not exist.
 ///
-/// What was broken and works now, or stands there no more, is fixed. Of a page that could not be read now, nobody knows
-/// what stands there, unless its server says that it is gone (404, 410) or nothing links to it any more.
+/// A broken link is fixed if it now works or was removed. If its page could not be read, its state is unknown, unless
+/// the page is gone (404, 410) or nothing links to the page any more.
 pub fn comparison(reader: Reader<'_>, id: JobId) -> Result<Option<Comparison>, SqlError> {
     let Some((number, job)) = by_id(reader, id)? else {
         return Ok(None);
@@ -334,8 +337,8 @@ pub fn comparison(reader: Reader<'_>, id: JobId) -> Result<Option<Comparison>, S
     let is_complete = job.status == Status::Completed;
     let options = &job.options;
     let has_room = job.targets < options.max_targets.min(options.max_targets_per_host);
-    // The best comes last: whether the page was read, which takes some look-ups, is asked only for what stands among
-    // the links neither as broken nor as uncertain.
+    // Test for `fixed` last: checking whether the page was read takes several lookups, so it is only done for links
+    // that are neither broken nor uncertain now.
     reader.each(
         "SELECT change, count(*) FROM (
             SELECT CASE

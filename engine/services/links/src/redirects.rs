@@ -1,13 +1,14 @@
-//! Redirects, as the tables see them.
+//! Redirect handling in the tables.
 //!
-//! Where a redirect leads is a target of its own, asked for once however many links and redirects lead there; the
-//! target that redirects *waits* for its verdict, or has it at once. So a URL is asked for once whoever asks first,
-//! nobody holds a place in a queue for another's answer, and a new leader knows as much as the last.
+//! A redirect's destination is a separate target, requested once however many links and redirects lead to it. The
+//! redirecting target *waits* for that verdict, or takes it immediately if it exists. Each URL is thus requested once
+//! regardless of order, no task holds a queue slot while waiting for another's response, and a new leader has the same
+//! state as the previous one.
 //!
-//! Waiting goes round in no circle: who would close one is judged instead. It is not done where it would not give what
-//! following the chain gives: after a cookie was set, and under the same key ([`RobotsGate`](crate::robots::RobotsGate)
-//! says when); nor in the middle of chains that are longer than anybody follows. Such a target is asked once more, to
-//! the end of its chain ([`Task::follow`]).
+//! Waiting never forms a cycle: the target that would close one gets a verdict instead. Waiting is not used where its
+//! result could differ from following the chain: after a cookie was set, for a redirect to the same key
+//! ([`RobotsGate`](crate::robots::RobotsGate) detects these), and in the middle of chains that exceed the redirect
+//! limit. Such a target is requested again, following its chain to the end ([`Task::follow`]).
 
 use crate::{
     Redirect, Timings, Verdict,
@@ -19,14 +20,14 @@ use holdfast_tables::{SqlError, params};
 use std::collections::VecDeque;
 use url::Url;
 
-/// The reason of chains that are too long, as [`FetchError`] names it.
+/// The reason code for chains that are too long, as named by [`FetchError`].
 const TOO_MANY: &str = "too_many_redirects";
-/// That of chains that lead back.
+/// The reason code for redirect loops.
 const LOOP: &str = "redirect_loop";
-/// That of a target which worked at a later try.
+/// The reason code for a target that succeeded on a retry.
 pub(crate) const RECOVERED: &str = "recovered";
 
-/// A target as whoever redirects to it sees it.
+/// A stored target, with the fields that redirect handling needs.
 struct Asked {
     id: i64,
     url: String,
@@ -35,23 +36,23 @@ struct Asked {
     depth: u32,
     is_crawled: bool,
     next: Option<i64>,
-    /// What is known by now: of one that waits, what its own answer was.
+    /// The result so far. For a waiting target, this is its own response.
     checked: Checked,
     has_verdict: bool,
 }
 
-/// Where a chain of targets leads that have no verdict.
+/// The end of a chain of targets that have no verdict.
 enum Way {
-    /// Somewhere that is being asked.
+    /// A target whose check is in progress.
     Open,
-    /// Back to where it begins.
+    /// The chain loops back to its start.
     Round(Vec<Redirect>),
-    /// Further than anybody follows.
+    /// The chain exceeds the redirect limit.
     Far(Vec<Redirect>),
 }
 
 impl Intake<'_, '_> {
-    /// A target has its verdict, and with it all that wait for it.
+    /// Stores a target's verdict, and propagates it to all targets that wait for it.
     pub fn judge(&mut self, target: i64, checked: &Checked) -> Result<(), SqlError> {
         if !self.judge_one(target, checked)? {
             return Ok(());
@@ -77,10 +78,10 @@ impl Intake<'_, '_> {
         Ok(())
     }
 
-    /// A target redirects to `url`, and nobody asked there for it.
+    /// Handles a target that redirects to `url`, which its task did not request.
     pub fn hand_over(&mut self, task: &Task, checked: &Checked, url: &str) -> Result<(), SqlError> {
         let Ok(url) = Url::parse(url) else {
-            // Written by a program that reads URLs in another way.
+            // The URL was written by a version that parses URLs differently.
             return self.ask_to_the_end(&self.asked(task.target)?);
         };
         self.remember(task.target, checked)?;
@@ -118,7 +119,7 @@ impl Intake<'_, '_> {
                 self.judge(own.id, &far)
             }
             Way::Round(redirects) => {
-                // Under another spelling of the same key it may answer something else.
+                // A different spelling of the same key may get a different response.
                 let is_same = redirects.last().is_some_and(|last| last.to == own.url);
                 if !is_same {
                     return self.ask_to_the_end(&own);
@@ -132,14 +133,14 @@ impl Intake<'_, '_> {
         }
     }
 
-    /// The target that a redirect leads to, new or known.
+    /// Returns the new or existing target that a redirect leads to.
     pub(crate) fn target_of_redirect(&mut self, task: &Task, url: &Url) -> Result<Known, SqlError> {
         if let Some(known) = self.known(url)? {
             return Ok(known);
         }
         let from = self.asked(task.target)?;
         let depth = from.depth + 1;
-        // Where a start page redirects to is meant by it.
+        // The redirect destination of a start page counts as a start page.
         let is_crawled = task.referer.is_none() || self.is_page_to_crawl(url, depth)?;
         self.skipped += u64::from(!is_crawled && self.scope().contains(url));
         let next = Task {
@@ -152,7 +153,7 @@ impl Intake<'_, '_> {
         self.add_target(next, url, from.found_on, depth, from.hops + 1)
     }
 
-    /// A link leads to a target that only redirects had led to.
+    /// Records the first direct link to a target that was previously reached only through redirects.
     pub(crate) fn linked(&mut self, known: Known) -> Result<Known, SqlError> {
         self.change.execute(
             "UPDATE links_targets SET hops = 0 WHERE id = ?1",
@@ -166,7 +167,7 @@ impl Intake<'_, '_> {
         if !is_cut(&own) {
             return Ok(known);
         }
-        // Too long for who came from further away.
+        // The chain was only too long when counted from an earlier hop, so check it again from here.
         self.change.execute(
             "UPDATE links_targets SET verdict = NULL WHERE id = ?1",
             [known.id],
@@ -179,7 +180,7 @@ impl Intake<'_, '_> {
         })
     }
 
-    /// Judges a target that waits by the one that it waits for; whether it is judged.
+    /// Derives a waiting target's verdict from the target that it waits for. Returns whether a verdict was stored.
     fn judge_by(&mut self, own: &Asked, end: &Asked) -> Result<bool, SqlError> {
         match through(own, end) {
             Some(checked) => self.judge_one(own.id, &checked),
@@ -187,7 +188,7 @@ impl Intake<'_, '_> {
         }
     }
 
-    /// Asks for a target once more, and for all that its redirects lead to.
+    /// Enqueues a target again, this time following its redirects to the end.
     fn ask_to_the_end(&mut self, own: &Asked) -> Result<(), SqlError> {
         let page: Option<String> = match own.found_on {
             None => None,
@@ -221,7 +222,7 @@ impl Intake<'_, '_> {
         }
     }
 
-    /// Keeps what a target itself answered.
+    /// Stores the target's own response.
     fn remember(&self, target: i64, checked: &Checked) -> Result<(), SqlError> {
         let redirects = serde_json::to_string(&checked.redirects).expect("plain data encodes");
         self.change.execute(
@@ -242,7 +243,7 @@ impl Intake<'_, '_> {
         Ok(())
     }
 
-    /// Where the targets lead that wait for each other from `from` on.
+    /// Follows the chain of waiting targets that starts at `from`.
     fn way(&self, own: &Asked, from: i64) -> Result<Way, SqlError> {
         let mut redirects = own.checked.redirects.clone();
         let mut at = from;
@@ -305,7 +306,7 @@ impl Intake<'_, '_> {
     }
 }
 
-/// Judged by a chain that was left before its end because others had come from further away.
+/// Whether the target's chain was cut short only because redirects leading to the target counted against the limit.
 fn is_cut(asked: &Asked) -> bool {
     let checked = &asked.checked;
     checked.verdict == Verdict::RedirectLoop
@@ -313,7 +314,7 @@ fn is_cut(asked: &Asked) -> bool {
         && checked.redirects.len() <= MAX_REDIRECTS
 }
 
-/// What `own` is, which redirects to `end`; `None`: that cannot be said of it.
+/// Derives the result of `own`, which redirects to `end`. Returns `None` if it cannot be derived.
 fn through(own: &Asked, end: &Asked) -> Option<Checked> {
     let (first, last) = (&own.checked, &end.checked);
     let redirects: Vec<Redirect> = first
@@ -357,7 +358,7 @@ fn through(own: &Asked, end: &Asked) -> Option<Checked> {
     Some(checked)
 }
 
-/// The verdict of `end` with the effort of both.
+/// Returns the verdict of `end`, with the attempts and timings of both targets combined.
 fn joined(own: &Asked, end: &Asked) -> Checked {
     let (first, last) = (&own.checked, &end.checked);
     Checked {
@@ -395,7 +396,7 @@ fn leads_nowhere(
     }
 }
 
-/// The redirects of a loop as far as the first that leads to where it has been.
+/// Truncates a redirect loop after the first hop that returns to an earlier URL.
 fn until_repeated(mut redirects: Vec<Redirect>) -> Vec<Redirect> {
     let is_back = |at: &usize| {
         let to = &redirects[*at].to;

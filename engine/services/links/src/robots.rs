@@ -16,30 +16,30 @@ use std::{
 use tokio::sync::OnceCell;
 use url::Url;
 
-/// How long a robots.txt is believed (RFC 9309, section 2.4).
+/// The cache lifetime of a robots.txt (RFC 9309, section 2.4).
 const BELIEVED: Duration = Duration::from_secs(24 * 3600);
-/// How long a failure to get one is: as long as those who ask together take to notice.
+/// The cache lifetime of a failed fetch: just long enough for concurrent requests to share it.
 const FAILURE_BELIEVED: Duration = Duration::from_millis(300);
-/// Hosts whose robots.txt are remembered.
+/// The maximum number of hosts whose robots.txt is cached.
 const MAX_ORIGINS: usize = 10_000;
-/// Bytes of one that are read (RFC 9309, section 2.5 asks for 500 KiB at least).
+/// The maximum bytes to read from a robots.txt (RFC 9309, section 2.5 requires at least 500 KiB).
 const MAX_BYTES: u64 = 512 << 10;
 
 /// The `name` of the gate error when robots.txt forbids a page.
 pub(crate) const FORBIDDEN: &str = "robots";
-/// The `name` of the gate error when robots.txt is there and cannot be had: nothing may be fetched.
+/// The `name` of the gate error when robots.txt returns 429 or a server error, which disallows all URLs.
 pub(crate) const UNAVAILABLE: &str = "robots_unavailable";
 /// The `name` of the gate error when the host cannot be reached.
 pub(crate) const UNREACHABLE: &str = "robots_unreachable";
 
-/// What was learned of one host.
+/// The result of fetching a host's robots.txt.
 #[derive(Clone, Debug)]
 pub(crate) enum Rules {
-    /// Its rules.
+    /// The host's rules.
     Known(Robots),
-    /// Its server answered with an error: all is forbidden (section 2.3.1.4).
+    /// The server returned an error, so all URLs are disallowed (section 2.3.1.4).
     Unavailable(u16),
-    /// It did not answer.
+    /// The request got no response.
     Failed(FetchError),
 }
 
@@ -59,7 +59,7 @@ impl Entry {
     }
 }
 
-/// The robots.txt of the hosts that were met, each fetched once.
+/// A cache of robots.txt rules, fetched once per host.
 pub(crate) struct RobotsCache {
     host: Host,
     client: Client,
@@ -89,8 +89,8 @@ impl RobotsCache {
         }
     }
 
-    /// The rules of the host of `url`. Sets the client's gap for it to what they ask; `gap` is kept when they must be
-    /// fetched.
+    /// Returns the rules for the host of `url`, and sets the client's request interval for that host to their crawl
+    /// delay. `gap` applies to the request for robots.txt, if one is needed.
     pub async fn rules(&self, url: &Url, gap: Duration) -> Result<Rules, FetchError> {
         let origin = Origin::of(url)?;
         let entry = if planted!(self.mutant, RobotsShared) {
@@ -112,7 +112,7 @@ impl RobotsCache {
         Origin::of(url).is_ok_and(|origin| self.open.contains(&origin))
     }
 
-    /// Forgets everything: what is asked next is asked anew.
+    /// Clears the cache, so that each robots.txt is fetched again.
     pub fn forget(&self) {
         self.takeovers.fetch_add(1, Ordering::Relaxed);
         self.known.lock().expect("nobody panics with it").clear();
@@ -170,7 +170,7 @@ impl RobotsCache {
                     )),
                 }
             }
-            // The host is there: what it says is nothing that forbids.
+            // The host responded, and a broken redirect disallows nothing.
             Err(
                 FetchError::TooManyRedirects { .. }
                 | FetchError::RedirectLoop { .. }
@@ -193,7 +193,7 @@ impl RobotsCache {
     }
 }
 
-/// Lets everything pass, with so much time in between.
+/// A gate that admits every request, at the given minimum interval.
 struct Spaced(Duration);
 
 impl Gate for Spaced {
@@ -206,15 +206,15 @@ impl Gate for Spaced {
     }
 }
 
-/// Lets pass what robots.txt allows, as slowly as it and the job ask for.
+/// A gate that admits what robots.txt allows, at the interval that it and the job require.
 pub(crate) struct RobotsGate<'a> {
     pub robots: &'a RobotsCache,
     pub gap: Duration,
-    /// Why the last hop's host could not be reached, if it could not.
+    /// The error, if the last hop's host could not be reached.
     pub failure: Mutex<Option<FetchError>>,
-    /// Redirects are left to whom they lead to, where that is a target of its own.
+    /// Whether to stop at a redirect whose destination can be a separate target.
     pub delegates_redirects: bool,
-    /// Where one led that was not followed.
+    /// The destination of a redirect that was not followed.
     pub onward: Mutex<Option<Url>>,
 }
 
@@ -260,14 +260,15 @@ impl Gate for RobotsGate<'_> {
         })
     }
 
-    /// With a cookie the answer may be another than the target's own; under the same key it is the target itself.
+    /// Whether to follow a redirect within this request: cookies may change the response, and a destination with the
+    /// same key is the same target.
     fn follows(&self, hop: &Hop, cookies: &CookieJar) -> bool {
         let Some(target) = &hop.target else {
             return true;
         };
         let is_other = urls::key(target) != urls::key(&hop.url);
         let is_fit = target.as_str().len() <= MAX_URL_BYTES;
-        // A place that a redirect names itself is known only to who follows it (RFC 9110, section 10.2.2).
+        // A fragment in `Location` is only known to the task that follows the redirect (RFC 9110, section 10.2.2).
         let has_place = hop.location.contains('#');
         if !self.delegates_redirects
             || has_place

@@ -14,17 +14,17 @@ use holdfast_tables::{Change, Effect, Fault, Migration, Schema, Service, SqlErro
 use holdfast_web::{Target, urls};
 use std::time::Duration;
 
-/// Jobs that are kept, deleted ones counted that have left rows.
+/// The maximum number of stored jobs, including deleted ones that still have rows.
 const MAX_JOBS: u64 = 10_000;
-/// Jobs that are worked on at a time; others wait.
+/// The maximum number of concurrently running jobs; others stay queued.
 pub const MAX_RUNNING: u64 = 4;
-/// Longest time between two runs, and furthest time that one can be scheduled for.
+/// The maximum repeat interval, and the maximum time that a job can be scheduled ahead.
 const MAX_WAIT_MS: u64 = 366 * 24 * 3_600_000;
 
-/// The broken-link checker's tables, and what commands do to them.
+/// The link checker's tables and the commands that modify them.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Links {
-    /// A bug to plant, on all replicas alike; has an effect only where debug assertions are on.
+    /// A planted bug, which must be the same on all replicas. Has an effect only when debug assertions are enabled.
     pub mutant: Option<Mutant>,
 }
 
@@ -68,7 +68,7 @@ impl Service for Links {
             postcard::from_bytes::<Task>(&effect.payload),
             postcard::from_bytes::<Checked>(result),
         ) else {
-            // Written by a program that knows more; the row is gone, so the job must not wait for it.
+            // Written by a newer version. The outbox row is gone, so the job must not wait for it.
             return self.buried(change, effect, "the result cannot be read");
         };
         take_in(self, change, &task, checked)
@@ -117,7 +117,7 @@ fn take_in(
     Ok(())
 }
 
-/// Everything that was found has its verdict.
+/// Ends a job once every target has a verdict.
 fn end(links: &Links, change: &mut Change<'_>, number: i64) -> Result<(), SqlError> {
     let job = query::by_number(**change, number)?.expect("it has just been changed");
     let failure = (job.pages == 0).then_some("none of the start pages could be read");
@@ -136,7 +136,7 @@ fn end(links: &Links, change: &mut Change<'_>, number: i64) -> Result<(), SqlErr
     Ok(())
 }
 
-/// What only a running job needs.
+/// Deletes the rows that only a running job needs.
 fn forget_scaffolding(change: &Change<'_>, number: i64) -> Result<(), SqlError> {
     change.execute("DELETE FROM links_hosts WHERE job = ?1", [number])?;
     change.execute("DELETE FROM links_calendars WHERE job = ?1", [number])?;
@@ -150,7 +150,7 @@ fn invalid(field: &str, reason: impl Into<String>) -> Fault<LinksError> {
     })
 }
 
-/// The start pages as they are fetched, or what is wrong with them.
+/// Validates and normalizes the start URLs.
 fn starts(new: &NewJob) -> Result<Vec<url::Url>, Fault<LinksError>> {
     if new.start_urls.is_empty() || new.start_urls.len() > MAX_STARTS {
         let reason = format!("must contain between 1 and {MAX_STARTS} URLs");
@@ -275,7 +275,7 @@ fn insert(
     Ok(number)
 }
 
-/// Begins jobs whose time has come, as many as may run; how many.
+/// Starts due jobs, up to the limit of running jobs. Returns the number started.
 fn begin_due(links: &Links, change: &mut Change<'_>) -> Result<u32, SqlError> {
     let mut begun = 0;
     loop {
@@ -326,7 +326,7 @@ fn begin(links: &Links, change: &mut Change<'_>, number: i64) -> Result<(), SqlE
     Ok(())
 }
 
-/// The job, if it is there and in the version that the client knows.
+/// Returns the job, if it exists and has the expected version.
 fn found(
     change: &Change<'_>,
     id: JobId,
@@ -423,12 +423,12 @@ fn delete(
     )?;
     change.execute("DELETE FROM links_jobs WHERE number = ?1", [number])?;
     change.execute("INSERT INTO links_deleted (job) VALUES (?1)", [number])?;
-    // A small one is gone at once.
+    // A small job is removed immediately.
     sweep(change)?;
     Ok(Outcome::Deleted)
 }
 
-/// How soon a failed first look is repeated.
+/// Returns the backoff before retrying a failed check.
 pub(crate) fn retry_delay(task: &Task, attempts: u32) -> Duration {
     Duration::from_millis(task.retry_after_ms << attempts.min(10))
 }

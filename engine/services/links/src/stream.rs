@@ -8,29 +8,29 @@ use holdfast_replica::{Consistency, RequestError};
 use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// How often a read is tried that fails because too many requests wait, and the pause between.
+/// The number of retries of a read that is rejected because of overload, and the delay between them.
 const TRIES: u32 = 50;
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// A report over a job's results, written as they are read: a page of [`MAX_PAGE`] at a time, however many there are.
+/// A streaming report of a job's results, which reads [`MAX_PAGE`] results at a time regardless of their total number.
 pub struct ReportStream {
     host: Host,
     tables: TablesHandle,
     job: CheckJob,
     filter: Filter,
-    /// `None` after its end.
+    /// `None` once the report has ended.
     report: Option<Report>,
     /// The last result that was written.
     after: u64,
-    /// What comes before the first.
+    /// The header, which precedes the first result.
     head: String,
     places: Option<Places>,
 }
 
-/// Why a report cannot be written to its end.
+/// The reason why a report cannot be completed.
 #[derive(Debug, thiserror::Error)]
 pub enum ReportError {
-    /// The job was deleted meanwhile.
+    /// The job was deleted while the report was being written.
     #[error("the job was deleted")]
     Deleted,
     /// The results cannot be read.
@@ -38,11 +38,11 @@ pub enum ReportError {
     Read(#[from] CallError),
 }
 
-/// Results, and which of them were not broken in the run before.
+/// A page of results, and the ids of those that are newly broken.
 type Page = (Vec<LinkResult>, BTreeSet<u64>);
 
 impl ReportStream {
-    /// Begins a report over those results of `job` that `filter` lets through.
+    /// Starts a report of the results of `job` that match `filter`.
     pub fn begin(
         host: &Host,
         tables: TablesHandle,
@@ -66,7 +66,7 @@ impl ReportStream {
         }
     }
 
-    /// How many of a job's results have which verdict, for [`ReportOptions::totals`].
+    /// Returns a job's number of results per verdict, for [`ReportOptions::totals`].
     pub fn totals(reader: Reader<'_>, id: JobId) -> Result<Totals, SqlError> {
         let mut totals = Totals::default();
         for (name, count) in query::verdicts(reader, id)? {
@@ -75,10 +75,10 @@ impl ReportStream {
         Ok(totals)
     }
 
-    /// The next piece, which may be empty; `None` after the last one.
+    /// Returns the next chunk, which may be empty, or `None` after the last one.
     ///
     /// # Errors
-    /// [`ReportError`] when there is no next piece, though the report has not ended.
+    /// Returns [`ReportError`] if the next chunk cannot be produced before the report has ended.
     pub async fn next(&mut self) -> Result<Option<String>, ReportError> {
         if self.report.is_none() {
             return Ok(None);
@@ -106,7 +106,8 @@ impl ReportStream {
         Ok(Some(text))
     }
 
-    /// The page after what was written. It borrows nothing, so that the stream need not be shared to be sent elsewhere.
+    /// Reads the next page of results. The future borrows nothing, so it is `Send` even though the stream is not
+    /// `Sync`.
     fn page(&self) -> impl Future<Output = Result<Page, ReportError>> + Send + use<> {
         let (id, filter, after) = (self.job.id, self.filter, self.after);
         let has_previous = self.job.previous.is_some();
@@ -144,7 +145,7 @@ fn is_broken(result: &LinkResult) -> bool {
     result.verdict.is_some_and(Verdict::is_broken)
 }
 
-/// What changed since the run before, as far as what is broken tells.
+/// Returns the change since the previous run, for broken links only.
 fn change(job: &CheckJob, result: &LinkResult, newly_broken: &BTreeSet<u64>) -> Option<Change> {
     if job.previous.is_none() || !is_broken(result) {
         return None;

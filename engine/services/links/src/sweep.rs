@@ -1,17 +1,16 @@
-//! Deleted jobs: nobody sees them any more, and what they have left is removed in pieces, so that no command takes
-//! long.
+//! Removes the rows of deleted jobs, which are no longer visible, in batches so that no command takes long.
 
 use holdfast_tables::{Change, Reader, SqlError, params};
 
-/// What one command removes at most, in rows of links; see [`Piece::weight`].
+/// The maximum work per command, measured in link rows; see [`Piece::weight`].
 const SWEEP_ROWS: usize = 1_000;
 
 /// A statement that removes rows of a job.
 struct Piece {
-    /// With the job, and how many.
+    /// The SQL, whose parameters are the job and the row limit.
     sql: &'static str,
-    /// How much dearer a row is than that of a link: targets carry names, and those of large pages take many database
-    /// pages.
+    /// The cost of a row relative to a link row. Targets store anchor names, which take many database pages for large
+    /// documents.
     weight: usize,
 }
 
@@ -43,14 +42,14 @@ const PIECES: [Piece; 5] = [
     },
 ];
 
-/// Whether deleted jobs have left rows.
+/// Whether any rows of deleted jobs remain.
 pub(crate) fn is_due(reader: Reader<'_>) -> Result<bool, SqlError> {
     reader.one("SELECT EXISTS (SELECT 1 FROM links_deleted)", [], |row| {
         row.get(0)
     })
 }
 
-/// Removes some of them; whether none are left.
+/// Removes one batch of rows. Returns whether none remain.
 pub(crate) fn sweep(change: &Change<'_>) -> Result<bool, SqlError> {
     let mut left = SWEEP_ROWS;
     loop {
@@ -69,7 +68,7 @@ pub(crate) fn sweep(change: &Change<'_>) -> Result<bool, SqlError> {
             left -= removed * piece.weight;
         }
         change.execute("DELETE FROM links_deleted WHERE job = ?1", [job])?;
-        // So that many small ones are bounded, too.
+        // Charge for each job, so that the work is also bounded for many small jobs.
         left -= 1;
         if left == 0 {
             return Ok(!is_due(**change)?);

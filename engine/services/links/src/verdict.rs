@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// The verdict on a link.
-// The names in serialised form do not change.
+// The serialised names must not change.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -34,7 +34,7 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// All of them.
+    /// All verdicts.
     pub const ALL: [Verdict; 11] = [
         Verdict::Alive,
         Verdict::Moved,
@@ -49,7 +49,7 @@ impl Verdict {
         Verdict::Unverifiable,
     ];
 
-    /// Whether the link must be mended, for certain.
+    /// Whether the link is definitely broken.
     pub fn is_broken(self) -> bool {
         matches!(
             self,
@@ -61,7 +61,7 @@ impl Verdict {
         )
     }
 
-    /// Its name in serialised form.
+    /// Returns the serialised name.
     pub fn name(self) -> &'static str {
         match self {
             Verdict::Alive => "alive",
@@ -78,7 +78,7 @@ impl Verdict {
         }
     }
 
-    /// The verdict of that name.
+    /// Parses a verdict from its name.
     pub fn named(name: &str) -> Option<Verdict> {
         Verdict::ALL
             .into_iter()

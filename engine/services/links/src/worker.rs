@@ -20,43 +20,44 @@ use http::HeaderMap;
 use rand_chacha::rand_core::RngCore;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// How often the leader looks whether a scheduled job is due.
+/// The interval at which the leader checks for due jobs.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Sweeps after which it looks at the time again, and the pause between two, in which others' commands have their turn.
+/// The number of sweeps before checking for due jobs again, and the delay between sweeps, which lets other commands
+/// run.
 const SWEEPS_AT_ONCE: u32 = 100;
 const SWEEP_PAUSE: Duration = Duration::from_millis(10);
 
-/// How a node checks links.
+/// The link checker's settings on one node.
 #[derive(Clone, Debug)]
 pub struct LinksSettings {
-    /// How robots.txt calls this crawler.
+    /// The crawler's product token for robots.txt.
     pub product: ProductToken,
-    /// The `User-Agent` header; empty: made of the product.
+    /// The `User-Agent` header. If empty, it is built from the product token.
     pub user_agent: String,
-    /// Requests under way to one host.
+    /// The maximum number of requests in flight to one host.
     pub per_host: usize,
-    /// Requests under way in all.
+    /// The maximum total number of requests in flight.
     pub in_flight: usize,
-    /// Time that asking for one target may take; where it redirects to is another, unless cookies tie them together.
+    /// The timeout for one target. A redirect's destination is a separate target, unless the chain sets cookies.
     pub timeout: Duration,
-    /// Time that a connection may take to be made.
+    /// The timeout for establishing a connection.
     pub connect_timeout: Duration,
-    /// Which addresses may be asked.
+    /// The addresses that may be contacted.
     pub addresses: Addresses,
-    /// Which certificates are trusted.
+    /// The trusted root certificates.
     pub roots: Roots,
     /// Headers that are sent only to these origins, such as a cookie or a password.
     pub own_headers: BTreeMap<Origin, HeaderMap>,
-    /// Which URLs are skipped, and which statuses count as success.
+    /// The URLs to skip and the statuses that count as success.
     pub choice: Choice,
-    /// How long after the last sign of life of one checker another may take its place.
+    /// The time after a checker's last heartbeat at which another may take over.
     pub lease: Duration,
     /// The number of links that a checker holds in memory.
     pub bounds: OutboxBounds,
-    /// A bug to plant in the tables; has an effect only where debug assertions are on.
+    /// A planted bug in the tables. Has an effect only when debug assertions are enabled.
     pub tables_mutant: Option<holdfast_tables::Mutant>,
-    /// A bug to plant here; likewise.
+    /// A planted bug in the link checker. Has an effect only when debug assertions are enabled.
     pub mutant: Option<Mutant>,
 }
 
@@ -81,18 +82,18 @@ impl Default for LinksSettings {
     }
 }
 
-/// The part of the service that acts, on one node: checks what the tables ask for while the node leads, begins jobs
-/// whose time has come, and has swept away what deleted jobs have left. Dropping it stops it.
+/// The service's worker on one node. While the node is the leader, it runs the checks in the outbox, starts due jobs,
+/// and sweeps the rows of deleted jobs. It stops when dropped.
 pub struct LinksWorker {
     _pool: Pool,
     scheduler: TaskHandle,
 }
 
 impl LinksWorker {
-    /// Starts it.
+    /// Starts the worker.
     ///
     /// # Errors
-    /// [`ConfigError`] when the settings make no client.
+    /// Returns [`ConfigError`] if the HTTP client configuration is invalid.
     pub fn start(
         host: &Host,
         tables: TablesHandle,
@@ -141,7 +142,7 @@ impl Drop for LinksWorker {
 }
 
 impl LinksSettings {
-    /// The settings of an HTTP client. Its usual `User-Agent` names this purpose.
+    /// Returns an HTTP client configuration. The default `User-Agent` includes `purpose`.
     pub fn client_config(&self, purpose: &str) -> ClientConfig {
         let mut config = ClientConfig {
             addresses: self.addresses,

@@ -1,4 +1,4 @@
-//! `engine crawl URL`, a crawl without a server; `engine sitemap`; `engine warc`.
+//! The `engine crawl URL` (crawl without a server), `engine sitemap` and `engine warc` commands.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
 mod local;
@@ -28,7 +28,7 @@ use std::{
     process::ExitCode,
 };
 
-/// The pages that are read from the tables at once.
+/// The number of pages to read from the tables per batch.
 const PAGES: usize = 1000;
 
 /// Crawl sites without a server, or manage the crawl jobs on a server.
@@ -126,7 +126,7 @@ async fn list(
     }
 }
 
-/// Returns true unless a file is there that has something else than the beginning of an archive, compressed or not.
+/// Returns whether the path is new or holds a WARC archive, compressed or not. An unreadable file counts as new.
 fn is_archive_or_new(path: &Path) -> bool {
     const BEGINNING: u64 = 64 << 10;
     const MAGIC: &[u8] = b"WARC/";

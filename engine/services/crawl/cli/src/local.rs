@@ -21,13 +21,13 @@ use holdfast_tables::{CallError, TablesHandle};
 use serde_json::{Map, json};
 use std::{error::Error, io, path::PathBuf, pin::pin, process::ExitCode, time::Duration};
 
-/// The members of a job's options that have no flag here.
+/// The job options that have no flag in a local crawl.
 const OF_SERVERS: &[&str] = &["urls", "archive", "index", "priority", "publish_sitemap"];
-/// The pause between two looks at the job, and between two lines of progress.
+/// The intervals for polling the job and for printing progress.
 const LOOK: Duration = Duration::from_millis(25);
 const TELL: Duration = Duration::from_secs(2);
 
-/// The options of a job, by the flags of `engine crawl start`.
+/// Job options, parsed from the flags of `engine crawl start`.
 #[derive(Debug)]
 pub struct JobFlags(pub Options);
 
@@ -85,7 +85,7 @@ pub struct Local {
     pub quiet: bool,
 }
 
-/// The reason why a command has not done all its work.
+/// The reason why a command did not complete.
 #[derive(Debug, thiserror::Error)]
 pub enum Stopped {
     #[error("{0}")]
@@ -102,7 +102,7 @@ pub enum Stopped {
     Io(#[from] io::Error),
 }
 
-/// A crawler inside this process.
+/// An in-process crawler.
 pub trait LocalCrawler: Send + Sync {
     fn tables(&self) -> &TablesHandle;
 
@@ -121,7 +121,7 @@ pub type StartCrawler =
     ) -> BoxFuture<'static, Result<Box<dyn LocalCrawler>, Box<dyn Error + Send + Sync>>>;
 
 impl Stopped {
-    /// Tells a failure, and returns the exit code.
+    /// Prints the error, if any, and returns the exit code.
     pub fn exit(result: Result<(), Stopped>) -> ExitCode {
         let code = match &result {
             Ok(()) => return ExitCode::SUCCESS,
@@ -138,7 +138,7 @@ impl Stopped {
 }
 
 impl Local {
-    /// Crawls, tells the report, and lets `finish` use the results. That happens also after an interruption.
+    /// Runs the crawl, passes the results to `finish`, and prints the report, even after an interruption.
     pub async fn crawl(
         &self,
         host: &Host,
@@ -165,7 +165,7 @@ impl Local {
             .await
             .map_err(Stopped::Node)?;
         let result = async {
-            // The signals are caught before there is a job to pause.
+            // Install the signal handlers before there is a job to pause.
             let stop = stop_signal();
             let id = self.begin(crawler.as_ref(), &options).await?;
             let watched = first(
@@ -222,7 +222,7 @@ impl Local {
         Ok(links)
     }
 
-    /// Starts the job, or resumes the one in the state folder. Returns its id.
+    /// Starts the job, or resumes the one in the state directory. Returns its id.
     async fn begin(
         &self,
         crawler: &dyn LocalCrawler,
@@ -254,7 +254,7 @@ impl Local {
             .id)
     }
 
-    /// Waits for the job's end, and pauses it at a signal.
+    /// Waits for the job to end, pausing it if a signal arrives.
     async fn watch(
         &self,
         host: &Host,
@@ -283,7 +283,7 @@ impl Local {
                     job: id.to_owned(),
                     reason: Some(INTERRUPTED.to_owned()),
                 };
-                // It is refused if the job has just ended.
+                // The command is rejected if the job has just ended.
                 let _ = crawler.tables().propose::<Crawls>(None, &pause).await?;
                 break;
             }
@@ -293,7 +293,7 @@ impl Local {
     }
 }
 
-/// The reason of a job that a signal has paused.
+/// The reason recorded for a job that was paused by a signal.
 const INTERRUPTED: &str = "interrupted";
 
 async fn newest(crawler: &dyn LocalCrawler) -> Result<Option<CrawlJob>, CallError> {

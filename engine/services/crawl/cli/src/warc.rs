@@ -14,7 +14,7 @@ use std::{
     process::ExitCode,
 };
 
-/// The most bytes of a body once it is decoded.
+/// The maximum size of a decoded body, in bytes.
 const BODY_BYTES: usize = 512 << 20;
 
 /// List and verify the records of web archives (WARC), or print one page.
@@ -33,7 +33,7 @@ pub struct Warc {
     get: Option<String>,
 }
 
-/// Passes on the records of an archive.
+/// Calls `each` for every record of an archive.
 pub fn read(path: &Path, mut each: impl FnMut(Record) -> io::Result<()>) -> Result<(), Stopped> {
     let failed =
         |why: &dyn std::fmt::Display| Stopped::Failed(format!("{}: {why}", path.display()));
@@ -45,7 +45,7 @@ pub fn read(path: &Path, mut each: impl FnMut(Record) -> io::Result<()>) -> Resu
     records.try_for_each(|record| Ok(each(record.map_err(|error| failed(&error))?)?))
 }
 
-/// Returns the body of a response without its codings.
+/// Returns the body of a response with its transfer and content codings decoded.
 pub fn body(message: &Message<'_>) -> io::Result<Vec<u8>> {
     let coding = message
         .header("Content-Encoding")

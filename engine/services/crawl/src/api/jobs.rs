@@ -17,7 +17,7 @@ use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The most jobs, and the most pages, of one reply.
+/// The maximum numbers of jobs and of pages per response.
 const JOBS: usize = 100;
 const PAGES: usize = 1000;
 
@@ -51,7 +51,7 @@ async fn change(asked: &RequestContext<'_>, command: Command) -> Result<Answer<C
     Ok(Answer::from(proposed.outcome.job().unwrap_or_default()).replayed(proposed.replayed))
 }
 
-/// Checks that a job exists, so that a mistyped id does not found the group.
+/// Checks that a job exists, so that a mistyped id does not bootstrap the Raft group.
 async fn existing(asked: &RequestContext<'_>, id: &str) -> Result<CrawlJob, Problem> {
     let named = id.to_owned();
     let found = CrawlHandle::of(asked.parts)?.read(Consistency::Linearizable, move |reader| {
@@ -235,7 +235,7 @@ async fn resume(asked: RequestContext<'_>, request: ResumeRequest) -> HandlerRes
 
 async fn delete(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<()> {
     let handle = CrawlHandle::of(asked.parts)?;
-    // A repeated request finds no job, and must still get its first answer.
+    // A retry finds no job, but must still get the original response.
     if !handle.group.founder.is_founded().await? {
         return Err(CrawlError::NoJob(request.job).into());
     }

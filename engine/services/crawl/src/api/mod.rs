@@ -33,9 +33,9 @@ const DEFINITION: Service = Service {
     ..Service::BARE
 };
 
-/// The scope of reads.
+/// The scope required for reads.
 pub const READS: Scope = Scope::new("crawl:read");
-/// The scope of changes, and of all calls of URLFrontier's interface.
+/// The scope required for writes and for all URLFrontier calls.
 pub const WRITES: Scope = Scope::new("crawl:write");
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor], READ];
 const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus], COMMAND, READ];

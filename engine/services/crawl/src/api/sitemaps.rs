@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use url::Url;
 
-/// The path for search engines, to which a site's web server passes their requests on.
+/// The public path for search engines. A site's web server proxies their requests to it.
 pub(super) const PUBLIC: &[Path] = &[Path {
     template: "/sitemaps/{job}/{name}",
     label: "sitemaps",
@@ -151,7 +151,7 @@ pub struct FileRequest {
     pub site: Option<String>,
 }
 
-/// Reads a file of a job's sitemap. Its answer is no JSON, so a client sends the request itself.
+/// Reads a file of a job's sitemap. The response is not JSON, so clients must send a raw request.
 pub struct SitemapFile;
 
 impl Typed for SitemapFile {
@@ -182,7 +182,7 @@ fn serve(call: Call<'_>) -> Answering<'_> {
         let [job, name] =
             ["job", "name"].map(|part| String::from_utf8_lossy(&call.path.get(part)).into_owned());
         let (access, mut site) = (call.operation.access, None);
-        // Anonymous clients get the one sitemap that is kept, whatever they add to its URL.
+        // Anonymous clients always get the cached sitemap; their query parameters are ignored.
         if access != Access::Open {
             let mut query = Query::parse(call.head.uri.query())?;
             site = query.text("site")?;

@@ -1,4 +1,4 @@
-//! URLFrontier's gRPC interface, by which StormCrawler and others use the frontier. This file has the calls that change it.
+//! The URLFrontier gRPC interface, used by StormCrawler and other clients. This file contains the mutating calls.
 
 mod messages {
     include!("../../proto/urlfrontier.rs");
@@ -23,22 +23,22 @@ use prost::Message;
 use std::sync::Arc;
 use tonic::{Request, Response, Status, Streaming, body::Body};
 
-/// The crawl of calls that name none.
+/// The crawl id for calls that do not specify one.
 const DEFAULT: &str = "DEFAULT";
-/// The seconds for which a URL is leased unless the client says otherwise.
+/// The default lease duration of a URL, in seconds.
 const LEASE: u32 = 30;
-/// The most bytes of a key or a crawl's id, of a URL, and of its metadata.
+/// The maximum sizes in bytes of a key or crawl id, of a URL, and of a URL's metadata.
 const BYTES: (usize, usize, usize) = (255, 8 << 10, 64 << 10);
-/// The most single URLs, and the most batches, that are taken from a stream at once.
+/// The maximum numbers of single URLs and of batches to read from a stream at once.
 const MESSAGES: (usize, usize) = (4096, 32);
-/// The most bytes of a command.
+/// The maximum size of a command, in bytes.
 const COMMAND_BYTES: usize = 512 << 10;
-/// The statuses of an acknowledgement.
+/// The status codes of an acknowledgement.
 const OK: i32 = 0;
 const SKIPPED: i32 = 1;
 const FAIL: i32 = 2;
 
-/// Adds URLFrontier's service to those of a node. `nodes` are the members' names.
+/// Adds the URLFrontier service to a node's gRPC services. `nodes` returns the names of the cluster members.
 #[must_use]
 pub fn with_frontier(
     services: GrpcServices,
@@ -70,7 +70,7 @@ fn crawl_of(name: String) -> String {
     }
 }
 
-/// The key of a URL's queue: its host, unless the client names one.
+/// Returns the key of a URL's queue: the client's key if given, otherwise the URL's host.
 fn key_of(key: String, url: &str) -> Option<String> {
     let host = || Some(url::Url::parse(url).ok()?.host_str()?.to_owned());
     Some(key)
@@ -83,7 +83,7 @@ fn in_millis(seconds: impl Into<u64>) -> i64 {
     seconds.into().saturating_mul(1000).min(i64::MAX as u64 / 2) as i64
 }
 
-/// Returns an item for the log, unless the URL can never be stored.
+/// Converts a URL to a log item. Returns `None` if it is invalid or too large to store.
 fn item(info: Info, refetch: Option<u64>) -> Option<Item> {
     let item = Item {
         key: key_of(info.key, &info.url)?,
@@ -221,7 +221,7 @@ impl Frontier {
         self.call(call).await.map(|_| Nothing {})
     }
 
-    /// Rejects a change that is meant for this node alone, since it would reach all nodes.
+    /// Rejects a change with `local` set in a multi-node cluster, since every change applies to all nodes.
     fn check_local(&self, local: bool) -> Result<(), Problem> {
         if local && (self.nodes)().len() > 1 {
             return Err(Problem::bad_request(
@@ -331,7 +331,7 @@ impl Frontier {
             urls_per_queue: bound(asked.urls_per_queue),
             lease: in_millis(if asked.lease == 0 { LEASE } else { asked.lease }),
         };
-        // Clients ask all the time. While there is nothing, that writes nothing.
+        // Clients poll constantly, so avoid writing to the log while no URL is ready.
         let (looked, now) = (take.clone(), self.now());
         if self
             .read(move |reader| foreign::ripe(reader, &looked, now, 1))
@@ -349,8 +349,8 @@ impl Frontier {
         }
     }
 
-    /// Stores the URLs of all messages that have arrived, and acknowledges each message once that is durable. The client's stream is
-    /// not read meanwhile, which slows down a client that is too fast.
+    /// Stores the URLs of all received messages, and acknowledges each message once its URLs are durable. The stream is
+    /// not read in the meantime, which applies backpressure to the client.
     fn acknowledge<Q: Send + 'static, A: Send + 'static>(
         &self,
         messages: Streaming<Q>,
@@ -418,7 +418,7 @@ impl Frontier {
     }
 }
 
-/// The URLs of a message, and how to acknowledge it.
+/// The URLs of a message, and the function that builds its acknowledgement.
 struct Opened<A> {
     id: String,
     items: Vec<Option<Item>>,

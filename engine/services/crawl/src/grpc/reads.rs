@@ -1,4 +1,4 @@
-//! The calls of URLFrontier's interface that only read. Long ones read in pieces, between which the frontier may change.
+//! The read-only URLFrontier calls. Long reads run in chunks, and the frontier may change between chunks.
 
 use super::{Frontier, crawl_of, info, key_of, messages::*};
 use crate::{
@@ -8,7 +8,7 @@ use crate::{
 use holdfast_api::{Problem, ProblemKind};
 use std::collections::{BTreeMap, VecDeque};
 
-/// The usual and the greatest length of a list.
+/// The default and maximum lengths of a list.
 const LISTED: (usize, usize) = (100, 10_000);
 
 fn length(size: u32) -> Result<usize, Problem> {
@@ -21,13 +21,13 @@ fn length(size: u32) -> Result<usize, Problem> {
     }
 }
 
-/// Goes through the queues of a crawl, or through the one with a key.
+/// An iterator over all queues of a crawl, or over the single queue with a given key.
 pub(super) struct Walk {
     crawl: String,
     key: String,
     /// The last key that was read; `None` at the end.
     after: Option<String>,
-    /// Each with the number of its leased URLs, if that is counted as of this time.
+    /// Buffered queues, each with its number of leased URLs as of `counts_at`, if that is set.
     read: VecDeque<(Queue, i64)>,
     counts_at: Option<i64>,
 }
@@ -74,7 +74,7 @@ impl Walk {
     }
 }
 
-/// Returns a test for URLs that contain a text.
+/// Returns a predicate that matches URLs containing `text`.
 fn filter(text: &str, ignore_case: bool) -> impl Fn(&Entry) -> bool + use<> {
     let text = if ignore_case {
         text.to_lowercase()
@@ -181,7 +181,7 @@ impl Frontier {
             .ok_or_else(|| Problem::new(ProblemKind::NotFound, "URL not found in the frontier"))
     }
 
-    /// Passes on the URLs of a queue for as long as `each` returns true.
+    /// Calls `each` for the URLs of a queue until it returns false.
     async fn scan(
         &self,
         queue: &Queue,

@@ -1,7 +1,7 @@
 //! Writes a job's requests and responses into a WARC file.
 //!
-//! The log says how long each node's file is. A node cuts its file to that length before it goes on, so that it has neither a torn
-//! record nor one of a request that is repeated.
+//! The log records the length of each node's file. A node truncates its file to that length before appending, which
+//! removes torn records and records of requests that will be repeated.
 
 use super::{Running, Worker};
 use crate::{date, millis};
@@ -14,17 +14,17 @@ use holdfast_web::{
 use http::{HeaderMap, StatusCode, header};
 use std::{io, path::PathBuf};
 
-/// The place of WARC files.
+/// The location of WARC files.
 #[derive(Clone, Debug)]
 pub enum Archives {
-    /// A folder with a file for each job, named by its id.
+    /// A directory with one file per job, named after the job id.
     Folder(PathBuf),
     /// The file of the only job. It is compressed unless its name ends in `.warc`.
     File(PathBuf),
 }
 
 impl Archives {
-    /// The file of a job.
+    /// Returns the path of a job's archive.
     pub fn path(&self, job: &str) -> PathBuf {
         match self {
             Archives::Folder(folder) => folder.join(format!("{job}.warc.gz")),
@@ -46,7 +46,7 @@ impl Archives {
 pub(super) struct Archive {
     path: PathBuf,
     pub length: u64,
-    /// The record that begins a new file. It is taken by the first write.
+    /// The `warcinfo` record that starts a new file. Consumed by the first write.
     info: Option<Vec<u8>>,
 }
 
@@ -83,7 +83,7 @@ impl Archive {
         }
     }
 
-    /// Adds records, durably.
+    /// Appends records and fsyncs the file.
     pub fn append(mut self, disk: &mut dyn Disk, records: &[u8]) -> Result<Archive, String> {
         match self.write(disk, records) {
             Ok(()) => Ok(self),
@@ -100,7 +100,7 @@ impl Archive {
         let file = disk.open(&self.path, OpenMode::Create)?;
         let written = (|| {
             if let Some(info) = info {
-                // A file that is shorter was moved away, and another one begins.
+                // If the file is shorter than recorded, the original was moved away and a new one starts.
                 self.length = self.length.min(disk.len(file)?);
                 disk.set_len(file, self.length)?;
                 disk.sync_dir(&folder)?;
@@ -119,7 +119,7 @@ impl Archive {
 }
 
 fn push_headers(block: &mut Vec<u8>, headers: &HeaderMap, length: usize) {
-    // The body is stored without its codings, so these would be wrong.
+    // The body is stored decoded, so these headers would be wrong.
     let replaced = [
         header::CONTENT_ENCODING,
         header::TRANSFER_ENCODING,
@@ -145,7 +145,7 @@ fn push_headers(block: &mut Vec<u8>, headers: &HeaderMap, length: usize) {
     }
 }
 
-/// Returns the records of one exchange. Credentials from the node's configuration are not in them.
+/// Returns the records of one exchange, excluding credentials from the node's configuration.
 pub(super) fn records(
     worker: &Worker,
     request: &Request,
@@ -154,7 +154,7 @@ pub(super) fn records(
 ) -> Vec<u8> {
     let (url, head, config) = (&request.url, &response.head, worker.client.config());
     let (id, now) = (record_id(worker.draw()), date(wall));
-    // Tools read only this version, also for what came over HTTP/2.
+    // WARC tools only parse HTTP/1.1, so HTTP/2 responses are written that way too.
     let reason = head.status.canonical_reason().unwrap_or_default();
     let mut block = format!("HTTP/1.1 {} {reason}\r\n", head.status.as_u16()).into_bytes();
     push_headers(&mut block, &head.headers, response.body.len());

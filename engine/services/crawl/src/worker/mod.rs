@@ -1,10 +1,11 @@
-//! The crawler: fetches the URLs of running jobs while its node leads.
+//! The crawler, which fetches the URLs of running jobs while its node is the leader.
 //!
-//! A [`Session`] lasts from a `Begin` in the log until a proposal fails or another node leads. It starts a [`visit`] for each queue
-//! that is ripe. Every request takes its turn at the [`pacer`], and the [`recorder`] proposes the results in batches.
+//! A [`Session`] lasts from a `Begin` in the log until a proposal fails or the leader changes. It starts a [`visit`]
+//! for each queue that is ready. The [`pacer`] rate-limits every request, and the [`recorder`] proposes the results in
+//! batches.
 //!
-//! Each batch that is accepted lets the session send requests for [`LEASE`], counted on its own clock from before the proposal. A
-//! node that takes over waits for longer than that. So two nodes never ask hosts at the same time.
+//! Each accepted batch allows the session to send requests for [`LEASE`], measured on its own clock from before the
+//! proposal. A node that takes over waits longer than that, so two nodes never send requests at the same time.
 
 mod archive;
 mod pacer;
@@ -49,25 +50,25 @@ use std::{
 use tokio::sync::{Semaphore, mpsc, watch};
 
 const LEASE: Duration = Duration::from_secs(4);
-/// The wait of a node that takes over: the lease, and room for a clock that is a quarter too fast.
+/// The delay before a new crawler starts: the lease, plus a margin for a clock that runs 25% fast.
 const TAKEOVER: Duration = Duration::from_secs(5);
-/// The time between two renewals of the lease while no results come.
+/// The interval between lease renewals while there are no results.
 const RENEWAL: Duration = Duration::from_secs(1);
-/// The pause before a new session, and between two pieces of sweeping.
+/// The delays before a new session and between sweep batches.
 const AGAIN: Duration = Duration::from_millis(200);
 const SWEEP_PAUSE: Duration = Duration::from_millis(5);
-/// The most queues that are visited at once, beside one for each request in flight.
+/// The maximum number of queues visited concurrently, in addition to one per allowed in-flight request.
 const VISITS: usize = 256;
-/// The most URLs of one visit, and of all visits that start together.
+/// The maximum numbers of URLs per visit and across all visits that start together.
 const URLS: (usize, usize) = (32, 2048);
-/// The most pages that are parsed at once, each on a thread.
+/// The maximum number of pages parsed concurrently, each on its own thread.
 const READERS: usize = 8;
-/// The most results that wait for the recorder.
+/// The maximum number of results queued for the recorder.
 const WAITING: usize = 512;
 
 /// Keeps a search index up to date.
 pub trait Index: Send + Sync {
-    /// Writes documents in JSON by their ids. `None` deletes one.
+    /// Writes JSON documents by id. `None` deletes a document.
     fn write<'a>(
         &'a self,
         index: &'a str,
@@ -78,30 +79,30 @@ pub trait Index: Send + Sync {
 /// The settings of a [`Worker`].
 #[derive(Clone)]
 pub struct WorkerSettings {
-    /// The crawler's name in robots.txt.
+    /// The crawler's product token for robots.txt.
     pub product: ProductToken,
-    /// Those of its HTTP client.
+    /// The HTTP client configuration.
     pub client: ClientConfig,
-    /// The certificates that it trusts.
+    /// The trusted root certificates.
     pub roots: Roots,
-    /// The most requests under way.
+    /// The maximum number of requests in flight.
     pub in_flight: usize,
-    /// The place of the jobs' archives.
+    /// The location of the jobs' archives.
     pub archives: Archives,
-    /// Takes the pages of jobs that name a search index.
+    /// Receives the pages of jobs that specify a search index.
     pub index: Option<Arc<dyn Index>>,
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
 
-/// The crawler of one node. Clones are the same one.
+/// The crawler of one node. Clones share the same state.
 #[derive(Clone)]
 pub struct Worker {
     host: Host,
     client: Client,
     settings: Arc<WorkerSettings>,
     ids: Arc<Mutex<ChaCha8Rng>>,
-    /// The number of visits under way.
+    /// The number of visits in progress.
     visits: watch::Sender<usize>,
 }
 
@@ -146,10 +147,10 @@ fn has_work(reader: Reader<'_>) -> Result<bool, SqlError> {
 }
 
 impl Worker {
-    /// Makes a crawler that does nothing until it is [run](Worker::run).
+    /// Creates a crawler that is idle until it is [run](Worker::run).
     ///
     /// # Errors
-    /// If the settings make no HTTP client.
+    /// Fails if the HTTP client configuration is invalid.
     pub fn new(host: &Host, mut settings: WorkerSettings) -> Result<Worker, ConfigError> {
         let limits = &mut settings.client.limits;
         (limits.max_per_origin, limits.max_idle) =
@@ -164,7 +165,7 @@ impl Worker {
         })
     }
 
-    /// Crawls whenever this replica leads, until it stops.
+    /// Crawls whenever this replica is the leader, until the replica stops.
     pub fn run(&self, tables: TablesHandle) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let mut task = Crawler {
@@ -178,7 +179,7 @@ impl Worker {
         })
     }
 
-    /// Waits until no request is under way and all results are recorded. Pause the jobs first.
+    /// Waits until no request is in flight and all results are recorded. Pause the jobs first.
     pub async fn rested(&self) {
         let _ = self
             .visits
@@ -248,7 +249,7 @@ async fn propose(tables: &TablesHandle, command: &Command) -> Result<Done, Ended
 struct Begun {
     node: u64,
     epoch: i64,
-    /// The crawler's clock, and the node's monotonic one at that time.
+    /// The crawler's clock, and the node's monotonic clock at the same instant.
     clock: i64,
     at: Moment,
 }
@@ -261,14 +262,14 @@ struct Session {
     pacer: Pacer,
     in_flight: Semaphore,
     readers: Semaphore,
-    /// Requests may be under way until then.
+    /// The lease expiry, until which requests may be in flight.
     lease: watch::Sender<Moment>,
     /// The numbers of the running jobs.
     running: watch::Sender<Vec<i64>>,
     results: mpsc::Sender<Recorded>,
 }
 
-/// A running job, as its visits know it.
+/// The view of a running job that its visits share.
 struct Running {
     number: i64,
     id: String,
@@ -288,23 +289,23 @@ struct Batch {
 #[derive(Clone, Copy)]
 struct Held {
     job: i64,
-    /// Its URLs that will count against the job's budget.
+    /// The number of its URLs that will count against the job's budget.
     new: usize,
 }
 
-/// The work that the tables ask for.
+/// The pending work, as read from the tables.
 #[derive(Default)]
 struct Plan {
     jobs: BTreeMap<i64, Arc<Running>>,
     batches: Vec<Batch>,
-    /// The crawler's clock at which another queue is ripe.
+    /// The time on the crawler's clock at which the next queue becomes ready.
     next: Option<i64>,
-    /// A job ends after a time.
+    /// Whether any job has a time limit.
     is_timed: bool,
     must_sweep: bool,
 }
 
-/// Ends a task when it is dropped.
+/// Aborts a task on drop.
 struct Owned(TaskHandle);
 
 impl Drop for Owned {
@@ -314,7 +315,8 @@ impl Drop for Owned {
 }
 
 impl Session {
-    /// The crawler's clock. It goes on where the last session has left it, and no wall clock can set it back.
+    /// Returns the crawler's clock. It continues from the previous session, and wall clock changes cannot move it
+    /// backwards.
     fn clock(&self) -> i64 {
         let host = &self.worker.host;
         if planted!(self.worker.settings.mutant, WallClockSchedule) {
@@ -324,7 +326,7 @@ impl Session {
         }
     }
 
-    /// Logs the jobs that have begun or ceased to run.
+    /// Logs the jobs that have started or stopped running.
     async fn log_changes(&self, running: &[i64]) -> Result<(), Ended> {
         let before = self.running.borrow().clone();
         let all = before.iter().chain(running).copied();
@@ -352,7 +354,7 @@ impl Session {
         Ok(())
     }
 
-    /// Starts visits as queues ripen, until the tables fail.
+    /// Starts visits as queues become ready, until a table operation fails.
     async fn dispatch(self: &Arc<Self>) -> Result<(), Ended> {
         let (host, mut changed) = (&self.worker.host, self.tables.changed());
         let (ended, mut left) = mpsc::unbounded_channel();
@@ -369,7 +371,7 @@ impl Session {
                 .collect();
             let (now, most) = (self.clock(), VISITS + self.worker.settings.in_flight);
             let read = move |reader: Reader<'_>| Plan::read(reader, jobs, &held, now, most);
-            // Whoever has paused a job must not take the time of this read for rest.
+            // Count this read as a visit, so that a caller that paused a job does not see the worker as idle.
             self.worker.visits.send_replace(visits.len() + 1);
             let plan = self.tables.read(Consistency::Stale, read).await?;
             jobs = plan.jobs;
@@ -392,7 +394,7 @@ impl Session {
                 .map(|next| Duration::from_millis((next - self.clock()).max(1) as u64));
             if !visits.is_empty() || plan.is_timed {
                 if renewed.is_none_or(|renewed| host.now().since(renewed) >= RENEWAL) {
-                    // If the recorder is too busy for this, it renews the lease anyway.
+                    // If the recorder's queue is full, its next batch renews the lease anyway.
                     let _ = self.results.try_send(Recorded::default());
                     renewed = Some(host.now());
                 }
@@ -427,7 +429,7 @@ impl Batch {
 }
 
 impl Plan {
-    /// Reads the work for up to `most` visits. Jobs with a higher priority are served first, then those that have fewer visits.
+    /// Reads the work for up to `most` visits. Jobs are scheduled by highest priority, then by fewest visits.
     fn read(
         reader: Reader<'_>,
         mut known: BTreeMap<i64, Arc<Running>>,
@@ -468,7 +470,8 @@ impl Plan {
                     break;
                 }
                 let entries = queue.next(reader, now, URLS.0, job.room(&queue, taken))?;
-                // The visits under way may leave some of the budget. Once it is used up, an empty visit puts the queue to rest.
+                // Visits in progress may leave some budget unused. Once the budget is exhausted, an empty visit
+                // deactivates the queue.
                 if entries.is_empty() && job.room(&queue, 0) > 0 {
                     continue;
                 }
@@ -496,7 +499,7 @@ impl Plan {
 }
 
 impl Running {
-    /// Compiles a job's rules, unless those from before still hold.
+    /// Compiles a job's rules, or reuses the previous ones if they are still valid.
     fn of(
         reader: Reader<'_>,
         job: &Job,

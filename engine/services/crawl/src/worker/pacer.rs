@@ -1,6 +1,6 @@
-//! Keeps the pauses between the requests to each host, across all jobs.
+//! Enforces the delay between requests to each host, across all jobs.
 //!
-//! A pause runs from the end of one answer to the next request, so no delay on the way can shorten it.
+//! The delay runs from the end of one response to the next request, so network latency cannot shorten it.
 
 use holdfast_host::{Host, Moment};
 use holdfast_replica::Consistency;
@@ -12,33 +12,33 @@ use std::{
 };
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The most requests under way to a host that is owed no pause. Any other has one at a time.
+/// The maximum number of requests in flight to a host that requires no delay. Other hosts get one request at a time.
 pub(super) const PER_HOST: u32 = 4;
-/// A host is forgotten when it has been free for this long.
+/// The idle time after which a host is evicted.
 const IDLE: Duration = Duration::from_secs(300);
-/// Forgetting begins at so many hosts.
+/// The number of hosts at which eviction begins.
 const FEW: usize = 1024;
 
 pub(super) struct Pacer {
     host: Host,
     tables: TablesHandle,
-    /// The time until which an earlier session may have asked any host.
+    /// The latest time at which an earlier session may have sent a request to any host.
     inherited: Option<Moment>,
-    /// The hosts, and their number at which idle ones are forgotten next.
+    /// The hosts, and the host count that triggers the next eviction of idle ones.
     hosts: Mutex<(BTreeMap<String, Arc<Slot>>, usize)>,
 }
 
 struct Slot {
     turns: Arc<Semaphore>,
-    /// The end of the last request, and the end of the pause that is owed.
+    /// The end of the last request, and the end of the required delay.
     pace: Mutex<(Option<Moment>, Moment)>,
 }
 
-/// The right to send one request. The pause begins when it is dropped.
+/// A permit to send one request. The delay starts when it is dropped.
 pub(super) struct Turn {
     host: Host,
     slot: Arc<Slot>,
-    /// The pause that will follow.
+    /// The delay after the request.
     pub pause: Duration,
     _permit: OwnedSemaphorePermit,
 }
@@ -58,7 +58,7 @@ impl Pacer {
         }
     }
 
-    /// Waits until `pause` has passed since the host's last request, and the pause that this one was owed.
+    /// Waits until both `pause` and the delay set by the host's last request have elapsed since that request.
     pub async fn turn(&self, name: &str, pause: Duration) -> Result<Turn, CallError> {
         let slot = self.slot(name).await?;
         let turns = if pause.is_zero() { 1 } else { PER_HOST };

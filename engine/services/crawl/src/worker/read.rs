@@ -22,16 +22,16 @@ use std::{
 };
 use url::Url;
 
-/// The share of its PageRank, in hundredths, that a page passes on.
+/// The percentage of its PageRank that a page distributes to its links.
 const DAMPING: i64 = 85;
-/// The longest chains of pages that look the same, and of redirects.
+/// The maximum lengths of chains of near-duplicate pages and of redirects.
 const ALIKE: u16 = 100;
 const REDIRECTS: u8 = 20;
-/// The most links in one report, so that it fits into a command.
+/// The maximum number of links per report, so that a report fits into a command.
 const LINKS: usize = 500;
-/// A page is fresh if a sitemap says that it has changed within so many milliseconds.
+/// A page is fresh if a sitemap reports a change within this many milliseconds.
 const FRESH: i64 = 7 * 86_400_000;
-/// The longest id of a document in an index.
+/// The maximum length of a document id in an index.
 const ID_BYTES: usize = 512;
 
 /// The formats that have links.
@@ -58,7 +58,7 @@ fn format(head: &Head, kind: Kind) -> Option<Format> {
     }
 }
 
-/// Tells whether a body may have links.
+/// Returns whether a body may contain links.
 pub(super) fn wants(head: &Head, kind: Kind) -> bool {
     head.status.is_success() && format(head, kind).is_some()
 }
@@ -83,7 +83,8 @@ fn header_text(head: &Head, name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(head.headers.get(name)?.as_bytes()).into_owned())
 }
 
-/// Returns `Location`. Bytes beyond ASCII go back to the server as they came, whatever their encoding.
+/// Returns `Location`, with non-ASCII bytes percent-encoded so that the server gets them back unchanged in any
+/// encoding.
 pub(super) fn location(head: &Head) -> String {
     let bytes = head
         .headers
@@ -96,7 +97,7 @@ pub(super) fn location(head: &Head) -> String {
     bytes.iter().map(escaped).collect()
 }
 
-/// Returns `Last-Modified` in milliseconds, unless it only says that the page was made for this request.
+/// Returns `Last-Modified` in milliseconds, unless it merely shows that the page was generated for this request.
 fn modified(head: &Head) -> Option<i64> {
     let time = |name| {
         let time = httpdate::parse_http_date(&header_text(head, name)?).ok()?;
@@ -106,14 +107,14 @@ fn modified(head: &Head) -> Option<i64> {
         .filter(|told| *told > 0 && time("date").is_none_or(|now| now - told > 1000))
 }
 
-/// One response while it is read.
+/// The state for parsing one response.
 pub(super) struct Reading<'a> {
     rules: &'a Rules,
     product: &'a str,
     queue: i64,
     entry: &'a Entry,
     wall: i64,
-    /// The trail that has led here, and then the one that leads on.
+    /// Initially the trail that led to this page; later the trail for its links.
     trail: Trail,
     depth: u32,
     links: Vec<Link>,
@@ -149,7 +150,7 @@ impl<'a> Reading<'a> {
         Kind::of(self.entry.kind.into())
     }
 
-    /// Returns the results, the page's own last.
+    /// Returns the results, with the page's own result last.
     pub fn response(mut self, response: &Response) -> Vec<Recorded> {
         let (head, status) = (&response.head, response.head.status);
         let visit = match status {

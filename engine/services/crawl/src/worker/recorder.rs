@@ -10,15 +10,15 @@ use holdfast_replica::Consistency;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, oneshot};
 
-/// A batch is closed at about so many bytes of the log, or of archives and documents.
+/// The approximate size limits of a batch, in bytes: for the log, and for archives and documents.
 const BATCH_BYTES: (usize, usize) = (512 << 10, 16 << 20);
-/// The time for which results gather before a batch that would be small.
+/// The time to wait for more results when a batch would be small.
 const LINGER: Duration = Duration::from_millis(4);
 const SMALL: usize = 64;
-/// The attempts at writing to an index, and the pause between two.
+/// The number of attempts to write to an index, and the delay between attempts.
 const INDEXING: (u32, Duration) = (5, Duration::from_secs(1));
 
-/// Results on their way into the log. Without any, it only renews the lease.
+/// Results waiting to be written to the log. An empty value only renews the lease.
 #[derive(Default)]
 pub(super) struct Recorded {
     pub job: Option<Arc<Running>>,
@@ -27,7 +27,7 @@ pub(super) struct Recorded {
     pub warc: Vec<u8>,
     /// A document for the job's index.
     pub document: Option<(String, Option<String>)>,
-    /// Is told when this is in the log.
+    /// Notified when the results are in the log.
     pub done: Option<oneshot::Sender<()>>,
 }
 
@@ -43,7 +43,7 @@ fn log_bytes(report: &Report) -> usize {
     }
 }
 
-/// Records until a proposal fails.
+/// Records results until a proposal fails.
 pub(super) async fn run(
     session: &Session,
     mut waiting: mpsc::Receiver<Recorded>,
@@ -98,7 +98,7 @@ pub(super) async fn run(
                         why,
                         "crawl job paused; resume it with `engine crawl resume`"
                     );
-                    // Its pages stay in their queues. The job may have ended or be gone, which refuses the pause.
+                    // The job's pages stay in their queues. The pause is rejected if the job has ended or was deleted.
                     results.reports.retain(|(of, report)| {
                         *of != job.number || !matches!(report, Report::Visited(_))
                     });

@@ -1,4 +1,4 @@
-//! Reads a host's robots.txt, by RFC 9309. No page is fetched before its rules are in the log.
+//! Fetches a host's robots.txt according to RFC 9309. No page is fetched before the rules are in the log.
 
 use super::{archive, read, recorder::Recorded, visit::Visiting};
 use crate::{
@@ -17,12 +17,12 @@ use holdfast_web::{
 use std::time::Duration;
 use url::Url;
 
-/// The milliseconds for which a copy holds, and those after which a failed request is made again.
+/// The cache lifetime of a copy and the retry interval after a failed fetch, in milliseconds.
 const VALID: (i64, i64) = (86_400_000, 60_000);
 const ATTEMPTS: u32 = 3;
 const REDIRECTS: u32 = 5;
 
-/// Returns the rules of an origin, or why they are not known. `None`: the visit has to end.
+/// Returns the rules of an origin, or the error that prevented fetching them. `None` means that the visit must end.
 pub(super) async fn rules(
     visit: &Visiting<'_>,
     origin: &Url,
@@ -60,7 +60,7 @@ pub(super) async fn rules(
     visit.record_now(recorded).await.then_some(robots)
 }
 
-/// Tells the host's pause, and its sitemaps.
+/// Returns reports for the host's crawl delay and its sitemaps.
 fn reports(visit: &Visiting<'_>, origin: &Url, robots: &Robots) -> Vec<Report> {
     let (rules, host) = (&visit.job.rules, host_of(origin.as_str()).to_owned());
     let mut reports = Vec::new();
@@ -138,7 +138,7 @@ async fn fetch(
                     .filter(|_| !location.is_empty());
                 match (StatusRule::of(Some(status.as_u16())), target) {
                     (StatusRule::Parse, _) => {
-                        // Another job may have the host's next turn.
+                        // Apply the crawl delay now, since the next request to the host may come from another job.
                         let robots = Robots::parse(&response.body, &worker.settings.product);
                         exchange.turn.pause = visit.pause(origin, &robots);
                         return Some(Ok(response.body.clone()));

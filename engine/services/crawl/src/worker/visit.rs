@@ -36,26 +36,26 @@ use std::{
 use tokio::sync::{SemaphorePermit, oneshot};
 use url::Url;
 
-/// A visit starts no request after this time, so that other queues and better URLs get their turn.
+/// A visit starts no request after this time, so that other queues and higher-ranked URLs are not starved.
 const LONGEST: Duration = Duration::from_secs(3);
-/// The least pause after a host has failed or asked for one, and the longest `Retry-After` that is kept.
+/// The minimum backoff after a host fails or requests a delay, and the maximum `Retry-After` that is honored.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3600));
-/// The bytes that are read of a body that nobody needs, so that its connection can be used again.
+/// The number of bytes to drain from an unneeded body, so that its connection can be reused.
 const UNWANTED: u64 = 64 << 10;
 
-/// A visit under way.
+/// A visit in progress.
 pub(super) struct Visiting<'a> {
     pub session: &'a Session,
     pub job: &'a Arc<Running>,
     pub queue: i64,
     began: Moment,
-    /// The milliseconds for which the host is to be left alone. The visit ends once there are any.
+    /// The backoff for the host, in milliseconds. The visit ends once it is nonzero.
     backoff: AtomicU64,
 }
 
-/// The answer to a request, while the host's turn is still held.
+/// The response to a request, together with the host's permit, which is still held.
 pub(super) struct Exchange<'a> {
-    /// Counts it among the requests under way until its body is read.
+    /// Counts the request as in flight until its body is read.
     _place: SemaphorePermit<'a>,
     pub turn: Turn,
     pub answer: Result<Response, FetchError>,
@@ -93,7 +93,8 @@ pub(super) async fn run(session: &Session, batch: Batch) {
             .await;
     }
     let backoff = visit.backoff.load(Ordering::Relaxed) as i64;
-    // A host's result ends the job's wait for it. One that came in after the rejection must not, so the pause is reported again.
+    // A result from a host clears the job's wait status. One that arrived after the rejection must not, so the backoff
+    // is reported again.
     let slowed = (backoff > 0).then(|| Report::SlowDown {
         host: host_of(&queue.key).to_owned(),
         pause: backoff,
@@ -124,11 +125,11 @@ impl Visiting<'_> {
             job: Some(self.job.clone()),
             ..recorded
         };
-        // If the recorder is gone, this task is about to be ended.
+        // If the recorder has stopped, this task is about to be aborted.
         let _ = self.session.results.send(recorded).await;
     }
 
-    /// Waits until this and everything before it is in the log. Returns false if it never will be.
+    /// Records results and waits until they and all earlier ones are in the log. Returns false if they never will be.
     pub async fn record_now(&self, recorded: Recorded) -> bool {
         let (done, is_done) = oneshot::channel();
         self.record(Recorded {
@@ -139,7 +140,8 @@ impl Visiting<'_> {
         is_done.await.is_ok()
     }
 
-    /// Sends a request in its host's turn. `None`: the job has stopped, or this node may no longer crawl.
+    /// Sends a request once the pacer permits it. Returns `None` if the job has stopped or this node may no longer
+    /// crawl.
     pub async fn exchange(
         &self,
         request: &Request,
@@ -171,7 +173,7 @@ impl Visiting<'_> {
         let First::Other(Some((turn, place))) = first(stopped, admitted).await else {
             return None;
         };
-        // The client repeats a request that has met a closed connection.
+        // The HTTP client retries a request that hit a closed connection, so it needs the delay too.
         if !pause.is_zero() && !planted!(session.worker.settings.mutant, PacedByJob) {
             let _ =
                 Origin::of(&request.url).and_then(|origin| worker.client.set_gap(&origin, pause));
@@ -186,7 +188,8 @@ impl Visiting<'_> {
         })
     }
 
-    /// Drops a request when the lease ends. The clock is read at every poll, since the process may have stood still.
+    /// Cancels a request when the lease expires. The clock is read on every poll, since the process may have been
+    /// suspended.
     async fn while_leased<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         let (host, mut work) = (&self.session.worker.host, pin!(work));
         let until = || *self.session.lease.borrow();
@@ -203,7 +206,8 @@ impl Visiting<'_> {
         .await
     }
 
-    /// Lengthens the pause after an answer that says that the host is in trouble. Returns true if it does.
+    /// Increases the delay if the response shows that the host is overloaded or failing. Returns whether that was the
+    /// case.
     pub fn back_off(&self, Exchange { turn, answer, .. }: &mut Exchange<'_>) -> bool {
         let asked = match answer {
             Ok(response) if matches!(response.head.status.as_u16(), 429 | 502..=504) => {
@@ -269,7 +273,7 @@ impl Visiting<'_> {
         };
         let mut slowed = None;
         if self.back_off(&mut exchange) {
-            // The longer a host is down, the fewer URLs use up their attempts.
+            // Back off exponentially, so that fewer URLs exhaust their retries while a host is down.
             exchange.turn.pause = exchange
                 .turn
                 .pause
@@ -284,7 +288,7 @@ impl Visiting<'_> {
         drop(exchange.turn);
         let mut all = match exchange.answer {
             Err(error) if error.is_transient() => vec![unasked(Visit::Missed(error.to_string()))],
-            // An expired certificate says nothing about the page, which therefore stays in the sitemap.
+            // An error such as an expired certificate is unrelated to the page, which therefore stays in the sitemap.
             Err(error) => vec![unasked(Visit::Unasked(error.to_string()))],
             Ok(response) => self.read(entry, request, response).await,
         };
@@ -297,7 +301,7 @@ impl Visiting<'_> {
         }
     }
 
-    /// Reads a response beside the tasks that fetch. The last of the results is the page's own.
+    /// Parses a response on a blocking thread, off the fetch tasks. The last result is the page's own.
     async fn read(&self, entry: Entry, request: Request, response: Response) -> Vec<Recorded> {
         let (worker, job, queue) = (self.session.worker.clone(), self.job.clone(), self.queue);
         let host = worker.host.clone();
@@ -316,7 +320,7 @@ impl Visiting<'_> {
     }
 }
 
-/// Makes a request that the server may answer with 304.
+/// Builds a conditional request, to which the server may respond with 304.
 fn conditional(url: Url, before: Option<&Page>) -> Request {
     let known = before
         .map(|page| page.validators.clone())

@@ -22,18 +22,18 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::{error::Error, io, path::PathBuf, pin::Pin, process::ExitCode, time::Duration};
 use url::Url;
 
-/// Exit code when something is broken.
+/// Exit code when broken links were found.
 const BROKEN: u8 = 1;
 /// Exit code when the site could not be checked.
 const UNCHECKED: u8 = 2;
-/// Exit code when a signal has ended it: that of a shell for SIGINT.
+/// Exit code after a signal; the same as a shell's for SIGINT.
 const INTERRUPTED: u8 = 130;
-/// How often it is looked at least how far the job is, and the pause that there is at least.
+/// The maximum wait for a change between polls of the job's progress, and the minimum delay between polls.
 const LOOK: Duration = Duration::from_millis(100);
 const REST: Duration = Duration::from_millis(20);
-/// Pause before a request is made again that the node cannot take yet.
+/// The delay before retrying a request that the node cannot accept yet.
 const PAUSE: Duration = Duration::from_millis(2);
-/// How long the node may take to begin.
+/// The timeout for the node to become ready.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Check a site for broken links, without a server.
@@ -85,11 +85,11 @@ pub struct Check {
     quiet: bool,
 }
 
-/// A link checker inside this process.
+/// An in-process link checker.
 pub trait LocalChecker: Send + Sync {
     fn tables(&self) -> &TablesHandle;
 
-    /// Completes with the reason if its storage fails.
+    /// Completes with the error message if the storage fails.
     fn failed(&self) -> BoxFuture<'_, String>;
 
     fn shutdown(self: Box<Self>) -> BoxFuture<'static, ()>;
@@ -103,7 +103,7 @@ pub type StartChecker =
         LinksSection,
     ) -> BoxFuture<'static, Result<Box<dyn LocalChecker>, Box<dyn Error + Send + Sync>>>;
 
-/// Why a site was not checked.
+/// The reason why a site could not be checked.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error(transparent)]
@@ -134,7 +134,7 @@ impl Check {
         connection: Connection,
         start_checker: StartChecker,
     ) -> ExitCode {
-        // From here on a signal ends the job, and what is known is still told.
+        // From here on, a signal ends the job and the partial results are still reported.
         let mut stop: Stop = Box::pin(stop_signal());
         let scratch = match os::scratch_folder() {
             Ok(scratch) => scratch,
@@ -189,7 +189,7 @@ impl Check {
                 _ if text.contains("://") => None,
                 _ => Some(PathBuf::from(text)),
             };
-            // A path that leads nowhere is none.
+            // Keep the path as given if it cannot be made absolute.
             let path = path.map(|path| os::absolute(&path).unwrap_or(path));
             paths.extend(path.map(|path| (text.clone(), path)));
         }
@@ -238,7 +238,7 @@ impl Check {
             .tell(&mut links, &start.urls)
             .map_err(Failure::Other)?;
         if let Some(folder) = &start.folder {
-            // What robots.txt says is for others, and where its sitemaps are it says all the same.
+            // The site's robots.txt rules are meant for other crawlers. Its sitemap entries are still used.
             let origin = folder.places.server.origin().ascii_serialization();
             let own = links.sites.entry(origin).or_default();
             own.ignore_robots = true;
@@ -251,12 +251,12 @@ impl Check {
     fn new_job(&self, start: &Start) -> NewJob {
         let mut options = self.how.options();
         if let Some(folder) = &start.folder {
-            // It begins at a list of pages.
+            // The crawl starts at a generated list of pages, which adds one level.
             options.max_depth = match folder.places.is_whole {
                 true => options.max_depth.saturating_add(1),
                 false => 1,
             };
-            // They name pages of the site as it is published.
+            // Sitemaps use the URLs of the published site.
             options.sitemaps &= self.site.is_some() && folder.places.is_whole;
         }
         NewJob {
@@ -267,7 +267,7 @@ impl Check {
         }
     }
 
-    /// Checks, reports, and says how it went.
+    /// Runs the check, writes the report, and returns the exit code.
     async fn check(
         &self,
         host: &Host,
@@ -281,7 +281,7 @@ impl Check {
             (None, true) => Format::Json,
             (None, false) => self.format_of_output(),
         };
-        // Before anything is fetched in vain.
+        // Open the output first, so that a bad path fails before anything is fetched.
         let mut output = Output::open(self.output.as_deref())?;
         let tables = node.tables();
         let mut job = propose(host, tables, &Command::Create(self.new_job(start))).await?;
@@ -298,11 +298,11 @@ impl Check {
         if is_interrupted {
             let (id, version) = (job.id, None);
             job = match propose(host, tables, &Command::Cancel { id, version }).await {
-                // It had just ended.
+                // The job ended just before it could be cancelled.
                 Err(Failure::Refused(LinksError::WrongStatus(_))) => find(tables, &job).await?,
                 other => other?,
             };
-            // A second signal does not wait for the report.
+            // A second signal exits without waiting for the report.
             *stop = Box::pin(stop_signal());
         }
         let places = start.folder.as_ref().map(|folder| folder.places.clone());
@@ -334,7 +334,7 @@ impl Check {
         })
     }
 
-    /// Chooses the format by the ending of --output.
+    /// Infers the format from the file extension of --output.
     fn format_of_output(&self) -> Format {
         let ending = self
             .output
@@ -355,7 +355,7 @@ impl Check {
         if self.quiet {
             return ProgressBar::hidden();
         }
-        // Hidden where standard error is no terminal.
+        // Hidden if standard error is not a terminal.
         let bar = ProgressBar::with_draw_target(Some(0), ProgressDrawTarget::stderr());
         let style = ProgressStyle::with_template("{wide_bar} {pos}/{len} checked, {msg}");
         bar.set_style(style.expect("a template of ours"));
@@ -411,10 +411,10 @@ async fn reasons(tables: &TablesHandle, job: &CheckJob) -> Result<String, Failur
         .collect())
 }
 
-/// A signal to come.
+/// A future that completes when a signal arrives.
 type Stop = Pin<Box<dyn Future<Output = &'static str>>>;
 
-/// Carries a command out, once the node leads; the job that it leaves.
+/// Proposes a command once the node is the leader. Returns the resulting job.
 async fn propose(
     host: &Host,
     tables: &TablesHandle,
@@ -431,7 +431,7 @@ async fn propose(
     }
     loop {
         let proposed = match tables.propose::<Links>(None, command).await {
-            // Neither was carried out.
+            // In both cases the command was not applied, so it is safe to retry.
             Err(CallError::Request(RequestError::Rejected(
                 Rejection::NoLeader | Rejection::Overloaded,
             ))) => {
@@ -456,7 +456,7 @@ async fn find(tables: &TablesHandle, job: &CheckJob) -> Result<CheckJob, Failure
     found.ok_or_else(|| LinksError::NotFound(id).into())
 }
 
-/// Waits until a job is over, and shows how far it is meanwhile.
+/// Waits for a job to end, showing its progress.
 async fn follow(
     host: &Host,
     tables: &TablesHandle,
@@ -476,11 +476,11 @@ async fn follow(
                 bar.set_position(job.targets.saturating_sub(job.pending));
                 bar.set_message(format!("{} pages, {} broken", job.pages, job.broken_count));
             }
-            // Later.
+            // Retry on the next poll.
             Err(Failure::Call(CallError::Request(RequestError::Rejected(_)))) => {}
             Err(failure) => return Err(failure),
         }
-        // Not with every batch of results: whoever looks makes them wait.
+        // Do not poll on every batch of results: reads delay their writes.
         host.sleep(REST).await;
         let _ = host.timeout(LOOK, changed.changed()).await;
     }

@@ -25,7 +25,7 @@ impl CheckOptions {
     /// Writes these options into the checker's configuration, for the origins of `starts`.
     ///
     /// # Errors
-    /// An option is not a valid header.
+    /// Fails if an option is not a valid header.
     pub fn tell(&self, links: &mut LinksSection, starts: &[String]) -> Result<(), String> {
         links.exclude.clone_from(&self.exclude);
         links.include.clone_from(&self.include);

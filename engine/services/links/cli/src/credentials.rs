@@ -1,4 +1,4 @@
-//! The flags by which a command logs in to a site.
+//! The flags for authenticating to a site.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use clap::Args;
@@ -66,7 +66,7 @@ impl Credentials {
     }
 }
 
-/// The origin of a URL, and for `http://` also that of `https://`, where most sites redirect.
+/// Returns the origin of a URL and, for `http://`, also the `https://` origin, to which most sites redirect.
 fn origins(start: &str) -> Vec<String> {
     let Ok(url) = Url::parse(start) else {
         return Vec::new();

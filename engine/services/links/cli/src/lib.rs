@@ -1,4 +1,4 @@
-//! `engine links`.
+//! The `engine links` command.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
 mod check;
@@ -92,12 +92,12 @@ impl How {
 }
 
 impl Links {
-    /// Whether it keeps nothing.
+    /// Returns whether the command stores no persistent state.
     pub fn is_scratch(&self) -> bool {
         matches!(self, Links::Check(_))
     }
 
-    /// What of `connection` does not go with this, for people.
+    /// Returns an error message if `connection` has options that do not apply to this command.
     pub fn conflict(&self, connection: &Connection) -> Option<&'static str> {
         (self.is_scratch() && connection.names_nodes()).then_some(
             "--endpoint, --api-key-file and --ca-file do not apply to `links check`, which does not connect to a node",
@@ -105,7 +105,7 @@ impl Links {
     }
 }
 
-/// Carries out one command.
+/// Runs one command.
 pub async fn run(
     host: Host,
     links: Links,

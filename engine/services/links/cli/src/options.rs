@@ -8,8 +8,8 @@ use toml::{Table, Value};
 /// The file's key for the positional arguments.
 const SITES: &str = "sites";
 
-/// Reads the arguments, `given` and matched. Adds the options in the file named by `--config`: the command line wins, and
-/// options that may be repeated are combined.
+/// Parses the arguments from `given` and its `matches`, adding the options from the `--config` file. The command line
+/// takes precedence, and repeatable options are combined.
 pub fn completed<Arguments: Parser>(
     mut command: Command,
     matches: &ArgMatches,

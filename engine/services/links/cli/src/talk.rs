@@ -96,13 +96,13 @@ pub struct Change {
     if_version: Option<u64>,
 }
 
-/// Whether the text is the path of an existing file or folder.
+/// Returns whether the text is the path of an existing file or directory.
 fn is_here(text: &str) -> bool {
     text.starts_with(['/', '.']) && os::exists(Path::new(text))
 }
 
 impl Talk {
-    /// Carries out one command.
+    /// Runs one command.
     pub async fn run(self, host: &Host, connection: &Connection) -> ExitCode {
         finish(self.carry_out(host, connection).await)
     }
@@ -215,7 +215,7 @@ impl Talk {
                                 which.job
                             )));
                         }
-                        // The client goes on by itself.
+                        // The client reconnects automatically.
                         JobEvent::Closing(_) => {}
                     }
                 }
@@ -225,7 +225,7 @@ impl Talk {
     }
 }
 
-/// A job on one line.
+/// Prints a job on one line.
 fn print_job(job: &CheckJob, is_json: bool) -> io::Result<()> {
     if is_json {
         return print_json(job);
@@ -275,7 +275,7 @@ fn write_details(out: &mut impl Write, job: &CheckJob) -> io::Result<()> {
     }
 }
 
-/// What changed since the run before.
+/// Writes the changes since the previous run.
 fn write_comparison(out: &mut impl Write, comparison: Option<&Comparison>) -> io::Result<()> {
     let counts = match comparison {
         None => return Ok(()),
@@ -296,13 +296,13 @@ fn write_comparison(out: &mut impl Write, comparison: Option<&Comparison>) -> io
     Ok(())
 }
 
-/// A result on one line: verdict, why, where it stands, what it points to.
+/// Prints a result on one line: verdict, reason, source position and target.
 fn write_result(result: &LinkResult) -> io::Result<()> {
     let mut out = io::stdout().lock();
     let verdict = result.verdict.map_or("pending", Verdict::name);
     let source = result.source.as_deref().unwrap_or("-");
     let (line, column) = (result.line, result.column);
-    // What a site wrote may hold anything.
+    // Text from a site is untrusted and may contain any bytes.
     let target = holdfast_cli::readable(result.target.as_bytes());
     let reason = &result.reason;
     writeln!(

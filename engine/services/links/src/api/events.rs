@@ -18,14 +18,14 @@ use http::{Response, StatusCode};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Least time between two events of one stream.
+/// The minimum interval between events on one stream.
 const GAP: Duration = Duration::from_millis(200);
-/// How long a client that lost its stream waits before it comes back.
+/// The reconnection delay for a client that lost its stream.
 const RETRY: Duration = Duration::from_secs(1);
-/// Most events that wait for a slow client.
+/// The maximum number of events buffered for a slow client.
 const WAITING: usize = 4;
 
-/// Tells a job's progress.
+/// Streams a job's progress.
 pub(super) async fn links_events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let id = job_id(&call)?;
     Query::parse(call.head.uri.query())?.finish()?;
@@ -36,12 +36,12 @@ pub(super) async fn links_events(call: Call<'_>) -> Result<Response<ReplyBody>, 
     let job = found.ok_or_else(|| no_job(id))?;
     let last: Option<String> = last_event_id(&call.head.headers)?;
     if job.status.has_ended() && last.is_some() && last == event_id(&job) {
-        // It has seen the end. Browsers come back until they are told so (HTML standard, section 9.2.3).
+        // The client has seen the last event. Browsers reconnect until they get a 204 (HTML standard, section 9.2.3).
         let mut response = Response::new(ReplyBody::full(Bytes::new()));
         *response.status_mut() = StatusCode::NO_CONTENT;
         return Ok(response);
     }
-    // A client that comes back is told how things are now, whatever it saw last: each event tells everything.
+    // A reconnecting client gets the current state, whatever it saw last: every event carries the full state.
     let options = StreamOptions {
         heartbeat: call.backend.limits.progress,
         patience: call.backend.limits.write_timeout,
@@ -58,13 +58,13 @@ pub(super) async fn links_events(call: Call<'_>) -> Result<Response<ReplyBody>, 
     };
     call.backend.host.spawn("links-events", async move {
         let _slot = slot;
-        // Whoever has gone is told nothing.
+        // An error only means that the client has disconnected.
         let _ = follower.run(job).await;
     });
     Ok(response)
 }
 
-/// One stream: reads the job whenever the tables have changed, and tells what is new.
+/// One event stream: reads the job whenever the tables change, and sends it if it has changed.
 struct Follower {
     host: Host,
     tables: TablesHandle,
@@ -74,13 +74,13 @@ struct Follower {
     sender: EventSender,
 }
 
-/// What a read has shown.
+/// The result of reading the job.
 enum Seen {
     Job(Box<CheckJob>),
     Deleted,
-    /// Nothing now: too many requests wait.
+    /// The read was rejected because too many requests are queued.
     Nothing,
-    /// Nothing any more.
+    /// The replica has stopped.
     Stopped,
 }
 
@@ -108,12 +108,12 @@ impl Follower {
         }
     }
 
-    /// Waits until there may be news and the client may be told again; `false` when the node is to stop.
+    /// Waits until the job may have changed and the next event may be sent. Returns `false` if the node is stopping.
     async fn wait(&mut self) -> Result<bool, Gone> {
         let (host, changed, closing) = (self.host.clone(), &mut self.changed, &mut self.closing);
         let news = async {
             host.sleep(GAP).await;
-            // Its sender goes with the tables: the next read tells.
+            // The sender is dropped with the tables, which the next read detects.
             let _ = changed.changed().await;
         };
         let stop = closing.wait_for(|closing| *closing);
@@ -160,7 +160,7 @@ impl Follower {
     }
 }
 
-/// The job's tag without its quotes.
+/// Returns the job's ETag without quotes.
 fn event_id(job: &CheckJob) -> Option<String> {
     String::from_utf8(tag(job).opaque).ok()
 }

@@ -1,4 +1,4 @@
-//! The operations for clients: jobs, their results, reports and events.
+//! The REST operations: jobs, results, reports and events.
 
 mod events;
 mod report;
@@ -26,10 +26,10 @@ use http::{HeaderValue, Response, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// Where a page of jobs begins.
+/// The cursor for a page of jobs.
 #[derive(Debug, Serialize, Deserialize)]
 struct JobsPosition {
-    /// The last job of the page before.
+    /// The last job of the previous page.
     before: JobId,
 }
 
@@ -37,12 +37,12 @@ impl Position for JobsPosition {
     const LIST: u8 = 2;
 }
 
-/// Where a page of results begins.
+/// The cursor for a page of results.
 #[derive(Debug, Serialize, Deserialize)]
 struct ResultsPosition {
     job: JobId,
     filter: Filter,
-    /// The last result of the page before.
+    /// The last result of the previous page.
     after: u64,
 }
 
@@ -50,7 +50,7 @@ impl Position for ResultsPosition {
     const LIST: u8 = 3;
 }
 
-/// Makes a job.
+/// Creates a job.
 pub(super) async fn create_job(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Query::parse(call.head.uri.query())?.finish()?;
     let body = call.json_body().await?;
@@ -104,7 +104,7 @@ pub(super) async fn get_job(call: Call<'_>) -> Result<Response<ReplyBody>, Probl
     if judged == Judged::NotModified {
         *response.status_mut() = StatusCode::NOT_MODIFIED;
     } else {
-        // Counted only for who has not seen it; perhaps a little later than the job was read.
+        // The counts are only read for a full response, and may be slightly newer than the job.
         let read = move |reader: holdfast_tables::Reader<'_>| {
             Ok((query::verdicts(reader, id)?, query::comparison(reader, id)?))
         };
@@ -119,21 +119,21 @@ pub(super) async fn get_job(call: Call<'_>) -> Result<Response<ReplyBody>, Probl
     Ok(response)
 }
 
-/// Stops a job.
+/// Cancels a job.
 pub(super) async fn cancel_job(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let carried = change_job(&call, |id, version| Command::Cancel { id, version });
     let (job, is_replayed) = changed(carried.await?)?;
     Ok(job_reply(&job, is_replayed))
 }
 
-/// Goes on with a job.
+/// Resumes a job.
 pub(super) async fn resume_job(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let carried = change_job(&call, |id, version| Command::Resume { id, version });
     let (job, is_replayed) = changed(carried.await?)?;
     Ok(job_reply(&job, is_replayed))
 }
 
-/// Forgets a job.
+/// Deletes a job.
 pub(super) async fn delete_job(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let carried = change_job(&call, |id, version| Command::Delete { id, version });
     let carried = carried.await?;
@@ -184,7 +184,7 @@ async fn find_job(
         .await
 }
 
-/// Proposes a change of the job that the path names, if it is in the version that the client knows.
+/// Proposes a change to the job in the path, conditional on the version in `If-Match`.
 async fn change_job(
     call: &Call<'_>,
     command: impl FnOnce(JobId, Option<u64>) -> Command,
@@ -203,7 +203,7 @@ async fn change_job(
         Some(Tags::These(tags)) => {
             let versions: BTreeSet<u64> = tags.iter().filter_map(version).collect();
             match versions.len() {
-                // Versions begin at 1: this is none, and the answer is that of a version that is past.
+                // Versions start at 1, so 0 never matches and gets the same response as a stale version.
                 0 => Some(0),
                 1 => versions.first().copied(),
                 _ => {
@@ -218,7 +218,7 @@ async fn change_job(
     call.backend.propose_to::<Links>(caller, &command).await
 }
 
-/// The job that a path names.
+/// Parses the job id from the path.
 fn job_id(call: &Call<'_>) -> Result<JobId, Problem> {
     let id = call.path.get("id");
     let parsed = std::str::from_utf8(&id).map_err(|_| InvalidJobId);
@@ -272,7 +272,7 @@ fn invalid(field: &str, reason: &str) -> Problem {
     Problem::bad_request(format!("{field}: {reason}")).with("field", field)
 }
 
-/// Which results a query asks for.
+/// Parses the result filter from the query.
 fn filter(query: &mut Query) -> Result<Filter, Problem> {
     Ok(match query.text("filter")?.as_deref() {
         None | Some("all") => Filter::All,
@@ -290,8 +290,8 @@ fn filter(query: &mut Query) -> Result<Filter, Problem> {
     })
 }
 
-/// The tag of a job as it is. While it runs, what it has found changes without a change of its version: the tag then says
-/// both, and `If-Match` looks at the version alone.
+/// Returns the job's ETag. A running job's results change without a version change, so its tag also includes its
+/// progress; `If-Match` compares only the version.
 fn tag(job: &CheckJob) -> EntityTag {
     let version = job.version;
     if job.status != Status::Running {
@@ -304,7 +304,7 @@ fn tag(job: &CheckJob) -> EntityTag {
     }
 }
 
-/// The version that a tag of ours names.
+/// Extracts the version from a job's ETag.
 fn version(tag: &EntityTag) -> Option<u64> {
     let end = tag.opaque.iter().position(|byte| *byte == b'.');
     let version = EntityTag {
@@ -314,11 +314,11 @@ fn version(tag: &EntityTag) -> Option<u64> {
     version.version()
 }
 
-/// The job that a command has changed, and whether it had been carried out before.
+/// Returns the job that a command changed, and whether the outcome was replayed.
 fn changed(carried: Carried<Links>) -> Result<(CheckJob, bool), Problem> {
     match carried.outcome {
         Ok(Outcome::Job(job)) => Ok((job.without_passwords(), carried.replayed)),
-        // The key was used for a command with another outcome, and its fingerprint would have told.
+        // The idempotency key was used for a different kind of command, which its fingerprint should have detected.
         Ok(other) => Err(Problem::new(
             ProblemKind::IdempotencyKeyReused,
             format!("the stored outcome belongs to a different command: {other:?}"),
@@ -349,7 +349,7 @@ fn changed_since(job: Option<&CheckJob>) -> Problem {
     }
 }
 
-/// What a client is told when the service refuses.
+/// Converts a service error to an API error.
 fn to_problem(rejection: LinksError) -> Problem {
     let detail = rejection.to_string();
     match rejection {

@@ -1,4 +1,4 @@
-//! Reports over a job's results, written as they are read: page by page, as fast as the client takes them.
+//! Streams reports of a job's results page by page, at the rate at which the client reads them.
 
 use super::{filter, job_id, no_job};
 use crate::{
@@ -15,9 +15,9 @@ use http::{HeaderMap, HeaderValue, Response, header};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// Most written pieces that wait for a slow client; until there is room nothing more is read for it.
+/// The maximum number of chunks buffered for a slow client. Reading pauses while the buffer is full.
 const PIECES: usize = 4;
-/// Most bytes that are sent at once.
+/// The maximum chunk size, in bytes.
 const PIECE_BYTES: usize = 64 << 10;
 
 /// Writes a report.
@@ -34,9 +34,9 @@ pub(super) async fn links_report(call: Call<'_>) -> Result<Response<ReplyBody>, 
             .map_err(|error| Problem::bad_request(format!("query parameter `format`: {error}")))?,
         None => accepted(&call.head.headers)?,
     };
-    // Who reads one takes as much of the node as who listens.
+    // A report stream costs as much as an event stream, so they share a limit.
     let slot = call.backend.listeners.admit()?;
-    // The other formats say how many there are at their end.
+    // The other formats write their totals at the end.
     let wants_totals = format == Format::Junit;
     let wants_comparison = matches!(format, Format::Json | Format::Html | Format::Text);
     let read = move |reader: Reader<'_>| {
@@ -83,13 +83,13 @@ pub(super) async fn links_report(call: Call<'_>) -> Result<Response<ReplyBody>, 
     let media_type = HeaderValue::from_static(format.media_type());
     headers.insert(header::CONTENT_TYPE, media_type);
     headers.insert(header::VARY, HeaderValue::from_static("accept"));
-    // What a checked site wrote is in there: nobody shall take it for something else.
+    // The report contains untrusted text from the checked site, so disable MIME sniffing.
     let nosniff = HeaderValue::from_static("nosniff");
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, nosniff);
     Ok(response)
 }
 
-/// The format that suits the client best.
+/// Negotiates the format from the `Accept` header.
 fn accepted(headers: &HeaderMap) -> Result<Format, Problem> {
     let values = headers.get_all(header::ACCEPT).iter();
     let texts: Vec<&str> = values.filter_map(|value| value.to_str().ok()).collect();
@@ -100,7 +100,7 @@ fn accepted(headers: &HeaderMap) -> Result<Format, Problem> {
     })
 }
 
-/// Writes a report to its end, or until the client takes nothing for `timeout`.
+/// Streams a report until it ends or the client reads nothing for `timeout`.
 async fn write(
     host: &Host,
     mut report: ReportStream,
@@ -113,7 +113,7 @@ async fn write(
             Ok(None) => return,
             Err(error) => {
                 tracing::debug!(%error, "report stream aborted");
-                // A client must not take what it has for all there is.
+                // Abort the body, so that the client does not mistake a partial report for a complete one.
                 let _ = host.timeout(timeout, pieces.send(Err(BrokenOff))).await;
                 return;
             }
@@ -122,7 +122,7 @@ async fn write(
             let piece = text.split_to(text.len().min(PIECE_BYTES));
             let sent = host.timeout(timeout, pieces.send(Ok(piece))).await;
             if !matches!(sent, Ok(Ok(()))) {
-                // It has gone, or its connection is as good as gone.
+                // The client has disconnected or stalled.
                 return;
             }
         }

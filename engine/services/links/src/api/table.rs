@@ -1,4 +1,4 @@
-//! The link checker's part of the table.
+//! The link checker's part of the route table.
 
 use super::types::{JobEvent, JobReply, JobsReply, LinksReport, NewJobRequest, ResultsReply};
 use super::{events, report};
@@ -203,7 +203,7 @@ const DELETE: Operation = Operation {
     run: |call| Box::pin(super::delete_job(call)),
 };
 
-/// A change of a job's state, which answers with the job.
+/// Defines an operation that changes a job's state and returns the job.
 const fn act(
     (id, summary): (&'static str, &'static str),
     about: &'static str,
@@ -317,8 +317,8 @@ const EVENTS: Operation = Operation {
     run: |call| Box::pin(events::links_events(call)),
 };
 
-/// The media types of reports that are no JSON, as [`Format::media_type`](crate::report::Format::media_type) has
-/// them, without parameters.
+/// The media types of the other report formats besides JSON, as in
+/// [`Format::media_type`](crate::report::Format::media_type) but without parameters.
 const REPORTS: [&str; 6] = [
     "text/html",
     "text/plain",

@@ -1,4 +1,4 @@
-//! Requests and replies, beside [`CheckJob`] and [`LinkResult`]. Times are texts of RFC 3339.
+//! Request and response types other than [`CheckJob`] and [`LinkResult`]. Times are RFC 3339 strings.
 
 use crate::{CheckJob, JobOptions, LinkResult, report::Comparison};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -63,16 +63,16 @@ pub struct ResultsReply {
     pub next: Option<String>,
 }
 
-/// What a client of a job's events is told.
+/// An event in a job's event stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JobEvent {
-    /// `progress`: the job as it is now.
+    /// `progress`: the current state of the job.
     Progress(Box<CheckJob>),
     /// `end`: the job has ended; the last event.
     End(Box<CheckJob>),
-    /// `deleted`: somebody deleted the job; the last event.
+    /// `deleted`: the job was deleted; the last event.
     Deleted,
-    /// `closing`: the node stops, and says why; events go on at another.
+    /// `closing`: the node is stopping for the given reason; the client should reconnect to another node.
     Closing(String),
 }
 
@@ -83,7 +83,7 @@ pub struct EventDetail {
     pub detail: String,
 }
 
-/// The data of an event: the job, or why there is none.
+/// The payload of an event: the job, or the reason why the stream ends.
 impl JsonSchema for JobEvent {
     fn schema_name() -> Cow<'static, str> {
         "JobEvent".into()
@@ -97,7 +97,7 @@ impl JsonSchema for JobEvent {
     }
 }
 
-/// A job and its results, which are written one by one.
+/// The schema of a JSON report: a job and its results, which are streamed one by one.
 pub struct LinksReport;
 
 impl JsonSchema for LinksReport {

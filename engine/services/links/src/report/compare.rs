@@ -1,27 +1,26 @@
-//! What changed between two runs over one site; [`query::comparison`](crate::query::comparison) finds it.
+//! The changes between two runs over one site, as computed by [`query::comparison`](crate::query::comparison).
 //!
-//! A link that stands on a page several times, with one target and kind, is one link here, broken if one of its
-//! places is.
+//! Links on one page with the same target and kind count as one link, which is broken if any occurrence is.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What changed for a link.
+/// The change in a link's state between two runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Change {
-    /// It is broken, and was not: it worked, was not certain, or was not there.
+    /// The link is broken now, and previously worked, was uncertain, or did not exist.
     NewlyBroken,
-    /// It was broken, and is.
+    /// The link was broken and still is.
     StillBroken,
-    /// It was broken, and works or is gone.
+    /// The link was broken, and now works or was removed.
     Fixed,
-    /// It was broken, and nobody knows: its site blocks or throttles, tries disagree, it became uncheckable, has no
-    /// verdict yet, or its page could not be read or was left out.
+    /// The link was broken and its state is now unknown: it is blocked, throttled, flaky or unverifiable, has no
+    /// verdict yet, or its page was unreadable or skipped.
     Unclear,
 }
 
 impl Change {
-    /// Its name before programs.
+    /// Returns the machine-readable name.
     pub fn name(self) -> &'static str {
         match self {
             Change::NewlyBroken => "newly_broken",

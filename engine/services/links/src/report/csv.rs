@@ -30,7 +30,7 @@ const HEADER: [&str; 20] = [
     "job",
 ];
 
-/// CSV keeps nothing.
+/// The CSV writer, which is stateless.
 pub(super) struct Csv;
 
 impl Csv {

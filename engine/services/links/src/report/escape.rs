@@ -1,8 +1,8 @@
 //! Escapes untrusted text, so that it is never interpreted as markup.
 
-/// Appends `text` for a terminal, on one line: what would move the cursor, change colours, end the line or turn the
-/// direction of writing is written as Rust writes it, `\u{1b}`; and so is the backslash, so that what is read is what
-/// was there.
+/// Appends `text` on one line, escaped for a terminal. Characters that would move the cursor, change colours, end the
+/// line or change the text direction are written as Rust escapes, such as `\u{1b}`. Backslashes are escaped too, so
+/// that the output is unambiguous.
 pub(super) fn terminal(text: &str, out: &mut String) {
     for c in text.chars() {
         let is_odd = c.is_control()
@@ -18,7 +18,7 @@ pub(super) fn terminal(text: &str, out: &mut String) {
     }
 }
 
-/// The first `limit` characters of `text`, and whether that is not all.
+/// Returns the first `limit` characters of `text`, and whether it was truncated.
 pub(super) fn clip(text: &str, limit: usize) -> (&str, bool) {
     match text.char_indices().nth(limit) {
         Some((end, _)) => (&text[..end], true),

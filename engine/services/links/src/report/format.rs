@@ -1,30 +1,30 @@
 use crate::CheckJob;
 use std::{fmt, str::FromStr};
 
-/// How a report is written.
+/// The output format of a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Format {
     /// One JSON object: the job and its results.
     Json,
-    /// A page for people.
+    /// A human-readable HTML page.
     Html,
-    /// Lines for a terminal.
+    /// Plain text for a terminal.
     Text,
     /// Comma-separated values (RFC 4180).
     Csv,
-    /// Results as JSON, one a line.
+    /// Results as JSON, one per line.
     JsonLines,
     /// SARIF 2.1.0, for code scanning.
     Sarif,
-    /// JUnit's XML, for continuous integration.
+    /// JUnit XML, for continuous integration.
     Junit,
 }
 
-/// Elements of an `Accept` header that are read; further ones count for nothing.
+/// The maximum number of `Accept` elements to parse; the rest are ignored.
 const MAX_RANGES: usize = 64;
 
 impl Format {
-    /// All of them; of two that suit a client equally well it gets the earlier.
+    /// All formats. In content negotiation, ties go to the earlier one.
     pub const ALL: [Format; 7] = [
         Format::Json,
         Format::Html,
@@ -35,7 +35,7 @@ impl Format {
         Format::Junit,
     ];
 
-    /// Its name, as [`FromStr`] reads it.
+    /// Returns the name that [`FromStr`] parses.
     pub fn name(self) -> &'static str {
         match self {
             Format::Json => "json",
@@ -48,7 +48,7 @@ impl Format {
         }
     }
 
-    /// The value of `Content-Type`.
+    /// Returns the `Content-Type` value.
     pub fn media_type(self) -> &'static str {
         match self {
             Format::Json => "application/json",
@@ -61,7 +61,7 @@ impl Format {
         }
     }
 
-    /// The ending of a file's name, without the dot.
+    /// Returns the file extension, without the dot.
     pub fn extension(self) -> &'static str {
         match self {
             Format::Json => "json",
@@ -74,8 +74,8 @@ impl Format {
         }
     }
 
-    /// A name for a file with the report of `job`, made of ASCII letters, digits, dots and hyphens only: it fits a
-    /// file system and a `Content-Disposition` as it is.
+    /// Returns a file name for the report of `job`. It contains only ASCII letters, digits, dots and hyphens, so it
+    /// needs no escaping in a file system or in `Content-Disposition`.
     pub fn file_name(self, job: &CheckJob) -> String {
         const MAX_DOMAIN: usize = 100;
         let plain = |c: char| match c {
@@ -87,12 +87,12 @@ impl Format {
         format!("links-{domain}-{}.{}", job.id, self.extension())
     }
 
-    /// The format that suits an `Accept` header (RFC 9110, section 12.5.1) best; `None` if none does, which is the
-    /// status 406.
+    /// Returns the best format for an `Accept` header (RFC 9110, section 12.5.1), or `None` if none is acceptable
+    /// (status 406).
     ///
-    /// The greatest weight wins, then what is named more exactly, then what is named earlier, then the order of
-    /// [`Format::ALL`]. So an empty header and `*/*` mean JSON, and a browser gets HTML. An element that cannot
-    /// be read is passed over, and so are parameters other than `q`.
+    /// Formats are ranked by weight, then specificity, then position in the header, then the order of [`Format::ALL`].
+    /// An empty header and `*/*` thus select JSON, and a browser gets HTML. Malformed elements and parameters other
+    /// than `q` are ignored.
     pub fn for_accept(accept: &str) -> Option<Format> {
         let is_empty = |element: &&str| !element.trim().is_empty();
         let elements = accept.split(',').filter(is_empty).take(MAX_RANGES);
@@ -112,7 +112,7 @@ impl Format {
         best.map(|(_, format)| format)
     }
 
-    /// How well it suits, by the most exact range that covers it; `None` if it does not.
+    /// Ranks the format by the most specific range that matches it. Returns `None` if it is not acceptable.
     fn rank(self, ranges: &[Range<'_>]) -> Option<Rank> {
         let mut found: Option<Rank> = None;
         for (at, range) in ranges.iter().enumerate() {
@@ -150,7 +150,7 @@ impl Format {
         covering.next()
     }
 
-    /// The names that clients have for its media type.
+    /// Returns the media types by which clients request this format.
     fn accepted_types(self) -> &'static [&'static str] {
         match self {
             Format::Json => &["application/json"],
@@ -169,7 +169,7 @@ impl Format {
     }
 }
 
-/// How well a format suits; what is declared first weighs more.
+/// The rank of a format. Fields are compared in declaration order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     weight: u16,
@@ -188,7 +188,7 @@ enum Exactness {
 struct Range<'a> {
     kind: &'a str,
     subtype: &'a str,
-    /// Thousandths.
+    /// The `q` value, in thousandths.
     weight: u16,
 }
 
@@ -235,7 +235,7 @@ impl fmt::Display for Format {
     }
 }
 
-/// No name of a [`Format`].
+/// The error for an unknown [`Format`] name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the report format must be json, html, text, csv, jsonl, sarif or junit")]
 pub struct InvalidFormat;

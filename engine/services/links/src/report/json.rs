@@ -1,14 +1,14 @@
-//! JSON (RFC 8259): an object `{"job": ..., "results": [...]}`, one result a line, with a member `comparison` between
-//! them where there is one; and JSON Lines, results alone.
+//! JSON (RFC 8259) and JSON Lines reports. JSON is an object `{"job": ..., "results": [...]}` with one result per line,
+//! and an optional `comparison` member before the results. JSON Lines contains only the results.
 //!
-//! Members are those of [`CheckJob`], [`Comparison`](super::Comparison) and [`LinkResult`]. Times are texts of RFC 3339. Ids of results are 64-bit numbers,
-//! which can be greater than what JavaScript holds exactly.
+//! The members are those of [`CheckJob`], [`Comparison`](super::Comparison) and [`LinkResult`]. Times are RFC 3339
+//! strings. Result ids are 64-bit integers, which may exceed JavaScript's safe integer range.
 
 use super::{Change, ReportOptions, Writer};
 use crate::{CheckJob, LinkResult};
 use serde::Serialize;
 
-/// The array's results so far.
+/// The JSON writer.
 pub(super) struct Json {
     is_empty: bool,
 }
@@ -38,7 +38,7 @@ impl Writer for Json {
     }
 }
 
-/// One result a line.
+/// The JSON Lines writer: one result per line.
 pub(super) struct JsonLines;
 
 impl Writer for JsonLines {
@@ -52,6 +52,6 @@ impl Writer for JsonLines {
 
 /// Appends `value` as JSON on one line.
 pub(super) fn encode(value: &impl Serialize, out: &mut String) {
-    // Our own types, without maps whose keys are no texts, into memory: it cannot fail.
+    // Cannot fail: these types have no maps with non-string keys, and the output is in memory.
     out.push_str(&serde_json::to_string(value).expect("plain data encodes as JSON"));
 }

@@ -1,13 +1,12 @@
-//! JUnit's XML, as Jenkins wrote it down and GitLab and GitHub's reporters read it.
+//! JUnit XML, as specified by Jenkins and read by the GitLab and GitHub reporters.
 //!
-//! One `testsuite` for each page, so that reporters group by page; one `testcase` for each link, named by its target,
-//! since a name must not change when lines above the link do. Broken is `failure`, with the reason as its type. What
-//! cannot be checked, and what has no verdict yet, is `skipped`. What works in part (moved, blocked, throttled,
-//! flaky) passes, and `system-out` says what to know: a pipeline that breaks over a site's bad day is soon switched
-//! off.
+//! Each page is a `testsuite`, so that reporters group by page. Each link is a `testcase` named after its target, so
+//! that edits above the link do not change the name. A broken link is a `failure`, with the reason as its type.
+//! Unverifiable and pending links are `skipped`. Moved, blocked, throttled and flaky links pass, with details in
+//! `system-out`, so that a site's temporary problems do not fail the pipeline.
 //!
-//! The cases of a suite are held back until it ends, since their count stands before them: at most [`MAX_CASES`]. A
-//! page with more has several suites.
+//! A suite's cases are buffered until it ends, since their count precedes them. A page with more than [`MAX_CASES`] has
+//! several suites.
 
 use super::{
     Change, ReportOptions, Writer, kind_name, occurrences::Occurrences, page_of, severity, title,
@@ -17,11 +16,11 @@ use holdfast_api::time::Rfc3339;
 use holdfast_xml::{Style, Writer as Xml};
 use std::fmt::Write;
 
-/// Cases in one suite.
+/// The maximum number of cases per suite.
 const MAX_CASES: u64 = 1_000;
 
-/// Characters that XML 1.0 forbids even as references (section 2.2, production `Char`) are replaced; line ends and tabs are
-/// written as references, which attributes keep (section 3.3.3) and line-end handling does not touch (section 2.11).
+/// Replaces characters that XML 1.0 forbids even as references (section 2.2, production `Char`). Line ends and tabs are
+/// written as references, which survive attribute normalization (section 3.3.3) and line-end handling (section 2.11).
 const STYLE: Style = {
     let mut style = Style::COMPACT;
     style.escape = |c| match c {
@@ -30,18 +29,18 @@ const STYLE: Style = {
         '\t' => Some("&#9;"),
         '\n' => Some("&#10;"),
         '\r' => Some("&#13;"),
-        // C1 controls are allowed, but terminals obey them.
+        // C1 controls are allowed, but terminals interpret them.
         ..' ' | '\u{7f}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}' => Some("\u{fffd}"),
         _ => None,
     };
     style
 };
 
-/// A page's suite, so far.
+/// The JUnit writer, which buffers the current suite.
 pub(super) struct Junit {
     timestamp: String,
     page: Option<String>,
-    /// Which suite of the page it is, from 0.
+    /// The zero-based index of the suite within its page.
     part: u32,
     cases: Xml,
     counts: Counts,
@@ -91,7 +90,7 @@ impl Junit {
         }
     }
 
-    /// Ends the suite at hand, if there is one.
+    /// Ends the current suite, if there is one.
     fn end_suite(&mut self, out: &mut String) {
         let Some(page) = &self.page else {
             return;
@@ -187,7 +186,7 @@ impl Writer for Junit {
     }
 }
 
-/// What somebody who looks into a case wants to know.
+/// Returns the diagnostic details of a test case.
 fn facts(result: &LinkResult, verdict: Verdict) -> String {
     let mut text = format!(
         "{} ({}): {}\n",
@@ -223,7 +222,7 @@ fn seconds(millis: u64) -> String {
     format!("{}.{:03}", millis / 1_000, millis % 1_000)
 }
 
-/// Line ends of our own stay as they are: what is inside a line cannot make one.
+/// Writes the line breaks of `text` literally, and escapes the content of each line.
 fn lines(text: &str, out: &mut Xml) {
     for (n, line) in text.lines().enumerate() {
         if n > 0 {

@@ -1,12 +1,12 @@
-//! What a job found, in the formats that people and programs read.
+//! Reports of a job's results, in human-readable and machine-readable formats.
 //!
-//! Pure code: a [`Report`] is begun with a job, is told the job's results in order of their ids, and appends to a
-//! `String` that the caller empties as it likes, into the body of a response for example. What a format needs beyond
-//! the result at hand is bounded: JSON, JSON Lines, CSV, SARIF and text keep nothing but how often a target stood on
-//! the page before, JUnit keeps the test cases of one suite, HTML keeps the groups that it will show.
+//! This module does no I/O. A [`Report`] is created for a job, receives its results in id order, and appends to a
+//! `String` that the caller can drain at any time, for example into a response body. Memory use is bounded: JSON, JSON
+//! Lines, CSV, SARIF and text keep at most a count of each target's occurrences on the current page, JUnit keeps the
+//! test cases of one suite, and HTML keeps the groups that it will show.
 //!
-//! Nothing that comes from a checked site can change the form of a report: every format has its own escaping, see
-//! the format's module.
+//! Content from a checked site cannot change the structure of a report. Each format has its own escaping, described in
+//! its module.
 
 mod compare;
 mod csv;
@@ -33,17 +33,16 @@ pub use words::{Severity, meaning, severity, title};
 
 use crate::{CheckJob, LinkResult};
 
-/// What a report can be told besides the job and its results.
+/// Options and additional data for a report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReportOptions {
-    /// How many of the results have which verdict, if that is known before the first of them: JUnit then says at
-    /// its top how many were skipped.
+    /// The number of results per verdict, if known in advance. JUnit uses it for the skipped count in its root element.
     pub totals: Option<Totals>,
-    /// What changed since the job before, if there is one and this one has ended: JSON, HTML and text say it.
+    /// The changes since the previous run, if there is one and this job has ended. Shown in JSON, HTML and text.
     pub comparison: Option<Comparison>,
-    /// Whether text is coloured with escape sequences of ECMA-48 (`SGR`).
+    /// Whether text is coloured with ECMA-48 escape sequences (`SGR`).
     pub colour: bool,
-    /// Whether text lists broken links only, no warnings.
+    /// Whether text lists only broken links and omits warnings.
     pub only_broken: bool,
     /// Maps URLs to local files, if files were checked.
     pub places: Option<Places>,
@@ -56,7 +55,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// Begins a report over `job` and appends what comes before the first result.
+    /// Starts a report for `job` and appends its header.
     pub fn begin(
         format: Format,
         job: &CheckJob,
@@ -75,25 +74,25 @@ impl Report {
         Report { format, writer }
     }
 
-    /// Its format.
+    /// Returns the format.
     pub fn format(&self) -> Format {
         self.format
     }
 
-    /// Appends a result. Results come in order of their ids, so that those of one page come together; in another
-    /// order a page may have several sections.
+    /// Appends a result. Results should be in id order, which keeps those of one page together; otherwise a page may
+    /// get several sections.
     ///
-    /// `change` says what changed since the job before, where that is known; HTML, SARIF and text show it.
+    /// `change` is the change since the previous run, if known. HTML, SARIF and text show it.
     pub fn push(&mut self, result: &LinkResult, change: Option<Change>, out: &mut String) {
         self.writer.push(result, change, out);
     }
 
-    /// Appends what comes after the last result. Without it the report is not well formed.
+    /// Appends the footer. Without it the report is not well formed.
     pub fn finish(mut self, out: &mut String) {
         self.writer.finish(out);
     }
 
-    /// A whole report, for results that are few.
+    /// Returns a complete report, for a small number of results.
     pub fn whole<'a>(
         format: Format,
         job: &CheckJob,
@@ -118,25 +117,25 @@ impl std::fmt::Debug for Report {
     }
 }
 
-/// What every format does.
+/// The interface that each format implements.
 trait Writer {
     fn push(&mut self, result: &LinkResult, change: Option<Change>, out: &mut String);
     fn finish(&mut self, out: &mut String);
 }
 
-/// What stands for the page that start pages stand on.
+/// The placeholder source page for start pages.
 const START_PAGES: &str = "start pages";
 
-/// The page that a result's link stands on.
+/// Returns the page that contains a result's link.
 fn page_of(result: &LinkResult) -> &str {
     result.source.as_deref().unwrap_or(START_PAGES)
 }
 
-/// The name of a kind of link in serialised form.
+/// Returns the serialised name of a result's link kind.
 fn kind_name(result: &LinkResult) -> String {
     match serde_json::to_value(result.kind) {
         Ok(serde_json::Value::String(name)) => name,
-        // A unit variant is encoded as its name; should that change, the name in Rust says as much.
+        // A unit variant is encoded as its name. Should that change, fall back to the Rust name.
         _ => format!("{:?}", result.kind),
     }
 }

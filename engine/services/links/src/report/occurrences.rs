@@ -1,11 +1,11 @@
 use crate::LinkResult;
 use std::collections::BTreeMap;
 
-/// Different targets of one page that are remembered; further ones are told apart by their ordinal.
+/// The maximum number of distinct targets tracked per page. Further ones are distinguished by their ordinal.
 const MAX_TARGETS: usize = 100_000;
 
-/// Counts how often the same link stood on a page before, so that it can be told apart from its twins without its
-/// line, which changes with every edit above it.
+/// Counts earlier occurrences of the same link on a page. This distinguishes duplicates without using line numbers,
+/// which change with every edit above the link.
 #[derive(Default)]
 pub(super) struct Occurrences {
     page: Option<u128>,
@@ -13,7 +13,8 @@ pub(super) struct Occurrences {
 }
 
 impl Occurrences {
-    /// How many links with the target and kind of `result` stood before it on its page, among those in a row.
+    /// Returns the number of earlier links with the same target and kind as `result`, among the consecutive results for
+    /// its page.
     pub fn before(&mut self, result: &LinkResult) -> u32 {
         let page = fingerprint(&[super::page_of(result)]);
         if self.page != Some(page) {
@@ -30,14 +31,13 @@ impl Occurrences {
     }
 }
 
-/// 128 bits that differ for different texts, by FNV-1a: stable across runs and versions, and no defence against
-/// somebody who looks for two texts with the same.
+/// Returns a 128-bit FNV-1a hash. It is stable across runs and versions, but does not resist deliberate collisions.
 pub(crate) fn fingerprint(parts: &[&str]) -> u128 {
     const OFFSET: u128 = 0x6c62272e07bb014262b821756295c58d;
     const PRIME: u128 = 0x0000000001000000000000000000013b;
     let mut hash = OFFSET;
     for part in parts {
-        // 0xff is no byte of UTF-8: no two lists of parts read the same.
+        // 0xff never occurs in UTF-8, so it is an unambiguous separator.
         for byte in part.bytes().chain([0xff]) {
             hash = (hash ^ u128::from(byte)).wrapping_mul(PRIME);
         }

@@ -2,14 +2,14 @@ use crate::{CheckJob, LinkResult};
 use percent_encoding::percent_decode_str;
 use url::{Position, Url};
 
-/// Maps the URLs of a local server of files to file names, so that reports name files that editors can open.
+/// Maps the URLs of the local file server to file names, so that reports show paths that editors can open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Places {
     /// Common prefix of the files' URLs, with a trailing `/`.
     pub server: Url,
     /// The URL where the files will be published, if that is known.
     pub site: Option<Url>,
-    /// The folder's name in reports, with a trailing `/`; empty: the working directory.
+    /// The directory's name in reports, with a trailing `/`; empty for the working directory.
     pub folder: String,
     /// URL of the generated list of start pages.
     pub list: String,
@@ -41,7 +41,7 @@ impl Places {
         true
     }
 
-    /// The job without the generated list in its name and counts.
+    /// Returns the job with the generated list removed from its name and counts.
     pub fn job(&self, job: &CheckJob) -> CheckJob {
         let mut job = job.clone();
         let name = match self.folder.is_empty() {
@@ -53,7 +53,7 @@ impl Places {
         job.pages = job.pages.saturating_sub(1);
         job.total_links = job.total_links.saturating_sub(self.hidden());
         if !self.is_whole {
-            // That pages are not read which nobody named is no news.
+            // Pages that were not specified are expected to be skipped.
             job.skipped = 0;
         }
         job
@@ -64,7 +64,7 @@ impl Places {
         self.listed + 1
     }
 
-    /// The local URL of a page of the published site.
+    /// Returns the local URL of a page of the published site.
     pub(crate) fn local(&self, url: &Url) -> Option<Url> {
         let site = self.site.as_ref()?;
         let is_there = url.host_str() == site.host_str() && url.port() == site.port();
@@ -80,15 +80,15 @@ impl Places {
         Some(here)
     }
 
-    /// The published URL of a local one.
+    /// Returns the published URL for a local one.
     pub(crate) fn published(&self, url: &str) -> Option<String> {
         let site = self.site.as_ref()?.as_str().trim_end_matches('/');
         let rest = url.strip_prefix(self.server.as_str())?;
         Some(format!("{site}/{rest}"))
     }
 
-    /// The file name for a URL; `index` is appended to the URL of a folder. A URL outside the folder gets the published
-    /// site's origin, or none, so that a path on the disk is left.
+    /// Returns the file name for a URL, appending `index` for a directory. For a local URL outside the directory, the
+    /// origin is replaced with the published site's, or removed to leave a file system path.
     pub fn file(&self, url: &str, index: &str) -> String {
         let Some(path) = url.strip_prefix(self.server.as_str()) else {
             let origin = |url: &Url| url[..Position::BeforePath].to_owned();

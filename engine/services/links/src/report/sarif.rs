@@ -1,14 +1,13 @@
-//! SARIF 2.1.0 (OASIS Standard, 27 March 2020), which code scanning reads.
+//! SARIF 2.1.0 (OASIS Standard, 27 March 2020), for code scanning tools.
 //!
-//! One rule for each verdict that asks something of somebody, in the order of [`Verdict::ALL`]; one result for each
-//! link with such a verdict: `error` if it is broken, `warning` if it may be, `note` if it has moved. The location is
-//! the page's URL and the place of the tag; start pages stand on no page and are their own location. The fingerprint
-//! is made of verdict, page, target, kind and the number of the link among its twins, so it survives edits of the
-//! page.
+//! Each verdict that needs attention has a rule, in the order of [`Verdict::ALL`]. Each link with such a verdict has a
+//! result: `error` if it is broken, `warning` if it may be, `note` if it has moved. The location is the page's URL and
+//! the position of the tag; a start page is its own location. The fingerprint consists of the verdict, page, target,
+//! kind and the link's index among its duplicates, so it survives edits of the page.
 //!
-//! What changed since the job before is a property, `change`. It is no `baselineState`: that would have to stand at
-//! every result (section 3.27.24), and only broken links are compared. GitHub takes 25,000 results in a file: a
-//! report of more is for other readers.
+//! The change since the previous run is the property `change`. `baselineState` is not used, because it would be
+//! required on every result (section 3.27.24) and only broken links are compared. GitHub accepts 25,000 results per
+//! file, so larger reports need other tools.
 
 use super::{
     Change, Severity, Writer, json, kind_name, meaning,
@@ -44,7 +43,7 @@ const NOT_IN_PATHS: &AsciiSet = &CONTROLS
 const SCHEMA: &str =
     "https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json";
 
-/// The array's results so far.
+/// The SARIF writer.
 pub(super) struct Sarif {
     is_empty: bool,
     occurrences: Occurrences,
@@ -57,7 +56,7 @@ impl Sarif {
         out.push_str(",\"version\":\"2.1.0\",\"runs\":[{\"tool\":");
         json::encode(&tool(), out);
         out.push_str(",\"automationDetails\":");
-        // What stands before the last slash names the series of runs (section 3.17.2).
+        // The part before the last slash identifies the series of runs (section 3.17.2).
         let details = json!({ "id": format!("links/{}/{}", job.target_domain, job.id) });
         json::encode(&details, out);
         out.push_str(",\"invocations\":[");
@@ -194,9 +193,9 @@ fn message(result: &LinkResult, verdict: Verdict) -> String {
     }
 }
 
-/// A text that is no template and holds no links: braces begin placeholders and are written twice (section 3.11.5),
-/// and what would make a link of `[a](b)` is pulled apart, since outside of links nothing escapes brackets (section
-/// 3.11.6). The target as it is stands among the properties.
+/// Escapes text so that it contains no placeholders or links. Braces are doubled (section 3.11.5). A space is inserted
+/// into `[a](b)`, since brackets cannot be escaped outside links (section 3.11.6). The unmodified target is in the
+/// properties.
 fn plain(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {

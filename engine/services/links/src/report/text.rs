@@ -1,8 +1,8 @@
-//! Lines for a terminal: one for each link that somebody has to look at, pages apart, and a summary at the end.
+//! A text report for terminals: one line per link that needs attention, grouped by page, and a summary at the end.
 //!
-//! A line begins with `page:line:column`, as compilers write it, so that editors and `grep` know what to do with it.
-//! No column but the verdicts' is aligned: they are ASCII, while texts of pages have widths that terminals disagree
-//! about. Nothing of a page can steer the terminal: see `escape::terminal`.
+//! Each line starts with `page:line:column`, like a compiler diagnostic, so that it works with editors and `grep`. Only
+//! the verdict column is aligned: verdicts are ASCII, while the width of page text varies between terminals. Page
+//! content cannot control the terminal; see `escape::terminal`.
 
 use super::{
     Change, Comparison, ReportOptions, Severity, Totals, Writer, escape, page_of, severity,
@@ -11,9 +11,9 @@ use super::{
 use crate::{CheckJob, LinkResult, Status, Verdict};
 use std::fmt::Write;
 
-/// Characters of a link's text that are shown.
+/// The maximum number of characters shown of a link's text.
 const MAX_TEXT: usize = 60;
-/// The longest name of a verdict.
+/// The length of the longest verdict name.
 const VERDICT_WIDTH: usize = "fragment_missing".len();
 
 const RED: &str = "\x1b[31m";
@@ -24,7 +24,7 @@ const BOLD: &str = "\x1b[1m";
 const DIM: &str = "\x1b[2m";
 const RESET: &str = "\x1b[0m";
 
-/// What the summary will say.
+/// The text writer, which accumulates the data for the summary.
 pub(super) struct Text {
     options: ReportOptions,
     status: Status,

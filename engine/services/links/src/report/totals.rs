@@ -1,12 +1,12 @@
 use super::{Severity, severity};
 use crate::Verdict;
 
-/// How many links have which verdict.
+/// The number of links per verdict.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     /// In the order of [`Verdict::ALL`].
     by_verdict: [u64; Verdict::ALL.len()],
-    /// Those that have none yet.
+    /// The number of links that have no verdict yet.
     pending: u64,
 }
 
@@ -31,32 +31,32 @@ impl Totals {
         *counter = counter.saturating_sub(count);
     }
 
-    /// How many links have `verdict`.
+    /// Returns the number of links with `verdict`.
     pub fn of(&self, verdict: Verdict) -> u64 {
         self.by_verdict[index(verdict)]
     }
 
-    /// How many links have no verdict yet.
+    /// Returns the number of links that have no verdict yet.
     pub fn pending(&self) -> u64 {
         self.pending
     }
 
-    /// How many links were counted.
+    /// Returns the total number of links.
     pub fn links(&self) -> u64 {
         self.by_verdict.iter().sum::<u64>() + self.pending
     }
 
-    /// How many links are broken.
+    /// Returns the number of broken links.
     pub fn broken(&self) -> u64 {
         self.with(Severity::Error)
     }
 
-    /// How many links may be broken, or work and could be written better.
+    /// Returns the number of links that may be broken, or that work but should be updated.
     pub fn warnings(&self) -> u64 {
         self.with(Severity::Warning) + self.with(Severity::Note)
     }
 
-    /// Each verdict that was counted, in the order of [`Verdict::ALL`], and how often.
+    /// Returns each verdict with a nonzero count, and that count, in the order of [`Verdict::ALL`].
     pub fn iter(&self) -> impl Iterator<Item = (Verdict, u64)> + '_ {
         let counts = Verdict::ALL.into_iter().zip(self.by_verdict);
         counts.filter(|(_, count)| *count > 0)
@@ -68,7 +68,7 @@ impl Totals {
     }
 }
 
-/// The place of a verdict in [`Verdict::ALL`], which has the order of the declaration.
+/// Returns the index of a verdict in [`Verdict::ALL`], which is in declaration order.
 fn index(verdict: Verdict) -> usize {
     verdict as usize
 }

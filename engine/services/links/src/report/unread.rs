@@ -6,20 +6,20 @@ use crate::{CheckJob, LinkResult, Status, Verdict, command::authority, perform::
 use std::{collections::BTreeMap, fmt::Write};
 use url::Url;
 
-/// Most start pages that are listed.
+/// The maximum number of start pages to list.
 const MAX_STARTS: usize = 3;
 
 /// Counts the pages that were not read.
 pub(super) struct Unread {
     host: String,
     has_failed: bool,
-    /// Number of links left out by limits, without those left out on request.
+    /// The number of links skipped because of limits, excluding those skipped on request.
     skipped: u64,
     /// Number of links to unread pages, by reason.
     links: BTreeMap<&'static str, u64>,
     /// Start pages that could not be requested, and why.
     starts: Vec<String>,
-    /// Why the check was slow.
+    /// The reason why the check was slow.
     slowed: Option<String>,
 }
 
@@ -96,7 +96,7 @@ impl Unread {
     }
 }
 
-/// The reason why an existing page was not read.
+/// Returns the reason why an existing page was not read.
 fn why(result: &LinkResult, verdict: Verdict) -> Option<&'static str> {
     Some(match (result.reason.as_str(), verdict) {
         ("robots", _) => "disallowed by robots.txt",

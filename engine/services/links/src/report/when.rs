@@ -1,11 +1,11 @@
-//! Times of reports, which are nanoseconds since the epoch, in UTC.
+//! Formats report times, which are nanoseconds since the epoch, in UTC.
 
 use holdfast_api::time::Civil;
 use std::fmt;
 
 const NANOS_PER_MILLI: u64 = 1_000_000;
 
-/// Shows a time for people, to the minute: `2026-03-01 12:00 UTC`.
+/// Displays a time with minute precision: `2026-03-01 12:00 UTC`.
 pub(super) struct Minute(pub u64);
 
 impl fmt::Display for Minute {
@@ -16,7 +16,7 @@ impl fmt::Display for Minute {
     }
 }
 
-/// Shows how long something took, for people: `840 ms`, `12.4 s`, `3 min 20 s`, `2 h 5 min`.
+/// Displays a duration in human-readable form: `840 ms`, `12.4 s`, `3 min 20 s`, `2 h 5 min`.
 pub(super) struct Span(pub u64);
 
 impl fmt::Display for Span {

@@ -1,21 +1,21 @@
-//! What verdicts are called, and how bad they are.
+//! The titles, descriptions and severities of verdicts.
 
 use crate::Verdict;
 
-/// How much a verdict asks of whoever keeps the page.
+/// The severity of a verdict for the page's maintainer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Severity {
-    /// Nothing.
+    /// No action is needed.
     Fine,
-    /// It works, and could be written better.
+    /// The link works, but should be updated.
     Note,
-    /// It may be broken: somebody has to look.
+    /// The link may be broken and needs a manual check.
     Warning,
-    /// It is broken.
+    /// The link is broken.
     Error,
 }
 
-/// How much `verdict` asks of whoever keeps the page.
+/// Returns the severity of `verdict`.
 pub fn severity(verdict: Verdict) -> Severity {
     match verdict {
         Verdict::Alive | Verdict::Unverifiable => Severity::Fine,
@@ -29,7 +29,7 @@ pub fn severity(verdict: Verdict) -> Severity {
     }
 }
 
-/// What a verdict is called before people.
+/// Returns the human-readable title of a verdict.
 pub fn title(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Alive => "Alive",
@@ -46,7 +46,7 @@ pub fn title(verdict: Verdict) -> &'static str {
     }
 }
 
-/// What a verdict means, in a sentence.
+/// Returns a one-sentence description of a verdict.
 pub fn meaning(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Alive => "The link works.",

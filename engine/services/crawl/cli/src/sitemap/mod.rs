@@ -42,7 +42,7 @@ use std::{
 };
 use url::Url;
 
-/// The number of visited pages that are read at once.
+/// The number of visited pages to read per batch.
 const PAGES: usize = 1000;
 
 /// Generate a sitemap from a site, a directory, a list of URLs, a web archive or a crawl job.
@@ -96,7 +96,7 @@ fn in_file(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// The totals of a sitemap that is written.
+/// The totals of a generated sitemap.
 struct Written {
     site: String,
     urls: u64,
@@ -124,7 +124,7 @@ impl Sitemap {
         let is_file = |source: &&String| *source == "-" || exists(source.as_ref());
         let files = self.sources.iter().filter(is_file).count();
 
-        // A list or a folder states which pages exist. A crawl may have missed some.
+        // A list or a directory is authoritative about which pages exist. A crawl may have missed some.
         let is_crawl = files == 0
             || self
                 .sources
@@ -230,7 +230,7 @@ impl Sitemap {
             return Err(Stopped::Usage(format!("file `{missing}` not found")));
         }
         let write = async |crawler: &dyn LocalCrawler, job: &CrawlJob| {
-            // A part of a site must not replace its whole sitemap.
+            // A partial crawl must not replace the site's complete sitemap.
             if job.status == Status::Finished {
                 if job.waiting > 0 {
                     out.replacement.mark_unfinished();
@@ -365,7 +365,7 @@ impl Sitemap {
         Ok(self.conclude(connection, &out, &written)?)
     }
 
-    /// Checks the files, and the parts of an index that lie beside it.
+    /// Validates the files and, for an index, its parts in the same directory.
     fn check_files(&self) -> Result<(), Stopped> {
         let mut faulty = 0;
         for source in &self.sources {
@@ -392,7 +392,7 @@ impl Sitemap {
     }
 }
 
-/// Reads the results of a crawl in this process, as far as they are needed to account for published URLs.
+/// Reads the results of an in-process crawl until all published URLs are accounted for.
 async fn add_local_visits(
     crawler: &dyn LocalCrawler,
     job: &CrawlJob,
@@ -412,7 +412,8 @@ async fn add_local_visits(
     Ok(())
 }
 
-/// Prints the verdict on a file, and counts it if it has faults. Returns the names of its parts if it is an index.
+/// Validates a file, prints the result, and increments `faulty` if it is invalid. For an index, returns the names of
+/// its parts.
 fn check_file(path: &Path, faulty: &mut usize) -> io::Result<Vec<String>> {
     let (name, mut out) = (path.display(), io::stdout().lock());
     let mut bytes = read_input(path, 2 * BYTE_LIMIT as u64).map_err(in_file(path))?;
@@ -438,7 +439,7 @@ fn check_file(path: &Path, faulty: &mut usize) -> io::Result<Vec<String>> {
         .collect())
 }
 
-/// A sitemap that is filled from files. Unless its site was named, the first URL decides it.
+/// A sitemap being built from files. If no site was specified, the first URL determines it.
 struct Filling {
     site: Option<Url>,
     gzip: Gzip,
@@ -456,7 +457,7 @@ impl Filling {
             return Ok(());
         }
         if self.site.is_none() {
-            // A title may stand above the first URL.
+            // A header line may precede the first URL.
             if !url.contains(['/', '.']) || url.trim().contains(' ') && !url.contains("://") {
                 return Ok(());
             }

@@ -1,4 +1,4 @@
-//! The folder that a sitemap is written into. Its files change only when the whole new sitemap is ready.
+//! The output directory of a sitemap. Its files change only when the whole new sitemap is ready.
 
 use super::in_file;
 use holdfast_cli::os::files::{create_folder, read_input, remove_file, replace_file};
@@ -15,7 +15,7 @@ pub(super) struct Out {
     pub names: Vec<String>,
     /// Accepts any new sitemap until [`Out::protect`] is called.
     pub replacement: Replacement,
-    /// The `sitemap.xml` that was there before.
+    /// The contents of the previous `sitemap.xml`.
     earlier: String,
 }
 
@@ -72,7 +72,7 @@ impl Out {
         }
     }
 
-    /// Replaces the files that have changed, and removes the parts that the index no longer names.
+    /// Replaces the files that have changed, and removes the parts that the index no longer lists.
     pub fn publish(&self, urls: u64) -> io::Result<()> {
         self.replacement.check(urls).map_err(|incomplete| {
             io::Error::other(format!(
@@ -96,7 +96,7 @@ impl Out {
 impl Drop for Out {
     fn drop(&mut self) {
         for name in &self.names {
-            // A leftover is harmless: no index names it, and the next run replaces it.
+            // A leftover file is harmless: no index lists it, and the next run replaces it.
             let _ = remove_file(&self.staged(name));
         }
     }

@@ -1,4 +1,4 @@
-//! Finds the pages for a sitemap in folders, web archives and lists.
+//! Finds the pages for a sitemap in directories, web archives and lists.
 
 use super::{Filling, in_file};
 use crate::{Stopped, warc};
@@ -20,10 +20,10 @@ use std::{
 };
 use url::Url;
 
-/// The most bytes of an HTML file.
+/// The maximum size of an HTML file, in bytes.
 const PAGE_BYTES: u64 = 128 << 20;
 
-/// Files that name pages.
+/// The input files and directories that provide the pages.
 pub(super) struct Source {
     pub paths: Vec<PathBuf>,
     pub clean_urls: bool,
@@ -31,13 +31,13 @@ pub(super) struct Source {
     pub news: Option<String>,
 }
 
-/// The pages whose content is known, by their URLs.
+/// The pages whose content is known, keyed by URL.
 #[derive(Default)]
 struct Site {
     pages: BTreeMap<String, Facts>,
-    /// Other URLs by which links may name them.
+    /// Alternative URLs that links may use for the pages.
     aliases: BTreeMap<String, String>,
-    /// The pages that the folder's robots.txt forbids.
+    /// The pages that the directory's robots.txt disallows.
     forbidden: Vec<String>,
     /// The last status of each URL in the archives.
     statuses: BTreeMap<String, u16>,
@@ -113,7 +113,7 @@ impl Source {
     }
 
     fn folder(&self, folder: &Path, base: &Url, site: &mut Site) -> Result<(), Stopped> {
-        // Only the one at the root of a host counts.
+        // robots.txt applies only at the root of a host.
         let file = read_input(&folder.join("robots.txt"), PAGE_BYTES)
             .ok()
             .filter(|_| base.path() == "/");
@@ -148,7 +148,7 @@ impl Source {
                 .filter(|_| self.mtime)
                 .map(|seconds| UnixTime::from_nanos(seconds.saturating_mul(1_000_000_000)));
             facts.modified = facts.modified.or(time.map(rfc3339));
-            // All the ways in which servers offer the file; the first is the usual one.
+            // All URLs under which servers may serve the file; the first is the default.
             let file = canonical(&url, &[]);
             let stem = file
                 .rsplit_once('.')
@@ -175,7 +175,8 @@ impl Source {
 }
 
 impl Site {
-    /// Takes a response of an archive, in place of an earlier one. The first page decides the site, unless that is known.
+    /// Records an archived response, replacing any earlier one for its URL. If the site is not known yet, the first
+    /// page determines it.
     fn archived(&mut self, record: &Record, site: &mut Option<Url>) -> Option<()> {
         let (message, url) = (
             record.message().filter(|_| record.kind() == "response")?,

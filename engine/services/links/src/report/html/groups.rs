@@ -1,37 +1,37 @@
-//! Results that belong together because they have one target, as many as a page shows.
+//! Groups results by target, up to the limits of the HTML page.
 
 use super::super::{Change, escape};
 use crate::{LinkResult, Redirect, Verdict};
 use std::collections::BTreeMap;
 
-/// Targets of broken links that are shown, and targets of warnings.
+/// The maximum number of targets shown for broken links, and separately for warnings.
 ///
-/// They are those that were found first. Pages are read from the start page outwards, so what stands on every page,
-/// and what is near the start, is among them.
+/// The first targets found are kept. Pages are read outwards from the start page, so these include links that appear on
+/// every page or near the start.
 pub const MAX_TARGETS: usize = 1_000;
-/// Places of one target that are shown.
+/// The maximum number of locations shown per target.
 pub const MAX_PLACES: usize = 25;
-/// Places of a target that are shown before somebody asks for more.
+/// The number of locations shown per target until the list is expanded.
 const OPEN_PLACES: usize = 3;
-/// Redirects of one target that are shown.
+/// The maximum number of redirects shown per target.
 const MAX_REDIRECTS: usize = 10;
-/// Characters of a URL that are shown.
+/// The maximum number of characters shown of a URL.
 const MAX_URL: usize = 2_000;
-/// Characters of other texts that are shown.
+/// The maximum number of characters shown of other text.
 const MAX_TEXT: usize = 200;
-/// Bytes of text that are kept for all targets together; when they are used up, no more targets and places are kept.
+/// The maximum total bytes of text kept for all targets. Beyond it, no more targets or locations are kept.
 const MAX_BYTES: usize = 16 << 20;
 
-/// Targets of one kind of verdict.
+/// The targets in one category of verdicts.
 #[derive(Default)]
 pub struct Groups {
     by_target: BTreeMap<(String, Verdict), Group>,
     bytes: usize,
-    /// Links to other targets, which are not kept.
+    /// The number of links to targets that were not kept.
     pub rest: u64,
 }
 
-/// Links with one target and verdict.
+/// Links with the same target and verdict.
 pub struct Group {
     pub target: String,
     pub verdict: Verdict,
@@ -39,16 +39,16 @@ pub struct Group {
     pub detail: String,
     pub final_url: Option<String>,
     pub redirects: Vec<Redirect>,
-    /// How many they are.
+    /// The number of links.
     pub links: u64,
-    /// The first of them.
+    /// The locations of the first links.
     pub places: Vec<Place>,
-    /// Whether one of them was not broken in the job before.
+    /// Whether any of the links is newly broken since the previous run.
     pub is_new: bool,
     first: u64,
 }
 
-/// Where a link stands.
+/// The location of a link.
 pub struct Place {
     pub page: Option<String>,
     pub line: u32,
@@ -80,7 +80,7 @@ impl Groups {
         }
     }
 
-    /// The groups, those with most links first, then those found first.
+    /// Returns the groups, sorted by descending link count and then by discovery order.
     pub fn sorted(&self) -> Vec<&Group> {
         let mut groups: Vec<&Group> = self.by_target.values().collect();
         groups.sort_by_key(|group| (std::cmp::Reverse(group.links), group.first));
@@ -111,14 +111,14 @@ impl Group {
         }
     }
 
-    /// The new address of a target that has moved.
+    /// Returns the new URL of a target that has moved.
     pub fn moved_to(&self) -> Option<&str> {
         self.final_url
             .as_deref()
             .filter(|_| self.verdict == Verdict::Moved)
     }
 
-    /// One redirect of a moved page says nothing that its new address does not.
+    /// Whether to show the redirect chain. A moved page's single redirect adds nothing to its new URL.
     pub fn shows_redirects(&self) -> bool {
         self.redirects.len() > usize::from(self.verdict == Verdict::Moved)
     }
@@ -131,12 +131,12 @@ impl Group {
         &self.places[self.open_places().len()..]
     }
 
-    /// The number of places that were not kept.
+    /// Returns the number of locations that were not kept.
     pub fn omitted_places(&self) -> u64 {
         self.links - self.places.len() as u64
     }
 
-    /// The number of places that are folded or omitted.
+    /// Returns the number of locations that are collapsed or omitted.
     pub fn hidden_places(&self) -> u64 {
         self.links - self.open_places().len() as u64
     }

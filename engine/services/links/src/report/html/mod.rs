@@ -1,8 +1,8 @@
-//! One self-contained page for people: what was checked, what is broken and where, what to look at.
+//! A self-contained HTML report: a summary, the broken links with their locations, and the warnings.
 //!
-//! It asks for nothing over the network, opens from a disk, and works without scripts; a script adds the filter. The
-//! template escapes all text, which stands in text or in quoted attributes, never in a script or a style. Only
-//! `http` and `https` become links. Results are grouped by target, within the bounds of `groups`.
+//! The page makes no network requests, opens from disk, and works without scripts; a script only adds the filter. The
+//! template escapes all text and puts it only in text nodes or quoted attributes, never in a script or a style. Only
+//! `http` and `https` URLs become links. Results are grouped by target, within the limits of `groups`.
 
 mod groups;
 
@@ -18,7 +18,7 @@ use std::fmt::Display;
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 
-/// What the page will show.
+/// The data for the page template.
 #[derive(Template)]
 #[template(path = "report.html")]
 pub(super) struct Html {
@@ -80,13 +80,13 @@ impl Writer for Html {
     }
 }
 
-/// HTML has no place for control characters and noncharacters (section 13.2.3.5 of the standard).
+/// Whether HTML forbids the character: controls and noncharacters (section 13.2.3.5 of the standard).
 fn is_forbidden(c: char) -> bool {
     let is_noncharacter = matches!(c, '\u{fdd0}'..='\u{fdef}') || u32::from(c) & 0xfffe == 0xfffe;
     is_noncharacter || (c.is_control() && !matches!(c, '\n' | '\t'))
 }
 
-/// A number with its thousands apart.
+/// Formats a number with thousands separators.
 fn count(number: impl Display) -> String {
     let mut digits = number.to_string();
     for end in (1..digits.len()).rev().skip(2).step_by(3) {
