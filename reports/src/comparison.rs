@@ -1,10 +1,10 @@
-//! The figures of a comparison of ways to search: groups of questions, bins, distributions and tables.
+//! Statistics for a comparison of search strategies: groups of searches, bins, distributions and tables.
 
 use crate::table::{Align, Table, grouped, three_digits};
 use holdfast_record::comparison::{Comparison, Figures, Way};
 use std::collections::BTreeMap;
 
-/// A group of questions, by the number of copies that match them.
+/// A group of searches, by the number of matching copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Words {
     All,
@@ -16,7 +16,7 @@ impl Words {
     /// The groups in the order of the tables.
     pub(crate) const EACH: [Words; 3] = [Words::All, Words::Rare, Words::Common];
 
-    /// Sums up a way's answers to the questions of this group.
+    /// Aggregates a strategy's outcomes over the searches in this group.
     pub(crate) fn figures(self, comparison: &Comparison, way: &Way) -> Figures {
         comparison.figures(way, |copies| match self {
             Words::All => true,
@@ -25,13 +25,13 @@ impl Words {
         })
     }
 
-    /// The figures of flooding, which is the first way.
+    /// Returns the statistics of flooding, which is the first strategy.
     pub(crate) fn flooded(self, comparison: &Comparison) -> Figures {
         let flooding = comparison.ways.first();
         flooding.map_or_else(Figures::default, |way| self.figures(comparison, way))
     }
 
-    /// Names the group and counts its questions.
+    /// Returns the group's name with its number of searches.
     pub(crate) fn title(self, comparison: &Comparison) -> String {
         let wanted = comparison.wanted;
         let name = match self {
@@ -46,7 +46,7 @@ impl Words {
     }
 }
 
-/// One figure that tables and pictures show for each way.
+/// A metric that tables and charts show for each strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Measure {
     Messages,
@@ -58,7 +58,8 @@ pub(crate) enum Measure {
 }
 
 impl Measure {
-    /// The value in messages, hops, seconds or percent. A way that found nothing has no hops and no times.
+    /// Returns the value in messages, hops, seconds or percent. A strategy that found nothing has no hop count or
+    /// times.
     pub(crate) fn value(self, figures: &Figures) -> Option<f64> {
         let has_results = figures.found > 0.0;
         match self {
@@ -72,7 +73,7 @@ impl Measure {
         }
     }
 
-    /// The value with its unit, or a dash.
+    /// Formats the value with its unit, or a dash if there is none.
     pub(crate) fn text(self, figures: &Figures) -> String {
         match (self, self.value(figures)) {
             (_, None) => "-".to_owned(),
@@ -84,7 +85,7 @@ impl Measure {
     }
 }
 
-/// Writes a mean number of messages.
+/// Formats a mean number of messages.
 pub(crate) fn count(mean: f64) -> String {
     match mean {
         ..100.0 => three_digits(mean),
@@ -92,7 +93,7 @@ pub(crate) fn count(mean: f64) -> String {
     }
 }
 
-/// Writes a percentage. A share below the whole never rounds up to it.
+/// Formats a percentage. A value below 100 is never rounded up to 100.
 fn percent(value: f64) -> String {
     match value {
         ..10.0 => format!("{value:.2} %"),
@@ -101,7 +102,7 @@ fn percent(value: f64) -> String {
     }
 }
 
-/// The columns of a table of figures, after the way's name.
+/// The columns of a results table, after the strategy's name.
 pub(crate) const COLUMNS: [&str; 8] = [
     "messages",
     "of flooding",
@@ -113,7 +114,7 @@ pub(crate) const COLUMNS: [&str; 8] = [
     "satisfied",
 ];
 
-/// A way's cells under [`COLUMNS`].
+/// Returns a strategy's cells for [`COLUMNS`].
 pub(crate) fn cells(comparison: &Comparison, way: &Way, words: Words) -> [String; 8] {
     let (figures, flooded) = (words.figures(comparison, way), words.flooded(comparison));
     let share = (flooded.messages > 0.0).then(|| figures.messages / flooded.messages * 100.0);
@@ -130,7 +131,7 @@ pub(crate) fn cells(comparison: &Comparison, way: &Way, words: Words) -> [String
     ]
 }
 
-/// The lower edge of the bin that holds a number of copies. The edges are 1, 2, 5, 10, 20, 50 and so on.
+/// Returns the lower edge of the bin for a number of copies. The edges are 1, 2, 5, 10, 20, 50 and so on.
 fn bin(copies: u32) -> u32 {
     let decade = 10u32.pow(copies.max(1).ilog10());
     match copies / decade {
@@ -140,7 +141,7 @@ fn bin(copies: u32) -> u32 {
     }
 }
 
-/// For each bin of questions, the geometric mean of their copies and the way's mean messages.
+/// Returns, for each bin of searches, the geometric mean of their copies and the strategy's mean message count.
 pub(crate) fn messages_by_copies(comparison: &Comparison, way: &Way) -> Vec<(f64, f64)> {
     let mut bins: BTreeMap<u32, Vec<f64>> = BTreeMap::new();
     for (copies, _) in answered(comparison, way) {
@@ -155,7 +156,8 @@ pub(crate) fn messages_by_copies(comparison: &Comparison, way: &Way) -> Vec<(f64
     bins.iter().map(point).collect()
 }
 
-/// For each time in seconds, the percentage of questions that have a result by then. Questions without one count too.
+/// Returns the cumulative percentage of searches with a result, by time in seconds. The total includes searches without
+/// a result.
 pub(crate) fn first_results(comparison: &Comparison, way: &Way) -> Vec<(f64, f64)> {
     let questions = answered(comparison, way).count() as f64;
     let mut times: Vec<u32> = answered(comparison, way).filter_map(|(_, ms)| ms).collect();
@@ -168,7 +170,7 @@ pub(crate) fn first_results(comparison: &Comparison, way: &Way) -> Vec<(f64, f64
     steps.collect()
 }
 
-/// The copies and the way's time to the first result, for each question that flooding answers.
+/// Returns the copies and the strategy's time to the first result, for each search for which flooding finds a result.
 fn answered<'a>(
     comparison: &'a Comparison,
     way: &'a Way,
@@ -179,7 +181,7 @@ fn answered<'a>(
         .map(|((copies, answer), _)| (*copies, answer.first_ms))
 }
 
-/// The comparison as text for a terminal: a table for each group of questions, and the maintenance.
+/// Formats the comparison for a terminal: a table for each group of searches, and one for maintenance traffic.
 pub fn text(comparison: &Comparison) -> String {
     let mut out = format!(
         "seed {}: {} nodes, {} of them ultrapeers; flooding answers {} of {} searches, and only those are counted\n",
@@ -217,7 +219,8 @@ pub(crate) mod tests {
     use super::*;
     use holdfast_record::comparison::Answer;
 
-    /// Two ways and five questions. Flooding misses the second question, and the other way misses the first.
+    /// Returns two strategies and five searches. Flooding misses the second search, and the other strategy misses the
+    /// first.
     pub(crate) fn example() -> Comparison {
         let answer = |(queries, results, ms): (u32, u32, u32)| Answer {
             queries,

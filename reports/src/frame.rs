@@ -1,9 +1,10 @@
-//! Records as a table of columns: a Parquet file, or a frame of polars.
+//! Records in columnar form: a Parquet file or a polars data frame.
 //!
-//! One row a seed. Kinds of faults and names of marks are columns of their own, `fault.<kind>` and `mark.<name>`; a mark
-//! that a lane does not declare is null there, one that it declares and did not reach is 0.
+//! There is one row per seed. Each fault kind and mark has its own column, `fault.<kind>` or `mark.<name>`. A mark is
+//! null if the lane does not declare it, and 0 if it is declared but was not reached.
 //!
-//! Polars takes longer to compile than everything else here together, so it is a feature, and writing does without it.
+//! Polars takes longer to compile than everything else here combined, so it is behind a feature, and writing does not
+//! need it.
 
 use crate::ReportError;
 use holdfast_record::SeedRecord;
@@ -27,14 +28,14 @@ pub const SCENARIO: &str = "scenario";
 pub const LANE: &str = "lane";
 /// The column of the seed.
 pub const SEED: &str = "seed";
-/// The column of the broken property; null where none broke.
+/// The column of the violated property, which is null if there was no violation.
 pub const PROPERTY: &str = "failure_property";
-/// What the columns of fault kinds begin with.
+/// The prefix of the fault kind columns.
 pub const FAULT_PREFIX: &str = "fault.";
-/// What the columns of marks begin with.
+/// The prefix of the mark columns.
 pub const MARK_PREFIX: &str = "mark.";
 
-/// The cells of a column, one a row.
+/// The cells of a column, one per row.
 enum Cells {
     Text(Vec<Option<String>>),
     Numbers(Vec<Option<u64>>),
@@ -43,7 +44,7 @@ enum Cells {
 /// A column with its name.
 type Named = (String, Cells);
 
-/// One row a record, in the order given.
+/// Builds the columns, with one row per record in the given order.
 fn columns(records: &[SeedRecord]) -> Vec<Named> {
     let mut columns = vec![
         text(SCENARIO, records, |r| Some(r.scenario.clone())),
@@ -71,7 +72,7 @@ fn columns(records: &[SeedRecord]) -> Vec<Named> {
     ];
     for kind in names(records, |r| &r.faults) {
         let column = format!("{FAULT_PREFIX}{kind}");
-        // A kind that a seed never drew is a kind that happened no times.
+        // A fault kind that a seed never selected has the count 0.
         columns.push(number(&column, records, |r| {
             Some(r.faults.get(&kind).copied().unwrap_or(0))
         }));
@@ -104,7 +105,7 @@ fn text<T>(name: &str, rows: &[T], value: impl Fn(&T) -> Option<String>) -> Name
     (name.into(), Cells::Text(rows.iter().map(value).collect()))
 }
 
-/// Writes the records to `path` as Parquet, replacing what was there. Returns the file's size in bytes.
+/// Writes the records to `path` as Parquet, replacing any existing file. Returns the file's size in bytes.
 pub fn write_parquet(records: &[SeedRecord], path: &Path) -> Result<u64, ReportError> {
     let columns = columns(records);
     let fields = columns.iter().map(field).collect::<Result<_, _>>()?;
@@ -123,7 +124,7 @@ pub fn write_parquet(records: &[SeedRecord], path: &Path) -> Result<u64, ReportE
                 writer.write_batch(&texts, Some(&presence(cells)), None)?;
             }
             Cells::Numbers(cells) => {
-                // The type's logical type says that the bits are those of a number without a sign.
+                // The logical type marks these bits as an unsigned integer.
                 let numbers = cells.iter().flatten().map(|number| number.cast_signed());
                 let numbers: Vec<i64> = numbers.collect();
                 let writer = column.typed::<Int64Type>();
@@ -149,7 +150,7 @@ fn field((name, cells): &Named) -> Result<Arc<Type>, ReportError> {
     Ok(Arc::new(field))
 }
 
-/// Parquet's definition levels of a column without nesting: 1 where there is a value, 0 where it is null.
+/// Returns Parquet's definition levels for a flat column: 1 for a value, 0 for null.
 fn presence<T>(cells: &[Option<T>]) -> Vec<i16> {
     cells.iter().map(|cell| cell.is_some().into()).collect()
 }
@@ -160,12 +161,13 @@ mod frames {
     use super::{columns, number, text};
     use polars::prelude::{Column, DataFrame, ParquetReader, SerReader};
 
-    /// One row a record, in the order given.
+    /// Builds a data frame with one row per record, in the given order.
     pub fn wide(records: &[SeedRecord]) -> Result<DataFrame, ReportError> {
         frame(records.len(), columns(records))
     }
 
-    /// One row a record and name: the columns `scenario`, `lane`, `name`, `count` and `hit` (1 where `count` is not 0).
+    /// Builds a data frame with one row per record and name, and the columns `scenario`, `lane`, `name`, `count` and
+    /// `hit` (1 if `count` is not 0).
     pub fn long(
         records: &[SeedRecord],
         counts: impl Fn(&SeedRecord) -> &BTreeMap<String, u64>,

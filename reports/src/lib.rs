@@ -1,8 +1,8 @@
-//! What a run leaves behind: tables for the terminal, Parquet for whoever asks later, and one HTML page for a seed.
+//! Reports for a run: tables for the terminal, Parquet for later analysis, and an HTML page per seed.
 //!
-//! It reads the records and timelines of `holdfast-record` and knows nothing of engines or simulators: it runs nothing
-//! and decides nothing, least of all whether a run passed. The types that matter are [`Summary`], which
-//! [`aggregate`](summary::aggregate) makes of many records, and [`Page`](html::Page), which shows one of them.
+//! This crate reads the records and timelines of `holdfast-record` and is independent of the engine and the simulators.
+//! It runs nothing and does not decide whether a run passed. The main types are [`Summary`], which
+//! [`aggregate`](summary::aggregate) builds from many records, and [`Page`](html::Page), which shows one record.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -19,14 +19,14 @@ pub mod table;
 
 pub use summary::Summary;
 
-/// Why a report could not be made.
+/// An error producing a report.
 #[derive(Debug, thiserror::Error)]
 pub enum ReportError {
-    /// The table library refused.
+    /// A polars operation failed.
     #[cfg(feature = "polars")]
     #[error("cannot aggregate the records: {0}")]
     Frame(#[from] polars::error::PolarsError),
-    /// The records do not fit into a Parquet file.
+    /// The records could not be written as Parquet.
     #[cfg(feature = "parquet")]
     #[error("cannot write the records as Parquet: {0}")]
     Parquet(#[from] parquet::errors::ParquetError),

@@ -1,16 +1,16 @@
-//! Describes a simulated run in sentences.
+//! Describes a simulated run in prose.
 
 use holdfast_record::{Timeline, TimelineEvent, worker::TurnInfo};
 
-/// The most lines of a description, which ends with the first broken property. Of a longer one the last lines stay, since they
-/// lead to it.
+/// The maximum number of lines in a description, which ends at the first violation. A longer one keeps its last lines,
+/// because they lead to the violation.
 pub const SENTENCES: usize = 40;
-/// The longest description of a broken property, in characters. The page has all of it.
+/// The maximum length of a violation's message, in characters. The page shows the full message.
 const LONGEST: usize = 300;
-/// The delay from which a message counts as late, in nanoseconds.
+/// The delay at which a message is considered late, in nanoseconds.
 const LATE_NS: u64 = 50_000_000;
 
-/// The beginnings of the notes that belong to a story.
+/// The prefixes of the notes that are included in a description.
 const NOTES: [&str; 7] = [
     "the power cut",
     HANDOVER,
@@ -22,10 +22,10 @@ const NOTES: [&str; 7] = [
 ];
 const HANDOVER: &str = "hands leadership";
 const ORDERED: &str = "was told to campaign";
-/// How many lines stay of a row of changes of the leader.
+/// The number of lines kept from a series of consecutive leader changes.
 const LEADER_LINES: usize = 6;
 
-/// The beginning of the note at a run's turning point.
+/// The prefix of the note at a run's turning point.
 const TURN: &str = "point of no return";
 
 /// Creates the event that marks a run's turning point.
@@ -47,7 +47,7 @@ pub fn turning(turn: &TurnInfo) -> TimelineEvent {
     }
 }
 
-/// Describes a run: one line for each fault, new leader, operation and broken property, with its time.
+/// Describes a run: one timestamped line for each fault, new leader, operation and violation.
 pub fn story(timeline: &Timeline) -> Vec<String> {
     told(timeline, |event| {
         !matches!(event, TimelineEvent::Message { .. })
@@ -70,7 +70,7 @@ fn told(timeline: &Timeline, is_told: impl Fn(&TimelineEvent) -> bool) -> Vec<St
             continue;
         };
         let is_message = matches!(event, TimelineEvent::Message { .. });
-        // What comes late is told when it comes.
+        // A late message is listed at its arrival time.
         let at = match event {
             TimelineEvent::Message {
                 at,
@@ -94,7 +94,7 @@ fn told(timeline: &Timeline, is_told: impl Fn(&TimelineEvent) -> bool) -> Vec<St
         })
         .collect();
     let more = told.len().saturating_sub(SENTENCES);
-    // Of what is too much the first messages go first.
+    // If there are too many lines, drop the earliest messages first.
     for only_messages in [true, false] {
         let mut left = told.len().saturating_sub(SENTENCES);
         told.retain(|(is_message, _)| {
@@ -110,7 +110,7 @@ fn told(timeline: &Timeline, is_told: impl Fn(&TimelineEvent) -> bool) -> Vec<St
     told
 }
 
-/// Keeps only the last lines of a long row of changes of the leader.
+/// Keeps only the last lines of a long series of leader changes.
 fn fold_leaders(lines: &[(u64, bool, String)]) -> Vec<(u64, bool, String)> {
     let is_change = |line: &str| {
         [" becomes leader (term", HANDOVER, ORDERED]
@@ -130,7 +130,7 @@ fn fold_leaders(lines: &[(u64, bool, String)]) -> Vec<(u64, bool, String)> {
     folded
 }
 
-/// Describes one event. Returns `None` for details, which the page draws.
+/// Describes one event. Returns `None` for minor events, which only the page shows.
 fn sentence(event: &TimelineEvent, timeline: &Timeline) -> Option<String> {
     let name = |lane: u32| match timeline.lanes.get(lane as usize) {
         Some(name) => name.clone(),
@@ -202,7 +202,7 @@ fn sentence(event: &TimelineEvent, timeline: &Timeline) -> Option<String> {
     })
 }
 
-/// Describes a fault, its targets and its length in seconds.
+/// Describes a fault, its targets and its duration in seconds.
 fn happens(fault: &str, detail: &str, lasts: Option<f64>) -> String {
     let lasts = lasts
         .map(|lasts| format!(" for {lasts:.3} s"))

@@ -1,4 +1,4 @@
-//! Many records in a few rows: what ran, what was reached, what broke.
+//! Aggregates records into summary rows: what ran, the marks reached, and the violations.
 
 use crate::ReportError;
 use crate::table::{Align, Table, grouped, short, three_digits, wrapped};
@@ -7,40 +7,40 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// How wide a terminal the tables are made for, in characters.
+/// The terminal width that the tables are designed for, in characters.
 pub const WIDTH: usize = 120;
 
-/// A run in numbers. Rows are in order of scenario, lane and name.
+/// The statistics of a run. Rows are sorted by scenario, lane and name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
-    /// One row a scenario and lane.
+    /// One row per scenario and lane.
     pub lanes: Vec<LaneSummary>,
-    /// One row a scenario, lane and mark.
+    /// One row per scenario, lane and mark.
     pub marks: Vec<MarkSummary>,
-    /// One row a scenario, lane and property that broke.
+    /// One row per scenario, lane and violated property.
     pub failures: Vec<FailureSummary>,
 }
 
-/// What one scenario did in one lane.
+/// The statistics of one scenario in one lane.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LaneSummary {
     /// The scenario.
     pub scenario: String,
     /// The lane.
     pub lane: Lane,
-    /// How many seeds ran.
+    /// The number of seeds run.
     pub seeds: u64,
-    /// Simulated time of all seeds, hours.
+    /// The total simulated time of all seeds, in hours.
     pub simulated_hours: f64,
-    /// Answered client operations.
+    /// Client operations that received a response.
     pub operations: u64,
     /// Client operations whose outcome stayed unknown.
     pub unknown: u64,
     /// Messages handled.
     pub messages: u64,
-    /// Faults that took effect, by kind; kinds that never did are left out.
+    /// Faults that took effect, by kind. Kinds with a count of 0 are omitted.
     pub faults: BTreeMap<String, u64>,
-    /// Seeds in which a property broke.
+    /// The number of seeds with a violation.
     pub failures: u64,
     /// Simulated seconds per CPU second.
     pub speedup: f64,
@@ -50,7 +50,7 @@ pub struct LaneSummary {
     pub cpu_ms_per_seed: f64,
 }
 
-/// How often a mark was reached.
+/// The hit statistics of a mark.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MarkSummary {
     /// The scenario.
@@ -59,15 +59,15 @@ pub struct MarkSummary {
     pub lane: Lane,
     /// The mark's name.
     pub mark: String,
-    /// How often it was reached, over all seeds.
+    /// The total hit count over all seeds.
     pub count: u64,
-    /// How many seeds reached it.
+    /// The number of seeds that reached it.
     pub seeds: u64,
-    /// How many seeds declared it.
+    /// The number of seeds that declared it.
     pub of_seeds: u64,
 }
 
-/// How often a property broke.
+/// The violation statistics of a property.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureSummary {
     /// The scenario.
@@ -76,22 +76,22 @@ pub struct FailureSummary {
     pub lane: Lane,
     /// The property.
     pub property: String,
-    /// In how many seeds it broke.
+    /// The number of seeds that violated it.
     pub seeds: u64,
-    /// The lowest of them.
+    /// The lowest such seed.
     pub first_seed: u64,
-    /// What was seen in that one.
+    /// The failure message of that seed.
     pub message: String,
 }
 
 impl Summary {
-    /// The marks that no seed reached.
+    /// Returns the marks that no seed reached.
     pub fn unreached(&self) -> impl Iterator<Item = &MarkSummary> {
         self.marks.iter().filter(|mark| mark.count == 0)
     }
 }
 
-/// Adds up records. Those of several scenarios and lanes may be mixed, in any order; the same seed twice counts twice.
+/// Aggregates records of any scenarios and lanes, in any order. A duplicate seed is counted twice.
 pub fn aggregate(records: &[SeedRecord]) -> Result<Summary, ReportError> {
     let mut places: BTreeMap<(&str, Lane), Vec<&SeedRecord>> = BTreeMap::new();
     for record in records {
@@ -295,7 +295,7 @@ impl Summary {
     }
 }
 
-/// The first line of a message, cut where a table would grow too wide.
+/// Returns the first line of a message, truncated to fit a table.
 fn first_line(message: &str) -> String {
     const LONGEST: usize = 60;
     let line = message.lines().next().unwrap_or("");

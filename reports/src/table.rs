@@ -1,13 +1,13 @@
-//! Plain text tables: columns aligned, numbers grouped, nothing drawn that the eye does not need.
+//! Minimal plain-text tables with aligned columns and grouped digits.
 
 use std::fmt;
 
-/// Which way a column leans.
+/// The alignment of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Align {
-    /// Text.
+    /// Left-aligned, for text.
     Left,
-    /// Numbers.
+    /// Right-aligned, for numbers.
     Right,
 }
 
@@ -19,7 +19,7 @@ pub struct Table {
 }
 
 impl Table {
-    /// An empty table with these columns.
+    /// Creates an empty table with these columns.
     pub fn new(header: &[(&str, Align)]) -> Self {
         Table {
             header: header.iter().map(|(h, a)| (h.to_string(), *a)).collect(),
@@ -37,7 +37,7 @@ impl Table {
         self.rows.push(cells);
     }
 
-    /// Whether no row was added.
+    /// Returns whether the table has no rows.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
@@ -84,7 +84,7 @@ impl fmt::Display for Table {
     }
 }
 
-/// An integer with its thousands apart: `1,234,567`.
+/// Formats an integer with thousands separators: `1,234,567`.
 pub fn grouped(n: u64) -> String {
     let digits = n.to_string();
     let mut out = String::with_capacity(digits.len() + digits.len() / 3);
@@ -97,7 +97,7 @@ pub fn grouped(n: u64) -> String {
     out
 }
 
-/// A large number in three significant digits: `951`, `12.3 k`, `9.12 M`, `1.20 G`.
+/// Formats a large number with three significant digits: `951`, `12.3 k`, `9.12 M`, `1.20 G`.
 pub fn short(n: f64) -> String {
     let (value, unit) = match n {
         n if n < 999.5 => return three_digits(n),
@@ -108,7 +108,7 @@ pub fn short(n: f64) -> String {
     format!("{} {unit}", three_digits(value))
 }
 
-/// A small number in three significant digits: `0.0123`, `1.23`, `12.3`, `123`.
+/// Formats a small number with three significant digits: `0.0123`, `1.23`, `12.3`, `123`.
 pub fn three_digits(n: f64) -> String {
     match n {
         0.0 => "0".to_string(),
@@ -120,7 +120,7 @@ pub fn three_digits(n: f64) -> String {
     }
 }
 
-/// Breaks `items` into lines of at most `width` characters that hang under `label`.
+/// Wraps `items` into lines of at most `width` characters, with a hanging indent after `label`.
 pub fn wrapped(label: &str, items: &[String], width: usize) -> String {
     let indent = label.chars().count() + 2;
     let mut out = format!("{label}  ");

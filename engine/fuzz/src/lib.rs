@@ -1,6 +1,6 @@
 //! Fuzz targets for `cargo xtask fuzz`: each parses arbitrary bytes and uses the result as a service would. None may panic.
 //!
-//! `fixtures/fuzz/parsers/NAME` holds a target's seed inputs and those that once crashed it. The DHT has its own package.
+//! `fixtures/fuzz/parsers/NAME` holds a target's seed corpus and past crashing inputs. The DHT has its own package.
 
 mod files;
 mod queries;

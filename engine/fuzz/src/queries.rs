@@ -44,7 +44,7 @@ pub fn lucene(input: &[u8]) -> Option<()> {
     strict.map(drop)
 }
 
-/// A database in which every name is the same table, with extreme values and a row of nulls.
+/// A database in which every name resolves to the same table, with extreme values and a row of nulls.
 struct Database;
 
 static TABLE: LazyLock<Table> = LazyLock::new(|| {
@@ -109,7 +109,8 @@ pub fn sql(input: &[u8]) -> Option<()> {
     Some(())
 }
 
-/// Runs a query and prints its first rows. It is cancelled after a few batches, since a valid query may be endless.
+/// Runs a query and formats its first rows. It is cancelled after a few batches, because a valid query may never
+/// finish.
 fn run(query: holdfast_sql::Query) -> Result<(), Error> {
     let steps = Cell::new(0);
     let mut context = Context {

@@ -1,4 +1,4 @@
-//! Messages of clients and peers.
+//! Wire messages from clients and peers.
 
 use holdfast_crdt::{Document, Marks, Reader, StateVector, Wins};
 use holdfast_etcd::{Json, Message, Method, messages};
@@ -14,7 +14,7 @@ use holdfast_ledger::{
 };
 use std::ops::ControlFlow;
 
-/// The input is a request of the JSON gateway, or a protobuf message.
+/// Treats the input as a JSON gateway request or a protobuf message.
 pub fn etcd(input: &[u8]) -> Option<()> {
     fn decode<M: Message + Json + Default>(input: &[u8]) -> Option<()> {
         let message = M::decode(input).ok()?;
@@ -34,7 +34,7 @@ pub fn etcd(input: &[u8]) -> Option<()> {
     decode::<messages::TxnRequest>(input)
 }
 
-/// The input is a handshake, or a stream of messages.
+/// Treats the input as a handshake or a stream of messages.
 pub fn gnutella(input: &[u8]) -> Option<()> {
     if let Ok(Some((head, _))) = Head::parse(input) {
         head.addresses("X-Try-Ultrapeers").count();
@@ -73,7 +73,7 @@ fn gnutella_payload(payload: &[u8]) {
     }
 }
 
-/// The input is a gRPC request, or a REST body whose JSON ends at the first line break.
+/// Treats the input as a gRPC request, or a REST body whose JSON ends at the first line break.
 pub fn inference(input: &[u8]) -> Option<()> {
     if let Ok(message) = grpc::ModelInferRequest::decode(input) {
         let _ = grpc::read_request(message);
@@ -89,7 +89,7 @@ pub fn inference(input: &[u8]) -> Option<()> {
     Some(())
 }
 
-/// The input is a series of requests: an operation byte, a count byte, and that many records of 128 bytes.
+/// Treats the input as a series of requests: an operation byte, a count byte, and that many 128-byte records.
 pub fn tigerbeetle(mut input: &[u8]) -> Option<()> {
     let mut ledger = Ledger::new(Memory::default());
     let mut clock = 0;
@@ -122,7 +122,7 @@ pub fn tigerbeetle(mut input: &[u8]) -> Option<()> {
     Some(())
 }
 
-/// The input is a series of updates, each with its length before it.
+/// Treats the input as a series of length-prefixed updates.
 pub fn yjs(input: &[u8]) -> Option<()> {
     let mut reader = Reader(input);
     let mut document = Document::default();

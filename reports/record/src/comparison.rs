@@ -1,11 +1,11 @@
-//! A comparison of ways to search one overlay: the same nodes, files and questions for each way.
+//! A comparison of search strategies on one overlay, with the same nodes, files and searches for each.
 
 use serde::{Deserialize, Serialize};
 
-/// The results of all ways.
+/// The results of all strategies.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Comparison {
-    /// The seed of the overlay and its questions.
+    /// The seed of the overlay and its searches.
     pub seed: u64,
     /// The number of nodes, ultrapeers included.
     pub nodes: u32,
@@ -13,39 +13,39 @@ pub struct Comparison {
     pub ultrapeers: u32,
     /// The number of connections.
     pub links: u64,
-    /// The number of shared files; each copy counts.
+    /// The number of shared files, counting every copy.
     pub files: u64,
     /// The number of results that satisfy a requester.
     pub wanted: u32,
-    /// For each question, the number of copies that match it. A question is rare if that is less than `wanted`.
+    /// For each search, the number of matching copies. A search is rare if that is less than `wanted`.
     pub matches: Vec<u32>,
-    /// The ways. The first is flooding, by which the others are judged.
+    /// The strategies. The first is flooding, which is the baseline.
     pub ways: Vec<Way>,
 }
 
-/// One way to search.
+/// A search strategy.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Way {
     /// A short name, such as `flooding`.
     pub name: String,
-    /// One or two sentences that explain it.
+    /// A description in one or two sentences.
     pub about: String,
-    /// The messages that one node sends in an hour to keep the way's index fresh.
+    /// The messages per node and hour that maintain the strategy's index.
     pub upkeep: f64,
-    /// One for each question, in the order of [`Comparison::matches`].
+    /// The outcome of each search, in the order of [`Comparison::matches`].
     pub answers: Vec<Answer>,
 }
 
-/// The cost and the yield of one question.
+/// The cost and results of one search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
-    /// The messages that carried the question.
+    /// The number of query messages.
     pub queries: u32,
-    /// The messages that carried answers. Each hop counts.
+    /// The number of reply messages, counting every hop.
     pub replies: u32,
-    /// The copies that the requester learned of.
+    /// The number of copies that the requester found.
     pub results: u32,
-    /// The hops of the first result, if there was one.
+    /// The hop count of the first result, if any.
     pub hops: Option<u32>,
     /// The time until the first result, in milliseconds.
     pub first_ms: Option<u32>,
@@ -53,20 +53,20 @@ pub struct Answer {
     pub enough_ms: Option<u32>,
 }
 
-/// The sum of a way's answers to some of the questions.
+/// Aggregate statistics of one strategy over a subset of the searches.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Figures {
-    /// The number of these questions that flooding answers. The other figures are of those alone.
+    /// The number of searches in the subset for which flooding finds a result. The other fields cover only those.
     pub questions: usize,
     /// The mean number of messages, queries and replies together.
     pub messages: f64,
     /// The mean number of queries.
     pub queries: f64,
-    /// The share of questions that got the wanted number of results, or all copies that there are.
+    /// The fraction of searches that got the wanted number of results, or all existing copies.
     pub satisfied: f64,
-    /// The mean share of a question's copies that was found.
+    /// The mean fraction of matching copies found.
     pub found: f64,
-    /// The mean hops of the first result.
+    /// The mean hop count of the first result.
     pub hops: f64,
     /// The median time until the first result, in milliseconds.
     pub first_ms: u32,
@@ -75,7 +75,7 @@ pub struct Figures {
 }
 
 impl Comparison {
-    /// Sums up a way's answers to the questions whose number of copies `is_counted` accepts.
+    /// Aggregates a strategy's outcomes over the searches whose number of copies `is_counted` accepts.
     pub fn figures(&self, way: &Way, is_counted: impl Fn(u32) -> bool) -> Figures {
         let flooded = self.ways.first().map_or(&[][..], |first| &first.answers);
         let all = self.matches.iter().zip(&way.answers).zip(flooded);

@@ -1,7 +1,7 @@
-//! What one simulated run leaves behind.
+//! The records produced by a simulated run.
 //!
-//! Written by whatever executes seeds, read by `holdfast-reports`. A crate of its own so that the one does not link
-//! the other's polars, and so that editing a protocol does not rebuild the reports. On the wire: one JSON object a line.
+//! Seed runners write them and `holdfast-reports` reads them. This is a separate crate so that runners do not link
+//! polars, and editing a protocol does not rebuild the reports. The wire format is one JSON object per line.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ pub mod worker;
 
 pub use portrait::{Moment, Portrait, PortraitNode, Walk, WalkStep};
 
-/// Which simulator ran.
+/// The simulator that ran a seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Lane {
@@ -49,50 +49,52 @@ impl std::fmt::Display for Lane {
 pub struct SeedRecord {
     /// The scenario's name, as on the command line.
     pub scenario: String,
-    /// Where it ran.
+    /// The lane in which it ran.
     pub lane: Lane,
     /// The seed.
     pub seed: u64,
-    /// How many nodes the world had.
+    /// The number of simulated nodes.
     pub nodes: u32,
-    /// Simulated time, nanoseconds.
+    /// The simulated time, in nanoseconds.
     pub simulated_ns: u64,
-    /// CPU time (user and system) that the run took, nanoseconds.
+    /// The CPU time (user and system) of the run, in nanoseconds.
     pub cpu_ns: u64,
     /// Messages handled by nodes (fast lane: protocol messages; full lane: segments and datagrams delivered).
     pub messages: u64,
-    /// Client operations that were answered.
+    /// Client operations that received a response.
     pub operations: u64,
     /// Client operations whose outcome the client never learned.
     pub unknown: u64,
     /// Faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
-    /// How often each `sometimes!` mark was reached; a mark that was declared and not reached is there with 0.
+    /// The hit count of each `sometimes!` mark. A declared mark that was not reached has the count 0.
     pub marks: BTreeMap<String, u64>,
-    /// The abstract states that the run reached, each with the first time in nanoseconds. Empty where a lane names none.
+    /// The abstract states that the run reached, each with the time of its first visit in nanoseconds. Empty if the
+    /// lane defines none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub states: BTreeMap<u32, u64>,
-    /// The chained 64-bit hash of everything that happened, in hexadecimal.
+    /// The chained 64-bit hash of all events, in hexadecimal.
     pub trace_hash: String,
-    /// The first property that broke.
+    /// The first property violation.
     pub failure: Option<Failure>,
 }
 
-/// A property that broke.
+/// A property violation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Failure {
     /// The property's name, e.g. `linearizability`.
     pub property: String,
-    /// What was seen, for a person.
+    /// A human-readable description of the violation.
     pub message: String,
-    /// When, in simulated nanoseconds.
+    /// The simulated time, in nanoseconds.
     pub at_ns: u64,
-    /// On which node, when one can be named.
+    /// The affected node, if known.
     pub node: Option<u32>,
 }
 
 impl Failure {
-    /// Whether both are the same bug, as far as that can be told: the same property, and the same place of a panic.
+    /// Returns whether two failures appear to be the same bug: the same property and, for a panic, the same source
+    /// location.
     pub fn is_like(&self, other: &Failure) -> bool {
         let place = |failure: &Failure| {
             let words = failure.message.split_whitespace();
@@ -104,37 +106,38 @@ impl Failure {
     }
 }
 
-/// Everything that one run's page shows, in order of time.
+/// The contents of one run's page, in time order.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Timeline {
     /// Names of the lanes: nodes first, then clients.
     pub lanes: Vec<String>,
-    /// What happened.
+    /// The events.
     pub events: Vec<TimelineEvent>,
-    /// Events that were left out because the timeline was full.
+    /// The number of events dropped because the timeline was full.
     pub dropped: u64,
-    /// The fault plan as JSON, for `--replay`; empty where a seed is all there is.
+    /// The fault plan as JSON, for `--replay`. Empty if the run is defined only by its seed.
     pub plan: String,
-    /// The overlay, where there are too many nodes for lanes.
+    /// A summary of the overlay, if there are too many nodes to draw as lanes.
     #[serde(default)]
     pub portrait: Option<Portrait>,
-    /// The calls that clients made, where a plan can say which ones they make.
+    /// The client calls, if a plan can specify them.
     #[serde(default)]
     pub calls: Vec<PlannedCall>,
-    /// A table of the nodes at the end of the run, with the headings in its first row. Empty where a lane cannot look into nodes.
+    /// A table of the nodes' state at the end of the run, with headings in the first row. Empty if the lane cannot
+    /// inspect nodes.
     #[serde(default)]
     pub nodes: Vec<Vec<String>>,
 }
 
-/// A call of a client, named by its number among those that the seed draws for that client.
+/// A client call, identified by its index among the calls that the seed generates for that client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlannedCall {
-    /// When it is made, or as soon after that as the client is free; simulated nanoseconds.
+    /// The start time in simulated nanoseconds. The call is delayed if the client is busy.
     pub at_ns: u64,
-    /// The client, from 0.
+    /// The zero-based client index.
     pub client: u32,
-    /// The number, from 0.
+    /// The zero-based call index.
     pub number: u32,
 }
 
@@ -144,76 +147,76 @@ pub struct PlannedCall {
 pub enum TimelineEvent {
     /// A message that was sent at `at` and arrived at `arrives` (`None`: lost).
     Message {
-        /// Sent at.
+        /// The send time.
         at: u64,
         /// Sender's lane.
         from: u32,
         /// Receiver's lane.
         to: u32,
-        /// Arrival.
+        /// The arrival time.
         arrives: Option<u64>,
-        /// What it was, in a few words, e.g. `append 3 @17`. Labels that begin with `heartbeat` can be hidden as such.
+        /// A short description, e.g. `append 3 @17`. Labels that begin with `heartbeat` can be filtered out.
         label: String,
     },
     /// A node's role or term changed.
     State {
-        /// When.
+        /// The time.
         at: u64,
-        /// Where.
+        /// The node's lane.
         lane: u32,
         /// `leader`, `follower`, `candidate`, `pre-candidate`, `down`, `paused`, `recovering`.
         state: String,
         /// Its term.
         term: u64,
     },
-    /// A fault began (or was a moment's matter).
+    /// A fault began, or occurred instantaneously.
     Fault {
-        /// When.
+        /// The start time.
         at: u64,
-        /// Until when, for those that last.
+        /// The end time, if the fault has a duration.
         until: Option<u64>,
-        /// The lanes it touches; empty: all.
+        /// The affected lanes. Empty means all.
         lanes: Vec<u32>,
         /// `partition`, `kill`, `power_cut`, `pause`, `clock_step`, ...
         fault: String,
-        /// For a person.
+        /// A human-readable description.
         detail: String,
     },
     /// A client's operation.
     Operation {
-        /// Called at.
+        /// The call time.
         at: u64,
-        /// Answered at; `None`: never.
+        /// The response time, or `None` if there was no response.
         until: Option<u64>,
         /// The client's lane.
         lane: u32,
-        /// What and with which result, e.g. `put a=3 -> rev 17`.
+        /// The operation and its result, e.g. `put a=3 -> rev 17`.
         label: String,
     },
-    /// Something worth a dot: a commit, a snapshot, a repair, a mark.
+    /// A notable event, drawn as a dot: a commit, a snapshot, a repair, a mark.
     Note {
-        /// When.
+        /// The time.
         at: u64,
-        /// Where.
+        /// The lane.
         lane: u32,
-        /// For a person.
+        /// A human-readable description.
         label: String,
     },
-    /// Where a property broke.
+    /// A property violation.
     Violation {
-        /// When.
+        /// The time.
         at: u64,
-        /// Where, when one can be named.
+        /// The lane, if known.
         lane: Option<u32>,
         /// The property.
         property: String,
-        /// What was seen.
+        /// A description of the violation.
         message: String,
     },
 }
 
 impl TimelineEvent {
-    /// When it happened or began.
+    /// Returns the time at which the event occurred or began.
     pub fn at(&self) -> u64 {
         match self {
             TimelineEvent::Message { at, .. }

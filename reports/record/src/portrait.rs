@@ -1,83 +1,84 @@
-//! An overlay as a whole: what is drawn of a run with more nodes than a diagram has room for.
+//! A summary of a whole overlay, drawn for runs with too many nodes for a timeline diagram.
 
 use serde::{Deserialize, Serialize};
 
-/// How an overlay was at the end of a run, and how it fared until then. Positions are the first 32 bits of ids: places on
-/// a ring of 2^32.
+/// The state of an overlay at the end of a run, and its history. Positions are the first 32 bits of ids, on a ring of
+/// size 2^32.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Portrait {
-    /// What befell it, in a few words.
+    /// A short description of the trial that it underwent.
     pub befell: String,
-    /// Everybody who lives.
+    /// The live nodes.
     pub nodes: Vec<PortraitNode>,
-    /// Where the contacts of the node are that made the last lookup, each with the bits that it shares with the node's id.
+    /// The positions of the contacts of the node that made the last lookup, each with the number of prefix bits that it
+    /// shares with that node's id.
     pub contacts: Vec<(u32, u32)>,
-    /// The last lookup that ended.
+    /// The last completed lookup.
     pub walk: Option<Walk>,
-    /// How many lookups reached the closest node over so many others: the first entry is of those that took none.
+    /// A histogram of the lookups that reached the closest node, indexed by hop count from 0.
     pub hops: Vec<u64>,
-    /// How many that is in the mean where nothing is in the way.
+    /// The expected mean hop count without faults.
     pub usual_hops: f64,
-    /// How it was from time to time.
+    /// Periodic samples.
     pub moments: Vec<Moment>,
 }
 
 /// One node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortraitNode {
-    /// Where.
+    /// The position on the ring.
     pub position: u32,
-    /// It lies, or tests what others take.
+    /// Whether the node is Byzantine: it sends false data, or probes what other nodes accept.
     pub lies: bool,
-    /// Contacts that answered lately.
+    /// The number of contacts that responded recently.
     pub good: u32,
-    /// Contacts that were silent since.
+    /// The number of contacts that have not responded recently.
     pub questionable: u32,
-    /// Contacts that do not answer.
+    /// The number of unresponsive contacts.
     pub bad: u32,
 }
 
-/// One lookup, question by question.
+/// One lookup, query by query.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Walk {
-    /// Who looked.
+    /// The position of the node that started the lookup.
     pub from: u32,
-    /// For what.
+    /// The position of the target.
     pub target: u32,
-    /// Whom it asked, in order.
+    /// The queries, in order.
     pub steps: Vec<WalkStep>,
 }
 
-/// One question.
+/// One query.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WalkStep {
-    /// Who was asked.
+    /// The position of the queried node.
     pub position: u32,
-    /// The step whose answer named it; `None`: it was known before.
+    /// The step whose response named this node, or `None` if it was already known.
     pub named_by: Option<u32>,
-    /// When it was asked, milliseconds after the lookup began.
+    /// The time of the query, in milliseconds since the lookup began.
     pub asked_ms: f64,
-    /// When it answered; `None`: it did not.
+    /// The time of the response, or `None` if there was none.
     pub answered_ms: Option<f64>,
-    /// It is on the way to the closest node.
+    /// Whether this step is on the path to the closest node.
     pub is_on_the_way: bool,
 }
 
-/// What happened since the moment before, and how tables are.
+/// A sample of the lookups since the previous sample, and of routing table health.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Moment {
-    /// When, simulated nanoseconds since the run began.
+    /// The time, in simulated nanoseconds since the run began.
     pub at: u64,
-    /// Nodes that live.
+    /// The number of live nodes.
     pub live: u64,
-    /// Lookups that ended.
+    /// The number of completed lookups.
     pub ended: u64,
-    /// Of these, that reached the closest node.
+    /// The number of those that reached the closest node.
     pub right: u64,
-    /// Good contacts of a node in the mean.
+    /// The mean number of good contacts per node.
     pub good: f64,
-    /// Questionable ones.
+    /// The mean number of questionable contacts per node.
     pub questionable: f64,
-    /// Bad ones.
+    /// The mean number of bad contacts per node.
     pub bad: f64,
 }

@@ -1,6 +1,6 @@
-//! Reads text as editors save it.
+//! Decodes text files in the encodings that editors use.
 
-/// The text of a file in UTF-8, or in UTF-16 with a mark that says so.
+/// Decodes a file in UTF-8, or in UTF-16 with a byte order mark.
 pub fn decode(mut bytes: Vec<u8>) -> Result<String, String> {
     let wide = |order: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = bytes[2..]

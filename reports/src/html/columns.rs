@@ -4,7 +4,7 @@ use holdfast_record::{Timeline, TimelineEvent};
 use serde::Serialize;
 use std::collections::HashMap;
 
-/// The columns, as `model.js` reads them. Times are nanoseconds; texts are indices into `texts`; `-1` stands for "none".
+/// The columns that `model.js` reads. Times are in nanoseconds, strings are indices into `texts`, and `-1` means none.
 #[derive(Default, Serialize)]
 struct Columns<'a> {
     nodes: u32,
@@ -18,7 +18,7 @@ struct Columns<'a> {
     violations: Vec<(u64, i64, usize, usize)>,
 }
 
-/// Messages in order of sending: `at` holds differences to the message before, `flight` how long each was under way.
+/// Messages in send order. `at` is delta-encoded, and `flight` is each message's time in flight.
 #[derive(Default, Serialize)]
 struct Messages {
     at: Vec<u64>,
@@ -28,7 +28,7 @@ struct Messages {
     label: Vec<usize>,
 }
 
-/// Texts that were seen, each once: labels repeat by the thousand.
+/// A string interner, because labels repeat thousands of times.
 #[derive(Default)]
 struct Texts<'a> {
     known: HashMap<&'a str, usize>,
@@ -44,7 +44,7 @@ impl<'a> Texts<'a> {
     }
 }
 
-/// Encodes a timeline, whose events may be in any order; the first `nodes` of its lanes are nodes.
+/// Encodes a timeline, whose events may be in any order. The first `nodes` lanes are nodes.
 pub(super) fn encode(timeline: &Timeline, nodes: u32) -> String {
     let mut columns = Columns {
         nodes,

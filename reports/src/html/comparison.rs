@@ -1,4 +1,4 @@
-//! The page that compares ways to search one overlay.
+//! The page that compares search strategies on one overlay.
 
 mod pictures;
 
@@ -21,7 +21,8 @@ struct ComparisonPage<'a> {
     reproduce: &'a str,
 }
 
-/// The whole page of a comparison, with the command that makes it again. It has no scripts, and all text is escaped.
+/// Renders the comparison page, including the command that reproduces it. The page has no scripts, and all text is
+/// escaped.
 pub fn comparison(comparison: &Comparison, reproduce: &str) -> String {
     ComparisonPage {
         data: comparison,
@@ -30,7 +31,7 @@ pub fn comparison(comparison: &Comparison, reproduce: &str) -> String {
     .to_string()
 }
 
-/// The main picture of a comparison, messages against copies, as an SVG file with a background of its own.
+/// Renders the main chart of a comparison, messages against copies, as an SVG file with its own background.
 pub fn messages_svg(comparison: &Comparison) -> String {
     pictures::messages(comparison).file()
 }

@@ -1,8 +1,9 @@
-//! Self-contained HTML files: one seed, with what ran, what broke, and a space-time diagram of everything between; and a
-//! whole run, with its numbers and the seeds that were drawn. A third page compares ways to search an overlay.
+//! Self-contained HTML reports. The page of a seed shows what ran, any violation, and a space-time diagram of the
+//! events. The page of a whole run shows its statistics and the seeds that have pages. A third page compares search
+//! strategies on an overlay.
 //!
-//! A file asks for nothing over the network and opens from a disk. The timeline travels inside it as columns of
-//! numbers (times as differences, texts once each), about 20 bytes a message; a script draws only what is in view.
+//! A page makes no network requests and can be opened from disk. The timeline is embedded as numeric columns
+//! (delta-encoded times, interned strings), about 20 bytes per message. A script draws only the visible part.
 
 mod chart;
 mod columns;
@@ -29,18 +30,19 @@ const SCRIPTS: [&str; 4] = [
     include_str!("page.js"),
 ];
 
-/// What a page shows.
+/// The contents of a seed's page.
 #[derive(Clone, Copy, Debug)]
 pub struct Page<'a> {
     /// The outcome.
     pub record: &'a SeedRecord,
-    /// What happened, in order of time.
+    /// The events, in time order.
     pub timeline: &'a Timeline,
-    /// The command that runs the seed again.
+    /// The command that reproduces the seed.
     pub reproduce: &'a str,
 }
 
-/// The whole page: a diagram of what passed between nodes, or the picture of an overlay. All text of the record and the timeline is escaped: none of it can become markup or script.
+/// Renders the page, with a diagram of the messages between nodes or charts of an overlay. All text from the record and
+/// the timeline is escaped, so it cannot inject markup or script.
 pub fn page(page: &Page<'_>) -> String {
     match &page.timeline.portrait {
         Some(overlay) => {
@@ -84,7 +86,7 @@ struct Verdict<'a> {
     failure: Option<&'a Failure>,
     /// The name of the node on which the property failed.
     node: Option<String>,
-    /// The run in sentences, if there are few.
+    /// A prose description of the run, if it is short enough.
     story: Option<String>,
     /// A row of headings, and the state of each node at the end of the run.
     nodes: &'a [Vec<String>],
@@ -113,7 +115,7 @@ fn seconds(failure: &Failure) -> f64 {
     failure.at_ns as f64 / 1e9
 }
 
-/// What a property asks for, for who did not write it; `None` for one that is not known here.
+/// Returns a plain-language explanation of a property, or `None` if the property is unknown.
 fn property_meaning(property: &str) -> Option<&'static str> {
     Some(match property {
         "election-safety" => "a term has one leader at most",
@@ -180,7 +182,7 @@ fn counts(page: &Page<'_>) -> Vec<(&'static str, String)> {
     items
 }
 
-/// Counts injected faults, without the far more numerous faults of single packets.
+/// Counts injected faults, excluding the far more numerous per-packet faults.
 fn injected(faults: &BTreeMap<String, u64>) -> u64 {
     let faults = faults
         .iter()
@@ -203,7 +205,7 @@ fn number(count: impl Borrow<u64>) -> String {
     grouped(*count.borrow())
 }
 
-/// The plan indented where it is JSON, as it is where it is not.
+/// Pretty-prints the plan if it is JSON, and otherwise returns it unchanged.
 fn pretty(plan: &str) -> String {
     serde_json::from_str::<serde_json::Value>(plan)
         .and_then(|value| serde_json::to_string_pretty(&value))

@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 
 pub(super) const OVERVIEW_STYLE: &str = include_str!("overview.css");
 
-/// What the page of a run shows.
+/// The contents of a run's page.
 #[derive(Clone, Copy, Debug)]
 pub struct Overview<'a> {
-    /// Whether nothing is wrong.
+    /// Whether the run passed.
     pub passed: bool,
-    /// The run in one line.
+    /// A one-line verdict.
     pub verdict: &'a str,
-    /// The run in numbers.
+    /// The run's statistics.
     pub summary: &'a Summary,
     /// The scenarios, by name.
     pub scenarios: &'a BTreeMap<&'a str, Looked<'a>>,
@@ -24,10 +24,10 @@ pub struct Overview<'a> {
     pub shown: &'a [Shown],
 }
 
-/// What a scenario is about.
+/// The description of a scenario.
 #[derive(Clone, Copy, Debug)]
 pub struct Looked<'a> {
-    /// What runs in it, in one line.
+    /// A one-line description of what it runs.
     pub description: &'a str,
     /// The kinds of bug that it looks for.
     pub finds: &'a [String],
@@ -42,11 +42,11 @@ pub struct Shown {
     pub lane: Lane,
     /// The seed.
     pub seed: u64,
-    /// The page, a file in the same folder.
+    /// The file name of the page, in the same directory.
     pub file: String,
 }
 
-/// The whole page. All text is escaped: none of it can become markup or script.
+/// Renders the page. All text is escaped, so it cannot inject markup or script.
 pub fn overview(run: &Overview<'_>) -> String {
     OverviewPage { run }.to_string()
 }

@@ -1,6 +1,7 @@
-//! An overlay in four pictures: the ring of ids with one lookup on it, hops, success over time, and what tables are like.
+//! Four charts of an overlay: the id ring with one lookup, hop counts, lookup success over time, and routing table
+//! health.
 //!
-//! They are SVG that is drawn here, so that the page needs no script.
+//! They are rendered to SVG here, so that the page needs no script.
 
 use super::escape;
 use crate::table::{grouped, three_digits};
@@ -10,17 +11,17 @@ use std::fmt::Write;
 
 pub const STYLE: &str = include_str!("portrait.css");
 
-/// Side of the ring's picture, and its radius.
+/// The side length of the ring's picture, and the ring's radius.
 const SIDE: f64 = 720.0;
 const RADIUS: f64 = 290.0;
-/// Size of a chart, and the room for its scales.
+/// The size of a chart, and the margin for its axes.
 const CHART: (f64, f64) = (460.0, 190.0);
 const MARGIN: (f64, f64) = (44.0, 24.0);
 
-/// How high a layer of a chart is at a moment.
+/// A function that returns the height of a chart layer for a sample.
 type Height = fn(&Moment) -> f64;
 
-/// The pictures.
+/// Renders the charts.
 pub fn pictures(overlay: &Portrait) -> String {
     let figure = |picture: String, caption: String| {
         format!("<figure>{picture}<figcaption>{caption}</figcaption></figure>")
@@ -34,14 +35,14 @@ pub fn pictures(overlay: &Portrait) -> String {
     )
 }
 
-/// Where a position is on a circle around the middle: the first id above, clockwise.
+/// Returns the coordinates of a position on a centred circle. Ids run clockwise from the top.
 fn place(position: u32, radius: f64) -> (f64, f64) {
     let angle = f64::from(position) / 2f64.powi(32) * TAU;
     let middle = SIDE / 2.0;
     (middle + radius * angle.sin(), middle - radius * angle.cos())
 }
 
-/// A line from one position to another that bends to the middle.
+/// Returns a curve between two points that bends towards the centre.
 fn chord(from: (f64, f64), to: (f64, f64)) -> String {
     let bend = |a: f64, b: f64| SIDE / 2.0 + ((a + b) / 2.0 - SIDE / 2.0) * 0.35;
     let (x, y) = (bend(from.0, to.0), bend(from.1, to.1));
@@ -94,7 +95,8 @@ fn ring(overlay: &Portrait) -> String {
     svg + "</svg>"
 }
 
-/// Whom a lookup asked: each farther out than the one before, so that those close to each other can be told apart.
+/// Draws the nodes that a lookup queried, each farther out than the previous one, so that nearby nodes are
+/// distinguishable.
 fn steps(walk: &Walk) -> String {
     let mut svg = String::new();
     let (inner, outer) = (
@@ -163,7 +165,7 @@ fn ring_caption(overlay: &Portrait) -> String {
     text
 }
 
-/// A chart's frame, with what its height and its width stand for.
+/// Draws a chart's frame and axis labels.
 fn frame(label: &str, top: &str, left: &str, right: &str) -> String {
     let (width, height) = CHART;
     let (x, y) = MARGIN;
@@ -181,7 +183,7 @@ fn frame(label: &str, top: &str, left: &str, right: &str) -> String {
     )
 }
 
-/// Where a share of the width and a share of the height are in a chart.
+/// Converts fractions of the plot's width and height to chart coordinates.
 fn at(across: f64, up: f64) -> (f64, f64) {
     let ((width, height), (x, y)) = (CHART, MARGIN);
     (
@@ -230,7 +232,7 @@ fn hops_caption(overlay: &Portrait) -> String {
     )
 }
 
-/// How far along the run each moment is.
+/// Returns the run's duration in seconds, and a function that maps a sample to its fraction of that duration.
 fn along(moments: &[Moment]) -> (f64, impl Fn(&Moment) -> f64) {
     let end = moments.last().map_or(1, |moment| moment.at).max(1) as f64;
     (end / 1e9, move |moment: &Moment| moment.at as f64 / end)

@@ -5,10 +5,10 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{borrow::Cow, fmt, str::FromStr};
 
-/// The largest amount, in minor units. JavaScript reads every number up to it exactly.
+/// The maximum amount, in minor units. JavaScript represents every integer up to it exactly.
 pub const MAX_AMOUNT: i64 = 999_999_999_999_999;
 
-/// A currency of ISO 4217 that has a minor unit.
+/// An ISO 4217 currency that has a minor unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Currency(iso_currency::Currency);
 
@@ -18,22 +18,22 @@ impl Currency {
     /// The US dollar.
     pub const USD: Currency = Currency(iso_currency::Currency::USD);
 
-    /// Its three letters.
+    /// Returns the three-letter code.
     pub fn code(self) -> &'static str {
         self.0.code()
     }
 
-    /// Its number in ISO 4217.
+    /// Returns the ISO 4217 numeric code.
     pub fn number(self) -> u16 {
         self.0.numeric()
     }
 
-    /// The number of decimals of its amounts.
+    /// Returns the number of decimal places of the minor unit.
     pub fn exponent(self) -> u32 {
         self.0.exponent().map_or(0, u32::from)
     }
 
-    /// Turns minor units into a number with the currency's decimals: 1990 into 19.90.
+    /// Converts minor units to major units: 1990 becomes 19.90.
     pub fn major(self, amount: i64) -> Number {
         Number(Decimal::new(amount, self.exponent()))
     }
@@ -44,13 +44,14 @@ impl Currency {
         whole(number.0.checked_mul(unit)?)
     }
 
-    /// Turns a number into minor units. Returns `None` if it has more decimals than the currency, or is too large.
+    /// Converts a number to minor units. Returns `None` if it has more decimal places than the currency, or is too
+    /// large.
     pub fn exact(self, number: Number) -> Option<i64> {
         self.round(number)
             .filter(|amount| self.major(*amount) == number)
     }
 
-    /// Writes an amount for messages, such as `19.90 EUR`.
+    /// Formats an amount for messages, such as `19.90 EUR`.
     pub fn show(self, amount: i64) -> String {
         format!("{} {self}", self.major(amount))
     }
@@ -75,7 +76,7 @@ impl fmt::Display for Currency {
     }
 }
 
-/// Implements serde and the JSON schema for a type that is written as text.
+/// Implements serde and the JSON schema for a type that is serialized as a string.
 macro_rules! as_text {
     ($type:ty, $schema:tt) => {
         impl serde::Serialize for $type {
@@ -110,7 +111,8 @@ pub(crate) use as_text;
 
 as_text!(Currency, {"type": "string", "pattern": "^[A-Za-z]{3}$"});
 
-/// An exact decimal number: a quantity, a price or a percentage. JSON has it as text, and may give it as a number.
+/// An exact decimal number: a quantity, a price or a percentage. It is serialized as a JSON string; a JSON number is
+/// also accepted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Number(pub Decimal);
 
@@ -120,13 +122,14 @@ impl Number {
     /// One.
     pub const ONE: Number = Number(Decimal::ONE);
 
-    /// The same without zeros at the end of its decimals.
+    /// Returns the number without trailing zeros after the decimal point.
     #[must_use]
     pub fn trimmed(self) -> Number {
         Number(self.0.normalize())
     }
 
-    /// Multiplies by `part / whole`, and rounds to so many decimals. Returns `None` if the result is too large, or `whole` is 0.
+    /// Multiplies by `part / whole`, and rounds to `decimals` places. Returns `None` if the result is too large, or
+    /// `whole` is 0.
     pub fn share(self, part: i64, whole: i64, decimals: u32) -> Option<Number> {
         let share = self.0.checked_mul(part.into())?.checked_div(whole.into())?;
         Some(Number(rounded(share, decimals)).trimmed())
@@ -191,7 +194,7 @@ impl<'de> Deserialize<'de> for Number {
                 Ok(Number(number.into()))
             }
 
-            // The shortest digits that give this double are those that were written, up to 15 of them.
+            // The shortest representation of the double reproduces the input, up to 15 significant digits.
             fn visit_f64<E: de::Error>(self, number: f64) -> Result<Number, E> {
                 self.visit_str(&number.to_string())
             }
@@ -219,19 +222,19 @@ impl JsonSchema for Number {
     }
 }
 
-/// Rounds to so many decimals, with halves away from zero.
+/// Rounds to `decimals` places, half away from zero.
 pub fn rounded(number: Decimal, decimals: u32) -> Decimal {
     number.round_dp_with_strategy(decimals, RoundingStrategy::MidpointAwayFromZero)
 }
 
-/// Rounds to an amount. Returns `None` beyond [`MAX_AMOUNT`].
+/// Rounds to an integer amount. Returns `None` beyond [`MAX_AMOUNT`].
 pub fn whole(number: Decimal) -> Option<i64> {
     let amount = rounded(number, 0).to_i64();
     amount.filter(|amount| amount.unsigned_abs() <= MAX_AMOUNT.unsigned_abs())
 }
 
-/// Splits an amount by weights without losing a unit. The parts with the largest remainders get what is left, the earlier ones first.
-/// If all weights are 0, the first part gets everything.
+/// Splits an amount by weights so that the parts sum to it exactly. Leftover units go to the parts with the largest
+/// remainders; ties favour earlier parts. If all weights are 0, the first part gets everything.
 pub fn allocate(amount: i64, weights: &[u64]) -> Vec<i64> {
     let size = u128::from(amount.unsigned_abs());
     let total: u128 = weights.iter().copied().map(u128::from).sum();

@@ -1,4 +1,4 @@
-//! Days of the calendar, and the periods of subscriptions.
+//! Calendar dates and subscription periods.
 
 use crate::amount::as_text;
 use jiff::{Span, Timestamp, civil, tz::TimeZone};
@@ -9,18 +9,18 @@ use std::{fmt, ops::RangeInclusive, str::FromStr};
 const YEARS: RangeInclusive<i16> = 1900..=2500;
 const EPOCH: civil::Date = civil::date(1970, 1, 1);
 
-/// A day between the years 1900 and 2500, written as 2027-01-31.
+/// A date between the years 1900 and 2500, formatted as 2027-01-31.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Date(civil::Date);
 
 impl Date {
-    /// The day of this year, month and day of the month, if there is one.
+    /// Creates a date. Returns `None` if it is invalid or out of range.
     pub fn new(year: i16, month: i8, day: i8) -> Option<Date> {
         let date = civil::Date::new(year, month, day).ok()?;
         YEARS.contains(&year).then_some(Date(date))
     }
 
-    /// The day in a time zone at a time, given in nanoseconds since 1970. Returns `None` if the zone is unknown.
+    /// Returns the date in `zone` at a Unix time in nanoseconds, or `None` if the zone is unknown.
     pub fn at(nanos: u64, zone: &str) -> Option<Date> {
         let time = Timestamp::from_nanosecond(nanos.into()).ok()?;
         let zone = TimeZone::get(zone).ok()?;
@@ -32,17 +32,17 @@ impl Date {
         Date(date.clamp(first, civil::date(*YEARS.end(), 12, 31)))
     }
 
-    /// Its year, month and day of the month.
+    /// Returns the year, month and day of the month.
     pub fn parts(self) -> (i16, i8, i8) {
         (self.0.year(), self.0.month(), self.0.day())
     }
 
-    /// The number of days since 1970-01-01.
+    /// Returns the number of days since 1970-01-01.
     pub fn number(self) -> i64 {
         self.0.duration_since(EPOCH).as_hours() / 24
     }
 
-    /// The day so many days later. The calendar's ends are not passed.
+    /// Adds `days`, saturating at the bounds of the supported range.
     #[must_use]
     pub fn plus(self, days: i64) -> Date {
         let days = Span::new().days(days.clamp(-1_000_000, 1_000_000));
@@ -62,7 +62,7 @@ impl FromStr for Date {
         let read = || {
             let mut parts = text.trim().splitn(3, ['-', '/', '.']);
             let (mut year, month, mut day) = (parts.next()?, parts.next()?, parts.next()?);
-            // With slashes and the year last, the order of day and month is not known.
+            // With slashes and the year last, the order of day and month is ambiguous.
             if text.contains('.') && year.len() < 4 {
                 (year, day) = (day, year);
             }
@@ -91,7 +91,7 @@ pub struct Period {
 }
 
 impl Period {
-    /// The number of its days.
+    /// Returns the number of days in the period.
     pub fn days(self) -> i64 {
         self.end.number() - self.start.number() + 1
     }
@@ -115,7 +115,8 @@ pub enum Interval {
 }
 
 impl Interval {
-    /// The period with this number, counted from 0. All are counted from `start`, so the 31st comes back after a shorter month.
+    /// Returns the period with the zero-based index `number`. Every period is computed from `start`, so one that starts
+    /// on the 31st does not drift after a shorter month.
     pub fn period(self, start: Date, number: u32) -> Period {
         let first_day = |number: i64| match self {
             Interval::Day => start.plus(number),

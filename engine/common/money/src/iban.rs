@@ -2,7 +2,7 @@
 
 use crate::text::is_invisible;
 
-/// The countries of the IBAN registry, by the length of their numbers.
+/// The countries of the IBAN registry, grouped by IBAN length.
 const LENGTHS: [(usize, &str); 18] = [
     (15, "NO"),
     (16, "BE"),
@@ -24,10 +24,10 @@ const LENGTHS: [(usize, &str); 18] = [
     (33, "RU"),
 ];
 
-/// Checks an IBAN, and returns it in capitals without spaces. Hyphens, points and invisible characters are dropped, too.
+/// Validates an IBAN, and returns it in upper case without spaces, hyphens, dots or invisible characters.
 ///
 /// # Errors
-/// A message that says whether its characters, its country, its length or its check digits are wrong.
+/// Returns a message that states whether the characters, the country, the length or the check digits are invalid.
 pub fn iban(text: &str) -> Result<String, String> {
     let is_gap =
         |c: char| c.is_whitespace() || is_invisible(c) || matches!(c, '-' | '.' | '‐'..='—');
@@ -60,14 +60,14 @@ pub fn iban(text: &str) -> Result<String, String> {
     Ok(compact.to_owned())
 }
 
-/// Returns whether a text without spaces is a creditor reference of ISO 11649, such as `RF18539007547034`.
+/// Returns whether a string without spaces is an ISO 11649 creditor reference, such as `RF18539007547034`.
 pub fn is_creditor_reference(text: &str) -> bool {
     matches!(text.as_bytes(), [b'R', b'F', b'0'..=b'9', b'0'..=b'9', ..])
         && (5..=25).contains(&text.len())
         && has_valid_check_digits(text)
 }
 
-/// Applies ISO 7064 MOD 97-10 to a text that starts with two letters and two check digits.
+/// Applies ISO 7064 MOD 97-10 to a string that starts with two letters and two check digits.
 fn has_valid_check_digits(text: &str) -> bool {
     let (head, body) = text.as_bytes().split_at(4);
     mod_97(body.iter().chain(head).copied()) == Some(1)

@@ -1,7 +1,7 @@
-//! Amounts, currencies, days and IBANs, for all crates that deal with money.
+//! Amounts, currencies, dates and IBANs, for all crates that handle money.
 //!
-//! Amounts are whole numbers of a currency's minor unit, and halves are rounded away from zero. [`table`] reads CSV as people and banks
-//! save it, and [`text`] finds its encoding.
+//! Amounts are integers in a currency's minor unit, and rounding is half away from zero. [`table`] reads CSV exported
+//! by spreadsheets and banks, and [`text`] detects its encoding.
 
 pub mod table;
 pub mod text;

@@ -1,4 +1,4 @@
-//! Tables as people and banks save them: the cells, the header, and the values in all their spellings.
+//! Parsing of tables exported by spreadsheets and banks: cells, header detection, and value formats.
 
 mod cells;
 mod dates;
@@ -11,22 +11,22 @@ pub use numbers::{Currencies, Figure, Marks};
 use cells::{records, texts};
 use holdfast_tabular::{Rows, Separators, top_lines};
 
-/// A compressed table may have so many bytes for each line that its shape allows.
+/// The maximum decompressed size of a table, in bytes per line that its shape allows.
 const MAX_LINE_BYTES: usize = 512;
-/// The rows beyond its lines that a table may have, for headings, notes and totals.
+/// The number of extra rows allowed for headings, notes and totals.
 const MAX_OTHER_ROWS: usize = 1_000;
-/// A message quotes so many characters of a cell.
+/// The maximum number of characters of a cell quoted in a message.
 const MAX_QUOTED: usize = 60;
 
-/// A table cannot be read.
+/// An error reading a table.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}{cause}", self.place())]
 pub struct SheetError {
-    /// The row as a spreadsheet counts it, from 1.
+    /// The 1-based row number, as shown in a spreadsheet.
     pub row: Option<usize>,
     /// The column's letters and its header, such as `C (Price)`.
     pub column: Option<String>,
-    /// The cause, and what would be right.
+    /// The cause, and the expected input.
     pub cause: String,
 }
 
@@ -37,7 +37,7 @@ impl From<holdfast_tabular::Error> for SheetError {
 }
 
 impl SheetError {
-    /// An error of the whole file.
+    /// Creates an error that applies to the whole file.
     pub fn of_file(cause: impl Into<String>) -> SheetError {
         SheetError {
             row: None,
@@ -46,7 +46,7 @@ impl SheetError {
         }
     }
 
-    /// An error of a whole row.
+    /// Creates an error that applies to a whole row.
     pub fn of_row(row: usize, cause: impl Into<String>) -> SheetError {
         SheetError {
             row: Some(row),
@@ -63,13 +63,13 @@ impl SheetError {
     }
 }
 
-/// A row that is not empty.
+/// A non-empty row.
 pub struct Record {
-    /// Its number as a spreadsheet counts it.
+    /// The row number, as shown in a spreadsheet.
     pub number: usize,
-    /// Its cells, trimmed, up to the last one that is not empty.
+    /// The trimmed cells, without trailing empty ones.
     pub cells: Vec<String>,
-    /// The number of its cells, with the empty ones at its end.
+    /// The number of cells, including trailing empty ones.
     pub width: usize,
 }
 
@@ -80,33 +80,33 @@ impl Record {
         cell.filter(|cell| !matches!(*cell, "" | "-" | "–" | "—"))
     }
 
-    /// Returns the cells that are not empty.
+    /// Returns the non-empty cells.
     pub fn filled(&self) -> impl Iterator<Item = &str> {
         (0..self.cells.len()).filter_map(|column| self.get(column))
     }
 }
 
-/// The things that a reader expects of a table.
+/// The structure that a caller expects of a table.
 pub struct Shape {
-    /// Counts the known columns of a row. It returns 0 unless the row has those that a header needs.
+    /// Counts the known columns in a row. Returns 0 if a required column is missing.
     pub score: fn(&[String]) -> usize,
-    /// Names the column that a row lacks to be a header, if the row has other known ones.
+    /// Returns the name of a missing required column, if the row has other known columns.
     pub missing: fn(&[String]) -> Option<&'static str>,
-    /// The header that it needs, in words.
+    /// A description of the required header, for error messages.
     pub header: &'static str,
-    /// The largest number of lines.
+    /// The maximum number of lines.
     pub max_lines: usize,
 }
 
 impl Shape {
-    /// The error for a file with too many lines.
+    /// Returns the error for a file with too many lines.
     pub fn too_long(&self) -> SheetError {
         let max = self.max_lines;
         SheetError::of_file(format!("the file has more than {max} lines: split it"))
     }
 }
 
-/// A file's rows, divided at the header.
+/// The rows of a file, split at the header.
 pub struct Table {
     /// The rows above the header.
     pub titles: Vec<Record>,
@@ -114,21 +114,21 @@ pub struct Table {
     pub header: Record,
     /// The rows below the header, without comments and repeated headers.
     pub rows: Vec<Record>,
-    /// The character between the cells.
+    /// The cell delimiter.
     pub separator: char,
 }
 
 impl Table {
-    /// Reads a file. The separator and the header are those with which most columns are known.
+    /// Parses a file, choosing the delimiter and header row that match the most known columns.
     pub fn read(bytes: &[u8], shape: &Shape) -> Result<Table, SheetError> {
         Table::read_with(bytes, shape, &Options::default())
     }
 
-    /// Like [`Table::read`], with options. A column that they map has the name of its field in the header.
+    /// Like [`Table::read`], with options. Mapped columns are renamed to their field names in the header.
     pub fn read_with(bytes: &[u8], shape: &Shape, options: &Options) -> Result<Table, SheetError> {
         let limit = (shape.max_lines + MAX_OTHER_ROWS) * MAX_LINE_BYTES;
         let text = holdfast_tabular::read(bytes.to_vec(), &options.with_limit(limit as u64))?;
-        // Files that were joined have further byte order marks.
+        // Concatenated files contain additional byte order marks.
         let text = text
             .replace("\r\n", "\n")
             .replace('\r', "\n")
@@ -176,12 +176,12 @@ impl Table {
         })
     }
 
-    /// Returns the cells of a column that are not empty.
+    /// Returns the non-empty cells of a column.
     pub fn column(&self, column: usize) -> impl Iterator<Item = &str> {
         self.rows.iter().filter_map(move |row| row.get(column))
     }
 
-    /// Returns an error that quotes a cell. `cause` continues the sentence that the cell begins.
+    /// Returns an error whose message is the quoted cell followed by `cause`.
     pub fn error(&self, row: &Record, column: usize, cause: impl AsRef<str>) -> SheetError {
         let cell = row.get(column).map_or("an empty cell".into(), quote);
         let header = self.header.get(column).unwrap_or_default();
@@ -191,7 +191,7 @@ impl Table {
         }
     }
 
-    /// Refuses a table in which a column that is read has a twin, since either could be meant.
+    /// Rejects the table as ambiguous if another column has the same name as `column` but different values.
     pub fn refuse_twin(&self, column: usize) -> Result<(), SheetError> {
         let names = &self.header.cells;
         let is_twin = |other: &usize| {
@@ -226,7 +226,7 @@ fn quote(cell: &str) -> String {
     }
 }
 
-/// Names a column as spreadsheets do: A, B, …, Z, AA.
+/// Returns the spreadsheet name of a column: A, B, …, Z, AA.
 fn letters(column: usize) -> String {
     let last = char::from(b'A' + (column % 26) as u8);
     match column / 26 {
@@ -240,7 +240,7 @@ fn fields(header: &[String], options: &Options) -> Vec<String> {
     fields.collect()
 }
 
-/// Returns the separator, and the number of bytes before the header.
+/// Returns the delimiter and the byte offset of the header.
 fn find_header(
     text: &str,
     separators: Separators,

@@ -1,4 +1,4 @@
-//! Text in the encodings and spellings in which people save it.
+//! Text decoding and transliteration.
 
 pub use holdfast_text::{Vocabulary, decode, is_invisible, key, words};
 
@@ -8,16 +8,17 @@ use unicode_normalization::{
     char::{decompose_compatible, is_combining_mark},
 };
 
-/// The Latin spellings of small letters and of signs. Other letters lose their accents first.
+/// ASCII transliterations of lower-case letters and symbols. Other letters are stripped of accents first.
 const SPELLINGS: &str = "ä=ae ö=oe ü=ue ß=ss æ=ae œ=oe ø=o ł=l đ=d ð=d þ=th ħ=h ı=i ŋ=ng ŧ=t ə=e \
     α=a β=v γ=g δ=d ε=e ζ=z η=i θ=th ι=i κ=k λ=l μ=m ν=n ξ=x ο=o π=p ρ=r σ=s ς=s τ=t υ=y φ=f χ=ch ψ=ps ω=o \
     а=a б=b в=v г=g д=d е=e ж=zh з=z и=i й=y к=k л=l м=m н=n о=o п=p р=r с=s т=t у=u ф=f х=kh ц=ts ч=ch ш=sh щ=shch \
     ъ=a ы=y ь= э=e ю=yu я=ya є=ye і=i ґ=g ђ=dj ј=j љ=lj њ=nj ћ=c џ=dz ѕ=dz \
     ‘=' ’=' ‚=' ‛=' ʼ=' ʻ=' ´=' ′=' ‹=' ›=' “=\" ”=\" „=\" «=\" »=\" ‐=- ‒=- –=- —=- ―=- −=- •=- ·=. ⁄=/ ×=x °=o €=EUR £=GBP";
 
-/// Spells a text in printable ASCII, as banks want it: `Jürgen Łoś` becomes `Juergen Los`.
+/// Transliterates text to printable ASCII, as banks require: `Jürgen Łoś` becomes `Juergen Los`.
 ///
-/// A run of white space and control characters becomes one space, or nothing at either end. A character without a spelling becomes `?`.
+/// Runs of whitespace and control characters are collapsed to one space, and trimmed at both ends. A character without
+/// a transliteration becomes `?`.
 pub fn latin(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     let is_space = |c: char| c.is_whitespace() || c.is_control();
@@ -33,7 +34,7 @@ pub fn latin(text: &str) -> String {
         let is_in_capitals = !word.contains(|c: char| c.is_lowercase() && c != 'ß');
         let (start, mut last) = (plain.len(), ' ');
         for c in word.nfc() {
-            // The Greek ου is one sound.
+            // The Greek ου is a digraph.
             match (last, c) {
                 ('ο' | 'Ο', 'υ' | 'ύ' | 'Υ' | 'Ύ') => {
                     plain.push(if c.is_uppercase() { 'U' } else { 'u' })
@@ -54,7 +55,7 @@ pub fn latin(text: &str) -> String {
     plain
 }
 
-/// Appends the spelling of a character. Returns false if it has none.
+/// Appends the transliteration of a character. Returns false if it has none.
 fn spell(c: char, plain: &mut String) -> bool {
     static KNOWN: LazyLock<BTreeMap<char, &str>> = LazyLock::new(|| {
         let entry = |pair: &'static str| Some((pair.chars().next()?, pair.split_once('=')?.1));

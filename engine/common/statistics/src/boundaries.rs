@@ -1,21 +1,22 @@
 //! Boundaries of group sequential tests with alpha spending (Lan and DeMets, 1983).
 //!
-//! The recursion carries the chance that a path has crossed no earlier bound, given its score at the latest look. That
-//! chance falls from 1 to 0 as the score rises. It is stored as parabolas on panels that adapt to its shape, and each
-//! parabola is integrated against the normal density in closed form. A tiny step of information therefore needs no fine grid.
+//! The recursion tracks the probability that a path has crossed no earlier bound, given its score at the latest look.
+//! That probability falls from 1 to 0 as the score rises. It is stored as parabolas on adaptive panels, and each
+//! parabola is integrated against the normal density in closed form. A tiny information increment therefore needs no
+//! fine grid.
 
 use crate::{bisect, distributions::normal, finite};
 
-/// The bound of a look that spends nothing. The normal tail beyond it is below 10⁻³¹⁵.
+/// The bound of a look that spends no alpha. The normal tail beyond it is below 10⁻³¹⁵.
 const UNREACHABLE: f64 = 38.0;
 
 /// The lowest score that the panels cover. Paths below it count as survivors.
 const LOWEST: f64 = -8.0;
 
-/// The number of deviations beyond which a step between looks has no weight.
+/// The number of standard deviations beyond which a step between looks has negligible weight.
 const REACH: f64 = 8.0;
 
-/// The relative error at which a panel is split for the last time.
+/// The relative error at which panel subdivision stops.
 const TOLERANCE: f64 = 3e-4;
 
 /// Returns the alpha spent by a fraction of the planned information: alpha · min(fraction, 1)^power.
@@ -34,7 +35,7 @@ pub fn spending(alpha: f64, fraction: f64, power: f64) -> f64 {
 /// `information` increases on any scale, and `spent` is the cumulative two-sided alpha. Each side spends half, without
 /// regard to the other, which is slightly conservative. A bound depends only on the looks up to its own.
 ///
-/// A look that spends nothing, or has no positive information, gets the bound 38. Information that falls counts as
+/// A look that spends no alpha, or has no positive information, gets the bound 38. Decreasing information is treated as
 /// unchanged. The result is as long as the shorter input.
 pub fn group_sequential_bounds(information: &[f64], spent: &[f64]) -> Vec<f64> {
     let mut survival = Survival::certain();
@@ -112,7 +113,7 @@ impl Panel {
     fn weighted(&self, from: Edge, to: Edge) -> f64 {
         let (centre, half) = (0.5 * (from.z + to.z), 0.5 * (to.z - from.z));
         if half < 0.005 {
-            // The closed form cancels on a narrow panel, where Simpson's rule is accurate.
+            // The closed form suffers from cancellation on a narrow panel, where Simpson's rule is accurate.
             let [first, middle, last] = self.values;
             return half / 3.0
                 * (first * from.density
@@ -132,7 +133,7 @@ impl Panel {
     }
 }
 
-/// The chance that a path has crossed no bound, as a function of its score. It is 0 above the last panel.
+/// The probability that a path has crossed no bound, as a function of its score. It is 0 above the last panel.
 struct Survival {
     /// Adjacent panels in ascending order, from [`LOWEST`]. There is at least one.
     panels: Vec<Panel>,
@@ -149,7 +150,7 @@ impl Survival {
         }
     }
 
-    /// Averages the chance over a normal distribution of scores.
+    /// Averages the survival probability over a normal distribution of scores.
     fn averaged(&self, mean: f64, deviation: f64) -> f64 {
         let edge = |score: f64| Edge::at((score - mean) / deviation);
         let skipped = self
@@ -171,12 +172,12 @@ impl Survival {
         sum.clamp(0.0, 1.0)
     }
 
-    /// Carries the chance from information `before` to `now`.
+    /// Propagates the survival probability from information `before` to `now`.
     ///
-    /// `share` is the part of the cumulative alpha that the new look spends. The chance at the new bound is at least that
-    /// large, so smaller chances need only absolute accuracy.
+    /// `share` is the fraction of the cumulative alpha that the new look spends. The probability at the new bound is at
+    /// least that large, so smaller probabilities need only absolute accuracy.
     fn advanced(&self, before: f64, now: f64, share: f64) -> Self {
-        // Given the new score z, the earlier score is normal with mean correlation · z and this deviation.
+        // Given the new score z, the earlier score is normal with mean correlation · z and this standard deviation.
         let (correlation, deviation) = ((before / now).sqrt(), ((now - before) / now).sqrt());
         let chance = |score: f64| self.averaged(correlation * score, deviation);
         let bound = self.panels.last().map_or(UNREACHABLE, |panel| panel.end);
@@ -195,7 +196,7 @@ impl Survival {
             let allowed = TOLERANCE * middle.max(share).max(1e-9);
             let fits = |half: &Panel| (half.values[1] - panel.at(half.middle())).abs() <= allowed;
             let width = panel.end - panel.start;
-            // A wide panel can hide a slow fall that matters where the density is high.
+            // A wide panel can hide a slow decline that matters where the density is high.
             let settled =
                 fits(&left) && fits(&right) && (width < 1.0 || first - last <= 0.01 * allowed);
             if settled || width < 1e-10 {
@@ -207,7 +208,7 @@ impl Survival {
         Self { panels }
     }
 
-    /// Removes the highest surviving paths up to the probability `due`, and returns the score at which it cut.
+    /// Removes the highest surviving paths up to the probability `due`, and returns the cutoff score.
     fn spend(&mut self, mut due: f64) -> f64 {
         while let [_, .., last] = self.panels[..] {
             let mass = last.mass();

@@ -1,10 +1,11 @@
-//! Tests of counts.
+//! Hypothesis tests for count data.
 
 use crate::distributions::{chi_square, normal};
 
 /// Returns the two-sided p-value of the pooled score test of two proportions, each given as (successes, trials).
 ///
-/// It returns `None` when an arm has fewer than two trials or more successes than trials, or when all trials agree.
+/// Returns `None` if an arm has fewer than two trials or more successes than trials, or if all trials have the same
+/// outcome.
 pub fn proportion_p(control: (u64, u64), treatment: (u64, u64)) -> Option<f64> {
     let floats = |(successes, n): (u64, u64)| {
         let failures = n.checked_sub(successes)?;
@@ -17,9 +18,9 @@ pub fn proportion_p(control: (u64, u64), treatment: (u64, u64)) -> Option<f64> {
     (variance > 0.0).then(|| 2.0 * normal::tail(gap / variance.sqrt()))
 }
 
-/// Returns the p-value of Pearson's test that units fell into the arms in proportion to the weights.
+/// Returns the p-value of Pearson's test that units were assigned to the arms in proportion to the weights.
 ///
-/// Arms of weight 0 are left out with their units. It returns `None` when the lengths differ, a weight is negative or not
+/// Arms of weight 0 and their units are excluded. Returns `None` if the lengths differ, a weight is negative or not
 /// finite, fewer than two arms remain, or they have no units.
 pub fn sample_ratio_p(observed: &[u64], weights: &[f64]) -> Option<f64> {
     if observed.len() != weights.len() || weights.iter().any(|weight| *weight < 0.0) {

@@ -1,4 +1,4 @@
-//! Differences between arms, and the tests of them.
+//! Differences between arms, and their hypothesis tests.
 
 use libm::{exp, log, log1p};
 use schemars::JsonSchema;
@@ -42,15 +42,15 @@ pub struct Posterior {
 
 /// An estimated effect and its uncertainty.
 ///
-/// The constructors return `None` when an arm has fewer than two units or the effect has no variance. One constant arm
-/// beside one that varies is allowed.
+/// The constructors return `None` if an arm has fewer than two units or the effect has no variance. One arm may be
+/// constant if another varies.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Difference {
     /// The estimated effect.
     pub effect: f64,
     /// The variance of the effect.
     pub variance: f64,
-    /// The degrees of freedom of Welch and Satterthwaite.
+    /// The Welch–Satterthwaite degrees of freedom.
     pub freedom: f64,
     /// The number of units in all arms of the difference.
     pub count: u64,
@@ -62,7 +62,7 @@ impl Difference {
         Self::contrast(&[(-1.0, *control), (1.0, *treatment)])
     }
 
-    /// Estimates the absolute effect as a share of the magnitude of the control's level, by the delta method.
+    /// Estimates the absolute effect as a fraction of the magnitude of the control's level, by the delta method.
     ///
     /// The degrees of freedom are those of the absolute effect. A control level of 0 gives `None`.
     pub fn relative(control: &Estimate, treatment: &Estimate) -> Option<Self> {
@@ -82,7 +82,7 @@ impl Difference {
 
     /// Estimates a weighted sum of independent arms, such as a main effect or an interaction.
     ///
-    /// Arms of weight 0 are left out.
+    /// Arms of weight 0 are excluded.
     pub fn contrast(terms: &[(f64, Estimate)]) -> Option<Self> {
         let terms = || terms.iter().filter(|(weight, _)| *weight != 0.0);
         let (mut effect, mut variance, mut count) = (0.0, 0.0, 0_u64);
@@ -125,10 +125,10 @@ impl Difference {
         self.outcome(student.critical(alpha), student.two_sided_p(self.score()))
     }
 
-    /// Evaluates the asymptotic confidence sequence of Waudby-Smith and others (arXiv 2103.06476), valid at every look.
+    /// Evaluates the asymptotic confidence sequence of Waudby-Smith et al. (arXiv 2103.06476), valid at every look.
     ///
-    /// The sequence is tightest near `tuning` units in all arms together. The p-value is that of this look alone, and it
-    /// depends on `alpha` through the tuning.
+    /// The sequence is tightest near a total of `tuning` units across all arms. The p-value applies to this look only,
+    /// and depends on `alpha` through the tuning.
     pub fn sequence(&self, alpha: f64, tuning: f64) -> Test {
         let mixture = Mixture::tuned(alpha, self.count as f64 / tuning);
         self.outcome(mixture.critical(alpha), mixture.p_value(self.score()))
@@ -136,8 +136,8 @@ impl Difference {
 
     /// Returns the p-value of the mixture sequential probability ratio test at this look.
     ///
-    /// The alternative is a normal distribution of effects around 0 with deviation `tau`. Apply
-    /// [`running_minimum`](crate::running_minimum) over the looks for a p-value that never rises.
+    /// The alternative is a normal distribution of effects with mean 0 and standard deviation `tau`. Apply
+    /// [`running_minimum`](crate::running_minimum) over the looks for a non-increasing p-value.
     pub fn mixture_p(&self, tau: f64) -> f64 {
         Mixture::new(tau * tau / self.variance).p_value(self.score())
     }
@@ -207,7 +207,7 @@ fn around(centre: f64, margin: f64) -> [f64; 2] {
     [finite(centre - margin), finite(centre + margin)]
 }
 
-/// The likelihood ratio of a normal mixture of effects against no effect, which underlies both sequential tests.
+/// The likelihood ratio of a normal mixture of effects against no effect. Both sequential tests use it.
 #[derive(Clone, Copy)]
 pub(crate) struct Mixture {
     /// The variance of the mixture divided by the variance of the estimate.

@@ -1,7 +1,7 @@
-//! The statistics of controlled experiments, with the same results on every machine.
+//! Statistics for controlled experiments, with identical results on every machine.
 //!
-//! [`Moments`] and [`Comoments`] summarise the units of an arm and give an [`Estimate`]. Estimates of several arms give a
-//! [`Difference`], which offers fixed-horizon, sequential and Bayesian readings.
+//! [`Moments`] and [`Comoments`] summarise the units of an arm and produce an [`Estimate`]. Estimates of several arms
+//! form a [`Difference`], which supports fixed-horizon, sequential and Bayesian analysis.
 //!
 //! The crate uses only the four basic operations, the square root and `libm`, so its results agree bit for bit between
 //! machines. No function returns NaN or infinity: degenerate input gives `None` where the signature allows it, and a
@@ -34,7 +34,7 @@ fn finite(x: f64) -> f64 {
     }
 }
 
-/// Clamps a probability to the range from 0 to 1. NaN becomes 1, the p-value that claims nothing.
+/// Clamps a probability to the range from 0 to 1. NaN becomes 1, the least significant p-value.
 fn probability(p: f64) -> f64 {
     if p.is_nan() { 1.0 } else { p.clamp(0.0, 1.0) }
 }
@@ -44,7 +44,8 @@ fn significance(alpha: f64) -> f64 {
     finite(alpha).clamp(f64::MIN_POSITIVE, 1.0)
 }
 
-/// Finds the point between `low` and `high` at which `reached` turns true, and returns its true side.
+/// Bisects for the point between `low` and `high` at which `reached` becomes true, and returns the upper end of the
+/// final interval.
 fn bisect(mut low: f64, mut high: f64, reached: impl Fn(f64) -> bool) -> f64 {
     for _ in 0..52 {
         let middle = 0.5 * (low + high);

@@ -1,11 +1,11 @@
-//! Mergeable summaries of the units of an arm, and the estimates that they give.
+//! Mergeable summaries of the units of an arm, and the estimates derived from them.
 
 use crate::finite;
 
 /// The 97.5 % point of the normal distribution.
 pub(crate) const Z_95: f64 = 1.959_963_984_540_054;
 
-/// The largest magnitude of a value. Sums of squares of such values cannot overflow.
+/// The maximum magnitude of a value. Sums of squares of such values cannot overflow.
 const LARGEST: f64 = 1e100;
 
 /// An estimate of one metric in one arm.
@@ -13,7 +13,7 @@ const LARGEST: f64 = 1e100;
 pub struct Estimate {
     /// The number of units.
     pub count: u64,
-    /// The estimate that differences are taken of.
+    /// The point estimate from which differences are computed.
     pub value: f64,
     /// The level of the metric, which is the base of a relative effect. It equals `value` except under CUPED.
     pub level: f64,
@@ -39,13 +39,13 @@ impl Estimate {
         }
     }
 
-    /// Tells whether the level is far enough from 0 to divide by. A mean that should be 0 often keeps a rounding error.
+    /// Returns whether the level is far enough from 0 to divide by. A mean that should be 0 often has a rounding error.
     pub(crate) fn can_divide(&self) -> bool {
         self.level.abs() > 1e-13 * (self.variance * self.count as f64).sqrt()
     }
 }
 
-/// The count, mean and variance of a stream of values, kept stable by the updates of Welford and Chan.
+/// The count, mean and variance of a stream of values, using the numerically stable updates of Welford and Chan.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Moments {
     count: u64,
@@ -57,8 +57,8 @@ pub struct Moments {
 impl Moments {
     /// Builds the summary of `n` values from their sum and the sum of their squares.
     ///
-    /// Such sums lose the variance of values that lie far from 0; [`Self::push`] does not. A variance within the rounding
-    /// error of the sums counts as 0, and sums that are not finite give an empty summary.
+    /// Such sums lose the variance of values far from 0 to cancellation; [`Self::push`] does not. A variance within the
+    /// rounding error of the sums is treated as 0, and non-finite sums give an empty summary.
     pub fn from_sums(n: u64, sum: f64, sum_squares: f64) -> Self {
         if n == 0 || !sum.is_finite() || !sum_squares.is_finite() {
             return Self::default();
@@ -81,7 +81,7 @@ impl Moments {
         }
     }
 
-    /// Adds a value. It ignores NaN and infinity, and clamps other values to ±10¹⁰⁰.
+    /// Adds a value. Ignores NaN and infinity, and clamps other values to ±10¹⁰⁰.
     pub fn push(&mut self, value: f64) {
         if value.is_finite() {
             self.merge(&Self::of_one(value));
@@ -99,7 +99,7 @@ impl Moments {
         self.count = self.count.saturating_add(other.count);
     }
 
-    /// Returns the distance to the mean of `other`, and the share of the merged values that `other` holds.
+    /// Returns the distance to the mean of `other`, and the fraction of the merged values that come from `other`.
     fn step_to(&self, other: &Self) -> (f64, f64) {
         let added = other.count as f64;
         (other.mean - self.mean, added / (self.count as f64 + added))
@@ -110,7 +110,7 @@ impl Moments {
         self.count
     }
 
-    /// Returns the mean, or 0 without values.
+    /// Returns the mean, or 0 if the summary is empty.
     pub fn mean(&self) -> f64 {
         self.mean
     }
@@ -144,7 +144,8 @@ pub struct Comoments {
 }
 
 impl Comoments {
-    /// Builds the summary of `n` pairs from the sum and the sum of squares of each side, and the sum of the products.
+    /// Builds the summary of `n` pairs from the sum and the sum of squares of each variable, and the sum of the
+    /// products.
     ///
     /// The limits of [`Moments::from_sums`] apply.
     pub fn from_sums(n: u64, y: (f64, f64), x: (f64, f64), products: f64) -> Self {
@@ -164,7 +165,7 @@ impl Comoments {
         }
     }
 
-    /// Adds a pair. It ignores a pair with NaN or infinity, and clamps other values to ±10¹⁰⁰.
+    /// Adds a pair. Ignores a pair with NaN or infinity, and clamps other values to ±10¹⁰⁰.
     pub fn push(&mut self, y: f64, x: f64) {
         if y.is_finite() && x.is_finite() {
             self.merge(&Self {
@@ -205,7 +206,7 @@ impl Comoments {
 
     /// Estimates sum y / sum x, with the variance of the delta method.
     ///
-    /// It returns `None` with fewer than two pairs or when x sums to 0. The variance is 0 when y is proportional to x.
+    /// Returns `None` with fewer than two pairs or if x sums to 0. The variance is 0 if y is proportional to x.
     pub fn ratio(&self) -> Option<Estimate> {
         if self.count() < 2 || !self.x.estimate().can_divide() {
             return None;
@@ -236,7 +237,7 @@ impl Comoments {
         }
     }
 
-    /// Returns the variance of the mean of y − slope · x. A remainder of the size of rounding errors counts as 0.
+    /// Returns the variance of the mean of y − slope · x. A residual within rounding error is treated as 0.
     fn residual_variance(&self, slope: f64) -> f64 {
         let scale = self.y.squares + slope * slope * self.x.squares;
         let squares = scale - 2.0 * slope * self.products;

@@ -1,6 +1,6 @@
 //! Adjustments of p-values over several looks or several hypotheses.
 //!
-//! All of them read NaN as 1 and clamp other input to the range from 0 to 1.
+//! All functions treat NaN as 1 and clamp other input to the range from 0 to 1.
 
 use crate::probability;
 
@@ -14,7 +14,7 @@ pub fn running_minimum(p_values: &[f64]) -> Vec<f64> {
     lowered.collect()
 }
 
-/// Adjusts p-values by Holm's method, which bounds the chance of any false alarm. The order stays as given.
+/// Adjusts p-values by Holm's method, which controls the family-wise error rate. Preserves the input order.
 pub fn holm(p_values: &[f64]) -> Vec<f64> {
     let mut adjusted = vec![1.0; p_values.len()];
     let mut greatest = 0.0_f64;
@@ -25,7 +25,8 @@ pub fn holm(p_values: &[f64]) -> Vec<f64> {
     adjusted
 }
 
-/// Adjusts p-values by the method of Benjamini and Hochberg, which bounds the false discovery rate. The order stays as given.
+/// Adjusts p-values by the Benjamini–Hochberg method, which controls the false discovery rate. Preserves the input
+/// order.
 pub fn benjamini_hochberg(p_values: &[f64]) -> Vec<f64> {
     let mut adjusted = vec![1.0; p_values.len()];
     let mut least = 1.0_f64;

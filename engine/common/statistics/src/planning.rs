@@ -1,7 +1,7 @@
 //! Power and sample size of a comparison of two arms.
 //!
-//! The standardised effect is the difference of the means divided by the deviation of one unit. The ratio is the size of
-//! the treatment divided by the size of the control.
+//! The standardised effect is the difference of the means divided by the per-unit standard deviation. The ratio is the
+//! size of the treatment divided by the size of the control.
 
 use crate::{
     bisect,
@@ -10,12 +10,12 @@ use crate::{
     finite,
 };
 
-/// The largest control that a plan may ask for.
+/// The maximum control size that a plan may require.
 const MOST_UNITS: f64 = 1e18;
 
-/// Returns the chance that the two-sided t test detects the effect, from the noncentral t distribution.
+/// Returns the probability that the two-sided t test detects the effect, from the noncentral t distribution.
 ///
-/// It returns 0 when an arm is empty or the arms have fewer than three units together.
+/// Returns 0 if an arm is empty or the arms have fewer than three units in total.
 pub fn power(standardised_effect: f64, alpha: f64, n_control: f64, ratio: f64) -> f64 {
     let freedom = n_control * (1.0 + ratio) - 2.0;
     if !(n_control > 0.0 && ratio > 0.0 && freedom >= 1.0) {
@@ -26,13 +26,13 @@ pub fn power(standardised_effect: f64, alpha: f64, n_control: f64, ratio: f64) -
     student.noncentral_two_sided(student.critical(alpha), shift)
 }
 
-/// Returns the size of the control, not rounded, at which the two-sided t test reaches the power.
+/// Returns the unrounded control size at which the two-sided t test reaches `power`.
 ///
 /// Each arm gets at least two units. The result is `None` when the effect is 0, the ratio is not positive, `alpha` or
 /// `power` is not strictly between 0 and 1, or the size exceeds 10¹⁸.
 pub fn sample_size(standardised_effect: f64, alpha: f64, power: f64, ratio: f64) -> Option<f64> {
     let enough = |n| self::power(standardised_effect, alpha, n, ratio) >= power;
-    // A known variance needs fewer units, so the search starts there.
+    // A test with known variance needs fewer units, so its size is the lower bound of the search.
     let mut low = known_variance_size(
         standardised_effect,
         alpha,
@@ -52,9 +52,10 @@ pub fn sample_size(standardised_effect: f64, alpha: f64, power: f64, ratio: f64)
     Some(bisect(low, 2.0 * low, enough))
 }
 
-/// Returns the size of the control at which the confidence sequence, tuned to the total of both arms, excludes 0 with the power.
+/// Returns the control size at which the confidence sequence, tuned to the total of both arms, excludes 0 with
+/// probability `power`.
 ///
-/// Only that one look counts, so earlier looks add some power. The limits are those of [`sample_size`].
+/// Only that look is considered, so earlier looks add some power. The limits of [`sample_size`] apply.
 pub fn sequential_sample_size(
     standardised_effect: f64,
     alpha: f64,
@@ -65,7 +66,7 @@ pub fn sequential_sample_size(
     known_variance_size(standardised_effect, alpha, power, ratio, critical)
 }
 
-/// Checks a plan and returns the size of the control at which a normal score exceeds ±`critical` with the power.
+/// Validates a plan and returns the control size at which a normal score exceeds ±`critical` with probability `power`.
 fn known_variance_size(
     effect: f64,
     alpha: f64,

@@ -10,7 +10,7 @@ use crate::{
 
 /// Returns the quantile `q` of ascending values, interpolated linearly between neighbours (type 7 of Hyndman and Fan).
 ///
-/// It returns `None` without values or when `q` is outside the range from 0 to 1.
+/// Returns `None` if there are no values or `q` is outside the range from 0 to 1.
 pub fn quantile(sorted: &[f64], q: f64) -> Option<f64> {
     if !(0.0..=1.0).contains(&q) {
         return None;
@@ -26,14 +26,15 @@ pub fn quantile(sorted: &[f64], q: f64) -> Option<f64> {
 
 /// Returns a confidence interval for the quantile `q` of independent values, from exact binomial ranks.
 ///
-/// It returns `None` when there are too few values for the confidence, or `q` or `confidence` is not strictly between 0 and 1.
+/// Returns `None` if there are too few values for the confidence level, or `q` or `confidence` is not strictly between
+/// 0 and 1.
 pub fn quantile_interval(sorted: &[f64], q: f64, confidence: f64) -> Option<[f64; 2]> {
     let indexes = binomial_indexes(sorted.len() as u64, q, confidence)?;
     let ends = indexes.map(|index| sorted[index as usize]);
     ends.iter().all(|end| end.is_finite()).then_some(ends)
 }
 
-/// Returns the positions, counted from 0, of the ends of the interval among `n` sorted values.
+/// Returns the zero-based indexes of the interval's endpoints among `n` sorted values.
 fn binomial_indexes(n: u64, q: f64, confidence: f64) -> Option<[u64; 2]> {
     if ![q, confidence].iter().all(|p| *p > 0.0 && *p < 1.0) {
         return None;
@@ -58,14 +59,14 @@ fn first(mut end: u64, reached: impl Fn(u64) -> bool) -> u64 {
     end
 }
 
-/// Estimates the quantile `q` of values that come in clusters, one for each unit (Deng, Knoblich and Lu, 2018).
+/// Estimates the quantile `q` of values that are clustered by unit (Deng, Knoblich and Lu, 2018).
 ///
 /// `below` has one pair for each unit: y counts its values at or below the quantile, and x counts all its values. The
 /// standard error of that ratio sets the ranks of a 95 % interval, whose width gives the variance.
 ///
-/// With tied values the quantile moves in jumps, and the plain method would call a single jump significant. The interval
-/// therefore grows by its largest jump, which makes tests of coarse values conservative. The result is `None` when the
-/// interval has no width or its ranks leave the sample.
+/// With ties the quantile changes in jumps, and the basic method would report a single jump as significant. The
+/// interval is therefore widened by its largest jump, which makes tests of coarse values conservative. Returns `None`
+/// if the interval has zero width or its ranks fall outside the sample.
 pub fn clustered_quantile(sorted: &[f64], q: f64, below: &Comoments) -> Option<Estimate> {
     let value = quantile(sorted, q)?;
     let n = sorted.len() as f64;
@@ -80,10 +81,10 @@ pub fn clustered_quantile(sorted: &[f64], q: f64, below: &Comoments) -> Option<E
         .then(|| Estimate::of_quantile(below.count(), value, 0.0, width))
 }
 
-/// Returns the variance of the share of values below the quantile `q`, given the share at or below its estimate.
+/// Returns the variance of the fraction of values below the quantile `q`, given the fraction at or below its estimate.
 ///
-/// Ties can push the measured share far above `q`, where shares vary less. The variance then keeps the measured effect of
-/// the clustering but is scaled back to `q`, and it is at least that of `n` independent values.
+/// Ties can push the measured fraction far above `q`, where fractions vary less. The variance then keeps the measured
+/// clustering effect but is rescaled to `q`, and is at least that of `n` independent values.
 fn rank_variance(q: f64, n: f64, share: &Estimate) -> Option<f64> {
     let (wanted, measured) = (q * (1.0 - q), share.value * (1.0 - share.value));
     if measured <= 0.0 {
@@ -95,9 +96,9 @@ fn rank_variance(q: f64, n: f64, share: &Estimate) -> Option<f64> {
     Some((share.variance * (wanted / measured).max(1.0)).max(wanted / n))
 }
 
-/// Returns the width of an interval of sorted values, with room for the largest jump in it.
+/// Returns the width of an interval of sorted values, widened to account for its largest jump.
 ///
-/// Among ties the jump is added, as a continuity correction. Without ties it matters only when it spans most of the
+/// With ties, the jump is added as a continuity correction. Without ties it matters only if it spans most of the
 /// interval, as between two modes.
 fn widened(sorted: &[f64], interval: RangeInclusive<usize>) -> f64 {
     let width = sorted[*interval.end()] - sorted[*interval.start()];

@@ -1,4 +1,4 @@
-//! Dates as people and banks write them.
+//! Date parsing for the formats that spreadsheets and banks use.
 
 use holdfast_text::{Vocabulary, key, words};
 use jiff::{Span, civil::Date};
@@ -38,7 +38,7 @@ static MONTHS: LazyLock<Vocabulary<i8>> = LazyLock::new(|| {
     ])
 });
 
-/// The days from 1982 to 2064 as spreadsheets count them, from [`SERIAL_EPOCH`].
+/// The spreadsheet serial dates for 1982 to 2064, in days since [`SERIAL_EPOCH`].
 const SERIALS: RangeInclusive<i64> = 30_000..=60_000;
 const SERIAL_EPOCH: Date = jiff::civil::date(1899, 12, 30);
 
@@ -53,7 +53,8 @@ pub enum DateOrder {
     MonthFirst,
 }
 
-/// A written date, with its reading in each order. At least one exists, and both are equal if the order does not matter.
+/// A parsed date, interpreted in both day/month orders. At least one is valid, and both are equal if the order does not
+/// matter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Day {
@@ -61,7 +62,7 @@ pub struct Day {
     pub day_first: Option<Date>,
     /// The date if the month is first.
     pub month_first: Option<Date>,
-    /// True if a point follows its first number. Such dates begin with the day unless an option says otherwise.
+    /// Whether a dot follows the first number. Such dates are day-first unless an option overrides it.
     pub is_dotted: bool,
 }
 
@@ -72,7 +73,7 @@ enum Part<'a> {
 }
 
 impl Day {
-    /// Finds the date in a cell of a column that is known to have dates. A weekday before it and a time after it are ignored.
+    /// Finds the date in a cell of a known date column, ignoring a leading weekday and a trailing time.
     pub fn find(cell: &str) -> Option<Day> {
         let words = words(cell);
         let mut parts = words.iter().filter_map(|word| match split_digits(word).0 {
@@ -97,7 +98,8 @@ impl Day {
         }
     }
 
-    /// Reads the date with which a text begins, for a column that might also be text. Returns it with the rest.
+    /// Parses the date at the start of `text`, for a column that might also be text. Returns the date and the remaining
+    /// text.
     pub fn split_prefix(text: &str) -> Option<(Day, &str)> {
         if !text.starts_with(char::is_alphanumeric) {
             return None;
@@ -141,7 +143,7 @@ impl Day {
         })
     }
 
-    /// Returns the date in this order. Without an order, it returns only a date that is not ambiguous.
+    /// Returns the date in the given order. Without an order, returns it only if it is unambiguous.
     pub fn date(self, order: Option<DateOrder>) -> Option<Date> {
         match order {
             Some(DateOrder::DayFirst) => self.day_first,
@@ -156,7 +158,7 @@ fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(text.bytes().take_while(u8::is_ascii_digit).count())
 }
 
-/// Takes a number or the name of a month from the start of a text, with the punctuation before it.
+/// Consumes a number or month name, and any preceding punctuation, from the start of `text`.
 fn take_part<'a>(text: &mut &'a str) -> Option<Part<'a>> {
     let trimmed = text.trim_start_matches([' ', ',', '.', '/', '-']);
     let (digits, rest) = split_digits(trimmed);
@@ -180,7 +182,7 @@ fn take_part<'a>(text: &mut &'a str) -> Option<Part<'a>> {
     month.or_else(|| MONTHS.get(&key(name))).map(Part::Month)
 }
 
-/// Builds a date. A year of two digits is from 1969 to 2068, as in POSIX.
+/// Builds a date. Two-digit years map to 1969 to 2068, as in POSIX.
 fn date(year: &str, month: Part<'_>, day: &str) -> Option<Date> {
     let small = |digits: &str| digits.parse().ok().filter(|_| digits.len() <= 2);
     let year = match (year.len(), year.parse().ok()?) {

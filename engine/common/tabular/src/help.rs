@@ -1,4 +1,4 @@
-//! The descriptions of the [`Options`](crate::Options), for flags and query parameters.
+//! Help text for the [`Options`](crate::Options), shared by flags and query parameters.
 
 /// Describes `encoding`.
 pub const ENCODING: &str =

@@ -3,10 +3,10 @@
 use crate::{Cell, Extent, Form, Mark, Row, Rows, Splitter, is_blank, number};
 use holdfast_text::Ending;
 
-/// The separator and the header are chosen by so many rows that are not empty.
+/// The number of non-empty rows sampled to detect the separator and the header.
 const SAMPLE: usize = 50;
 
-/// The separators that a file may have.
+/// The candidate separators of a file.
 #[derive(Clone, Copy, Debug)]
 pub struct Separators {
     requested: Option<u8>,
@@ -19,14 +19,14 @@ pub struct Separators {
 pub struct Split<'a> {
     /// The separator.
     pub separator: u8,
-    /// The cells, without the blanks around them.
+    /// The trimmed cells.
     pub cells: Vec<Cell<'a>>,
     /// The extent of the row.
     pub extent: Extent,
 }
 
 impl Separators {
-    /// Only the requested separator, or else all usual ones.
+    /// Uses only the `requested` separator if given, otherwise all common ones.
     pub fn new(requested: Option<u8>) -> Separators {
         Separators {
             requested,
@@ -49,7 +49,8 @@ impl Separators {
         is_declaration
     }
 
-    /// Lists them by rising preference. So a single column gets a separator that texts do not have.
+    /// Returns the candidates in order of increasing preference, so a single-column file gets a separator that is rare
+    /// in text.
     fn all(self) -> Vec<u8> {
         match self.requested {
             Some(requested) => vec![requested],
@@ -57,7 +58,7 @@ impl Separators {
         }
     }
 
-    /// Splits the first row of a text at each separator, by rising preference.
+    /// Splits the first row of `text` with each candidate separator, in order of increasing preference.
     pub fn split(self, text: &str) -> impl DoubleEndedIterator<Item = Split<'_>> {
         self.all().into_iter().filter_map(move |separator| {
             let mut cells = Vec::new();
@@ -71,30 +72,30 @@ impl Separators {
     }
 }
 
-/// Returns true for a line with only empty cells, or with a rule such as `---+---`.
+/// Returns whether a line has only empty cells, or is a horizontal rule such as `---+---`.
 pub fn is_empty_line(line: &str) -> bool {
     line.chars()
         .all(|c| is_blank(c) || ",;|\"-+=:\0".contains(c))
 }
 
-/// A line that may be the header.
+/// A candidate header line.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Line<'a> {
-    /// Its number, from 1.
+    /// The 1-based line number.
     pub number: u64,
-    /// The number of bytes before it.
+    /// The byte offset of the line.
     pub offset: usize,
-    /// Its text, without the line break.
+    /// The text of the line, without the line break.
     pub text: &'a str,
-    /// The text from its start on, since a quoted name may span lines.
+    /// The text from the start of the line onward, because a quoted name may span lines.
     pub rest: &'a str,
-    /// The separators that it may have.
+    /// The candidate separators.
     pub separators: Separators,
 }
 
 impl<'a> Line<'a> {
-    /// Splits the row that begins here at each separator, by rising preference.
+    /// Splits the row that starts on this line with each candidate separator, in order of increasing preference.
     pub fn splits(self) -> impl DoubleEndedIterator<Item = Split<'a>> {
         self.separators.split(self.rest)
     }
@@ -120,17 +121,17 @@ pub fn top_lines(text: &str, mut separators: Separators) -> impl Iterator<Item =
     lines.flatten().take(SAMPLE)
 }
 
-/// The shape of a table whose columns may have any names.
+/// The layout of a table with arbitrary column names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Layout {
-    /// The separator with which most rows have the same number of cells.
+    /// The separator that gives the most rows the same number of cells.
     pub separator: u8,
-    /// That number.
+    /// The most common number of cells per row.
     pub width: usize,
     /// The first line after a `sep=` line, or else 1.
     pub start: u64,
-    /// The lines of the titles above the header.
+    /// The line numbers of the titles above the header.
     pub titles: Vec<u64>,
     /// The first line after the titles. It is the header, if the table has one.
     pub header: u64,
@@ -176,7 +177,7 @@ impl Layout {
     }
 }
 
-/// Returns how many rows have the commonest number of cells, and that number.
+/// Returns the most common row width, as (number of rows, width).
 fn usual_width(rows: &[Row<'_>]) -> (usize, usize) {
     let is_intact = |row: &&Row<'_>| {
         !row.extent.has_open_quote && row.cells.iter().all(|cell| cell.form != Form::Broken)
@@ -198,7 +199,7 @@ fn usual_width(rows: &[Row<'_>]) -> (usize, usize) {
         .unwrap_or((0, 1))
 }
 
-/// Returns true for one name above numbers such as 1,5 and 2,5, which is one column.
+/// Returns whether the rows are a single column: one name above numbers such as 1,5 and 2,5.
 fn is_column_of_decimals(rows: &[Row<'_>]) -> bool {
     let is_number = |row: &Row<'_>| {
         let cells: Vec<_> = row.cells.iter().map(|cell| cell.text).collect();

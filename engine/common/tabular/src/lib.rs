@@ -1,8 +1,9 @@
-//! Reads and writes tables: CSV, TSV and xlsx, also in gzip and zip.
+//! Reads and writes tables: CSV, TSV and xlsx, optionally compressed with gzip or zip.
 //!
-//! An importer passes its [`Options`] to [`open`] or [`read`] to get text. It finds the separator and the header by their shape
-//! ([`Layout`]) or by the names that it knows ([`top_lines`]), and splits the rows with [`Rows`] or [`Reader`]. [`Numeral`] and [`Day`]
-//! return every reading of a cell; the importer's policy chooses one or rejects the cell.
+//! An importer passes its [`Options`] to [`open`] or [`read`] to get text. It detects the separator and the header from
+//! the structure ([`Layout`]) or from known column names ([`top_lines`]), and splits the rows with [`Rows`] or
+//! [`Reader`]. [`Numeral`] and [`Day`] return every interpretation of a cell; the importer chooses one or rejects the
+//! cell.
 
 pub mod help;
 

@@ -1,14 +1,14 @@
-//! Numbers as people write them.
+//! Parsing of numbers in locale-specific formats.
 
 use std::borrow::Cow;
 
-/// The cells that stand for no value, in a column that is not text.
+/// Cell values that denote a missing value in a non-text column.
 const MISSING: [&str; 15] = [
     "", "-", "–", "—", "n/a", "#n/a", "na", "nan", "nat", "null", "none", "\\n", "#div/0!",
     "#ref!", "#value!",
 ];
 const CURRENCY_SIGNS: [char; 5] = ['$', '€', '£', '¥', '₹'];
-/// An integer with more digits fits no decimal type.
+/// The maximum number of integer digits that fit a decimal type.
 const MAX_DIGITS: usize = 38;
 
 /// A decimal mark.
@@ -21,7 +21,8 @@ pub enum Mark {
 }
 
 impl Mark {
-    /// Returns the mark that files with this separator usually have. Spreadsheets write semicolons where the comma is the mark.
+    /// Returns the usual decimal mark for files with this separator. Spreadsheets use semicolons in locales with a
+    /// decimal comma.
     pub fn customary(separator: u8) -> Mark {
         match separator {
             b';' => Mark::Comma,
@@ -38,7 +39,7 @@ impl Mark {
         }
     }
 
-    /// Returns its character.
+    /// Returns the mark as a character.
     pub fn as_char(self) -> char {
         match self {
             Mark::Point => '.',
@@ -47,12 +48,12 @@ impl Mark {
     }
 }
 
-/// A cell with a number, whose decimal mark may still be open.
+/// A numeric cell whose decimal mark may be ambiguous.
 #[derive(Clone, Copy, Debug)]
 pub struct Numeral<'a> {
     before: &'a str,
     digits: &'a str,
-    /// The power of ten as it is written, or nothing.
+    /// The exponent as written, or an empty string.
     exponent: &'a str,
     after: &'a str,
     in_brackets: bool,
@@ -60,10 +61,10 @@ pub struct Numeral<'a> {
 }
 
 impl Numeral<'_> {
-    /// Reads a cell such as `1.234,50 €`, `(12.00)`, `12,50-` or `19 %`.
+    /// Parses a cell such as `1.234,50 €`, `(12.00)`, `12,50-` or `19 %`.
     pub fn parse(cell: &str) -> Option<Numeral<'_>> {
         let mut start = cell.find(|c: char| c.is_ascii_digit())?;
-        // The point of `.5` belongs to the number, and that of `Fr.5` does not.
+        // The dot is part of the number in `.5`, but not in `Fr.5`.
         if let Some(before) = cell[..start].strip_suffix(['.', ','])
             && !before.ends_with(char::is_alphabetic)
         {
@@ -75,7 +76,7 @@ impl Numeral<'_> {
         let end = rest.find(|c| !is_numeric(c)).unwrap_or(rest.len());
         let digits = rest[..end].trim_end_matches(is_gap);
         let (exponent, mut after) = split_exponent(&rest[digits.len()..]);
-        // `12,-` is a whole amount.
+        // `12,-` is an amount without a fractional part.
         if digits.ends_with(['.', ',']) {
             after = after
                 .trim_start_matches(is_gap)
@@ -109,7 +110,7 @@ impl Numeral<'_> {
         self.exponent.parse().unwrap_or(0)
     }
 
-    /// Reads the digits with this decimal mark, and returns them as in `-1234.50`.
+    /// Parses the digits with the given decimal mark, and returns them in the form `-1234.50`.
     pub fn mantissa(self, mark: Mark) -> Option<String> {
         let split = self.digits.split_once(mark.as_char());
         let (whole, fraction) = split.unwrap_or((self.digits, ""));
@@ -138,12 +139,12 @@ fn split_exponent(text: &str) -> (&str, &str) {
     }
 }
 
-/// Returns true for a minus sign or a dash.
+/// Returns whether `c` is a minus sign or a dash.
 pub fn is_minus(c: char) -> bool {
     matches!(c, '-' | '−' | '–' | '—')
 }
 
-/// Returns true for a character that groups digits with either decimal mark.
+/// Returns whether `c` is a digit group separator that is valid with either decimal mark.
 pub fn is_gap(c: char) -> bool {
     matches!(c, ' ' | '\u{A0}' | '\u{202F}' | '\u{2009}' | '\'' | '’')
 }
@@ -152,7 +153,7 @@ fn is_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Returns true for groups of three digits, or of two between commas as in India.
+/// Returns whether the digits form groups of three, or comma-separated groups of two as in India.
 fn is_grouped(whole: &str, separator: Mark) -> bool {
     let separator = separator.as_char();
     let groups: Vec<&str> = whole.split(|c| c == separator || is_gap(c)).collect();
@@ -170,7 +171,8 @@ fn is_grouped(whole: &str, separator: Mark) -> bool {
         && groups.iter().all(|group| is_digits(group))
 }
 
-/// Rewrites a number as in `-1234.50` or `1.5e3`, for a column that might also be text. A currency sign is the only label that it may have.
+/// Normalizes a number to the form `-1234.50` or `1.5e3`, for a column that might also be text. The only label allowed
+/// is a currency sign.
 #[inline]
 pub fn number(text: &str, mark: Mark) -> Option<Cow<'_, str>> {
     let unsigned = text.strip_prefix('-').unwrap_or(text);
@@ -181,7 +183,7 @@ pub fn number(text: &str, mark: Mark) -> Option<Cow<'_, str>> {
     }
 
     let numeral = Numeral::parse(text)?;
-    // `65+`, `1990-`, `5'` and `'007` are texts.
+    // `65+`, `1990-`, `5'` and `'007` are text, not numbers.
     let is_range = numeral.after.contains('+')
         || numeral.after.contains(is_minus) && !numeral.digits.contains(mark.as_char());
     let has_apostrophe = [numeral.before, numeral.after].map(|text| text.contains(['\'', '’']));
@@ -202,7 +204,8 @@ pub fn currency_sign(text: &str) -> Option<char> {
     text.chars().find(|sign| CURRENCY_SIGNS.contains(sign))
 }
 
-/// Returns true if a cell that [`number`] has rewritten is more likely a code: `007`, `+4930123`, `123e45` or `10.100.200.123`.
+/// Returns whether a cell that [`number`] has normalized is more likely an identifier: `007`, `+4930123`, `123e45` or
+/// `10.100.200.123`.
 pub fn is_code(text: &str, number: &str) -> bool {
     let unsigned = number.trim_start_matches('-');
     let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
@@ -214,7 +217,7 @@ pub fn is_code(text: &str, number: &str) -> bool {
             && (text.starts_with('+') || whole.len() > MAX_DIGITS || is_hexadecimal)
 }
 
-/// Returns true for a cell that stands for no value, such as `NA`.
+/// Returns whether a cell denotes a missing value, such as `NA`.
 pub fn is_missing(text: &str) -> bool {
     text.len() <= 7
         && !text.starts_with(|first: char| first.is_ascii_digit())

@@ -66,7 +66,7 @@ fn is_same(one: &str, other: &str) -> bool {
 }
 
 impl Options {
-    /// Parses query parameters. `take` returns the value of one, and `invalid` converts an error message.
+    /// Parses query parameters. `take` returns a parameter's value, and `invalid` converts an error message.
     pub fn parse<E>(
         mut take: impl FnMut(&'static str) -> Result<Option<String>, E>,
         invalid: impl Fn(String) -> E,
@@ -110,7 +110,7 @@ impl Options {
         ]
     }
 
-    /// Returns these options with a limit on the content of compressed files.
+    /// Returns these options with a limit on the decompressed size.
     #[must_use]
     pub fn with_limit(&self, max_unpacked_bytes: u64) -> Options {
         Options {
@@ -119,7 +119,7 @@ impl Options {
         }
     }
 
-    /// Fails if one of the named options is set, since it has no meaning for a kind of file.
+    /// Fails if any of the named options is set, because they do not apply to files of this `kind`.
     pub fn reject(&self, names: &[&str], kind: &'static str) -> Result<(), Error> {
         let mut values = self.values().into_iter();
         match values.find(|(name, value)| value.is_some() && names.contains(name)) {
@@ -128,7 +128,7 @@ impl Options {
         }
     }
 
-    /// Returns the field to which `columns` maps a column of the file, or else the column's own name.
+    /// Returns the field that `columns` maps a column to, or the column's own name if it is unmapped.
     pub fn field<'a>(&'a self, column: &'a str) -> &'a str {
         let found = self.columns.iter().find(|(_, name)| is_same(name, column));
         found.map_or(column, |(field, _)| field)

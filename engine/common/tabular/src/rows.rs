@@ -1,50 +1,50 @@
-//! The rows of a text in memory, and of a stream.
+//! Row iteration over in-memory text and over streams.
 
 use crate::{Cell, Error, Extent, Form, Splitter, Stop};
 use holdfast_text::{Ending, Window};
 use std::{io::BufRead, ops::Range};
 
-/// The largest size of a row of a stream.
+/// The maximum size of a row in a stream.
 pub const MAX_ROW_BYTES: usize = 32 << 20;
-/// The most cells in a row of a stream.
+/// The maximum number of cells per row in a stream.
 const MAX_CELLS: usize = 1_000_000;
 
-/// A row of a text in memory.
+/// A row of in-memory text.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Row<'a> {
-    /// The line in which it begins, from 1.
+    /// The 1-based line on which the row starts.
     pub line: u64,
-    /// Its cells, without the blanks around them.
+    /// The trimmed cells.
     pub cells: Vec<Cell<'a>>,
-    /// Its extent. A quote that is never closed makes it reach the end of the text.
+    /// The extent of the row. With an unclosed quote, it reaches the end of the text.
     pub extent: Extent,
 }
 
 impl Row<'_> {
-    /// Counts the cells that are not empty.
+    /// Counts the non-empty cells.
     pub fn filled(&self) -> usize {
         let filled = self.cells.iter().filter(|cell| !cell.text.is_empty());
         filled.count()
     }
 
-    /// Returns true if it has nothing but blanks and separators.
+    /// Returns whether the row contains only blanks and separators.
     pub fn is_empty(&self) -> bool {
         self.filled() == 0 && !self.extent.has_open_quote
     }
 }
 
-/// Iterates over the rows of a text in memory, empty ones included.
+/// An iterator over the rows of in-memory text, including empty ones.
 pub struct Rows<'a> {
     rest: &'a str,
     splitter: Splitter,
     line: u64,
-    /// The number of cells in the last row.
+    /// The number of cells in the previous row.
     width: usize,
 }
 
 impl Rows<'_> {
-    /// Splits with [`Splitter::lenient`].
+    /// Creates an iterator that splits with [`Splitter::lenient`].
     pub fn new(text: &str, separator: u8) -> Rows<'_> {
         Rows {
             rest: text,
@@ -93,7 +93,7 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Begins before the first row of the window.
+    /// Creates a reader positioned before the first row of the window.
     pub fn new(window: Window<'a>, splitter: Splitter) -> Reader<'a> {
         Reader {
             window,
@@ -104,7 +104,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Goes to the next row. Returns false at the end.
+    /// Advances to the next row. Returns false at the end of the stream.
     pub fn advance(&mut self) -> Result<bool, Error> {
         let splitter = self.splitter;
         self.advance_by(|text, ending, cells| {
@@ -116,7 +116,8 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Goes to the next line of a format in which a backslash escapes a line feed. The line has no cells.
+    /// Advances to the next line of a format in which a backslash escapes a line feed. The line is not split into
+    /// cells.
     pub fn advance_escaped_line(&mut self) -> Result<bool, Error> {
         self.advance_by(|text, ending, _| {
             let mut extent = Extent::default();
@@ -161,7 +162,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns the line in which the row begins, from 1.
+    /// Returns the 1-based line on which the row starts.
     #[inline]
     pub fn line(&self) -> u64 {
         self.line
@@ -173,7 +174,7 @@ impl<'a> Reader<'a> {
         self.extent
     }
 
-    /// Returns the row as it is written, with its line break.
+    /// Returns the raw text of the row, including its line break.
     #[inline]
     pub fn text(&self) -> &str {
         &self.window.text()[..self.extent.length]

@@ -1,37 +1,37 @@
 //! Splits text into rows and cells.
 //!
-//! Unlike the `csv` crate, it allows spaces before a quote, and reports a quote that is never closed, which would swallow the rest of the
-//! file.
+//! Unlike the `csv` crate, this parser allows spaces before a quote, and reports an unclosed quote instead of consuming
+//! the rest of the file.
 
 use holdfast_text::{Ending, is_invisible};
 use std::{borrow::Cow, ops::Range};
 
-/// A cell as it is written, without its outer quotes.
+/// A raw cell, without its outer quotes.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Cell<'a> {
-    /// Its text, which is not trimmed.
+    /// The untrimmed text.
     pub text: &'a str,
-    /// Its quoting.
+    /// The quoting style.
     pub form: Form,
 }
 
-/// The way in which a cell is quoted.
+/// The quoting style of a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Form {
-    /// It has no quotes around it.
+    /// Unquoted.
     Bare,
-    /// It is quoted.
+    /// Quoted.
     Quoted,
-    /// It is quoted, and has doubled quotes within.
+    /// Quoted, and contains doubled quotes.
     Escaped,
-    /// Text follows its closing quote. The cell has all of it, with the quotes.
+    /// Text follows the closing quote. The cell includes that text and the quotes.
     Broken,
 }
 
 impl<'a> Cell<'a> {
-    /// Returns the text with single quotes for doubled ones.
+    /// Returns the text with each doubled quote replaced by one.
     #[inline]
     pub fn unescaped(self) -> Cow<'a, str> {
         match self.form {
@@ -45,19 +45,19 @@ impl<'a> Cell<'a> {
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct Extent {
-    /// Its bytes, with its line break.
+    /// The length in bytes, including the line break.
     pub length: usize,
-    /// The number of its lines.
+    /// The number of lines.
     pub lines: u64,
-    /// True if a [`Form::Broken`] cell spans lines: its quote is not closed, and it has swallowed further rows.
+    /// Whether a [`Form::Broken`] cell spans lines, meaning that an unclosed quote has consumed later rows.
     pub has_open_quote: bool,
 }
 
-/// The reason why a text does not begin with a row.
+/// The reason why a complete row could not be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Stop {
-    /// The row goes on beyond the window.
+    /// The row continues beyond the window.
     More,
     /// A quote is open at the end of the text.
     OpenQuote,
@@ -71,7 +71,8 @@ pub struct Splitter {
 }
 
 impl Splitter {
-    /// For files that people save: a row may begin with a byte order mark, and `="007"` is a quoted cell. The separator is ASCII.
+    /// Creates a splitter for user-supplied files: a row may begin with a byte order mark, and `="007"` is a quoted
+    /// cell. The separator must be ASCII.
     #[inline]
     pub fn lenient(separator: u8) -> Splitter {
         Splitter {
@@ -80,7 +81,7 @@ impl Splitter {
         }
     }
 
-    /// For the CSV of database protocols. The separator is ASCII.
+    /// Creates a splitter for the CSV of database protocols. The separator must be ASCII.
     pub fn strict(separator: u8) -> Splitter {
         Splitter {
             separator,
@@ -88,7 +89,7 @@ impl Splitter {
         }
     }
 
-    /// Splits off the first row, and returns its cells without the blanks around them.
+    /// Splits off the first row, and stores its trimmed cells in `cells`.
     #[inline(always)]
     pub fn row<'a>(
         self,
@@ -128,7 +129,7 @@ impl Splitter {
             }
             let quoted = match bytes[at..] {
                 [b'"', ..] => Some(self.quoted(text, at, ending)?),
-                // Exports for Excel write `="007"` to keep the digits. Any other formula is a bare cell.
+                // Exports for Excel write `="007"` to preserve leading zeros. Any other formula is an unquoted cell.
                 [b'=', b'"', ..] if self.is_lenient => self
                     .quoted(text, at + 1, ending)
                     .ok()
@@ -163,7 +164,7 @@ impl Splitter {
         }
     }
 
-    /// Reads the cell whose quote is at `start`.
+    /// Parses the cell whose opening quote is at `start`.
     #[inline]
     fn quoted(self, text: &str, start: usize, ending: Ending) -> Result<Quoted, Stop> {
         let bytes = text.as_bytes();
@@ -203,14 +204,14 @@ impl Splitter {
 struct Quoted {
     range: Range<usize>,
     form: Form,
-    /// The number of line breaks in it.
+    /// The number of line breaks in the cell.
     breaks: u64,
-    /// The position of the separator or line break after it.
+    /// The offset of the following separator or line break.
     end: usize,
 }
 
-/// Returns the position of the next `wanted`, CR or LF, or else the end. It compares eight bytes at a time, since cells are too short for
-/// a call of `memchr` to pay.
+/// Returns the offset of the next `wanted`, CR or LF, or the length if there is none. Compares eight bytes at a time,
+/// because cells are too short to amortize a call to `memchr`.
 #[inline(always)]
 fn find(bytes: &[u8], mut at: usize, wanted: u8) -> usize {
     const ONES: u64 = u64::from_ne_bytes([1; 8]);
@@ -232,7 +233,7 @@ fn find(bytes: &[u8], mut at: usize, wanted: u8) -> usize {
     rest.map_or(bytes.len(), |length| at + length)
 }
 
-/// Returns true for a character that means nothing around a cell. Old programs end a file with Ctrl-Z.
+/// Returns whether `c` is trimmed from cells. This includes Ctrl-Z, a legacy end-of-file marker.
 pub fn is_blank(c: char) -> bool {
     c.is_whitespace() || is_invisible(c) || c == '\u{1A}'
 }

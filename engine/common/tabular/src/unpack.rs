@@ -1,4 +1,4 @@
-//! Turns a file into text: unpacks gzip, zip and xlsx, rejects other binary formats by name, and decodes.
+//! Converts a file to text: unpacks gzip, zip and xlsx, rejects other known binary formats, and decodes.
 
 use crate::{Error, Options, workbook};
 use flate2::read::MultiGzDecoder;
@@ -6,7 +6,8 @@ use holdfast_text::{Encoding, Window};
 use std::io::{self, Cursor, Read};
 use zip::ZipArchive;
 
-/// The largest zip archive or workbook, packed or unpacked. They are held in memory, since their directory is at their end.
+/// The maximum size of a zip archive or workbook, packed or unpacked. Archives are held in memory because the central
+/// directory is at the end.
 pub(crate) const MAX_ARCHIVE_BYTES: u64 = 256 << 20;
 /// The number of bytes that identify a format.
 const MAGIC_BYTES: u64 = 8;
@@ -39,24 +40,25 @@ pub fn decode<'a>(
     Ok(Window::open(source, encoding)?)
 }
 
-/// Returns the bytes that identify the format of a stream, and the whole stream.
+/// Returns the magic bytes of a stream, and a reader for the whole stream.
 pub fn peek(mut source: impl Read) -> io::Result<(Vec<u8>, impl Read)> {
     let mut magic = Vec::new();
     source.by_ref().take(MAGIC_BYTES).read_to_end(&mut magic)?;
     Ok((magic.clone(), Cursor::new(magic).chain(source)))
 }
 
-/// Returns true if a file that begins so is a zip archive or an xlsx workbook.
+/// Returns whether a file with this prefix is a zip archive or an xlsx workbook.
 pub fn is_archive(begin: &[u8]) -> bool {
     matches!(begin, [b'P', b'K', 3, 4, ..] | [b'P', b'K', 5, 6, ..])
 }
 
-/// Returns true if [`unpack`] changes a file that begins so.
+/// Returns whether [`unpack`] transforms a file with this prefix.
 pub fn is_packed(begin: &[u8]) -> bool {
     begin.starts_with(GZIP) || is_archive(begin)
 }
 
-/// Returns the content of gzip, the only file of a zip archive, or a workbook's sheet as CSV. Any other stream is unchanged.
+/// Returns the decompressed gzip data, the only file of a zip archive, or a workbook's sheet as CSV. Any other stream
+/// is unchanged.
 pub fn unpack<'a>(source: impl Read + 'a, options: &Options) -> Result<Box<dyn Read + 'a>, Error> {
     let limit = options.max_unpacked_bytes.unwrap_or(u64::MAX);
     let (magic, source) = peek(source)?;
@@ -99,7 +101,7 @@ fn extract(bytes: &[u8], options: &Options, limit: u64) -> Result<Vec<u8>, Error
     let mut files = Vec::new();
     for index in 0..archive.len() {
         let entry = archive.by_index_raw(index).map_err(corrupt)?;
-        // macOS adds the metadata of each file.
+        // macOS adds metadata entries for each file.
         let name = entry.name_raw();
         if !entry.is_dir() && !name.starts_with(b"__MACOSX/") && !name.ends_with(b".DS_Store") {
             files.push(index);
@@ -116,7 +118,7 @@ fn extract(bytes: &[u8], options: &Options, limit: u64) -> Result<Vec<u8>, Error
     })
 }
 
-/// The content of gzip, up to a limit.
+/// A gzip decoder with a limit on the decompressed size.
 struct Gzip<R> {
     decoder: MultiGzDecoder<R>,
     length: u64,

@@ -1,4 +1,4 @@
-//! Rewrites a sheet of an xlsx workbook as CSV, so that it takes the same path as any other table.
+//! Converts a sheet of an xlsx workbook to CSV, so that it takes the same code path as any other table.
 
 use crate::{
     Error, Mark, Options, Quoting,
@@ -8,16 +8,17 @@ use crate::{
 use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx};
 use std::io::{self, Cursor, Read};
 
-/// The XML of a workbook may be so many times as large as the limit on its CSV.
+/// The limit on a workbook's XML, as a multiple of the limit on its CSV.
 const XML_FACTOR: u64 = 8;
-/// The number of columns in a sheet of Excel.
+/// The maximum number of columns in an Excel sheet.
 const MAX_COLUMNS: u32 = 16_384;
 /// The serial number of the day after 9999-12-31.
 const END_OF_DATES: f64 = 2_958_466.0;
 
 type Workbook<'a> = Xlsx<Cursor<&'a [u8]>>;
 
-/// Returns at most `limit` bytes of CSV, with the delimiter and the decimal mark of the options. Rows keep their numbers.
+/// Returns at most `limit` bytes of CSV, using the delimiter and decimal mark from `options`. Row numbers are
+/// preserved.
 pub(crate) fn to_csv(
     mut archive: Archive<'_>,
     options: &Options,
@@ -31,7 +32,7 @@ pub(crate) fn to_csv(
     let separator = options.delimiter.unwrap_or(b',');
     let mark = options.decimal.unwrap_or(Mark::Point);
     let mut csv = Vec::new();
-    // Cells are counted row by row. Each is followed by a separator, or by a line feed if it is the last of its row.
+    // Cells are indexed in row-major order. Each is followed by a separator, or by a line feed at the end of a row.
     let mut current = 0;
     let mut move_to = |csv: &mut Vec<u8>, index: u64| {
         if index.saturating_sub(current) + csv.len() as u64 > limit {
@@ -51,7 +52,7 @@ pub(crate) fn to_csv(
         }
         next = index + 1;
         move_to(&mut csv, index)?;
-        // The quotes keep other characters from being taken for the separator.
+        // Quoting prevents other characters from being detected as the separator.
         let text = cell_text(value, mark);
         write_cell(text.as_bytes(), separator, Quoting::Always, &mut csv);
         Ok(())
@@ -60,7 +61,8 @@ pub(crate) fn to_csv(
     Ok(csv)
 }
 
-/// Unpacks every part once without keeping it, since calamine has no limits and the declared sizes may be false.
+/// Decompresses and discards every part to check the size, because calamine has no limits and the declared sizes may be
+/// false.
 fn check_size(archive: &mut Archive<'_>, limit: u64) -> Result<(), Error> {
     let mut total = 0;
     for index in 0..archive.len() {
@@ -73,7 +75,7 @@ fn check_size(archive: &mut Archive<'_>, limit: u64) -> Result<(), Error> {
     Ok(())
 }
 
-/// Returns the requested sheet, or else the only visible one that has cells, with its number of columns.
+/// Returns the requested sheet, or else the only visible non-empty one, with its column count.
 fn choose_sheet(
     workbook: &mut Workbook<'_>,
     requested: Option<&str>,
@@ -106,7 +108,7 @@ fn choose_sheet(
     }
 }
 
-/// Streams the cells that are not empty. A range of calamine would allocate the whole rectangle around them.
+/// Streams the non-empty cells. A calamine range would allocate their whole bounding rectangle.
 fn for_each_cell(
     workbook: &mut Workbook<'_>,
     sheet: &str,
@@ -142,16 +144,16 @@ fn cell_text(value: &DataRef<'_>, mark: Mark) -> String {
     }
 }
 
-/// Writes a number with the 15 digits that Excel keeps, and so that it has only one reading.
+/// Formats a number unambiguously, with the 15 significant digits that Excel keeps.
 fn number_text(number: f64, mark: Mark) -> String {
     let scientific = format!("{number:.14e}");
     let mut text = match scientific.parse::<f64>() {
         Ok(rounded) if rounded.abs() < 1e15 => rounded.to_string(),
-        // Digits may be lost, and importers reject an id or an account number in this form.
+        // Digits may have been lost. Importers reject an id or account number in scientific notation.
         _ => scientific.replace('e', "E+"),
     };
 
-    // The mark of 1.125 might separate thousands.
+    // The dot in 1.125 could be read as a thousands separator.
     if text.rfind('.').is_some_and(|point| text.len() - point == 4) {
         text.push('0');
     }

@@ -2,20 +2,21 @@
 
 use std::{fmt::Display, io::Write};
 
-/// A spreadsheet takes a cell that begins with `=`, `+`, `-` or `@` for a formula. Some strip a tab or a line break, or convert a full-width
-/// form, before they look.
+/// Spreadsheets treat a cell that begins with `=`, `+`, `-` or `@` as a formula. Some first strip a tab or line break,
+/// or convert a full-width form.
 const FORMULA_STARTS: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠'];
 
-/// The rule by which cells are quoted.
+/// The policy for quoting cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Quoting {
-    /// For programs: only cells that would otherwise be split or trimmed.
+    /// For programs: quotes only cells that would otherwise be split or trimmed.
     Minimal,
-    /// For programs: every text, so that none is taken for null.
+    /// For programs: quotes every string, so that none is read as null.
     Always,
-    /// For spreadsheets: rows end with CRLF, and a cell that begins like a formula or with an apostrophe gets an apostrophe before it. So
-    /// removing one leading apostrophe always restores the cell. Quotes also hide `;` and tabs, at which a spreadsheet may split.
+    /// For spreadsheets: rows end with CRLF, and a cell that begins like a formula or with an apostrophe is prefixed
+    /// with an apostrophe, so removing one leading apostrophe always restores it. Cells with `;` or tabs are quoted
+    /// too, because a spreadsheet may split on those.
     Spreadsheet,
 }
 
@@ -51,7 +52,7 @@ pub fn write_cell(cell: &[u8], separator: u8, quoting: Quoting, out: &mut Vec<u8
     }
 }
 
-/// Appends one row, with commas between its cells.
+/// A writer for one comma-separated row.
 pub struct RowWriter<'a> {
     out: &'a mut Vec<u8>,
     quoting: Quoting,
@@ -68,7 +69,7 @@ impl RowWriter<'_> {
         }
     }
 
-    /// Adds a text.
+    /// Adds a string cell.
     pub fn text(&mut self, cell: &str) {
         self.separate();
         write_cell(cell.as_bytes(), b',', self.quoting, self.out);

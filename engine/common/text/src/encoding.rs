@@ -3,17 +3,17 @@
 use encoding_rs::{DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::borrow::Cow;
 
-/// Bytes cannot be decoded.
+/// An error decoding text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum DecodeError {
-    /// The label names no encoding.
+    /// The encoding label is unknown.
     #[error("unknown encoding `{0}`: use a label such as utf-8, utf-16, windows-1250 or shift_jis")]
     UnknownLabel(String),
     /// The byte order mark contradicts the requested encoding.
     #[error("the file has the byte order mark of {}, so it is not {}", .0.name(), .1.name())]
     Conflict(&'static Encoding, &'static Encoding),
-    /// A line has bytes that do not exist in the encoding.
+    /// A line contains bytes that are invalid in the encoding.
     #[error("line {} is not {}: save the file as UTF-8", .0, .1.name())]
     Invalid(u64, &'static Encoding),
 }
@@ -24,7 +24,7 @@ pub fn encoding_for(label: &str) -> Result<&'static Encoding, DecodeError> {
         .ok_or_else(|| DecodeError::UnknownLabel(label.to_owned()))
 }
 
-/// Returns the encoding that the first bytes prove, and the length of its byte order mark.
+/// Returns the encoding that the first bytes identify, and the length of the byte order mark.
 fn sniff(begin: &[u8]) -> Option<(&'static Encoding, usize)> {
     Encoding::for_bom(begin).or(match begin {
         [1..=255, 0, _, 0, ..] => Some((UTF_16LE, 0)),
@@ -52,7 +52,7 @@ pub fn decode(bytes: &[u8]) -> Cow<'_, str> {
     }
 }
 
-/// Decodes in the requested encoding, or else in the detected one. Valid UTF-8 is not copied.
+/// Decodes with the requested encoding, or else the detected one. Valid UTF-8 is not copied.
 pub fn decode_as(
     mut bytes: Vec<u8>,
     requested: Option<&'static Encoding>,
@@ -76,7 +76,7 @@ pub fn decode_unicode(bytes: Vec<u8>) -> Result<String, DecodeError> {
     decode_as(bytes, Some(encoding))
 }
 
-/// Decodes UTF-8, Windows-1252, or a mixture such as joined files have.
+/// Decodes UTF-8, Windows-1252, or a mixture of both, as in concatenated files.
 fn utf8_or_1252(bytes: &[u8]) -> Cow<'_, str> {
     let windows_1252 = |bytes| WINDOWS_1252.decode_without_bom_handling(bytes).0;
     if let Ok(text) = str::from_utf8(bytes) {
@@ -100,10 +100,10 @@ fn utf8_or_1252(bytes: &[u8]) -> Cow<'_, str> {
     text.into()
 }
 
-/// Returns true if some non-ASCII character is surely UTF-8.
+/// Returns whether some non-ASCII character is definitely UTF-8.
 ///
-/// In Windows-1252, a letter before punctuation, as in `ß“`, is valid UTF-8 by accident. It gives a single character between U+0180 and
-/// U+07FF, so such a character counts only beside another one.
+/// In Windows-1252, a letter followed by punctuation, as in `ß“`, happens to be valid UTF-8. It decodes to a single
+/// character between U+0180 and U+07FF, so such a character counts only next to another one.
 fn has_utf8(bytes: &[u8]) -> bool {
     let words = bytes
         .utf8_chunks()
@@ -113,7 +113,7 @@ fn has_utf8(bytes: &[u8]) -> bool {
         .any(|(index, c)| index > 0 || !('\u{180}'..'\u{800}').contains(&c))
 }
 
-/// Decodes a text block by block.
+/// An incremental decoder that works block by block.
 pub(crate) struct Decoder {
     /// `None` for UTF-8 with Windows-1252 as the fallback.
     exact: Option<encoding_rs::Decoder>,
@@ -123,7 +123,7 @@ pub(crate) struct Decoder {
 }
 
 impl Decoder {
-    /// Chooses the encoding by the first block, and removes its byte order mark.
+    /// Detects the encoding from the first block, and strips the byte order mark.
     pub fn new(
         begin: &mut Vec<u8>,
         requested: Option<&'static Encoding>,
@@ -131,7 +131,7 @@ impl Decoder {
         let is_utf16 = |encoding| encoding == UTF_16LE || encoding == UTF_16BE;
         let found = sniff(begin);
         let encoding = match (found, requested) {
-            // The label `utf-16` does not name a byte order.
+            // The label `utf-16` does not specify a byte order.
             (Some((found, _)), _) if is_utf16(found) && requested.is_none_or(is_utf16) => {
                 Some(found)
             }
@@ -155,7 +155,7 @@ impl Decoder {
             .is_none_or(|exact| exact.encoding() == UTF_8)
     }
 
-    /// Moves bytes from `raw` to `text`. It leaves those whose meaning depends on the next block.
+    /// Decodes bytes from `raw` into `text`. Bytes whose meaning depends on the next block stay in `raw`.
     pub fn decode(
         &mut self,
         raw: &mut Vec<u8>,

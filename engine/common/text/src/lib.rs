@@ -1,7 +1,8 @@
 //! Detects and decodes text encodings, and compares words.
 //!
-//! Unless the caller names an encoding, a byte order mark decides, then the zero bytes of UTF-16. Any other text is UTF-8, with
-//! Windows-1252 for the lines that are not. [`decode`] and [`decode_as`] take a whole buffer, and [`Window`] a stream.
+//! Unless the caller specifies an encoding, it is detected from the byte order mark, then from the zero bytes of
+//! UTF-16. Any other text is read as UTF-8, falling back to Windows-1252 for invalid lines. [`decode`] and
+//! [`decode_as`] take a whole buffer, and [`Window`] a stream.
 
 mod encoding;
 mod window;

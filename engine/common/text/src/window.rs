@@ -1,22 +1,22 @@
-//! The decoded text of a stream, a window at a time.
+//! A sliding window over the decoded text of a stream.
 
 use crate::{DecodeError, Encoding, encoding::Decoder};
 use std::io::{self, BufRead, Read};
 
-/// The size of each read. It is fixed, so that the result does not depend on the chunks in which the source returns its bytes.
+/// The size of each read. It is fixed so that the result does not depend on how the source chunks its bytes.
 const BLOCK: usize = 256 << 10;
 
-/// Tells whether text follows a window.
+/// Whether more text may follow a window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Ending {
-    /// The source may have more.
+    /// The source may have more data.
     Open,
     /// The window reaches the end of the source.
     Final,
 }
 
-/// A window on the text of a source. As a [`BufRead`], it returns UTF-8.
+/// A sliding window over the text of a source. As a [`BufRead`], it returns UTF-8.
 ///
 /// A [`DecodeError`] is returned as [`io::ErrorKind::InvalidData`].
 pub struct Window<'a> {
@@ -43,7 +43,7 @@ fn read_block(source: &mut dyn Read, raw: &mut Vec<u8>) -> io::Result<Ending> {
 }
 
 impl<'a> Window<'a> {
-    /// Reads the first block, in the requested encoding or else in the detected one.
+    /// Reads the first block, with the requested encoding or else the detected one.
     pub fn open(
         mut source: impl Read + 'a,
         requested: Option<&'static Encoding>,
@@ -67,13 +67,13 @@ impl<'a> Window<'a> {
         &self.text[self.start..]
     }
 
-    /// Tells whether more text may follow.
+    /// Returns whether more text may follow.
     #[inline]
     pub fn ending(&self) -> Ending {
         self.ending
     }
 
-    /// Returns true if some bytes so far were not UTF-8, and were read as Windows-1252 instead.
+    /// Returns whether any bytes so far were invalid UTF-8 and decoded as Windows-1252.
     pub fn has_windows_1252(&self) -> bool {
         self.decoder.has_windows_1252
     }
@@ -88,7 +88,7 @@ impl<'a> Window<'a> {
         Ok(())
     }
 
-    /// Adds text. The window doubles, so that a caller that scans it again each time needs linear time.
+    /// Reads more text. The window doubles, so a caller that rescans it after each call still runs in linear time.
     pub fn fill(&mut self) -> io::Result<()> {
         self.fill_to(2 * self.text().len() + 1)
     }

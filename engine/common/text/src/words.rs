@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 
-/// Returns true for a character that only steers the layout, such as a soft hyphen or a mark of direction.
+/// Returns whether `c` is an invisible formatting character, such as a soft hyphen or a directional mark.
 pub fn is_invisible(c: char) -> bool {
     matches!(c, '\u{AD}' | '\u{200B}'..='\u{200F}' | '\u{202A}'..='\u{202E}' | '\u{2060}'..='\u{2069}' | '\u{FEFF}')
 }
 
-/// Splits a text into lower-case words without accents, for comparison with a vocabulary. `%` and `#` are words.
+/// Splits text into lower-case words without accents, for comparison with a vocabulary. `%` and `#` count as words.
 pub fn words(text: &str) -> Vec<String> {
     let mut plain = String::with_capacity(text.len());
     for c in text.nfkd().flat_map(char::to_lowercase) {
@@ -33,11 +33,11 @@ pub fn key(text: &str) -> String {
     words(text).concat()
 }
 
-/// The meanings of phrases, which are looked up by their [`key`].
+/// A map from phrases to values, looked up by [`key`].
 pub struct Vocabulary<T>(BTreeMap<String, (T, usize)>);
 
 impl<T: Copy> Vocabulary<T> {
-    /// Takes each meaning with its phrases, separated by `|`.
+    /// Builds a vocabulary from pairs of a value and its `|`-separated phrases.
     pub fn new(meanings: &[(T, &str)]) -> Vocabulary<T> {
         let mut known = BTreeMap::new();
         for (meaning, phrases) in meanings {
@@ -48,12 +48,12 @@ impl<T: Copy> Vocabulary<T> {
         Vocabulary(known)
     }
 
-    /// Returns the meaning of a [`key`].
+    /// Returns the value for a [`key`].
     pub fn get(&self, key: &str) -> Option<T> {
         self.ranked(key).map(|(meaning, _)| meaning)
     }
 
-    /// Returns the meaning, and the phrase's position among those of that meaning.
+    /// Returns the value, and the phrase's index among the phrases for that value.
     pub fn ranked(&self, key: &str) -> Option<(T, usize)> {
         self.0.get(key).copied()
     }

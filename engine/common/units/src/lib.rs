@@ -1,4 +1,4 @@
-//! Parses and formats durations, sizes and RFC 3339 timestamps. Nothing here reads a clock.
+//! Parses and formats durations, sizes and RFC 3339 timestamps. This crate never reads a clock.
 
 mod quantity;
 mod timestamp;

@@ -1,9 +1,9 @@
-//! Durations and sizes as people write them.
+//! Human-readable durations and sizes.
 
 use serde::{Deserializer, de};
 use std::{fmt, time::Duration};
 
-/// The seconds in each unit of time, and its names.
+/// The length in seconds and the names of each time unit.
 const TIMES: [(f64, &[&str]); 7] = [
     (1e-6, &["us"]),
     (1e-3, &["ms"]),
@@ -65,7 +65,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     })
 }
 
-/// Reads a size such as `64MiB` or `500 kB`; says what one looks like when it is none.
+/// Parses a size such as `64MiB` or `500 kB`. The error describes the format.
 pub fn parse_bytes(text: &str) -> Result<u64, String> {
     let (number, unit) = split(text);
     let bytes = |scale: u64| match number.parse::<u64>() {
@@ -83,7 +83,7 @@ pub fn parse_bytes(text: &str) -> Result<u64, String> {
         })
 }
 
-/// A duration as [`parse_duration`] reads it.
+/// Formats a duration in a form that [`parse_duration`] accepts.
 pub fn format_duration(duration: Duration) -> String {
     if duration < Duration::from_millis(1) {
         format!("{}us", duration.as_micros())
@@ -94,7 +94,7 @@ pub fn format_duration(duration: Duration) -> String {
     }
 }
 
-/// A size for people, such as `1.5 GiB`.
+/// Formats a human-readable size, such as `1.5 GiB`.
 pub fn format_bytes(bytes: u64) -> String {
     let mut binary = SIZES.iter().rev().filter(|(name, _)| name.contains('i'));
     match binary.find(|(_, scale)| bytes >= *scale) {
@@ -112,10 +112,10 @@ fn split(text: &str) -> (&str, &str) {
     (number, unit.trim())
 }
 
-/// Reads a duration in a configuration: text with a unit.
+/// Deserializes a duration in a configuration file from a string with a unit.
 ///
 /// # Errors
-/// When it is not a duration.
+/// Fails if the value is not a valid duration.
 pub fn duration<'de, D: Deserializer<'de>>(de: D) -> Result<Duration, D::Error> {
     struct Visitor;
     impl de::Visitor<'_> for Visitor {
@@ -132,10 +132,10 @@ pub fn duration<'de, D: Deserializer<'de>>(de: D) -> Result<Duration, D::Error> 
     de.deserialize_str(Visitor)
 }
 
-/// Reads a number of bytes in a configuration: a number, or text with a unit.
+/// Deserializes a byte size in a configuration file from a number or a string with a unit.
 ///
 /// # Errors
-/// When it is not a size.
+/// Fails if the value is not a valid size.
 pub fn bytes<'de, D: Deserializer<'de>>(de: D) -> Result<u64, D::Error> {
     struct Visitor;
     impl de::Visitor<'_> for Visitor {

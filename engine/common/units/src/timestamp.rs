@@ -4,7 +4,7 @@ use jiff::civil::DateTime;
 
 const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 
-/// Parses a timestamp of RFC 3339 (section 5.6) into nanoseconds since the Unix epoch. Digits after the ninth decimal are
+/// Parses an RFC 3339 timestamp (section 5.6) into nanoseconds since the Unix epoch. Digits after the ninth decimal are
 /// ignored, and leap seconds are rejected.
 // `jiff`'s parser is not used because it accepts much of ISO 8601, and rejects a tenth decimal and the last day of 9999.
 pub fn rfc3339_nanos(text: &str) -> Option<i128> {
@@ -38,7 +38,7 @@ fn offset_minutes(text: &str) -> Option<i128> {
     (hours < 24 && minutes < 60).then(|| sign * i128::from(hours * 60 + minutes))
 }
 
-/// Numbers of so many digits each, with `mark` between them.
+/// Parses fixed-width numbers separated by `mark`. `digits` gives the width of each.
 fn numbers<const N: usize>(text: &str, mark: u8, digits: [usize; N]) -> Option<[i16; N]> {
     let mut numbers = [0; N];
     let mut parts = text.as_bytes().split(|byte| *byte == mark);

@@ -1,4 +1,5 @@
-//! Unsigned variable-length integers (LEB128): seven bits in each byte, the lowest first. The high bit marks that more bytes follow.
+//! Unsigned variable-length integers (LEB128): seven bits per byte, least significant first. The high bit is the
+//! continuation flag.
 
 /// Appends a number.
 #[inline]
@@ -10,7 +11,7 @@ pub fn write(out: &mut Vec<u8>, mut number: u64) {
     out.push(number as u8);
 }
 
-/// Takes a number from the front of a slice. Returns `None` if it is truncated, or longer than ten bytes.
+/// Consumes a number from the front of a slice. Returns `None` if it is truncated, or longer than ten bytes.
 #[inline]
 pub fn read(bytes: &mut &[u8]) -> Option<u64> {
     let mut number = 0;

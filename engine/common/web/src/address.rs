@@ -1,8 +1,8 @@
-//! Turns what a user types into a URL, and recognises typing errors.
+//! Converts user input to a URL, and detects typos.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-/// File endings that are not taken for domains, although `.md` is one.
+/// File extensions that are not treated as top-level domains, although `.md` is one.
 const FILE_ENDINGS: [&str; 8] = [
     ".md",
     ".markdown",
@@ -16,11 +16,11 @@ const FILE_ENDINGS: [&str; 8] = [
 /// Ports that get `https://` when the scheme is missing.
 const TLS_PORTS: [&str; 2] = [":443", ":8443"];
 
-/// Adds the scheme if it is missing: `http://` for localhost and IP addresses, where certificates are rare, else
-/// `https://`. Text without a host, such as a mail address, is returned unchanged; the service refuses it.
+/// Adds the scheme if it is missing: `http://` for localhost and IP addresses, where certificates are rare, otherwise
+/// `https://`. Input without a host, such as an email address, is returned unchanged; the service rejects it.
 ///
 /// # Errors
-/// The text is probably a file name or has a typing error; the message suggests the URL.
+/// Fails if the input is probably a file name or contains a typo. The message suggests the URL.
 pub fn whole(text: &str) -> Result<String, String> {
     if let Some(meant) = misspelt(text) {
         return Err(format!(
@@ -83,7 +83,7 @@ fn misspelt(text: &str) -> Option<String> {
     let is_right = distance == 0 && marks == "://";
     let is_near = match distance {
         0 => true,
-        // Otherwise it is the name of a host, with its port or a path.
+        // Otherwise it is a host name followed by a port or path.
         1 => marks == "://",
         _ => false,
     };

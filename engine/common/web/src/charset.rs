@@ -1,20 +1,20 @@
-//! Which encoding a document is in: the sniffing algorithm of the HTML standard (section 13.2.3.2) as far as it
-//! needs no frequency analysis.
+//! Character encoding detection: the sniffing algorithm of the HTML standard (section 13.2.3.2), without frequency
+//! analysis.
 
 use crate::text::is_space;
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252, X_USER_DEFINED};
 use holdfast_text::guess;
 use std::borrow::Cow;
 
-/// How many bytes are searched for a `<meta charset>` (HTML standard, section 13.2.3.2).
+/// The number of bytes searched for a `<meta charset>` (HTML standard, section 13.2.3.2).
 pub const PRESCAN_BYTES: usize = 1024;
 
-/// What said which encoding it is.
+/// The source that determined the encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
     /// A byte order mark.
     ByteOrderMark,
-    /// The `charset` of the header `Content-Type`.
+    /// The `charset` parameter of the `Content-Type` header.
     Header,
     /// A `<meta charset>` among the first [`PRESCAN_BYTES`], or an XML declaration.
     Document,
@@ -27,7 +27,7 @@ pub enum Source {
 pub struct Charset {
     /// The encoding.
     pub encoding: &'static Encoding,
-    /// What said so.
+    /// The source that determined it.
     pub source: Source,
 }
 
@@ -36,26 +36,25 @@ pub struct Charset {
 pub struct Decoded<'a> {
     /// The text without its byte order mark.
     pub text: Cow<'a, str>,
-    /// The encoding it was in.
+    /// The original encoding.
     pub charset: Charset,
-    /// There were bytes that do not exist in it; each became U+FFFD.
+    /// Whether any bytes were invalid in the encoding. Each was replaced with U+FFFD.
     pub had_errors: bool,
 }
 
-/// Decodes an HTML document, given its `Content-Type`, if it had one.
+/// Decodes an HTML document, given its `Content-Type`, if any.
 pub fn decode_html<'a>(bytes: &'a [u8], content_type: Option<&str>) -> Decoded<'a> {
     decode(bytes, content_type, prescan)
 }
 
-/// Decodes an XML document; its declaration stands for the `<meta>`, and without one it is UTF-8.
+/// Decodes an XML document. The XML declaration takes the place of `<meta>`, and the default is UTF-8.
 pub fn decode_xml<'a>(bytes: &'a [u8], content_type: Option<&str>) -> Decoded<'a> {
     decode(bytes, content_type, |bytes| {
         Some(xml_declaration(bytes).unwrap_or(UTF_8))
     })
 }
 
-/// Decodes a style sheet: its `@charset` stands for the `<meta>` (CSS Syntax, section 3.2), and without one it is
-/// UTF-8.
+/// Decodes a style sheet. `@charset` takes the place of `<meta>` (CSS Syntax, section 3.2), and the default is UTF-8.
 pub fn decode_css<'a>(bytes: &'a [u8], content_type: Option<&str>) -> Decoded<'a> {
     decode(bytes, content_type, |bytes| {
         Some(css_charset(bytes).unwrap_or(UTF_8))
@@ -91,21 +90,21 @@ fn decode<'a>(
     }
 }
 
-/// The encoding that the `charset` parameter of a `Content-Type` names (WHATWG MIME sniffing, section 4.4, as far
-/// as this parameter goes); `None` if there is none or nobody knows it.
+/// Returns the encoding named by the `charset` parameter of a `Content-Type` (WHATWG MIME sniffing, section 4.4, for
+/// this parameter only), or `None` if it is missing or unknown.
 pub fn charset_of(content_type: &str) -> Option<&'static Encoding> {
     crate::header::parameter(content_type, "charset")
         .and_then(|label| Encoding::for_label(label.as_bytes()))
 }
 
-/// The encoding that a document declares in a `<meta>` near its start: "prescan a byte stream to determine its
-/// encoding" of the HTML standard.
+/// Returns the encoding declared by a `<meta>` near the start of a document. Implements "prescan a byte stream to
+/// determine its encoding" from the HTML standard.
 pub fn prescan(bytes: &[u8]) -> Option<&'static Encoding> {
     let bytes = &bytes[..bytes.len().min(PRESCAN_BYTES)];
     let mut rest = bytes;
     while !rest.is_empty() {
         if let Some(comment) = rest.strip_prefix(b"<!--") {
-            // The two dashes of `<!-->` are those of its end as well.
+            // In `<!-->`, the opening dashes also close the comment.
             let end = rest[2..].windows(3).position(|three| three == b"-->");
             rest = end.map_or(&[][..], |at| &comment[(at + 1).min(comment.len())..]);
         } else if is_meta(rest) {
@@ -146,7 +145,7 @@ fn is_tag(rest: &[u8]) -> bool {
     }
 }
 
-/// What a `<meta>` declares, and what is behind it.
+/// Returns the encoding that a `<meta>` declares, and the remaining input.
 fn meta(rest: &[u8]) -> (Option<&'static Encoding>, &[u8]) {
     let mut attributes = Attributes { rest };
     let (mut has_pragma, mut charset, mut is_from_content) = (false, None, false);
@@ -173,7 +172,7 @@ fn meta(rest: &[u8]) -> (Option<&'static Encoding>, &[u8]) {
     (charset.map(as_declared), attributes.rest)
 }
 
-/// What it means that a document that could be read so far says this of itself.
+/// Maps a declared encoding to the effective one. A document whose declaration was readable as ASCII cannot be UTF-16.
 fn as_declared(encoding: &'static Encoding) -> &'static Encoding {
     if encoding == UTF_16BE || encoding == UTF_16LE {
         UTF_8
@@ -184,7 +183,7 @@ fn as_declared(encoding: &'static Encoding) -> &'static Encoding {
     }
 }
 
-/// "Extracting a character encoding from a meta element" of the HTML standard; `content` is in lower case.
+/// Implements "extracting a character encoding from a meta element" from the HTML standard. `content` is in lower case.
 fn content_charset(content: &[u8]) -> Option<&'static Encoding> {
     let mut rest = content;
     loop {
@@ -207,7 +206,7 @@ fn content_charset(content: &[u8]) -> Option<&'static Encoding> {
     }
 }
 
-/// "Get an attribute" of the prescan, as an iterator over names and values in lower case.
+/// The prescan's "get an attribute" algorithm, as an iterator over lower-case names and values.
 struct Attributes<'a> {
     rest: &'a [u8],
 }
@@ -261,7 +260,7 @@ impl Attributes<'_> {
     }
 }
 
-/// The `encoding` of an XML declaration.
+/// Returns the `encoding` of an XML declaration.
 fn xml_declaration(bytes: &[u8]) -> Option<&'static Encoding> {
     let start = &bytes[..bytes.len().min(PRESCAN_BYTES)];
     let declaration = start.strip_prefix(b"<?xml")?;
@@ -277,7 +276,7 @@ fn xml_declaration(bytes: &[u8]) -> Option<&'static Encoding> {
     Encoding::for_label(&rest[..end]).map(as_declared)
 }
 
-/// The encoding of a style sheet's `@charset`.
+/// Returns the encoding of a style sheet's `@charset`.
 fn css_charset(bytes: &[u8]) -> Option<&'static Encoding> {
     let rest = bytes.strip_prefix(b"@charset \"")?;
     let rest = &rest[..rest.len().min(PRESCAN_BYTES)];

@@ -1,7 +1,7 @@
-//! The URLs in a style sheet, by the tokenizer of CSS Syntax Level 3, section 4, as far as URLs need it.
+//! Extracts URLs from a style sheet, using a subset of the tokenizer of CSS Syntax Level 3, section 4.
 //!
-//! Found are `url()`, quoted or not, `src()`, the strings of `@import` and those of `image-set()`. Not links, and
-//! left out, are the names of `@namespace` and references to elements of the same document (`url(#gradient)`).
+//! Finds `url()`, quoted or not, `src()`, and the strings in `@import` and `image-set()`. Skips `@namespace` names and
+//! same-document references (`url(#gradient)`), which are not links.
 
 use crate::{
     Limits, Link, LinkKind, Problem,
@@ -12,20 +12,21 @@ use crate::{
 use std::borrow::Cow;
 use url::Url;
 
-/// A URL as it stands in a style sheet.
+/// A URL in a style sheet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CssUrl<'a> {
-    /// The reference, escapes decoded.
+    /// The reference, with escapes decoded.
     pub url: Cow<'a, str>,
     /// Whether it is another style sheet, from `@import`.
     pub is_import: bool,
-    /// The byte at which its token starts.
+    /// The byte offset of its token.
     pub offset: usize,
 }
 
-/// The URLs of a style sheet, of the contents of a `<style>` or of a `style` attribute, in order.
+/// Returns the URLs in a style sheet, a `<style>` element or a `style` attribute, in order.
 ///
-/// An `@import` is found wherever it stands, although browsers ignore one behind other rules: its author meant it.
+/// An `@import` is reported at any position, because the author intended it as a link, although browsers ignore one
+/// that follows other rules.
 pub fn urls(css: &str) -> Urls<'_> {
     Urls {
         css,
@@ -36,19 +37,19 @@ pub fn urls(css: &str) -> Urls<'_> {
     }
 }
 
-/// The answer of [`urls`].
+/// The iterator returned by [`urls`].
 #[derive(Clone, Debug)]
 pub struct Urls<'a> {
     css: &'a str,
     at: usize,
-    /// Open parentheses.
+    /// The number of open parentheses.
     depth: usize,
-    /// The depth inside an `image-set()`.
+    /// The parenthesis depth inside the current `image-set()`.
     image_set: Option<usize>,
     rule: Rule,
 }
 
-/// The at-rule whose prelude is being read, if it matters.
+/// The at-rule whose prelude is being parsed, if relevant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Rule {
     Import,
@@ -56,16 +57,16 @@ enum Rule {
     Other,
 }
 
-/// What a style sheet by itself links to.
+/// The links and problems of a standalone style sheet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StyleSheet {
-    /// Its links, in order.
+    /// The links, in order.
     pub links: Vec<Link>,
-    /// What is wrong with it as a whole.
+    /// Document-level problems.
     pub problems: Vec<Problem>,
 }
 
-/// The links of a style sheet that was fetched from `document`.
+/// Extracts the links of a style sheet fetched from `document`.
 pub fn parse(css: &str, document: &Url, limits: &Limits) -> StyleSheet {
     let mut sheet = StyleSheet::default();
     let mut problems = Problems::default();
@@ -122,7 +123,7 @@ impl<'a> Iterator for Urls<'a> {
                     string.filter(|_| is_url)
                 }
                 b'#' | b'0'..=b'9' => {
-                    // A hash, or a number with its unit: what follows is no function's name.
+                    // A hash, or a number with a unit: the name that follows is not a function name.
                     self.at += 1;
                     while matches!(self.peek(), Some(b'0'..=b'9' | b'.')) {
                         self.at += 1;
@@ -168,7 +169,7 @@ impl<'a> Iterator for Urls<'a> {
             if rule == Rule::Import {
                 self.rule = Rule::Other;
             }
-            // `url(#x)` is an element of the same document, whatever its base.
+            // `url(#x)` refers to an element of the same document, regardless of the base URL.
             if rule != Rule::Namespace && !url.starts_with('#') {
                 return Some(CssUrl {
                     url,
@@ -196,7 +197,7 @@ impl<'a> Urls<'a> {
         self.depth = self.depth.saturating_sub(1);
     }
 
-    /// Reads a name, and the URL that it introduces, if it is `url(` or `src(`.
+    /// Consumes a name. If it starts `url(` or `src(`, returns the URL that follows.
     fn name_or_function(&mut self) -> Option<Cow<'a, str>> {
         let start = self.at;
         let name = self.name();
@@ -263,7 +264,7 @@ impl<'a> Urls<'a> {
         Cow::Owned(name)
     }
 
-    /// Whether an escape that is valid starts here (section 4.3.8).
+    /// Returns whether a valid escape starts here (section 4.3.8).
     fn starts_escape(&self) -> bool {
         match self.css.as_bytes()[self.at..] {
             [b'\\', next, ..] => !matches!(next, b'\n' | b'\r' | b'\x0c'),
@@ -272,7 +273,7 @@ impl<'a> Urls<'a> {
         }
     }
 
-    /// Consumes an escape behind its backslash (section 4.3.7).
+    /// Consumes an escape after its backslash (section 4.3.7).
     fn escape(&mut self) -> char {
         let digits = self
             .rest()
@@ -298,7 +299,7 @@ impl<'a> Urls<'a> {
         c.unwrap_or(char::REPLACEMENT_CHARACTER)
     }
 
-    /// Consumes a string (section 4.3.5); `None` for one that a line end breaks off.
+    /// Consumes a string (section 4.3.5). Returns `None` if a newline terminates it.
     fn string(&mut self) -> Option<Cow<'a, str>> {
         let quote = self.peek()?;
         self.at += 1;
@@ -306,7 +307,7 @@ impl<'a> Urls<'a> {
         let mut decoded = None::<String>;
         loop {
             match self.peek() {
-                // The end of the style sheet closes what is open.
+                // The end of input closes an open string.
                 None => break,
                 Some(byte) if byte == quote => break,
                 Some(b'\n' | b'\r' | b'\x0c') => return None,
@@ -337,7 +338,7 @@ impl<'a> Urls<'a> {
         })
     }
 
-    /// Consumes a URL without quotes, up to and with its parenthesis (section 4.3.6); `None` for a bad one.
+    /// Consumes an unquoted URL, including the closing parenthesis (section 4.3.6). Returns `None` for a bad URL.
     fn unquoted(&mut self) -> Option<Cow<'a, str>> {
         let mut start = self.at;
         let mut decoded = None::<String>;
@@ -396,9 +397,9 @@ fn is_name(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | 0x80..)
 }
 
-/// Whether a style attribute can contain a URL at all; most do not, and this is quick.
+/// Returns whether a style attribute can contain a URL. This is a fast check, and most cannot.
 pub(crate) fn may_have_urls(css: &str) -> bool {
-    // Everything that has one is a function.
+    // In a style attribute, URLs occur only inside functions.
     css.contains('(')
 }
 

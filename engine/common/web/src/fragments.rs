@@ -2,7 +2,7 @@ use crate::{Limits, urls};
 use percent_encoding::percent_decode_str;
 use std::collections::BTreeSet;
 
-/// The names in a document that fragments can point to.
+/// The fragment targets (ids and anchor names) of a document.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fragments {
     names: BTreeSet<Box<str>>,
@@ -11,7 +11,7 @@ pub struct Fragments {
 }
 
 impl Fragments {
-    /// Adds a name; `false` if there is no room for it.
+    /// Adds a name. Returns `false` if a limit is reached.
     pub(crate) fn add(&mut self, name: &str, limits: &Limits) -> bool {
         if name.is_empty() || self.names.contains(name) {
             return true;
@@ -25,16 +25,16 @@ impl Fragments {
         true
     }
 
-    /// Whether a URL's fragment, without its `#`, points to something, by the HTML standard (section 7.4.6.3,
-    /// "Scrolling to a fragment"): nothing and the top of the page always do, then a name is looked for as the
-    /// fragment is written, then percent-decoded. What starts with `:~:` is for the browser and is taken off first.
+    /// Returns whether a URL fragment, without its `#`, has a target (HTML standard, section 7.4.6.3, "Scrolling to a
+    /// fragment"). The empty fragment and `top` always do. Otherwise the name is looked up as written, then
+    /// percent-decoded. A `:~:` fragment directive is stripped first.
     ///
-    /// If [`Fragments::is_cut`], a name that is not found may exist all the same.
+    /// If [`Fragments::is_cut`], a name that is not found may still exist.
     pub fn contains(&self, fragment: &str) -> bool {
         Self::points_into(fragment, |name| self.names.contains(name))
     }
 
-    /// [`Fragments::contains`], for names that are kept elsewhere.
+    /// Like [`Fragments::contains`], for names that are stored elsewhere.
     pub fn points_into(fragment: &str, has_name: impl Fn(&str) -> bool) -> bool {
         let fragment = match fragment.find(":~:") {
             Some(at) => &fragment[..at],
@@ -47,7 +47,7 @@ impl Fragments {
         has_name(&decoded) || decoded.eq_ignore_ascii_case("top")
     }
 
-    /// Whether the fragment of a URL points to something; a URL without one points to the whole document.
+    /// Returns whether the fragment of a URL has a target. A URL without a fragment refers to the whole document.
     pub fn contains_target_of(&self, target: &urls::WebTarget) -> bool {
         target
             .fragment
@@ -55,12 +55,12 @@ impl Fragments {
             .is_none_or(|fragment| self.contains(fragment))
     }
 
-    /// Whether there were more names than the limits let in.
+    /// Returns whether names were dropped because of a limit.
     pub fn is_cut(&self) -> bool {
         self.is_cut
     }
 
-    /// The names, in order.
+    /// Returns the names in sorted order.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.names.iter().map(|name| &**name)
     }

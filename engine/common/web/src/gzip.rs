@@ -6,7 +6,7 @@ use std::{
     io::{Read, Write},
 };
 
-/// First bytes of gzip data.
+/// The gzip magic bytes.
 pub const MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// Compresses bytes into one gzip member, at the fastest level.
@@ -18,14 +18,14 @@ pub(crate) fn zipped(bytes: &[u8]) -> Vec<u8> {
         .expect("memory takes it")
 }
 
-/// Decompresses a sitemap if it is gzip, whatever its headers say. The flag says whether it was cut off at `max`
-/// bytes.
+/// Decompresses a sitemap if it is gzip data, regardless of its headers. The flag is true if the output is truncated,
+/// at `max` bytes or by corrupt data.
 pub fn unzipped(bytes: &[u8], max: u64) -> (Cow<'_, [u8]>, bool) {
     if !bytes.starts_with(&MAGIC) {
         return (Cow::Borrowed(bytes), false);
     }
     let mut text = Vec::new();
-    // The bytes before the damage are kept.
+    // The output before the corruption is kept.
     let is_damaged = MultiGzDecoder::new(bytes)
         .take(max)
         .read_to_end(&mut text)

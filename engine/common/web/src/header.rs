@@ -1,21 +1,21 @@
-//! Response headers that link, and the small grammars that headers and `<meta>` share.
+//! Response headers that contain links, and the small grammars that headers and `<meta>` share.
 
 use crate::{Limits, Link, LinkKind, Rel, link::Draft, page::relation_kind, text};
 use std::borrow::Cow;
 use url::Url;
 
-/// The value of a parameter of a header such as `text/html; charset=utf-8`, quoted or not (RFC 9110, section
-/// 5.6.6). The first of the name counts.
+/// Returns the value of a parameter, quoted or not, in a header such as `text/html; charset=utf-8` (RFC 9110, section
+/// 5.6.6). The first occurrence wins.
 pub fn parameter<'a>(value: &'a str, name: &str) -> Option<Cow<'a, str>> {
     let mut parameters = Parameters { rest: value };
-    // What stands before the first semicolon is the value itself.
+    // Skip the header's main value, which precedes the first semicolon.
     parameters.skip_to_next();
     parameters
         .find(|(found, _)| found.eq_ignore_ascii_case(name))
         .map(|(_, value)| value)
 }
 
-/// `; name=value` pairs, until something else comes.
+/// An iterator over `; name=value` pairs. It stops at any other input.
 struct Parameters<'a> {
     rest: &'a str,
 }
@@ -80,7 +80,7 @@ fn blank(text: &str) -> &str {
     text.trim_ascii_start()
 }
 
-/// The contents of a quoted string behind its first quote, and what follows.
+/// Parses a quoted string, starting after its opening quote. Returns the contents and the remaining input.
 fn unquote(text: &str) -> (Cow<'_, str>, &str) {
     let Some(end) = text.find(['"', '\\']) else {
         return (Cow::Borrowed(text), "");
@@ -100,11 +100,11 @@ fn unquote(text: &str) -> (Cow<'_, str>, &str) {
     (Cow::Owned(out), "")
 }
 
-/// The links of a `Link` header's value (RFC 8288, section 3), as lenient as its appendix B.2. Links without a
-/// relation, those that are about another document (`anchor`), and hints for the network (`preconnect`,
-/// `dns-prefetch`) are no links of the document that was fetched from `document`.
+/// Returns the links in a `Link` header (RFC 8288, section 3) of the document fetched from `document`, parsed as
+/// leniently as in appendix B.2. Skips links without a relation, links about another document (`anchor`), and
+/// connection hints (`preconnect`, `dns-prefetch`).
 ///
-/// A header that occurs several times is one, its values joined with commas; links are numbered from `ordinal`.
+/// Repeated headers must be joined with commas. Links are numbered from `ordinal`.
 pub fn links(value: &str, document: &Url, ordinal: u32, limits: &Limits) -> Vec<Link> {
     let mut links = Vec::new();
     let mut rest = value;
@@ -128,7 +128,7 @@ pub fn links(value: &str, document: &Url, ordinal: u32, limits: &Limits) -> Vec<
                 _ => {}
             }
         }
-        // Whatever it is that comes instead of a comma is skipped.
+        // Skip any unexpected input up to the next comma.
         rest = parameters
             .rest
             .find(',')
@@ -145,7 +145,7 @@ pub fn links(value: &str, document: &Url, ordinal: u32, limits: &Limits) -> Vec<
             kind
         };
         let mut draft = Draft::new(kind, reference, Cow::Borrowed("link"), "", limits);
-        // A reference of RFC 3986, where nothing is the document itself.
+        // In RFC 3986, an empty reference is the document itself.
         draft.may_be_empty = true;
         draft.link.ordinal = ordinal.saturating_add(links.len() as u32);
         draft.link.rel = Rel::parse(rel.as_deref().unwrap_or_default());
@@ -156,7 +156,7 @@ pub fn links(value: &str, document: &Url, ordinal: u32, limits: &Limits) -> Vec<
     links
 }
 
-/// The link of a `Refresh` header, if it has one: a value without a URL reloads the document.
+/// Returns the link in a `Refresh` header, if any. A value without a URL reloads the document.
 pub fn refresh_link(value: &str, document: &Url, ordinal: u32, limits: &Limits) -> Option<Link> {
     let url = refresh(value)?.url?;
     let mut draft = Draft::new(LinkKind::Refresh, url, Cow::Borrowed("refresh"), "", limits);
@@ -164,7 +164,7 @@ pub fn refresh_link(value: &str, document: &Url, ordinal: u32, limits: &Limits) 
     Some(draft.resolve(document, limits))
 }
 
-/// The link of a `Location` header (RFC 9110, section 10.2.2).
+/// Returns the link in a `Location` header (RFC 9110, section 10.2.2).
 pub fn location_link(value: &str, document: &Url, limits: &Limits) -> Link {
     let draft = Draft::new(
         LinkKind::Location,
@@ -176,17 +176,17 @@ pub fn location_link(value: &str, document: &Url, limits: &Limits) -> Link {
     draft.resolve(document, limits)
 }
 
-/// What a `Refresh` header or a `<meta http-equiv=refresh>` says.
+/// A parsed `Refresh` header or `<meta http-equiv=refresh>`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refresh<'a> {
-    /// Seconds to wait; what does not fit is the largest number.
+    /// The delay in seconds, saturating on overflow.
     pub seconds: u64,
-    /// Where to go; `None` means the document itself.
+    /// The target URL. `None` means the document itself.
     pub url: Option<&'a str>,
 }
 
-/// Reads it by the "shared declarative refresh steps" of the HTML standard (section 4.2.5.3); `None` if browsers
-/// ignore it.
+/// Parses a value with the "shared declarative refresh steps" of the HTML standard (section 4.2.5.3). Returns `None` if
+/// browsers ignore it.
 pub fn refresh(value: &str) -> Option<Refresh<'_>> {
     let value = blank(value);
     let digits = value.bytes().take_while(u8::is_ascii_digit).count();
@@ -229,17 +229,17 @@ pub fn refresh(value: &str) -> Option<Refresh<'_>> {
     })
 }
 
-/// What a page says to robots about itself, in `<meta name=robots>` or the header `X-Robots-Tag`.
+/// A page's crawler directives, from `<meta name=robots>` or the `X-Robots-Tag` header.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RobotsMeta {
-    /// `noindex` or `none`: it is not to be found.
+    /// `noindex` or `none`: the page must not be indexed.
     pub noindex: bool,
-    /// `nofollow` or `none`: its links are not vouched for.
+    /// `nofollow` or `none`: the page does not endorse its links.
     pub nofollow: bool,
 }
 
 impl RobotsMeta {
-    /// Adds what a list of directives says.
+    /// Applies a list of directives.
     pub fn add(&mut self, directives: &str) {
         for word in directives.split(|c: char| c == ',' || c.is_ascii_whitespace()) {
             let is = |name: &str| word.eq_ignore_ascii_case(name);
@@ -248,11 +248,11 @@ impl RobotsMeta {
         }
     }
 
-    /// Adds what a value of the header `X-Robots-Tag` says, if it is said to everybody or to this crawler: a
-    /// value may begin with a crawler's name and a colon.
+    /// Applies an `X-Robots-Tag` value if it addresses all crawlers or `crawler`. A value may begin with a crawler name
+    /// and a colon.
     pub fn add_header(&mut self, value: &str, crawler: &str) {
         match value.split_once(':') {
-            // Dates of `unavailable_after` have colons, too, but not behind their first word.
+            // `unavailable_after` dates also contain colons, but not after their first word.
             Some((name, directives)) if !name.contains(',') => {
                 let name = name.trim_ascii();
                 if name.eq_ignore_ascii_case(crawler) || name == "*" {

@@ -1,12 +1,11 @@
-//! What the standards of the web say, without a network: robots.txt, the links of a page, which URLs are the same.
+//! Web standards without network access: robots.txt, link extraction, and URL equivalence.
 //!
-//! Pure functions over bytes and texts: no host, no clock, no tasks. What comes from the web is never trusted: every
-//! answer is bounded by a [`Limits`], malformed input gives what could be read and a typed problem, and nothing
-//! panics.
+//! Pure functions over bytes and text: no host, clock or tasks. Input is untrusted: every result is bounded by
+//! [`Limits`], malformed input yields a partial result and a typed problem, and nothing panics.
 //!
-//! A page goes this way: [`charset`] says what its bytes mean, [`page`] finds the links, the fragments and what
-//! the page says about itself, [`urls`] says for each link what it points to. Style sheets ([`css`]), sitemaps
-//! and feeds ([`sitemap`]) and response headers ([`header`]) give the same [`Link`].
+//! To process a page, [`charset`] decodes its bytes, [`page`] extracts the links, fragments and metadata, and [`urls`]
+//! resolves each link. Style sheets ([`css`]), sitemaps and feeds ([`sitemap`]) and response headers ([`header`])
+//! produce the same [`Link`] type.
 //!
 //! [`sitemap`] also writes sitemaps, and [`warc`] reads and writes web archives.
 

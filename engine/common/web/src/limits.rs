@@ -1,33 +1,33 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// What is taken in at most of one document. Over a limit the rest is left out, and a [`Problem`] says so.
+/// Per-document parsing limits. Input beyond a limit is skipped and reported as a [`Problem`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// Links of one document, those of nested documents (`srcdoc`) included.
+    /// The maximum number of links, including those of nested documents (`srcdoc`).
     pub links: usize,
-    /// Bytes of one URL before it is resolved. Longer ones are problems of their link.
+    /// The maximum size of an unresolved URL, in bytes. A longer URL is reported as a problem of its link.
     pub url_bytes: usize,
-    /// Bytes that are kept of a link as it was written.
+    /// The maximum number of bytes kept of a link as written.
     pub raw_bytes: usize,
-    /// Bytes of one attribute; the rest of it is not looked at.
+    /// The maximum size of an attribute, in bytes. The rest is ignored.
     pub attribute_bytes: usize,
-    /// Attributes of one tag.
+    /// The maximum number of attributes per tag.
     pub attributes: usize,
-    /// Bytes of one style sheet inside a page.
+    /// The maximum size of an inline style sheet, in bytes.
     pub style_bytes: usize,
-    /// Characters of a link's text.
+    /// The maximum length of a link's text, in characters.
     pub text_chars: usize,
-    /// Characters of a title.
+    /// The maximum length of a title, in characters.
     pub title_chars: usize,
-    /// Names that fragments can point to.
+    /// The maximum number of fragment targets.
     pub fragments: usize,
-    /// Bytes of all names that fragments can point to.
+    /// The maximum total size of the fragment targets, in bytes.
     pub fragment_bytes: usize,
-    /// Documents inside of one another (`srcdoc`).
+    /// The maximum nesting depth of documents (`srcdoc`).
     pub nesting: usize,
-    /// Problems that are kept of one document.
+    /// The maximum number of problems kept.
     pub problems: usize,
 }
 
@@ -50,11 +50,11 @@ impl Default for Limits {
     }
 }
 
-/// What is wrong with a document as a whole. What could be read of it is given all the same.
+/// A document-level problem. The readable part of the document is still returned.
 #[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
 #[serde(tag = "problem", rename_all = "snake_case")]
 pub enum Problem {
-    /// More links than [`Limits::links`]; the rest is left out.
+    /// More links than [`Limits::links`]; the rest are skipped.
     #[error("more than {limit} links")]
     TooManyLinks {
         /// The limit.
@@ -63,69 +63,69 @@ pub enum Problem {
     /// More names than [`Limits::fragments`] or [`Limits::fragment_bytes`]; a fragment that is not found may exist.
     #[error("too many fragment targets")]
     TooManyFragments,
-    /// An attribute is longer than [`Limits::attribute_bytes`]; its end was not looked at.
+    /// An attribute is longer than [`Limits::attribute_bytes`]; it was truncated.
     #[error("line {line}: an attribute is longer than {limit} bytes")]
     AttributeTooLong {
-        /// The line of its tag, from 1.
+        /// The 1-based line of the tag.
         line: u32,
         /// The limit.
         limit: usize,
     },
-    /// A tag has more attributes than [`Limits::attributes`]; the rest was not looked at.
+    /// A tag has more attributes than [`Limits::attributes`]; the rest were ignored.
     #[error("line {line}: a tag has more than {limit} attributes")]
     TooManyAttributes {
-        /// The line of its tag, from 1.
+        /// The 1-based line of the tag.
         line: u32,
         /// The limit.
         limit: usize,
     },
-    /// A style sheet is longer than [`Limits::style_bytes`]; its end was not looked at.
+    /// A style sheet is longer than [`Limits::style_bytes`]; it was truncated.
     #[error("line {line}: a style sheet is longer than {limit} bytes")]
     StyleTooLong {
-        /// The line of its tag, from 1.
+        /// The 1-based line of the tag.
         line: u32,
         /// The limit.
         limit: usize,
     },
-    /// Documents inside documents, deeper than [`Limits::nesting`]; the innermost were not looked at.
+    /// Documents are nested deeper than [`Limits::nesting`]; the innermost were ignored.
     #[error("line {line}: documents are nested deeper than {limit}")]
     TooDeep {
-        /// The line of its tag, from 1.
+        /// The 1-based line of the tag.
         line: u32,
         /// The limit.
         limit: usize,
     },
-    /// `<base href>` is no URL: the document's own is the base.
+    /// `<base href>` is not a valid URL; the document's own URL is used as the base.
     #[error("line {line}: the base URL is invalid: {reason}")]
     InvalidBase {
-        /// The line of its tag, from 1.
+        /// The 1-based line of the tag.
         line: u32,
-        /// Why.
+        /// The reason.
         reason: crate::UrlProblem,
     },
-    /// The document is not well-formed XML; what stands before this place was read.
+    /// The document is not well-formed XML; it was parsed up to the error.
     #[error("line {line}: malformed XML: {reason}")]
     MalformedXml {
-        /// Where, from 1.
+        /// The 1-based line.
         line: u32,
-        /// Why.
+        /// The reason.
         reason: String,
     },
-    /// Elements of an XML document are nested too deep to be what it says it is.
+    /// XML elements are nested too deeply for the document type.
     #[error("line {line}: elements are nested deeper than {limit}")]
     ElementsTooDeep {
-        /// Where, from 1.
+        /// The 1-based line.
         line: u32,
         /// The limit.
         limit: usize,
     },
-    /// An XML document whose outermost element is none that holds links.
+    /// The XML root element is not that of a supported document type.
     #[error("unknown document type: <{root}>")]
     UnknownRoot {
-        /// Its outermost element, shortened.
+        /// The name of the root element, truncated.
         root: String,
     },
-    /// Bytes that do not exist in the document's encoding; each was read as U+FFFD.
+    /// Some bytes are invalid in the document's encoding; each was replaced with U+FFFD.
     #[error("bytes that are not valid {encoding}")]
     Undecodable {
         /// The encoding.
@@ -151,7 +151,7 @@ impl Problems {
         }
     }
 
-    /// A problem that is worth saying once, however often it occurs.
+    /// Adds a problem unless it is already listed.
     pub fn add_once(&mut self, problem: Problem, limits: &Limits) {
         if !self.list.contains(&problem) {
             self.add(problem, limits);

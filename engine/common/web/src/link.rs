@@ -4,36 +4,35 @@ use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, fmt};
 use url::Url;
 
-/// One reference of a document to something else.
+/// A reference from a document to another resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
-    /// Which link of its document it is, from 0 in document order.
+    /// The zero-based index of the link, in document order.
     pub ordinal: u32,
-    /// What it is for.
+    /// The purpose of the link.
     pub kind: LinkKind,
-    /// The reference as it is written, character references decoded, at most
-    /// [`Limits::raw_bytes`] of it.
+    /// The reference as written, with character references decoded, truncated to [`Limits::raw_bytes`].
     pub raw: String,
-    /// What it points to, or what is wrong with it.
+    /// The resolved target, or the reason why it is invalid.
     pub target: Result<Target, UrlProblem>,
-    /// The element it stands in, in lower case; of a header its name.
+    /// The lower-case name of the containing element or header.
     pub element: Cow<'static, str>,
-    /// The attribute it stands in; empty if it is the content of its element.
+    /// The containing attribute, or empty if the link is the element's content.
     pub attribute: Cow<'static, str>,
-    /// The line of its tag, from 1; 0 in a header.
+    /// The 1-based line of the tag, or 0 for a header.
     pub line: u32,
-    /// The column of its tag in characters, from 1; 0 in a header.
+    /// The 1-based column of the tag in characters, or 0 for a header.
     pub column: u32,
-    /// The text that a reader clicks, or what stands for an image, white space collapsed, at most
-    /// [`Limits::text_chars`] characters.
+    /// The anchor text or an image's alt text, with whitespace collapsed, truncated to [`Limits::text_chars`]
+    /// characters.
     pub text: String,
-    /// What its `rel` says.
+    /// The parsed `rel` attribute.
     pub rel: Rel,
-    /// The language that `hreflang` says.
+    /// The `hreflang` attribute.
     pub hreflang: Option<String>,
 }
 
-/// What a link is for. The names in serialised form do not change.
+/// The purpose of a link. The serialised names are stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LinkKind {
@@ -43,7 +42,7 @@ pub enum LinkKind {
     Area,
     /// `<link rel=stylesheet>`.
     Stylesheet,
-    /// `<link rel=icon>` and its kin.
+    /// `<link rel=icon>` and similar relations.
     Icon,
     /// `<link rel=canonical>`.
     Canonical,
@@ -71,27 +70,27 @@ pub enum LinkKind {
     Media,
     /// `<video poster>`.
     Poster,
-    /// The target of a form that is sent with GET; it can be checked.
+    /// The target of a form submitted with GET, which can be checked.
     FormGet,
-    /// The target of a form that is sent with POST, or of a dialog; a GET says nothing about it.
+    /// The target of a form with the method POST or dialog, which a GET cannot check.
     FormPost,
     /// The source of a quotation or of a change (`cite`).
     Cite,
     /// `<a ping>`, `<link rel=pingback>` and `webmention`: targets of POST requests.
     Ping,
-    /// `<meta http-equiv=refresh>` or the header `Refresh`.
+    /// `<meta http-equiv=refresh>` or the `Refresh` header.
     Refresh,
-    /// A `<meta>` for those who show the page elsewhere: `og:image`, `og:url`, `twitter:image` and their kin.
+    /// A `<meta>` for link previews, such as `og:image`, `og:url` or `twitter:image`.
     Social,
-    /// SVG `<use>` and other references of SVG.
+    /// SVG `<use>` and other SVG references.
     Svg,
     /// `url()` in a style sheet or a `style` attribute.
     Css,
     /// `@import` in a style sheet.
     CssImport,
-    /// The header `Link` (RFC 8288), with a relation that is none of the above.
+    /// The `Link` header (RFC 8288), with a relation not listed above.
     HeaderLink,
-    /// The header `Location`.
+    /// The `Location` header.
     Location,
     /// A page in a sitemap.
     SitemapPage,
@@ -106,12 +105,12 @@ pub enum LinkKind {
 }
 
 impl LinkKind {
-    /// Whether a GET of the target says whether the link works.
+    /// Returns whether a GET request to the target can verify the link.
     pub fn is_checkable(self) -> bool {
         !matches!(self, LinkKind::FormPost | LinkKind::Ping)
     }
 
-    /// Whether the target is a document that a reader goes to, as opposed to a part of this one.
+    /// Returns whether the target is a document that the user navigates to, rather than a subresource.
     pub fn is_navigation(self) -> bool {
         matches!(
             self,
@@ -130,10 +129,10 @@ impl LinkKind {
     }
 }
 
-/// What `rel` says of a link, as far as somebody who follows links wants to know.
+/// The `rel` keywords that are relevant to a crawler.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rel {
-    /// `nofollow`: the author does not vouch for it.
+    /// `nofollow`: the author does not endorse the target.
     pub nofollow: bool,
     /// `ugc`: user-generated content.
     pub ugc: bool,
@@ -144,7 +143,7 @@ pub struct Rel {
 }
 
 impl Rel {
-    /// Reads a `rel` attribute.
+    /// Parses a `rel` attribute.
     pub fn parse(value: &str) -> Rel {
         let mut rel = Rel::default();
         for token in value.split_ascii_whitespace() {
@@ -162,18 +161,18 @@ impl Rel {
 #[derive(Clone, Debug)]
 pub(crate) struct Draft {
     pub link: Link,
-    /// The whole reference, where `link.raw` is only its start.
+    /// The full reference, if `link.raw` is truncated.
     long: Option<Box<str>>,
-    /// What is known of it without its base.
+    /// The result, if it is known without the base URL.
     verdict: Option<Result<Target, UrlProblem>>,
-    /// Nothing may be written, and then means the document itself.
+    /// Whether an empty reference is valid and means the document itself.
     pub may_be_empty: bool,
-    /// Characters in `link.text`, white space at its end included.
+    /// The number of characters in `link.text`, including trailing whitespace.
     text_chars: usize,
 }
 
 impl Draft {
-    /// What is written at a place, to be resolved later.
+    /// Creates an unresolved link from a reference as written.
     pub fn new(
         kind: LinkKind,
         reference: &str,
@@ -183,7 +182,7 @@ impl Draft {
     ) -> Draft {
         let reference = text::trim(reference);
         let raw = text::prefix(reference, limits.raw_bytes);
-        // What is longer than a URL may be is judged at once and not kept.
+        // An overlong reference is classified immediately and not stored.
         let is_too_long = reference.len() > limits.url_bytes;
         let long = (raw.len() < reference.len() && !is_too_long).then(|| reference.into());
         let verdict = is_too_long.then(|| urls::judge_long(reference, limits.url_bytes));
@@ -208,7 +207,7 @@ impl Draft {
         }
     }
 
-    /// Makes it a link of a document with this base URL.
+    /// Resolves the link against a base URL.
     pub fn resolve(self, base: &Url, limits: &Limits) -> Link {
         self.resolve_by(|reference| urls::resolve(reference, base, limits.url_bytes))
     }
@@ -218,7 +217,7 @@ impl Draft {
         self.resolve_by(|reference| urls::resolve_in(reference, base, encoding, limits.url_bytes))
     }
 
-    /// Makes it a link of a document that has none but complete URLs.
+    /// Resolves the link in a document that allows only absolute URLs.
     pub fn resolve_absolute(self, limits: &Limits) -> Link {
         self.resolve_by(|reference| urls::parse(reference, limits.url_bytes))
     }
@@ -235,7 +234,7 @@ impl Draft {
         self.link
     }
 
-    /// Adds to its text.
+    /// Appends to the link text.
     pub fn push_text(&mut self, piece: &str, limits: &Limits) {
         text::push_collapsed(
             &mut self.link.text,
@@ -247,8 +246,8 @@ impl Draft {
 }
 
 impl LinkKind {
-    /// Whether an empty reference means the document itself: it does where a reader follows it or a form is sent, and
-    /// is an error where something is loaded.
+    /// Returns whether an empty reference means the document itself. It does for navigation and form submission, and is
+    /// an error for subresources.
     fn may_be_empty(self) -> bool {
         matches!(
             self,

@@ -1,6 +1,6 @@
-//! Reads links from Markdown as GitHub renders it: with its extensions, anchors for headings, and bare URLs.
+//! Extracts links from Markdown as GitHub renders it: with its extensions, heading anchors, and bare URLs.
 //!
-//! The Markdown is converted to HTML with one tag a line, and each line keeps its position in the source.
+//! The Markdown is converted to HTML with one tag per line, and each line is mapped to its source position.
 
 use crate::{
     Page,
@@ -14,13 +14,13 @@ use url::Url;
 /// Schemes of bare URLs.
 const SCHEMES: [&str; 2] = ["https://", "http://"];
 
-/// Reads a decoded document.
+/// Parses a decoded document.
 pub fn parse(markdown: &str, document: &Url, options: &Options) -> Page {
-    // What some editors begin a file with is no text.
+    // Strip the byte order mark that some editors write.
     let markdown = markdown.strip_prefix('\u{feff}').unwrap_or(markdown);
     let mut html = Html::new(markdown);
     let syntax = pulldown_cmark::Options::all()
-        // What these make of brackets and dollars is no link, and GitHub shows it otherwise.
+        // These extensions parse brackets differently from GitHub.
         - pulldown_cmark::Options::ENABLE_WIKILINKS
         - pulldown_cmark::Options::ENABLE_OLD_FOOTNOTES;
     let events = Parser::new_ext(markdown, syntax).into_offset_iter();
@@ -37,15 +37,15 @@ pub fn parse(markdown: &str, document: &Url, options: &Options) -> Page {
 struct Html<'a> {
     markdown: &'a str,
     text: String,
-    /// Source line and column of each line of `text`, from 1.
+    /// The 1-based source line and column of each line of `text`.
     places: Vec<(u32, u32)>,
     /// Converts byte offsets to lines and columns.
     cursor: Cursor<'a>,
-    /// Number of enclosing links and code blocks, in which bare URLs are no links.
+    /// The number of enclosing links and code blocks, in which bare URLs are not links.
     depth: u32,
     /// Text of the current heading.
     heading: Option<String>,
-    /// How often each anchor has occurred.
+    /// The number of occurrences of each anchor.
     slugs: BTreeMap<String, u32>,
 }
 
@@ -100,7 +100,7 @@ impl<'a> Html<'a> {
                 self.tag("i", "id", &slug, at.start);
                 self.line("</i>", at.start);
             }
-            // What it stands for has the name that its references lead to.
+            // A footnote definition gets the id that its references link to.
             Event::Start(Tag::FootnoteDefinition(name)) => {
                 self.tag("i", "id", &format!("fn-{name}"), at.start);
                 self.line("</i>", at.start);
@@ -117,7 +117,7 @@ impl<'a> Html<'a> {
                 self.line(&escaped(&text), at.start);
             }
             Event::SoftBreak | Event::HardBreak => self.note(" "),
-            // As it stands there, line by line.
+            // Copy raw HTML verbatim, line by line.
             Event::Html(html) | Event::InlineHtml(html) => {
                 let mut start = at.start;
                 for line in html.split_inclusive('\n') {
@@ -135,7 +135,7 @@ impl<'a> Html<'a> {
         }
     }
 
-    /// Adds links for bare URLs in a piece of text.
+    /// Adds links for the bare URLs in a range of text.
     fn urls(&mut self, at: Range<usize>) {
         let text = &self.markdown[at.clone()];
         let mut from = 0;
@@ -167,7 +167,7 @@ impl<'a> Html<'a> {
         at.map_or((line, column), |(line, first)| (*line, first + column - 1))
     }
 
-    /// GitHub's anchor for a heading.
+    /// Returns GitHub's anchor for a heading.
     fn slug(&mut self, heading: &str) -> String {
         let mut slug = String::new();
         for c in heading.trim().to_lowercase().chars() {

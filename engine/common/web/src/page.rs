@@ -1,8 +1,8 @@
-//! What an HTML page links to, what can be pointed to in it, and what it says about itself.
+//! Extracts the links, fragment targets and metadata of an HTML page.
 //!
-//! The page is tokenized by html5gum, by the HTML standard; what the tokenizer needs to know of the tree (raw text,
-//! foreign content, templates) is followed without building one. Scripts are not run: `<noscript>` is read as a
-//! browser without scripts reads it, and what a script would write is not seen.
+//! html5gum tokenizes the page according to the HTML standard. The tree state that the tokenizer needs (raw text,
+//! foreign content, templates) is tracked without building a tree. Scripts are not run: `<noscript>` is parsed as with
+//! scripting disabled, and script-generated content is not seen.
 
 mod collector;
 mod content;
@@ -27,36 +27,36 @@ use url::Url;
 
 pub(crate) use element::relation_kind;
 
-/// What one HTML document says.
+/// The data extracted from one HTML document.
 #[derive(Clone, Debug, Default)]
 pub struct Page {
-    /// Its links, in document order.
+    /// The links, in document order.
     pub links: Vec<Link>,
-    /// The names that fragments can point to.
+    /// The fragment targets.
     pub fragments: Fragments,
-    /// Its `<title>`, white space collapsed.
+    /// The `<title>`, with whitespace collapsed.
     pub title: Option<String>,
-    /// What its `<meta name=robots>` say.
+    /// The directives from `<meta name=robots>` tags.
     pub robots: RobotsMeta,
-    /// The label of its first `<meta charset>`, in lower case.
+    /// The lower-case label of the first `<meta charset>`.
     pub meta_charset: Option<String>,
-    /// Whether that stands among the first [`charset::PRESCAN_BYTES`] bytes, as the HTML standard demands.
+    /// Whether that tag is within the first [`charset::PRESCAN_BYTES`] bytes, as the HTML standard requires.
     pub is_meta_charset_early: bool,
-    /// The URL against which its links are resolved: its own, or that of its `<base href>`.
+    /// The base URL for resolving links: the `<base href>`, or else the page's own URL.
     pub base: Option<Url>,
-    /// What its visible words are like, if that was asked for.
+    /// The fingerprint of the visible text, if requested.
     pub fingerprint: Option<Fingerprint>,
-    /// Whether a script fills the page in the browser: it has an empty root element or tells readers to enable
-    /// JavaScript. Only set if the fingerprint was requested.
+    /// Whether the page is rendered by a script: it has an empty root element or a notice to enable JavaScript. Only
+    /// set if the fingerprint was requested.
     pub is_shell: bool,
-    /// Its text and metadata, if [`read_with_content`] has read it.
+    /// The text and metadata, if the page was parsed by [`read_with_content`].
     pub content: Option<Content>,
-    /// What is wrong with it as a whole.
+    /// Document-level problems.
     pub problems: Vec<Problem>,
 }
 
 impl Page {
-    /// Its first `<link rel=canonical>`.
+    /// Returns the first `<link rel=canonical>`.
     pub fn canonical(&self) -> Option<&Link> {
         self.links
             .iter()
@@ -64,30 +64,30 @@ impl Page {
     }
 }
 
-/// What to read of a page.
+/// Options for parsing a page.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// How much at most.
+    /// The parsing limits.
     pub limits: Limits,
-    /// Take the [`Page::fingerprint`], which costs about as much as the rest.
+    /// Whether to compute [`Page::fingerprint`], which roughly doubles the cost.
     pub fingerprint: bool,
 }
 
 /// Syntax and encoding of a page.
 #[derive(Clone, Copy)]
 struct Syntax {
-    /// It was sent as XHTML, in which `<a/>` closes itself.
+    /// Whether the page was served as XHTML, in which `<a/>` is self-closing.
     is_xml: bool,
-    /// The page's encoding, which queries of its links are encoded in.
+    /// The page's encoding, which is used to encode the queries of its links.
     encoding: &'static Encoding,
 }
 
-/// Reads an HTML or Markdown page that was fetched from `document`.
+/// Parses an HTML or Markdown page fetched from `document`.
 pub fn read(bytes: &[u8], content_type: Option<&str>, document: &Url, options: &Options) -> Page {
     read_into(Page::default(), bytes, content_type, document, options)
 }
 
-/// Like [`read`], and keeps the [`Page::content`] of an HTML page.
+/// Like [`read`], but also extracts the [`Page::content`] of an HTML page.
 pub fn read_with_content(
     bytes: &[u8],
     content_type: Option<&str>,
@@ -136,7 +136,7 @@ fn media_type(content_type: &str) -> String {
     media.trim().to_ascii_lowercase()
 }
 
-/// Reads a decoded HTML page.
+/// Parses a decoded HTML page.
 pub fn parse(html: &str, document: &Url, options: &Options) -> Page {
     let syntax = Syntax {
         is_xml: false,
@@ -162,15 +162,15 @@ fn parse_as(page: Page, html: &str, document: &Url, options: &Options, syntax: S
     sink.finish(document)
 }
 
-/// Where a tag stands: line and column, from 1.
+/// The 1-based line and column of a tag.
 type Place = (u32, u32);
 
-/// What the documents of a page (itself and those in `srcdoc`) have in common: what was found.
+/// The results shared by a page and its nested `srcdoc` documents.
 struct Sink<'l> {
     limits: &'l Limits,
     syntax: Syntax,
     page: Page,
-    /// Links, each with the document whose base it has.
+    /// The links, each with the index of the document whose base URL applies.
     drafts: Vec<(u32, Draft)>,
     bases: Vec<Base>,
     problems: Problems,
@@ -180,16 +180,16 @@ struct Sink<'l> {
     shingles: Option<Shingles>,
 }
 
-/// What is known of a document's base URL before the end.
+/// The information about a document's base URL collected during parsing.
 struct Base {
-    /// The document around it; its base is this one's, if it has no own.
+    /// The parent document, whose base URL is inherited if this one has none.
     parent: Option<u32>,
-    /// Its first `<base href>`, and the line of that.
+    /// The first `<base href>`, and its line.
     href: Option<(String, u32)>,
 }
 
 impl Sink<'_> {
-    /// Adds a link; `None` if there is no room for it.
+    /// Adds a link. Returns `None` if the limit is reached.
     fn add(&mut self, document: u32, place: Place, mut draft: Draft) -> Option<usize> {
         if self.drafts.len() >= self.limits.links {
             let limit = self.limits.links;
@@ -211,7 +211,7 @@ impl Sink<'_> {
     fn finish(mut self, document: &Url) -> Page {
         let mut bases: Vec<Url> = Vec::with_capacity(self.bases.len());
         for base in std::mem::take(&mut self.bases) {
-            // Parents stand before their children.
+            // Parents precede their children.
             let fallback = base
                 .parent
                 .map_or(document, |parent| &bases[parent as usize]);
@@ -244,7 +244,7 @@ impl Sink<'_> {
     }
 }
 
-/// The base URL that a `<base href>` sets (HTML standard, section 4.2.3, "set the frozen base URL").
+/// Returns the base URL that a `<base href>` sets (HTML standard, section 4.2.3, "set the frozen base URL").
 fn resolve_base(href: &str, fallback: &Url, limits: &Limits) -> Result<Url, UrlProblem> {
     let href = text::trim(href);
     if href.len() > limits.url_bytes {

@@ -1,19 +1,19 @@
 //! The robots exclusion protocol (RFC 9309).
 //!
-//! A [`Robots`] is what one robots.txt says to one crawler. [`Robots::for_status`] is the access rule by the
-//! status of the answer, [`Robots::parse`] reads a file, [`Robots::allows`] asks.
+//! A [`Robots`] holds the rules of one robots.txt for one crawler. [`Robots::for_status`] derives them from a response,
+//! [`Robots::parse`] parses a file, and [`Robots::allows`] tests a path.
 //!
-//! Beyond the RFC's grammar, which permits crawlers to be lenient (section 2.2.4: "Crawlers MAY interpret other
-//! records"; section 2.2: parsers should be as lenient as possible), this is accepted, as Google's parser does:
-//! - white space instead of the colon after a known key (`disallow /x`);
+//! The RFC permits crawlers to be lenient (section 2.2.4: "Crawlers MAY interpret other records"; section 2.2: parsers
+//! should be as lenient as possible). Like Google's parser, this one accepts the following beyond the RFC's grammar:
+//! - whitespace instead of the colon after a known key (`disallow /x`);
 //! - `useragent` and `user agent` for `user-agent`; `dissallow`, `dissalow`, `disalow`, `diasllow` and `disallaw` for
 //!   `disallow`; `site-map` for `sitemap`;
-//! - a part of a byte order mark at the start;
-//! - a user agent with a version or more words (`FooBot/2.1 (x)`): its product token counts;
-//! - `\r`, `\n` and `\r\n` as line ends, mixed.
+//! - a partial byte order mark at the start;
+//! - a user agent with a version or extra words (`FooBot/2.1 (x)`), which is matched by its product token;
+//! - any mix of `\r`, `\n` and `\r\n` line endings.
 //!
-//! Unlike Google's parser, keys must be whole (`allowance: /` is nothing), escapes of unreserved characters are the
-//! characters (section 2.2.2), and `index.html` at the end of a rule means itself.
+//! Unlike in Google's parser, keys must match in full (`allowance: /` is ignored), percent-encoded unreserved
+//! characters are decoded (section 2.2.2), and a trailing `index.html` in a rule is matched literally.
 
 mod parse;
 mod pattern;
@@ -23,17 +23,18 @@ use pattern::Pattern;
 use std::{fmt, sync::Arc};
 use thiserror::Error;
 
-/// How much of a file is read: RFC 9309, section 2.5, wants at least 500 KiB. A line that this limit cuts is ignored.
+/// The maximum number of bytes parsed. RFC 9309, section 2.5, requires at least 500 KiB. A line truncated by this limit
+/// is ignored.
 pub const PARSE_LIMIT_BYTES: usize = 500 << 10;
-/// How long a line may be; a longer one is cut. A URL of 2,083 characters, each as an escape of four characters,
-/// twice.
+/// The maximum line length; longer lines are truncated. It allows for twice a URL of 2,083 characters, each escaped as
+/// four characters.
 pub const LINE_LIMIT_BYTES: usize = 16 << 10;
-/// The longest [`Robots::crawl_delay`], in seconds; longer ones are cut to it.
+/// The maximum [`Robots::crawl_delay`], in seconds. Longer delays are clamped to it.
 pub const CRAWL_DELAY_LIMIT_SECONDS: f64 = 300.0;
-/// How many [`Robots::sitemaps`] are kept.
+/// The maximum number of [`Robots::sitemaps`] kept.
 pub const SITEMAP_LIMIT: usize = 1_000;
 
-/// What one robots.txt says to one crawler. A clone is cheap.
+/// The rules of one robots.txt for one crawler. Cheap to clone.
 #[derive(Clone)]
 pub struct Robots {
     access: Access,
@@ -54,28 +55,27 @@ struct Rule {
     is_allow: bool,
 }
 
-/// What the status of the answer to `GET /robots.txt` means, after redirects (RFC 9309, section 2.3.1).
+/// The action for the status of the response to `GET /robots.txt`, after redirects (RFC 9309, section 2.3.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StatusRule {
-    /// 2xx: the body says it.
+    /// 2xx: parse the body.
     Parse,
-    /// 3xx: follow at least five redirects, across hosts as well, and apply this host's rules; a longer chain is
-    /// [`StatusRule::AllowAll`] (section 2.3.1.2).
+    /// 3xx: follow at least five redirects, even across hosts, and apply the rules to the original host. A longer chain
+    /// means [`StatusRule::AllowAll`] (section 2.3.1.2).
     Follow,
-    /// 4xx: there is no such file, everything is allowed (section 2.3.1.3).
+    /// 4xx: the file is unavailable, so everything is allowed (section 2.3.1.3).
     AllowAll,
-    /// 5xx or no answer at all: nothing is allowed for now (section 2.3.1.4).
+    /// 5xx or no response: everything is disallowed for now (section 2.3.1.4).
     DisallowAll,
 }
 
 impl StatusRule {
-    /// The rule for a status code; `None` is "no answer": no connection, no name, a timeout.
+    /// Returns the rule for a status code. `None` means no response: a connection failure, DNS failure or timeout.
     ///
-    /// 429 counts as a server error, although its number says otherwise: the server exists, has not said what it
-    /// allows, and wants fewer requests; taking that for "everything is allowed" would answer it with more. Google
-    /// does the same.
+    /// 429 is treated as a server error, as Google does. The server has not provided its rules and is asking for fewer
+    /// requests; allowing everything would send it more.
     ///
-    /// Anything that is no status of a final answer counts as no answer.
+    /// Any code that is not a final status is treated as no response.
     pub fn of(status: Option<u16>) -> StatusRule {
         match status {
             Some(200..=299) => StatusRule::Parse,
@@ -87,24 +87,24 @@ impl StatusRule {
     }
 }
 
-/// A name that no `user-agent` line can have (RFC 9309, section 2.2.1).
+/// A name that is not valid in a `user-agent` line (RFC 9309, section 2.2.1).
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("a product token may contain only letters, '-' and '_': {token:?}")]
 pub struct InvalidToken {
-    /// What was given.
+    /// The rejected token.
     pub token: String,
 }
 
-/// The name by which a crawler is spoken to.
+/// The name that identifies a crawler in robots.txt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProductToken(Box<str>);
 
 impl ProductToken {
-    /// A token: letters, `-` and `_`, at least one.
+    /// Creates a token from one or more letters, `-` and `_`.
     ///
     /// # Errors
     ///
-    /// It has others, or none.
+    /// Fails if the token is empty or contains other characters.
     pub fn new(token: &str) -> Result<Self, InvalidToken> {
         if !token.is_empty() && token.bytes().all(is_token_byte) {
             Ok(ProductToken(token.to_ascii_lowercase().into()))
@@ -115,7 +115,7 @@ impl ProductToken {
         }
     }
 
-    /// In lower case.
+    /// Returns the token in lower case.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -126,12 +126,12 @@ fn is_token_byte(byte: u8) -> bool {
 }
 
 impl Robots {
-    /// Everything is allowed.
+    /// Returns rules that allow everything.
     pub fn allow_all() -> Robots {
         Robots::from_access(Access::All)
     }
 
-    /// Nothing is allowed, but `/robots.txt` itself.
+    /// Returns rules that disallow everything except `/robots.txt`.
     pub fn disallow_all() -> Robots {
         Robots::from_access(Access::Nothing)
     }
@@ -145,8 +145,8 @@ impl Robots {
         }
     }
 
-    /// What an answer says to a crawler, by its status and body. A redirect that was not followed to its end allows
-    /// everything, as section 2.3.1.2 permits.
+    /// Returns the rules for a crawler from a response's status and body. A redirect that was not followed to its end
+    /// allows everything, as section 2.3.1.2 permits.
     pub fn for_status(status: Option<u16>, body: &[u8], crawler: &ProductToken) -> Robots {
         match StatusRule::of(status) {
             StatusRule::Parse => Robots::parse(body, crawler),
@@ -155,14 +155,14 @@ impl Robots {
         }
     }
 
-    /// What a file says to a crawler: the rules of all groups that name it, or else of all groups for `*`.
+    /// Parses a file for a crawler, using all groups that name it, or else all groups for `*`.
     ///
-    /// No more than [`PARSE_LIMIT_BYTES`] are read; [`Robots::is_cut`] tells.
+    /// At most [`PARSE_LIMIT_BYTES`] are parsed; see [`Robots::is_cut`].
     pub fn parse(file: &[u8], crawler: &ProductToken) -> Robots {
         let mut own = Group::default();
         let mut any = Group::default();
         let mut sitemaps = Vec::new();
-        // Whether the group that is being read is for this crawler, and for `*`.
+        // Whether the current group applies to this crawler, and to `*`.
         let (mut is_own, mut is_any) = (false, false);
         let mut is_among_agents = false;
         for line in parse::lines(file) {
@@ -198,11 +198,12 @@ impl Robots {
                         }
                     }
                 }
-                // Not of the RFC, and therefore not the end of a list of user agents; but it belongs to their group.
+                // The RFC does not define this record, so it does not end a list of user agents. It still belongs to
+                // their group.
                 Line::CrawlDelay(seconds) => {
                     for (group, is_for) in [(&mut own, is_own), (&mut any, is_any)] {
                         if is_for {
-                            // Of several the longest: the politest reading.
+                            // Of several delays, use the longest, which is the most polite.
                             let longest = group.crawl_delay.unwrap_or(0.0).max(seconds);
                             group.crawl_delay = Some(longest);
                         }
@@ -224,11 +225,11 @@ impl Robots {
         }
     }
 
-    /// Whether the crawler may fetch a path with its query, such as `/a/b?c`, as
-    /// [`urls::path_and_query`](crate::urls::path_and_query) gives it.
+    /// Returns whether the crawler may fetch a path and query, such as `/a/b?c`, as returned by
+    /// [`urls::path_and_query`](crate::urls::path_and_query).
     ///
-    /// The longest rule that matches decides, in octets; of equally long ones `allow` (section 2.2.2).
-    /// `/robots.txt` is always allowed. Takes time in the length of the rules times that of the path at worst.
+    /// The longest matching rule, in octets, wins, and `allow` wins ties (section 2.2.2). `/robots.txt` is always
+    /// allowed. The worst-case time is proportional to the length of the rules times that of the path.
     pub fn allows(&self, path_and_query: &str) -> bool {
         let is_robots = path_and_query
             .strip_prefix("/robots.txt")
@@ -241,7 +242,7 @@ impl Robots {
             Access::Nothing => false,
             Access::Rules(rules) => {
                 let path = pattern::normalise_path(path_and_query);
-                // The rules stand in the order in which they decide.
+                // The rules are sorted by precedence.
                 rules
                     .iter()
                     .find(|rule| rule.pattern.matches(&path))
@@ -250,17 +251,18 @@ impl Robots {
         }
     }
 
-    /// Seconds to leave between two requests, if the file says so; at most [`CRAWL_DELAY_LIMIT_SECONDS`].
+    /// Returns the delay between requests in seconds, if the file sets one. It is at most
+    /// [`CRAWL_DELAY_LIMIT_SECONDS`].
     pub fn crawl_delay(&self) -> Option<f64> {
         self.crawl_delay
     }
 
-    /// The sitemaps that the file names, as they are written, in its order, at most [`SITEMAP_LIMIT`].
+    /// Returns the file's sitemap URLs as written and in order, up to [`SITEMAP_LIMIT`].
     pub fn sitemaps(&self) -> &[String] {
         &self.sitemaps
     }
 
-    /// Whether the file is longer than [`PARSE_LIMIT_BYTES`], so that its end was not read.
+    /// Returns whether the file was truncated at [`PARSE_LIMIT_BYTES`].
     pub fn is_cut(&self) -> bool {
         self.is_cut
     }

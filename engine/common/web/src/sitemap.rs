@@ -1,12 +1,11 @@
-//! Sitemaps and feeds: lists of URLs that a site gives to robots.
+//! Sitemaps and feeds: lists of URLs that a site publishes for crawlers.
 //!
-//! Read are sitemaps and sitemap indexes of sitemaps.org 0.9 with the extensions for languages (`xhtml:link`),
-//! images and videos, sitemaps that are plain text, RSS 2.0 (and what resembles it) and Atom (RFC 4287). Elements
-//! are told by their local names, whatever their prefix: files with a wrong namespace are frequent, and what they
-//! mean is plain.
+//! The parser supports sitemaps.org 0.9 sitemaps and indexes with the extensions for languages (`xhtml:link`), images
+//! and videos, plain-text sitemaps, RSS 2.0 and similar formats, and Atom (RFC 4287). Elements are matched by local
+//! name regardless of prefix, because wrong namespaces are common and the intent is clear.
 //!
-//! Sitemaps are written in three steps: a [`Survey`] turns the [`Facts`] of a site's pages into [`Listing`]s, or a [list](read_list)
-//! gives them, and a [`Writer`] makes files of them. [`check`] judges any sitemap by the official schemas.
+//! To write a sitemap, a [`Survey`] turns the [`Facts`] of a site's pages into [`Listing`]s, or a [list](read_list)
+//! provides them, and a [`Writer`] turns them into files. [`check`] validates any sitemap against the official schemas.
 
 mod check;
 mod date;
@@ -42,62 +41,62 @@ use quick_xml::{
 use std::borrow::Cow;
 use url::Url;
 
-/// URLs that a sitemap may have (sitemaps.org).
+/// The maximum number of URLs in a sitemap (sitemaps.org).
 pub const URL_LIMIT: usize = 50_000;
-/// Bytes that a sitemap may have before compression (sitemaps.org).
+/// The maximum uncompressed size of a sitemap, in bytes (sitemaps.org).
 pub const BYTE_LIMIT: usize = 50 << 20;
-/// How deep elements are nested at most in what is read.
+/// The maximum element nesting depth when parsing.
 const DEPTH_LIMIT: usize = 32;
-/// Bytes of one element's text that are kept.
+/// The maximum number of bytes kept of an element's text.
 const TEXT_LIMIT_BYTES: usize = 16 << 10;
-/// Bytes of a date that are kept: RFC 3339 and RFC 822 need fewer.
+/// The maximum number of bytes kept of a date. RFC 3339 and RFC 822 dates are shorter.
 const DATE_LIMIT_BYTES: usize = 64;
 
-/// What kind of list it is.
+/// The format of a sitemap or feed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Kind {
     /// A sitemap: `<urlset>`.
     UrlSet,
     /// A list of sitemaps: `<sitemapindex>`.
     Index,
-    /// A sitemap in plain text, one URL a line.
+    /// A plain-text sitemap with one URL per line.
     Text,
     /// An RSS feed.
     Rss,
     /// An Atom feed.
     Atom,
-    /// None of these; nothing was read.
+    /// An unrecognised format; nothing was parsed.
     #[default]
     Unknown,
 }
 
-/// What a sitemap or a feed lists.
+/// A parsed sitemap or feed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sitemap {
-    /// What kind it is.
+    /// The format.
     pub kind: Kind,
-    /// Its URLs, in order, at most [`Limits::links`].
+    /// The URLs in order, up to [`Limits::links`].
     pub entries: Vec<Entry>,
-    /// What is wrong with it as a whole.
+    /// Document-level problems.
     pub problems: Vec<Problem>,
 }
 
 /// A URL in a sitemap or feed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// The URL and where it stands. In a sitemap a relative one is an error.
+    /// The URL and its position. A relative URL in a sitemap is an error.
     pub link: Link,
-    /// When it was last changed, as it is written; RFC 3339 in sitemaps and Atom, RFC 822 in RSS.
+    /// The last modification time as written: RFC 3339 in sitemaps and Atom, RFC 822 in RSS.
     pub modified: Option<String>,
 }
 
-/// Reads a document of any kind, as it was fetched from `document`.
+/// Parses a sitemap or feed in any supported format, fetched from `document`.
 pub fn read(bytes: &[u8], content_type: Option<&str>, document: &Url, limits: &Limits) -> Sitemap {
     let start = bytes
         .strip_prefix(b"\xef\xbb\xbf")
         .unwrap_or(bytes)
         .trim_ascii_start();
-    // Markup starts with `<`, also in UTF-16; a URL does not.
+    // Markup starts with `<`, even in UTF-16; a URL does not.
     let is_markup = matches!(
         start,
         [b'<', ..] | [0xff, 0xfe, b'<', ..] | [0xfe, 0xff, _, b'<', ..]
@@ -119,7 +118,7 @@ pub fn read(bytes: &[u8], content_type: Option<&str>, document: &Url, limits: &L
     sitemap
 }
 
-/// Reads a sitemap in plain text: a URL a line.
+/// Parses a plain-text sitemap with one URL per line.
 pub fn parse_text(text: &str, limits: &Limits) -> Sitemap {
     let mut collector = Collector::new(text, Kind::Text, limits);
     let mut offset = 0;
@@ -133,11 +132,11 @@ pub fn parse_text(text: &str, limits: &Limits) -> Sitemap {
     collector.finish(None)
 }
 
-/// Reads a sitemap, a sitemap index or a feed in XML.
+/// Parses an XML sitemap, sitemap index or feed.
 pub fn parse_xml(xml: &str, document: &Url, limits: &Limits) -> Sitemap {
     let mut collector = Collector::new(xml, Kind::Unknown, limits);
     let mut reader = Reader::from_str(xml);
-    // Mismatched end tags are told by our own stack, and are no reason to stop.
+    // The collector keeps its own element stack, and mismatched end tags should not stop parsing.
     reader.config_mut().check_end_names = false;
     reader.config_mut().allow_unmatched_ends = true;
     let mut start = 0;
@@ -202,26 +201,26 @@ pub fn parse_xml(xml: &str, document: &Url, limits: &Limits) -> Sitemap {
     collector.finish(Some(document))
 }
 
-/// Gathers what a list has.
+/// The parser state that collects the entries of a sitemap or feed.
 struct Collector<'a> {
     limits: &'a Limits,
     kind: Kind,
     cursor: Cursor<'a>,
-    /// The elements that are open, the innermost last.
+    /// The stack of open elements, innermost last.
     path: Vec<Name>,
-    /// The text of the innermost element, and where that starts.
+    /// The text of the innermost element, and its start offset.
     text: String,
     text_start: usize,
-    /// Entries, each with its last change.
+    /// The entries, each with its last modification time.
     drafts: Vec<(Draft, Option<String>)>,
-    /// How many of them there were when the `<url>`, `<item>` or such that is open started.
+    /// The number of entries when the open group element, such as `<url>` or `<item>`, started.
     group: usize,
     /// The first date of that element.
     modified: Option<String>,
     problems: Vec<Problem>,
 }
 
-/// The elements that matter, by local name.
+/// The relevant elements, by local name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Name {
     /// `<url>`, `<sitemap>`, `<item>`, `<entry>`.
@@ -235,7 +234,7 @@ enum Name {
     Modified,
     /// `<link>` of a feed, with the URL as its text.
     Link,
-    /// `<guid>` that says it is a URL.
+    /// A `<guid>` that is a permalink.
     Permalink,
     Other,
 }
@@ -256,7 +255,7 @@ impl<'a> Collector<'a> {
         }
     }
 
-    /// Enters an element; `false` if there is no use in going on.
+    /// Handles a start tag. Returns `false` if parsing should stop.
     fn open(&mut self, tag: &BytesStart<'_>, start: usize) -> bool {
         let local = tag.local_name();
         let local = local.as_ref();
@@ -302,7 +301,7 @@ impl<'a> Collector<'a> {
             (Kind::Rss, b"pubDate" | b"date") | (Kind::Atom, b"updated") => Name::Modified,
             (Kind::Rss, b"link") => Name::Link,
             (Kind::Rss, b"guid") => {
-                // A permalink unless it says otherwise; only taken where the item has no link.
+                // A guid is a permalink by default. It is used only if the item has no link.
                 match attribute(tag, b"isPermaLink").as_deref() {
                     Some("false") => Name::Other,
                     _ => Name::Permalink,
@@ -312,7 +311,8 @@ impl<'a> Collector<'a> {
         }
     }
 
-    /// A link in attributes: Atom's `<link href>`, `<xhtml:link rel=alternate hreflang href>`, `<enclosure url>`.
+    /// Handles a link in an attribute: Atom's `<link href>`, `<xhtml:link rel=alternate hreflang href>`, or
+    /// `<enclosure url>`.
     fn link_element(&mut self, tag: &BytesStart<'_>, local: &[u8], start: usize) {
         if local == b"enclosure" {
             if let (Kind::Rss, Some(url)) = (self.kind, attribute(tag, b"url")) {
@@ -349,7 +349,7 @@ impl<'a> Collector<'a> {
         self.text.push_str(text::prefix(piece, room));
     }
 
-    /// Leaves an element.
+    /// Handles an end tag.
     fn close(&mut self) {
         let Some(name) = self.path.pop() else { return };
         let text = std::mem::take(&mut self.text);
@@ -370,7 +370,7 @@ impl<'a> Collector<'a> {
             Name::Link if !value.is_empty() => {
                 self.add(LinkKind::Feed, value, "link", "", start);
             }
-            // Some feeds have a name there without saying so.
+            // Some feeds put a non-URL id here without setting `isPermaLink` to false.
             Name::Permalink
                 if self.drafts.len() == self.group
                     && (value.starts_with("http:") || value.starts_with("https:")) =>
@@ -399,7 +399,7 @@ impl<'a> Collector<'a> {
         self.text.clear();
     }
 
-    /// Adds a URL; `false` if there is no room.
+    /// Adds a URL. Returns `false` if the limit is reached.
     fn add(
         &mut self,
         kind: LinkKind,
@@ -444,7 +444,7 @@ impl<'a> Collector<'a> {
         });
     }
 
-    /// `document` is the base of a feed's URLs. Those of a sitemap must be complete, so that they have none.
+    /// Resolves the entries. `document` is the base for a feed's URLs; sitemap URLs must be absolute and have no base.
     fn finish(self, document: Option<&Url>) -> Sitemap {
         let is_feed = matches!(self.kind, Kind::Rss | Kind::Atom);
         let base = document.filter(|_| is_feed);
@@ -467,7 +467,7 @@ impl<'a> Collector<'a> {
     }
 }
 
-/// The value of an attribute, by its local name; of one that is malformed there is none.
+/// Returns the value of an attribute by local name, or `None` if it is missing or malformed.
 fn attribute(tag: &BytesStart<'_>, name: &[u8]) -> Option<String> {
     let mut attributes = tag.attributes();
     let attributes = attributes.with_checks(false);

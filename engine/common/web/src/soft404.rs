@@ -1,32 +1,31 @@
-//! Pages that say "not found" with a status that says otherwise.
+//! Detection of soft 404s: "not found" pages served with a success status.
 //!
-//! A host that answers a random path, which cannot exist, with 200 has such pages. What it answered there is compared
-//! with what it answers elsewhere, by a [`Fingerprint`] of the words: the 64-bit simhash of Charikar ("Similarity
-//! Estimation Techniques from Rounding Algorithms", 2002) over shingles of three words, as Manku, Jain and Das Sarma
-//! use it ("Detecting Near-Duplicates for Web Crawling", 2007), who take up to three bits of difference for a
-//! near-duplicate. Words that a page takes from its own URL, and those with digits (times, numbers of requests),
-//! are left out: they differ between two answers that say the same.
+//! A host serves soft 404s if it returns 200 for a random, nonexistent path. That response is compared with the host's
+//! other pages by a [`Fingerprint`] of the words: Charikar's 64-bit simhash ("Similarity Estimation Techniques from
+//! Rounding Algorithms", 2002) over three-word shingles. As in Manku, Jain and Das Sarma ("Detecting Near-Duplicates
+//! for Web Crawling", 2007), a difference of up to three bits is a near-duplicate. Words from the page's own URL, and
+//! words with digits (times, request ids), are excluded because they vary between equivalent responses.
 
 use fnv::FnvHasher;
 use serde::{Deserialize, Serialize};
 use std::{fmt, hash::Hasher};
 use url::Url;
 
-/// Fingerprints of this distance or less are of pages that say nearly the same.
+/// The maximum distance between the fingerprints of near-duplicate pages.
 pub const NEAR_BITS: u32 = 3;
-/// Pages of fewer words than this are too short to be told apart by their words alone.
+/// The minimum number of words for a reliable near-duplicate comparison.
 pub const MIN_WORDS: u32 = 10;
 
 const SHINGLE_WORDS: usize = 3;
-/// How many words of a page's own URL are looked for in it.
+/// The maximum number of words from a page's own URL that are excluded.
 const OWN_WORDS: usize = 32;
 
-/// What the visible words of a page are like.
+/// A similarity hash of the visible words of a page.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fingerprint {
-    /// The simhash. Alike pages differ in few bits.
+    /// The simhash. Similar pages differ in few bits.
     pub simhash: u64,
-    /// How many words there are.
+    /// The number of words.
     pub words: u32,
 }
 
@@ -37,20 +36,20 @@ impl fmt::Debug for Fingerprint {
 }
 
 impl Fingerprint {
-    /// The fingerprint of a text that was fetched from `document`.
+    /// Computes the fingerprint of text fetched from `document`.
     pub fn of(text: &str, document: &Url) -> Fingerprint {
         let mut shingles = Shingles::new(document);
         shingles.push(text);
         shingles.finish()
     }
 
-    /// In how many bits two fingerprints differ: 0 for the same words, about 32 for unrelated ones.
+    /// Returns the Hamming distance between two fingerprints: 0 for the same words, about 32 for unrelated ones.
     pub fn distance(self, other: Fingerprint) -> u32 {
         (self.simhash ^ other.simhash).count_ones()
     }
 
-    /// Whether two pages say nearly the same: enough words, nearly as many, of nearly the same fingerprint. The
-    /// very same few words are the same, too.
+    /// Returns whether two pages are near-duplicates: they have enough words, similar word counts and close
+    /// fingerprints. Short pages match only if their fingerprints are identical.
     pub fn is_near(self, other: Fingerprint) -> bool {
         if self == other {
             return self.words > 0;
@@ -60,15 +59,15 @@ impl Fingerprint {
     }
 }
 
-/// Takes the fingerprint of a text that comes in pieces; a piece ends a word.
+/// An incremental fingerprint builder. A chunk boundary ends a word.
 #[derive(Clone, Debug)]
 pub(crate) struct Shingles {
-    /// For each bit, how many more shingles have it than not.
+    /// For each bit, the number of shingles with it set minus the number with it clear.
     weights: [i32; 64],
     /// Counts the bits of the latest shingles, eight at a time: byte `n` of lane `k` counts bit `8 n + k`.
     lanes: [u64; 8],
     in_lanes: u8,
-    /// The hashes of the last words, the newest last.
+    /// The hashes of the most recent words, newest last.
     last: [u64; SHINGLE_WORDS],
     words: u32,
     /// The hashes of the words of the page's own URL.
@@ -154,7 +153,8 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
         .filter(|word| !word.is_empty())
 }
 
-/// FNV-1a of a word in lower case, so that `NOT FOUND` is `Not found`. Fixed for all time: fingerprints are kept.
+/// Returns the FNV-1a hash of a lower-cased word, so that `NOT FOUND` equals `Not found`. It must never change, because
+/// fingerprints are persisted.
 fn hash(word: &str) -> u64 {
     let mut hash = FnvHasher::default();
     for byte in word.bytes() {
@@ -163,7 +163,7 @@ fn hash(word: &str) -> u64 {
     hash.finish()
 }
 
-/// The finalizer of MurmurHash3: each bit of the answer depends on each of the input.
+/// Applies the MurmurHash3 finalizer, so that every output bit depends on every input bit.
 fn mix(mut hash: u64) -> u64 {
     hash ^= hash >> 33;
     hash = hash.wrapping_mul(0xff51_afd7_ed55_8ccd);
@@ -172,8 +172,8 @@ fn mix(mut hash: u64) -> u64 {
     hash ^ hash >> 33
 }
 
-/// Whether a title says that there is no page. Conservative: only titles that say little else, so that an article
-/// about 404 pages is none.
+/// Returns whether a title indicates a missing page. Only titles with little other text match, so an article about 404
+/// pages does not.
 pub fn is_not_found_title(title: &str) -> bool {
     const PHRASES: [&str; 12] = [
         "404",
@@ -189,7 +189,7 @@ pub fn is_not_found_title(title: &str) -> bool {
         "p\u{e1}gina no encontrada",
         "pagina non trovata",
     ];
-    // Of "Page not found | Example" and "Example - 404" only one part says it.
+    // In "Page not found | Example" and "Example - 404", only one part has the phrase.
     title
         .split(['|', '\u{2013}', '\u{2014}', '\u{b7}', ':'])
         .flat_map(|part| part.split(" - "))

@@ -2,14 +2,14 @@
 
 use crate::text::is_space;
 
-/// The URLs of the image candidates in a `srcset` or `imagesrcset` attribute, by the parsing algorithm of the
-/// standard. Commas and parentheses split as they do there; descriptors are skipped, right or wrong: a candidate
-/// with a wrong one is never loaded by a browser, but its author meant a link.
+/// Returns the URLs of the image candidates in a `srcset` or `imagesrcset` attribute, using the standard's parsing
+/// algorithm for commas and parentheses. Descriptors are not validated: browsers never load a candidate with an invalid
+/// one, but its author intended a link.
 pub fn candidates(srcset: &str) -> Candidates<'_> {
     Candidates { rest: srcset }
 }
 
-/// The answer of [`candidates`].
+/// The iterator returned by [`candidates`].
 #[derive(Clone, Debug)]
 pub struct Candidates<'a> {
     rest: &'a str,
@@ -29,18 +29,18 @@ impl<'a> Iterator for Candidates<'a> {
         let (url, behind) = rest.split_at(end);
         let bare = url.trim_end_matches(',');
         self.rest = if bare.len() < url.len() {
-            // A comma at its end: the candidate has no descriptors.
+            // A trailing comma means that the candidate has no descriptors.
             behind
         } else {
             &behind[descriptors(behind)..]
         };
-        // All commas would have been skipped above, so something is left.
+        // Leading commas were skipped above, so the URL is not empty.
         Some(bare)
     }
 }
 
-/// The length of the descriptors at the start of a text, up to and with the comma that ends them. Commas in
-/// parentheses do not.
+/// Returns the length of the descriptors at the start of `text`, including the terminating comma. Commas in parentheses
+/// do not terminate them.
 fn descriptors(text: &str) -> usize {
     let mut is_in_parentheses = false;
     for (at, byte) in text.bytes().enumerate() {

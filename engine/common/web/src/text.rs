@@ -1,13 +1,13 @@
-//! Small things about texts that several modules need.
+//! Text helpers shared by several modules.
 
 use std::borrow::Cow;
 
-/// The value of a hexadecimal digit.
+/// Returns the value of a hexadecimal digit.
 pub fn hex(byte: u8) -> Option<u8> {
     (byte as char).to_digit(16).map(|digit| digit as u8)
 }
 
-/// The octet that a percent-escape at the start of `bytes` stands for.
+/// Decodes the percent-escape at the start of `bytes`.
 pub fn escaped(bytes: &[u8]) -> Option<u8> {
     match bytes {
         [b'%', high, low, ..] => Some(hex(*high)? << 4 | hex(*low)?),
@@ -15,12 +15,12 @@ pub fn escaped(bytes: &[u8]) -> Option<u8> {
     }
 }
 
-/// Whether RFC 3986, section 2.3, calls it unreserved.
+/// Returns whether `byte` is an unreserved character (RFC 3986, section 2.3).
 pub fn is_unreserved(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~')
 }
 
-/// Adds the percent-escape of an octet.
+/// Appends the percent-escape of an octet.
 pub fn push_escape(out: &mut String, byte: u8) {
     const DIGITS: [char; 16] = [
         '0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'A', 'B', 'C', 'D', 'E', 'F',
@@ -30,7 +30,7 @@ pub fn push_escape(out: &mut String, byte: u8) {
     out.push(DIGITS[usize::from(byte & 15)]);
 }
 
-/// Percent-escapes in upper case, and none for unreserved characters (RFC 3986, sections 6.2.2.1 and 6.2.2.2).
+/// Upper-cases percent-escapes, and decodes those of unreserved characters (RFC 3986, sections 6.2.2.1 and 6.2.2.2).
 pub fn normalise_escapes(text: &str) -> Cow<'_, str> {
     let Some(first) = text.find('%') else {
         return Cow::Borrowed(text);
@@ -43,7 +43,7 @@ pub fn normalise_escapes(text: &str) -> Cow<'_, str> {
         rest = &rest[at..];
         match escaped(rest.as_bytes()) {
             Some(octet) => {
-                // Behind a `%` that begins no escape, a digit could make one.
+                // After a stray `%`, a decoded hex digit could form a new escape.
                 let is_behind_percent =
                     out.ends_with('%') || out.as_bytes().iter().rev().nth(1) == Some(&b'%');
                 let makes_escape = octet.is_ascii_hexdigit() && is_behind_percent;
@@ -64,23 +64,23 @@ pub fn normalise_escapes(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// The longest prefix of at most `bytes` bytes that ends between characters.
+/// Returns the longest prefix of at most `bytes` bytes that ends on a character boundary.
 pub fn prefix(text: &str, bytes: usize) -> &str {
     &text[..text.floor_char_boundary(bytes)]
 }
 
-/// The white space of HTML and CSS.
+/// Returns whether `byte` is whitespace in HTML and CSS.
 pub fn is_space(byte: u8) -> bool {
     matches!(byte, b'\t' | b'\n' | b'\x0c' | b'\r' | b' ')
 }
 
-/// Strips the white space of HTML.
+/// Trims HTML whitespace.
 pub fn trim(text: &str) -> &str {
     text.trim_matches(|c: char| c.is_ascii() && is_space(c as u8))
 }
 
-/// Adds `piece` to `out`, each run of white space as one space and none at the start, until `out` has `limit`
-/// characters; `chars` counts them. A space that ends `out` is for the caller to trim.
+/// Appends `piece` to `out`, collapsing whitespace runs and dropping leading whitespace, until `out` has `limit`
+/// characters. `chars` tracks the count. The caller must trim a trailing space.
 pub fn push_collapsed(out: &mut String, chars: &mut usize, piece: &str, limit: usize) {
     for c in piece.chars() {
         if *chars >= limit {
@@ -98,7 +98,7 @@ pub fn push_collapsed(out: &mut String, chars: &mut usize, piece: &str, limit: u
     }
 }
 
-/// Counts lines and columns along a text, forwards only, so that many places of one text are found in one pass.
+/// A forward-only line and column counter, which resolves many offsets in one pass over a text.
 #[derive(Clone, Debug)]
 pub struct Cursor<'a> {
     text: &'a str,
@@ -117,8 +117,8 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Line and column of a place at or behind the last one, from 1; columns count characters. `\n`, `\r\n` and a
-    /// bare `\r` end lines.
+    /// Returns the 1-based line and column of `offset`, which must not precede the previous one. Columns count
+    /// characters. `\n`, `\r\n` and a bare `\r` end lines.
     pub fn at(&mut self, offset: usize) -> (u32, u32) {
         let bytes = self.text.as_bytes();
         let end = offset.min(bytes.len());
@@ -128,7 +128,7 @@ impl<'a> Cursor<'a> {
             match byte {
                 b'\n' => self.break_line(),
                 b'\r' if bytes.get(self.offset) != Some(&b'\n') => self.break_line(),
-                // A byte that goes on with a character is no column of its own.
+                // A UTF-8 continuation byte does not advance the column.
                 0x80..=0xbf => {}
                 _ => self.column = self.column.saturating_add(1),
             }

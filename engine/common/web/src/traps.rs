@@ -1,43 +1,45 @@
-//! Crawler traps: places where a site makes ever more URLs.
+//! Crawler traps: parts of a site that generate an unbounded number of URLs.
 //!
-//! Some show in a URL by itself ([`by_shape`]): the same segments over and over, as a relative link that misses a
-//! slash makes them, or more depth or parameters than a person's site has. Calendars, which link to the next month for
-//! ever, show only in number: [`without_dates`] says which URLs are to be counted together, and whoever crawls keeps
-//! the counts. What has no end in another way (sessions in URLs, one script with ever new queries) is left to the
-//! crawler's bounds on targets.
+//! Some are detectable from a single URL ([`by_shape`]): repeating segments, as caused by a relative link with a
+//! missing slash, or implausibly many segments or parameters. Calendars, which always link to the next month, are
+//! detectable only by counting: [`without_dates`] gives the key under which to count URLs, and the crawler keeps the
+//! counts. Other traps (session ids in URLs, a script with endless query variations) are left to the crawler's limits
+//! on targets.
 //!
-//! The rule on segments that follow each other is that of the Internet Archive's Heritrix, whose
-//! `PathologicalPathDecideRule` bears as little.
+//! The rule for consecutive repeated segments, and its threshold, follow `PathologicalPathDecideRule` in the Internet
+//! Archive's Heritrix.
 
 use std::ops::RangeInclusive;
 use thiserror::Error;
 use url::{Position, Url};
 
-/// Segments of a path above which a URL is taken to be made by a machine that does not stop.
+/// The maximum number of path segments before a URL is considered a trap.
 pub const MAX_SEGMENTS: usize = 40;
-/// How often the same segments may stand one behind the other.
+/// The maximum number of consecutive occurrences of a sequence of segments.
 pub const MAX_RUN: usize = 2;
-/// How often one segment may stand in a path, wherever.
+/// The maximum number of occurrences of one segment anywhere in a path.
 pub const MAX_SAME: usize = 3;
-/// Parameters of a query above which it is taken to be made by a machine.
+/// The maximum number of query parameters before a URL is considered a trap.
 pub const MAX_PARAMETERS: usize = 40;
-/// Links from a start page behind which dates are counted: archives are near, calendars go on for ever.
+/// The link depth from a start page beyond which dated URLs are counted. Archives are shallow, while calendars are
+/// endless.
 pub const NEAR: u32 = 10;
-/// URLs further away than [`NEAR`] that differ only in their dates, and are followed: eight years of months.
+/// The maximum number of URLs followed that are deeper than [`NEAR`] and differ only in their dates: eight years of
+/// months.
 pub const MAX_DATES: i64 = 100;
 
-/// Years that are taken for such.
+/// The numbers that are recognised as years.
 const YEARS: RangeInclusive<u32> = 1900..=2199;
-/// What stands where a date stood. The braces are in no path that was parsed.
+/// The placeholder for a date. Braces cannot occur in a parsed path.
 const DATE: &str = "{date}";
 
-/// Why a URL is taken for part of a trap.
+/// The reason why a URL is considered part of a trap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Error)]
 pub enum Trap {
     /// More than [`MAX_SEGMENTS`].
     #[error("the path is too deep")]
     DeepPath,
-    /// The same segments follow each other more than [`MAX_RUN`] times, or one stands in the path more than
+    /// A sequence of segments repeats more than [`MAX_RUN`] times in a row, or one segment occurs more than
     /// [`MAX_SAME`] times.
     #[error("the path has repeating segments")]
     RepeatedSegment,
@@ -50,7 +52,7 @@ pub enum Trap {
 }
 
 impl Trap {
-    /// A name for programs.
+    /// Returns a machine-readable code.
     pub fn code(self) -> &'static str {
         match self {
             Trap::DeepPath => "trap_deep_path",
@@ -61,10 +63,10 @@ impl Trap {
     }
 }
 
-/// The trap that a URL shows by itself, if any.
+/// Returns the trap that is detectable from the URL alone, if any.
 pub fn by_shape(url: &Url) -> Option<Trap> {
     let segments = url.path().split('/').filter(|segment| !segment.is_empty());
-    // One more than may be tells that there are too many; the rest would only be work.
+    // One segment over the limit is enough to detect the excess, so skip the rest.
     let segments: Vec<&str> = segments.take(MAX_SEGMENTS + 1).collect();
     if segments.len() > MAX_SEGMENTS {
         return Some(Trap::DeepPath);
@@ -76,7 +78,7 @@ pub fn by_shape(url: &Url) -> Option<Trap> {
     (parameters.count() > MAX_PARAMETERS).then_some(Trap::ManyParameters)
 }
 
-/// Names and values of a query, with what stands between them left out.
+/// Returns the name and value pairs of a query.
 fn parameters(query: &str) -> impl Iterator<Item = (&str, &str)> {
     let parts = query.split('&').filter(|part| !part.is_empty());
     parts.map(|part| part.split_once('=').unwrap_or((part, "")))
@@ -86,12 +88,12 @@ fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Whether the same segments follow each other too often. One number over and over does not count: maps have
-/// `/0/0/0`.
+/// Returns whether a sequence of segments repeats consecutively too often. A single repeated number is exempt, because
+/// map tiles use paths such as `/0/0/0`.
 fn is_repeated(segments: &[&str]) -> bool {
     const TIMES: usize = MAX_RUN + 1;
     for period in 1..=segments.len() / TIMES {
-        // How many segments in a row are what they were one period before.
+        // The number of consecutive segments that equal the segment one period earlier.
         let mut same = 0;
         for at in period..segments.len() {
             let is_tile = period == 1 && is_number(segments[at]);
@@ -105,7 +107,7 @@ fn is_repeated(segments: &[&str]) -> bool {
     false
 }
 
-/// Whether one segment, not a number, stands in the path too often.
+/// Returns whether any non-numeric segment occurs too often in the path.
 fn comes_back(segments: &[&str]) -> bool {
     segments.iter().any(|segment| {
         let same = segments.iter().filter(|other| *other == segment);
@@ -113,10 +115,10 @@ fn comes_back(segments: &[&str]) -> bool {
     })
 }
 
-/// For a URL that has a date in it: authority, path and query with `{date}` for each date. `None` if there is none.
+/// Returns the URL's authority, path and query with each date replaced by `{date}`, or `None` if it has no date.
 ///
-/// A date is a year and a month, with or without a day and a time, separated by `-`, `_`, `.` or `/`, or eight digits;
-/// or a number under a parameter such as `month`.
+/// A date is a year and a month, with an optional day and time, separated by `-`, `_`, `.` or `/`; eight digits; or the
+/// numeric value of a parameter such as `month`.
 pub fn without_dates(url: &Url) -> Option<String> {
     let mut text = url[Position::BeforeHost..Position::BeforePath].to_owned();
     let mut has_date = copy_without_dates(url.path(), &mut text);
@@ -136,13 +138,13 @@ pub fn without_dates(url: &Url) -> Option<String> {
     has_date.then_some(text)
 }
 
-/// Appends `from` to `to` with its dates replaced; whether there were any.
+/// Appends `from` to `to` with its dates replaced. Returns whether there were any.
 fn copy_without_dates(from: &str, to: &mut String) -> bool {
     let bytes = from.as_bytes();
     let (mut at, mut copied) = (0, 0);
     while at < bytes.len() {
         let is_begin = at == 0 || !bytes[at - 1].is_ascii_alphanumeric();
-        // A digit is no part of a longer character: both slices are whole.
+        // Digits are ASCII, so both slices fall on character boundaries.
         match date(&bytes[at..]).filter(|_| is_begin) {
             Some(length) => {
                 to.push_str(&from[copied..at]);
@@ -157,7 +159,7 @@ fn copy_without_dates(from: &str, to: &mut String) -> bool {
     copied > 0
 }
 
-/// How long the date is with which `text` begins.
+/// Returns the length of the date at the start of `text`.
 fn date(text: &[u8]) -> Option<usize> {
     let year = digits(text, 4)?;
     if !YEARS.contains(&year) {
@@ -181,7 +183,7 @@ fn date(text: &[u8]) -> Option<usize> {
         }
     };
     match text.get(end) {
-        // A time, which ends with the segment or the parameter.
+        // A time, which extends to the end of the segment or parameter.
         Some(b'T' | b't') if text.get(end + 1).is_some_and(u8::is_ascii_digit) => {
             let rest = text[end..].iter().position(|byte| *byte == b'/');
             Some(rest.map_or(text.len(), |length| end + length))
@@ -191,14 +193,14 @@ fn date(text: &[u8]) -> Option<usize> {
     }
 }
 
-/// How long the number of one or two digits is with which `text` begins, if it is in `range`.
+/// Returns the length of the one- or two-digit number at the start of `text`, if it is in `range`.
 fn part(text: &[u8], range: RangeInclusive<u32>) -> Option<usize> {
     let length = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let is_part = (1..=2).contains(&length) && range.contains(&digits(text, length)?);
     is_part.then_some(length)
 }
 
-/// The number that the first `count` bytes are.
+/// Parses the first `count` bytes as a decimal number.
 fn digits(text: &[u8], count: usize) -> Option<u32> {
     text.get(..count)?.iter().try_fold(0, |number, byte| {
         byte.is_ascii_digit()
@@ -206,7 +208,7 @@ fn digits(text: &[u8], count: usize) -> Option<u32> {
     })
 }
 
-/// Parameters of calendars, whose numbers are parts of dates.
+/// Returns whether `name` is a calendar parameter, whose numeric value is part of a date.
 fn is_date_name(name: &str) -> bool {
     ["year", "month", "day", "week", "date", "yr", "mon"]
         .iter()

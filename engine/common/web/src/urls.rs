@@ -1,7 +1,7 @@
-//! Which URL a reference means, whether it can be checked, and which URLs are the same.
+//! URL resolution, classification by scheme, and equivalence.
 //!
-//! Parsing and resolution are the WHATWG URL standard's, by the crate `url`. On top of it: length limits, the schemes
-//! that a link can have, and a key for "the same target" by RFC 3986, section 6.2.2.
+//! Parsing and resolution follow the WHATWG URL standard, using the `url` crate. This module adds length limits, link
+//! schemes, and an equivalence key based on RFC 3986, section 6.2.2.
 
 use encoding_rs::{Encoding, UTF_8};
 use serde::{Deserialize, Serialize};
@@ -9,17 +9,17 @@ use std::{borrow::Cow, fmt};
 use thiserror::Error;
 use url::{ParseError, Url};
 
-/// What a reference points to.
+/// The target of a reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// Something that can be fetched.
+    /// A resource that can be fetched.
     Web(WebTarget),
-    /// Something that cannot be checked by fetching it.
+    /// A resource that cannot be checked by fetching it.
     Other(Scheme),
 }
 
 impl Target {
-    /// What a URL is.
+    /// Classifies a URL.
     pub fn of(url: Url) -> Target {
         match Scheme::of(url.scheme()) {
             Scheme::Http => Target::Web(split(url)),
@@ -27,12 +27,12 @@ impl Target {
         }
     }
 
-    /// The URL to fetch, for what can be fetched.
+    /// Returns the URL to fetch, if the target is fetchable.
     pub fn url(&self) -> Option<&Url> {
         self.web().map(|web| &web.url)
     }
 
-    /// What can be fetched.
+    /// Returns the web target, if the target is fetchable.
     pub fn web(&self) -> Option<&WebTarget> {
         match self {
             Target::Web(web) => Some(web),
@@ -41,20 +41,20 @@ impl Target {
     }
 }
 
-/// A URL of the schemes `http` and `https`, and the fragment that was taken off it.
+/// An `http` or `https` URL, with its fragment split off.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WebTarget {
     /// The URL without a fragment.
     pub url: Url,
-    /// The fragment without its `#`, as the URL standard writes it; `None` if there was no `#`.
+    /// The fragment without its `#`, serialised as in the URL standard, or `None` if there was no `#`.
     pub fragment: Option<String>,
 }
 
-/// The scheme of a URL, as far as it decides what can be done with it.
+/// The class of a URL's scheme, which determines how the URL is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Scheme {
-    /// `http` or `https`: the only ones that can be checked.
+    /// `http` or `https`: the only schemes that can be checked.
     Http,
     /// `about`, such as `about:blank`.
     About,
@@ -81,7 +81,7 @@ pub enum Scheme {
 }
 
 impl Scheme {
-    /// The scheme named `name`, in lower case.
+    /// Returns the scheme for a lower-case `name`.
     pub fn of(name: &str) -> Scheme {
         match name {
             "http" | "https" => Scheme::Http,
@@ -99,12 +99,12 @@ impl Scheme {
         }
     }
 
-    /// Whether a link of this scheme can be checked by fetching it.
+    /// Returns whether a link with this scheme can be checked by fetching it.
     pub fn is_checkable(self) -> bool {
         self == Scheme::Http
     }
 
-    /// Whether the rest of such a URL is no address, and may be long and odd without being wrong.
+    /// Returns whether the rest of such a URL is opaque, so that its length and syntax are not validated.
     fn is_opaque(self) -> bool {
         matches!(
             self,
@@ -119,11 +119,11 @@ impl Scheme {
     }
 }
 
-/// Why a reference has no target.
+/// The reason why a reference cannot be resolved.
 #[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
 #[serde(tag = "reason", rename_all = "snake_case")]
 pub enum UrlProblem {
-    /// There is nothing where a URL is required.
+    /// The reference is empty where a URL is required.
     #[error("the URL is empty")]
     Empty,
     /// Longer than [`Limits::url_bytes`](crate::Limits::url_bytes).
@@ -137,22 +137,22 @@ pub enum UrlProblem {
     /// The host is missing, as in `http://`.
     #[error("the URL has no host")]
     EmptyHost,
-    /// The host is no domain name: it has a forbidden character, or breaks the rules of IDNA (UTS 46).
+    /// The host is not a valid domain name: it has a forbidden character, or violates IDNA (UTS 46).
     #[error("the host is not a valid domain name")]
     InvalidDomain,
-    /// The host of a scheme other than those of the web has a forbidden character.
+    /// The host of a non-web scheme has a forbidden character.
     #[error("the host has a forbidden character")]
     InvalidHostCharacter,
-    /// The host ends in a number, but is no IPv4 address.
+    /// The host ends in a number, but is not a valid IPv4 address.
     #[error("the host is not a valid IPv4 address")]
     InvalidIpv4,
-    /// The host is in brackets, but is no IPv6 address.
+    /// The host is in brackets, but is not a valid IPv6 address.
     #[error("the host is not a valid IPv6 address")]
     InvalidIpv6,
-    /// The port is no number below 65,536.
+    /// The port is not a number below 65,536.
     #[error("the port is not valid")]
     InvalidPort,
-    /// A relative reference, and the base cannot be one.
+    /// The reference is relative, and there is no usable base URL.
     #[error("the reference is relative, but its base URL cannot have a path")]
     RelativeWithoutBase,
     /// Any other failure of the URL parser.
@@ -177,15 +177,15 @@ impl From<ParseError> for UrlProblem {
     }
 }
 
-/// What `reference` points to when it stands in a document with this base URL.
+/// Resolves `reference` against a document's base URL.
 ///
-/// White space around it is no part of it. An empty reference is the base itself: whether that is meant, the place
-/// where it stands must say.
+/// Surrounding whitespace is ignored. An empty reference resolves to the base itself; the caller decides whether that
+/// is valid in its context.
 ///
 /// # Errors
 ///
-/// What is wrong with it. A URL of a scheme that cannot be checked is not looked at more closely: `mailto:` or
-/// `data:` followed by anything is no error.
+/// Fails if the reference is not a valid URL. URLs with an opaque scheme are not validated: `mailto:` or `data:` may be
+/// followed by anything.
 pub fn resolve(reference: &str, base: &Url, url_bytes: usize) -> Result<Target, UrlProblem> {
     resolve_in(reference, base, UTF_8, url_bytes)
 }
@@ -211,7 +211,7 @@ pub(crate) fn resolve_in(
     }
 }
 
-/// What is known of a reference that is longer than the limit.
+/// Classifies a reference that exceeds the length limit.
 pub(crate) fn judge_long(reference: &str, url_bytes: usize) -> Result<Target, UrlProblem> {
     match scheme_of(trim(reference)) {
         Some(scheme) if scheme.is_opaque() => Ok(Target::Other(scheme)),
@@ -222,11 +222,11 @@ pub(crate) fn judge_long(reference: &str, url_bytes: usize) -> Result<Target, Ur
     }
 }
 
-/// A URL by itself, as it is given on a command line or in a sitemap.
+/// Parses an absolute URL, as given on a command line or in a sitemap.
 ///
 /// # Errors
 ///
-/// As [`resolve`]; a relative reference is [`UrlProblem::RelativeWithoutBase`].
+/// Fails like [`resolve`]. A relative reference gives [`UrlProblem::RelativeWithoutBase`].
 pub fn parse(absolute: &str, url_bytes: usize) -> Result<Target, UrlProblem> {
     let absolute = trim(absolute);
     if absolute.is_empty() {
@@ -239,7 +239,7 @@ pub fn parse(absolute: &str, url_bytes: usize) -> Result<Target, UrlProblem> {
     }
 }
 
-/// Takes the fragment off a URL.
+/// Splits the fragment off a URL.
 pub fn split(mut url: Url) -> WebTarget {
     let fragment = url.fragment().map(str::to_owned);
     if fragment.is_some() {
@@ -248,15 +248,14 @@ pub fn split(mut url: Url) -> WebTarget {
     WebTarget { url, fragment }
 }
 
-/// What the URL standard strips from both ends: C0 controls and space.
+/// Trims C0 controls and spaces from both ends, as the URL standard does.
 fn trim(reference: &str) -> &str {
     reference.trim_matches(|c: char| c <= ' ')
 }
 
-/// The scheme that a reference spells out itself.
+/// Returns the explicit scheme of a reference, if any.
 fn scheme_of(reference: &str) -> Option<Scheme> {
-    // The longest name that `Scheme` knows is `javascript`; tabs and newlines inside it are ignored, as the URL
-    // standard does.
+    // The longest name in `Scheme` is `javascript`. Embedded tabs and newlines are ignored, as in the URL standard.
     let mut name = [0_u8; 10];
     let mut len = 0;
     for byte in reference.bytes() {
@@ -275,18 +274,18 @@ fn scheme_of(reference: &str) -> Option<Scheme> {
     None
 }
 
-/// What two URLs have in common if and only if they are the same target.
+/// A key that is equal for two URLs if and only if they have the same target.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct UrlKey(String);
 
 impl UrlKey {
-    /// The key as a text, itself a URL.
+    /// Returns the key as a string, which is itself a URL.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The key as a text.
+    /// Converts the key into a string.
     pub fn into_string(self) -> String {
         self.0
     }
@@ -304,12 +303,12 @@ impl fmt::Display for UrlKey {
     }
 }
 
-/// The key of a URL's target: the URL without its fragment, in the normal form of RFC 3986, sections 6.2.2.1 and
-/// 6.2.2.2: percent-escapes in upper case, and none for unreserved characters. Scheme, host, port and dot
-/// segments are normalised by the URL parser already.
+/// Returns the key of a URL's target: the URL without its fragment, normalised as in RFC 3986, sections 6.2.2.1 and
+/// 6.2.2.2 (upper-case percent-escapes, unreserved characters decoded). The URL parser has already normalised the
+/// scheme, host, port and dot segments.
 ///
-/// Nothing is done that could join two targets: an empty query, the order of parameters, a slash at the end,
-/// `www.` and `index.html` all stay as they are.
+/// No normalisation that could merge distinct targets is applied: an empty query, parameter order, a trailing slash,
+/// `www.` and `index.html` are all preserved.
 pub fn key(url: &Url) -> UrlKey {
     let text = url.as_str();
     let text = match text.find('#') {
@@ -319,7 +318,7 @@ pub fn key(url: &Url) -> UrlKey {
     UrlKey(crate::text::normalise_escapes(text).into_owned())
 }
 
-/// Parameters that only tell a site where a visitor came from, or name a session.
+/// Tracking and session parameters.
 const NOISE: [&str; 12] = [
     "_ga",
     "dclid",
@@ -335,8 +334,8 @@ const NOISE: [&str; 12] = [
     "yclid",
 ];
 
-/// The URL under which a crawler knows a page: its [`key`] without a user, an empty query, sessions, tracking parameters such as
-/// `utm_source`, and the parameters in `ignored`.
+/// Returns the URL by which a crawler identifies a page: its [`key`] without user info, an empty query, session ids,
+/// tracking parameters such as `utm_source`, or the parameters in `ignored`.
 pub fn canonical(url: &Url, ignored: &[String]) -> String {
     let has_user = !url.username().is_empty() || url.password().is_some();
     if url.query().is_none() && !has_user && !url.path().contains(';') {
@@ -359,7 +358,7 @@ pub fn canonical(url: &Url, ignored: &[String]) -> String {
     key(&plain).into_string()
 }
 
-/// Path and query of a URL, as a request line and [`Robots::allows`](crate::Robots::allows) take it.
+/// Returns the path and query of a URL, as used in a request line and by [`Robots::allows`](crate::Robots::allows).
 pub fn path_and_query(url: &Url) -> &str {
     &url[url::Position::BeforePath..url::Position::AfterQuery]
 }

@@ -1,6 +1,6 @@
 //! Web archives (WARC 1.1, ISO 28500): [`Record::to_gzip`] writes a record, and a [`Reader`] reads a file.
 //!
-//! Each record is a gzip member of its own, so that tools can jump to it.
+//! Each record is a separate gzip member, so that tools can seek to it.
 
 mod message;
 mod read;
@@ -12,7 +12,7 @@ use data_encoding::{BASE32, HEXLOWER};
 use sha1::{Digest, Sha1};
 use sha2::Sha256;
 
-/// The `WARC-Profile` of a revisit that the server has answered with 304.
+/// The `WARC-Profile` of a revisit for which the server returned 304.
 pub const NOT_MODIFIED: &str = "http://netpreserve.org/warc/1.1/revisit/server-not-modified";
 
 /// One record of an archive.
@@ -24,7 +24,7 @@ pub struct Record {
     pub block: Vec<u8>,
 }
 
-/// Writes 128 random bits as the id of a record.
+/// Formats 128 random bits as a record id.
 pub fn record_id(random: u128) -> String {
     let hex = format!("{random:032x}");
     let [a, b, c, d, e] = [0..8, 8..12, 13..16, 17..20, 20..32].map(|part| &hex[part]);
@@ -35,7 +35,7 @@ fn sha1(bytes: &[u8]) -> String {
     format!("sha1:{}", BASE32.encode(&Sha1::digest(bytes)))
 }
 
-/// Compares bytes with a digest in base32 or hexadecimal. A digest of an unknown algorithm passes.
+/// Verifies bytes against a base32 or hexadecimal digest. A digest with an unknown algorithm passes.
 fn matches(digest: &str, bytes: &[u8]) -> bool {
     let (algorithm, given) = digest.split_once(':').unwrap_or_default();
     let hash = match algorithm.to_ascii_lowercase().as_str() {
@@ -51,7 +51,7 @@ fn matches(digest: &str, bytes: &[u8]) -> bool {
 }
 
 impl Record {
-    /// Makes a record with the fields that all have. `date` is in RFC 3339 and UTC.
+    /// Creates a record with the fields common to all types. `date` is an RFC 3339 timestamp in UTC.
     pub fn new(kind: &str, id: &str, date: &str, content_type: &str, block: Vec<u8>) -> Record {
         let digest = sha1(&block);
         let fields = Vec::new();
@@ -71,7 +71,7 @@ impl Record {
         self
     }
 
-    /// Adds the digest of the HTTP body in its block.
+    /// Adds the payload digest for the HTTP body in the block.
     #[must_use]
     pub fn with_payload(self, body: &[u8]) -> Record {
         self.with("WARC-Payload-Digest", &sha1(body))
@@ -82,23 +82,23 @@ impl Record {
         message::find(&self.fields, name)
     }
 
-    /// Its type, such as `response`.
+    /// Returns the record type, such as `response`.
     pub fn kind(&self) -> &str {
         self.field("WARC-Type").unwrap_or_default()
     }
 
-    /// The URL that it is about. Version 1.0 has it in angle brackets.
+    /// Returns the target URL, without the angle brackets that version 1.0 uses.
     pub fn target(&self) -> Option<&str> {
         Some(self.field("WARC-Target-URI")?.trim_matches(['<', '>']))
     }
 
-    /// The HTTP message in its block, if there is one.
+    /// Returns the HTTP message in the block, if any.
     pub fn message(&self) -> Option<Message<'_>> {
         let is_http = self.field("Content-Type")?.starts_with("application/http");
         Message::parse(&self.block).filter(|_| is_http)
     }
 
-    /// Describes what is wrong with it: a missing field, or a digest that does not fit.
+    /// Validates the record. Returns a description of a missing field or a digest mismatch, if any.
     pub fn fault(&self) -> Option<String> {
         let needed = ["WARC-Type", "WARC-Record-ID", "WARC-Date"];
         if let Some(name) = needed.iter().find(|name| self.field(name).is_none()) {
@@ -108,10 +108,10 @@ impl Record {
         if block.is_some_and(|digest| !matches(digest, &self.block)) {
             return Some("its block digest does not match".to_owned());
         }
-        // The payload of these is in other records.
+        // The payload of revisit and segmented records is in other records.
         let is_whole = self.kind() != "revisit" && self.field("WARC-Segment-Number").is_none();
         let digest = self.field("WARC-Payload-Digest").filter(|_| is_whole)?;
-        // Tools disagree on whether chunking is a part of the payload.
+        // Tools disagree on whether the payload includes the chunked encoding.
         let fits = match self.message() {
             Some(message) => matches(digest, message.body) || matches(digest, &message.unchunked()),
             None => matches(digest, &self.block),
@@ -119,7 +119,7 @@ impl Record {
         (!fits).then(|| "its payload digest does not match".to_owned())
     }
 
-    /// Writes it without compression.
+    /// Serializes the record without compression.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut head = String::from("WARC/1.1\r\n");
         for (name, value) in &self.fields {
@@ -129,7 +129,7 @@ impl Record {
         [head.as_bytes(), &self.block, b"\r\n\r\n"].concat()
     }
 
-    /// Writes it as a gzip member.
+    /// Serializes the record as a gzip member.
     pub fn to_gzip(&self) -> Vec<u8> {
         crate::gzip::zipped(&self.to_bytes())
     }

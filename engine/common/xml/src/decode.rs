@@ -1,10 +1,10 @@
-//! Turns the bytes of a file into text with `\n` as the line end.
+//! Decodes the bytes of a file into text with `\n` line endings.
 
 use crate::{Error, ErrorKind, excerpt};
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::borrow::Cow;
 
-/// Decodes a file by its byte order mark or its XML declaration. UTF-8 with Unix line ends is not copied.
+/// Decodes a file according to its byte order mark or XML declaration. UTF-8 with Unix line endings is not copied.
 ///
 /// # Errors
 /// The encoding is unknown, the bytes are not valid in it, or the text does not start with a tag.
@@ -46,7 +46,7 @@ pub fn decode_lenient(bytes: &[u8]) -> Cow<'_, str> {
     normalize_line_ends(encoding.decode(bytes).0)
 }
 
-/// Returns the encoding that the first bytes show (XML 1.0, appendix F), and the length of the byte order mark.
+/// Returns the encoding that the first bytes identify (XML 1.0, appendix F), and the length of the byte order mark.
 fn unicode_encoding(bytes: &[u8]) -> Option<(&'static Encoding, usize)> {
     match bytes {
         [1..=0x7f, 0, ..] => Some((UTF_16LE, 0)),

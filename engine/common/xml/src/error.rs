@@ -14,7 +14,7 @@ pub struct Error {
 }
 
 impl Error {
-    /// Returns an error at the end of `before`, which is the start of the document.
+    /// Returns an error positioned at the end of `before`, a prefix of the document.
     #[cold]
     pub(crate) fn after(before: &str, kind: ErrorKind) -> Self {
         let last_line = before.rsplit('\n').next().unwrap_or_default();
@@ -67,7 +67,7 @@ pub fn line_breaks(text: &str) -> u32 {
     memchr::memchr_iter(b'\n', text.as_bytes()).count() as u32
 }
 
-/// Shortens a part of a document for a message, and replaces its control characters.
+/// Truncates part of a document for a message, and replaces its control characters.
 pub fn excerpt(text: &str) -> String {
     let mut characters = text.chars().map(|character| {
         if character.is_control() {

@@ -1,8 +1,8 @@
-//! A parser of XML 1.0 with namespaces that writes straight into a [`Document`].
+//! An XML 1.0 parser with namespace support that builds a [`Document`] directly.
 //!
-//! It is ours and not `quick-xml` because parsing is half the work of validating an invoice. With the same checks and the same
-//! tree on `quick-xml` 0.39, validating the official examples of EN 16931 takes a third longer (75 instead of 57 µs each).
-//! That is more than the aim of 50 times the speed of Saxon allows (`bench invoices`).
+//! It replaces `quick-xml` here because parsing is half the cost of validating an invoice. With the same checks and
+//! tree built on `quick-xml` 0.39, validating the official EN 16931 examples takes a third longer (75 instead of 57 µs
+//! each), which misses the goal of 50 times the speed of Saxon (`bench invoices`).
 
 use crate::{
     Document, Element, Error, ErrorKind,
@@ -18,27 +18,28 @@ const XMLNS_NAMESPACE: &str = "http://www.w3.org/2000/xmlns/";
 // These limits bound the work for each element. Real documents stay far below them.
 const MAX_ATTRIBUTES: usize = 100;
 const MAX_BINDINGS: usize = 200;
-/// Offsets have 32 bits.
+/// The maximum input size, because offsets have 32 bits.
 const MAX_BYTES: usize = 1 << 31;
 
 /// The checks and limits of a [`Parser`].
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Options {
-    /// Tolerates several root elements, undeclared prefixes, illegal characters, and malformed comments and declarations.
-    /// A malformed attribute is dropped with those after it. Names and references must still be valid, and tags must match.
+    /// Tolerates multiple root elements, undeclared prefixes, illegal characters, and malformed comments and
+    /// declarations. A malformed attribute is dropped, along with those after it. Names and references must still be
+    /// valid, and tags must match.
     pub lenient: bool,
     /// Skips a document type declaration that declares nothing, instead of rejecting it.
     pub allow_empty_doctype: bool,
-    /// The deepest nesting of elements.
+    /// The maximum nesting depth of elements.
     pub max_depth: usize,
-    /// The number of elements in the tree. Discarded ones do not count.
+    /// The maximum number of elements in the tree, excluding discarded ones.
     pub max_elements: usize,
-    /// The number of children of one element. Discarded ones do not count.
+    /// The maximum number of children of one element, excluding discarded ones.
     pub max_children: usize,
-    /// The length of a local name in bytes.
+    /// The maximum length of a local name, in bytes.
     pub max_name: usize,
-    /// The length in bytes of the text between two tags, and of the attributes in one tag.
+    /// The maximum length in bytes of the text between two tags, and of the attributes in one tag.
     pub max_text: usize,
 }
 
@@ -55,7 +56,7 @@ impl Options {
     };
 }
 
-/// An element whose end tag is still to come, or the file.
+/// An open element, or the document itself.
 #[derive(Clone, Copy, Default)]
 struct Open<'s> {
     id: u32,
@@ -65,7 +66,7 @@ struct Open<'s> {
     outer_values: usize,
     children: usize,
     last_position: u32,
-    /// The length of [`Document::text`] after its start tag or its last child that is kept.
+    /// The length of [`Document::text`] after the element's start tag or its last retained child.
     text_start: usize,
 }
 
@@ -76,7 +77,7 @@ pub struct Parser<'s> {
     document: Document<'s>,
     current: Open<'s>,
     ancestors: Vec<Open<'s>>,
-    /// Whether `current` came from an empty-element tag, and so ends at once.
+    /// Whether `current` came from an empty-element tag, and so ends immediately.
     is_empty: bool,
     /// The child of `current` that has just ended, and its `outer_values`.
     closed: Option<(u32, usize)>,
@@ -87,7 +88,7 @@ pub struct Parser<'s> {
 }
 
 impl<'s> Parser<'s> {
-    /// Starts on a document.
+    /// Creates a parser for a document.
     ///
     /// # Errors
     /// The text is too long or has a character that XML forbids.
@@ -124,10 +125,10 @@ impl<'s> Parser<'s> {
         })
     }
 
-    /// Reads up to the end of the root's start tag, so that a document of another kind can be rejected for being that.
+    /// Parses up to the end of the root's start tag, so that the caller can reject a document of the wrong type early.
     ///
     /// # Errors
-    /// That part is malformed or exceeds a limit, or there is no element.
+    /// The input up to there is malformed or exceeds a limit, or there is no element.
     pub fn root(&mut self) -> Result<Element<'_>, Error> {
         if self.document.nodes.len() == 1 && !self.next_root().map_err(|kind| self.error(kind))? {
             return Err(self.error(malformed("there is no root element")));
@@ -138,7 +139,7 @@ impl<'s> Parser<'s> {
     /// Reads the rest of the document.
     ///
     /// # Errors
-    /// It is malformed or exceeds a limit.
+    /// The document is malformed or exceeds a limit.
     pub fn finish(mut self) -> Result<Document<'s>, Error> {
         self.root()?;
         while self.next_element()?.is_some() {}
@@ -148,7 +149,7 @@ impl<'s> Parser<'s> {
     /// Reads up to the next end tag and returns its element. The tree holds its descendants, its ancestors and their earlier children.
     ///
     /// # Errors
-    /// That part is malformed or exceeds a limit.
+    /// The input up to there is malformed or exceeds a limit.
     pub fn next_element(&mut self) -> Result<Option<Element<'_>>, Error> {
         if self.closed.take().is_some() {
             self.current.children += 1;
@@ -171,7 +172,7 @@ impl<'s> Parser<'s> {
         document.text.truncate(self.current.text_start);
     }
 
-    /// Returns the innermost element that is open. After an error, the error lies in it.
+    /// Returns the innermost open element. After an error, this is the element that contains it.
     pub fn current(&self) -> Option<Element<'_>> {
         (!self.ancestors.is_empty()).then(|| self.document.element(self.current.id))
     }
@@ -203,7 +204,7 @@ impl<'s> Parser<'s> {
         Ok(Some(self.close()))
     }
 
-    /// Reads what lies outside elements, and the start tag after it. Returns false at the end of the file.
+    /// Reads the content outside elements, and the next start tag. Returns false at the end of the file.
     fn next_root(&mut self) -> Parsed<bool> {
         loop {
             self.scanner.skip_space();
@@ -393,7 +394,7 @@ impl<'s> Parser<'s> {
             ));
         }
 
-        // Equal URIs in scope share one span, so that comparing them costs nothing later.
+        // Equal URIs in scope share one span, so that later comparisons are cheap.
         let mut spans = self.bindings.iter().map(|(_, span)| span);
         let shared = spans.find(|span| values[widen(span)] == *uri).cloned();
         self.bindings.push((prefix, shared.unwrap_or(value)));

@@ -23,7 +23,7 @@ pub(crate) struct QualifiedName<'s> {
     pub local: &'s str,
 }
 
-/// A position in a document. After an error, it is the position of the error.
+/// A cursor over a document. After an error, it points to the error.
 pub(crate) struct Scanner<'s> {
     pub source: &'s str,
     pub at: usize,
@@ -33,7 +33,7 @@ pub(crate) struct Scanner<'s> {
 impl<'s> Scanner<'s> {
     /// Checks that the document has only characters that XML allows.
     pub fn check_characters(&mut self) -> Parsed {
-        // A pass without branches, which the compiler vectorizes, clears most files. U+FFFE and U+FFFF start with 0xEF.
+        // A branchless pass, which the compiler vectorizes, accepts most files. U+FFFE and U+FFFF start with 0xEF.
         let is_suspect = |byte| (byte < b' ') & (byte != b'\n') & (byte != b'\t') | (byte == 0xef);
         let bytes = self.source.as_bytes().iter();
         if self.lenient || !bytes.fold(false, |found, &byte| found | is_suspect(byte)) {
@@ -256,7 +256,7 @@ impl<'s> Scanner<'s> {
         self.source.as_bytes().get(self.at).copied()
     }
 
-    /// Takes bytes while they pass a test, which must treat all bytes beyond ASCII alike.
+    /// Consumes bytes while `test` holds. It must treat all non-ASCII bytes alike.
     #[inline]
     fn take_while(&mut self, test: impl Fn(u8) -> bool) -> &'s str {
         let rest = &self.source[self.at..];
@@ -314,7 +314,7 @@ pub(crate) fn is_legal(character: char) -> bool {
     matches!(character, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..)
 }
 
-/// The production `NameStartChar` of XML 1.0, without the colon.
+/// Returns whether a character matches the XML 1.0 production `NameStartChar`, excluding the colon.
 fn is_name_start(character: char) -> bool {
     matches!(character,
         'A'..='Z' | 'a'..='z' | '_' | '\u{c0}'..='\u{d6}' | '\u{d8}'..='\u{f6}' | '\u{f8}'..='\u{2ff}' | '\u{370}'..='\u{37d}'

@@ -3,10 +3,10 @@
 use crate::line_breaks;
 use std::{iter, ops::Range};
 
-/// A range of one of a document's strings or vectors.
+/// A range in one of a document's strings or vectors.
 pub(crate) type Span = Range<u32>;
 
-/// The end of an element whose end tag is still to come.
+/// The sentinel end value of an element that is still open.
 pub(crate) const OPEN: u32 = u32::MAX;
 
 #[derive(Default)]
@@ -37,7 +37,7 @@ pub(crate) struct Attribute {
 /// A tree of elements.
 pub struct Document<'s> {
     pub(crate) source: &'s str,
-    /// The elements, after a node that stands for the file.
+    /// The elements, preceded by a node for the document itself.
     pub(crate) nodes: Vec<Node>,
     pub(crate) attributes: Vec<Attribute>,
     pub(crate) text: String,
@@ -82,7 +82,7 @@ impl<'a> Element<'a> {
         self.id
     }
 
-    /// Returns the id after that of its last descendant.
+    /// Returns the id that follows the element's last descendant.
     #[inline]
     pub fn end(self) -> u32 {
         self.node().end.min(self.document.nodes.len() as u32)
@@ -106,7 +106,7 @@ impl<'a> Element<'a> {
         self.node().depth as usize
     }
 
-    /// Returns its position, from 1, in a run of siblings of one name. Discarded siblings count.
+    /// Returns the 1-based position among consecutive siblings of the same name, including discarded ones.
     pub fn position(self) -> u32 {
         self.node().position
     }
@@ -133,7 +133,7 @@ impl<'a> Element<'a> {
         &self.document.text[self.text_range()]
     }
 
-    /// Returns its own character data: that before each child, and that after the last.
+    /// Returns the element's own character data: the text before each child, and after the last.
     pub fn own_text(self) -> impl Iterator<Item = &'a str> {
         let Range { mut start, end } = self.text_range();
         let gaps = self.children().map(Self::text_range);
@@ -150,7 +150,7 @@ impl<'a> Element<'a> {
         text.start..text.end.min(self.document.text.len())
     }
 
-    /// Returns the names, with their prefixes, and the values of its attributes. Namespace declarations are left out.
+    /// Returns the prefixed names and the values of the attributes, excluding namespace declarations.
     #[inline]
     pub fn attributes(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         let document = self.document;
@@ -182,7 +182,7 @@ impl<'a> Element<'a> {
         iter::successors(child(self.id + 1), move |element| child(element.end()))
     }
 
-    /// Returns the element and all elements below it, in document order.
+    /// Returns the element and all its descendants, in document order.
     #[inline]
     pub fn descendants(self) -> impl Iterator<Item = Self> {
         (self.id..self.end()).map(|id| self.document.element(id))

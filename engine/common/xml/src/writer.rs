@@ -3,17 +3,18 @@
 use crate::scanner::is_legal;
 use std::fmt::Display;
 
-/// The layout and the escaping of a format.
+/// The layout and escaping rules of a format.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Style {
     /// Puts each element on its own line, with two spaces for each level.
     pub indent: bool,
-    /// Tells which characters [`Writer::text`] removes from both ends of a value.
+    /// Selects the characters that [`Writer::text`] trims from both ends of a value.
     pub trim: fn(char) -> bool,
-    /// Returns what the format writes for a quote, a control character or a character beyond ASCII.
+    /// Returns the replacement for a quote, a control character or a non-ASCII character.
     ///
-    /// For `None`, a character that XML forbids becomes a space, `"` in an attribute becomes `&quot;`, and any other stays.
+    /// For `None`, a character that XML forbids becomes a space, `"` in an attribute becomes `&quot;`, and any other is
+    /// unchanged.
     pub escape: fn(char) -> Option<&'static str>,
 }
 
@@ -26,13 +27,13 @@ impl Style {
     };
 }
 
-/// A document or a fragment that is being written. A path such as `a/b` stands for an element `b` in a new element `a`.
+/// A writer for a document or fragment. A path such as `a/b` denotes an element `b` inside a new element `a`.
 #[derive(Debug)]
 pub struct Writer {
     out: String,
     style: Style,
     depth: usize,
-    /// Whether the last thing written is the end of an element.
+    /// Whether the most recent output closed an element.
     after_element: bool,
 }
 
@@ -64,17 +65,17 @@ impl Writer {
         xml
     }
 
-    /// Returns what has been written.
+    /// Returns the output so far.
     pub fn as_str(&self) -> &str {
         &self.out
     }
 
-    /// Returns what has been written and removes it. Elements that are open stay open.
+    /// Takes the output so far, leaving the buffer empty. Open elements stay open.
     pub fn take(&mut self) -> String {
         std::mem::take(&mut self.out)
     }
 
-    /// Writes markup or white space as it is.
+    /// Writes markup or whitespace verbatim.
     pub fn raw(&mut self, markup: &str) {
         self.out.push_str(markup);
     }
@@ -109,7 +110,7 @@ impl Writer {
         self.escape(text, "\"");
     }
 
-    /// Writes an element with text, even if that is empty.
+    /// Writes an element with text, even if the text is empty.
     pub fn leaf(&mut self, name: &str, text: &str) {
         self.element(name, &[], |xml| xml.characters(text));
     }
@@ -187,7 +188,7 @@ impl Writer {
         }
     }
 
-    /// Writes a tag without its end.
+    /// Writes a tag without its closing `>`.
     fn tag(&mut self, name: &str, attributes: &[(&str, &str)]) {
         if self.depth > 0 {
             self.new_line();
@@ -207,7 +208,7 @@ impl Writer {
         }
     }
 
-    /// Writes a text, with `quote` for each `"` that the style leaves alone.
+    /// Writes escaped text, using `quote` for each `"` that the style does not replace.
     fn escape(&mut self, text: &str, quote: &str) {
         let is_plain = |byte| {
             matches!(byte, b' '..=b'~') && !matches!(byte, b'&' | b'<' | b'>' | b'"' | b'\'')

@@ -20,7 +20,7 @@ pub struct Line<'a> {
     pub points: Vec<(f64, f64)>,
 }
 
-/// The way a line joins its points.
+/// The style in which a line joins its points.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stroke {
     /// Straight segments join the points, and each point has a marker.
@@ -29,7 +29,7 @@ pub enum Stroke {
     Steps,
 }
 
-/// A chart of lines with a legend. The position of a line decides its colour.
+/// A line chart with a legend. The index of a line determines its colour.
 #[derive(Clone, Debug)]
 pub struct Lines<'a> {
     /// The title.
@@ -42,7 +42,7 @@ pub struct Lines<'a> {
     pub y: Axis<'a>,
     /// A value that divides the horizontal axis, with the names of its left and right side.
     pub divide: Option<(f64, [&'a str; 2])>,
-    /// The way the lines join their points.
+    /// The style in which the lines join their points.
     pub stroke: Stroke,
     /// The lines.
     pub lines: &'a [Line<'a>],
@@ -104,7 +104,8 @@ impl Lines<'_> {
                 (path, points.len().div_ceil(4))
             }
         };
-        // Each series starts its markers elsewhere, so that equal lines do not hide each other's.
+        // Each series starts its markers at a different offset, so that identical lines do not hide each other's
+        // markers.
         let marked = points
             .iter()
             .skip(every * series / self.lines.len())

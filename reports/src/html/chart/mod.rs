@@ -1,4 +1,4 @@
-//! Charts as SVG: rows of bars or dots, and lines. They know nothing of the things that they show, and escape all text.
+//! SVG charts: rows of bars or dots, and lines. They are independent of the data's meaning, and escape all text.
 
 mod lines;
 mod rows;
@@ -10,11 +10,11 @@ pub use scale::Scale;
 
 use super::escape;
 
-/// The style of all charts. A page includes it once.
+/// The style sheet for all charts. A page includes it once.
 pub const STYLE: &str = include_str!("chart.css");
 
-/// The shape of each series, around the origin. Sizes differ, so that a shape shows behind the next one.
-/// The style has as many colours.
+/// The marker shape of each series, centred on the origin. Sizes differ so that overlapping markers stay visible. The
+/// style sheet has one colour per shape.
 const SHAPES: [&str; 5] = [
     "M-6.5 0a6.5 6.5 0 1 0 13 0a6.5 6.5 0 1 0-13 0z",
     "M-4-4h8v8h-8z",
@@ -26,14 +26,14 @@ const SHAPES: [&str; 5] = [
 /// An axis: its scale, and a label that names the unit.
 #[derive(Clone, Copy, Debug)]
 pub struct Axis<'a> {
-    /// Places the values.
+    /// The scale that maps values to positions.
     pub scale: Scale,
-    /// Names the quantity and its unit.
+    /// The name of the quantity, and its unit.
     pub label: &'a str,
 }
 
 impl Axis<'_> {
-    /// The label, which also tells whether the scale is logarithmic.
+    /// Returns the label, with a note if the scale is logarithmic.
     fn caption(&self) -> String {
         match self.scale {
             Scale::Linear { .. } => self.label.to_owned(),
@@ -73,7 +73,7 @@ impl Axis<'_> {
     }
 }
 
-/// The part of a chart that holds the data, in pixels.
+/// The plot area of a chart, in pixels.
 #[derive(Clone, Copy, Debug)]
 struct Area {
     left: f64,
@@ -102,12 +102,12 @@ pub struct Picture {
 }
 
 impl Picture {
-    /// The chart as an element of a page that includes [`STYLE`].
+    /// Renders the chart as an element for a page that includes [`STYLE`].
     pub fn inline(&self) -> String {
         self.svg("")
     }
 
-    /// The chart as a file. It paints its own background, so it is readable on any page.
+    /// Renders the chart as a standalone file. It has its own background, so it is readable on any page.
     pub fn file(&self) -> String {
         self.svg(&format!("<style>\n{STYLE}</style>"))
     }
@@ -129,7 +129,7 @@ impl Picture {
     }
 }
 
-/// The shape of a series in its colour, as an icon for running text.
+/// Renders the coloured marker of a series as an inline icon.
 pub fn icon(series: usize) -> String {
     let shape = coloured(series, &marker(series, (7.0, 7.0)));
     format!("<svg width=\"14\" height=\"14\" aria-hidden=\"true\">{shape}</svg>")

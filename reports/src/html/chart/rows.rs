@@ -12,11 +12,11 @@ pub struct Row<'a> {
     pub name: &'a str,
     /// The value, if there is one.
     pub value: Option<f64>,
-    /// The value in words.
+    /// The formatted value.
     pub text: String,
 }
 
-/// Rows under one heading. The position of a row decides its colour.
+/// Rows under one heading. The index of a row determines its colour.
 #[derive(Clone, Debug)]
 pub struct Group<'a> {
     /// The heading.

@@ -1,13 +1,13 @@
-//! Scales map values to places along an axis and choose its ticks.
+//! Scales, which map values to positions along an axis and choose its ticks.
 
 use crate::table::grouped;
 
-/// The range of an axis and the way it spreads values.
+/// The range and type of an axis.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Scale {
-    /// Runs from zero in equal steps.
+    /// A linear scale from zero, in equal steps.
     Linear { step: f64, steps: u32 },
-    /// Runs from one power of ten to a higher one; holds their exponents.
+    /// A logarithmic scale between two powers of ten, given by their exponents.
     Log { low: i32, high: i32 },
 }
 
@@ -18,7 +18,7 @@ impl Scale {
         steps: 4,
     };
 
-    /// A scale from zero that covers the values in at most five round steps.
+    /// Returns a linear scale from zero that covers the values in at most five round steps.
     pub fn linear(values: impl Iterator<Item = f64>) -> Scale {
         let most = values.fold(1.0, f64::max);
         let decade = 10f64.powf((most / 5.0).log10().floor());
@@ -30,7 +30,7 @@ impl Scale {
         Scale::Linear { step, steps }
     }
 
-    /// The whole decades that cover the positive values.
+    /// Returns a logarithmic scale of whole decades that covers the positive values.
     pub fn log(values: impl Iterator<Item = f64>) -> Scale {
         let exponents: Vec<f64> = values.filter(|v| *v > 0.0).map(f64::log10).collect();
         let low = exponents
@@ -45,7 +45,7 @@ impl Scale {
         Scale::Log { low, high }
     }
 
-    /// The place of a value, from 0 to 1. A value outside the scale lies at its edge.
+    /// Returns the position of a value, from 0 to 1. Values outside the scale are clamped.
     pub fn place(self, value: f64) -> f64 {
         let place = match self {
             Scale::Linear { step, steps } => value / (step * f64::from(steps)),
@@ -54,7 +54,7 @@ impl Scale {
         place.clamp(0.0, 1.0)
     }
 
-    /// The places and labels of the ticks.
+    /// Returns the positions and labels of the ticks.
     pub fn ticks(self) -> Vec<(f64, String)> {
         let values: Vec<f64> = match self {
             Scale::Linear { step, steps } => (0..=steps).map(|i| step * f64::from(i)).collect(),

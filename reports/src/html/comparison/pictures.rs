@@ -1,11 +1,11 @@
-//! The pictures of a comparison: each chooses its figures, its axes and its words.
+//! The charts of a comparison. Each selects its data, axes and labels.
 
 use crate::comparison::{Measure, Words, count, first_results, messages_by_copies};
 use crate::html::chart::{Axis, Group, Line, Lines, Picture, Row, Rows, Scale, Stroke};
 use crate::table::grouped;
 use holdfast_record::comparison::{Comparison, Way};
 
-/// Draws messages against the copies of a question.
+/// Draws the message count against the number of matching copies.
 pub fn messages(comparison: &Comparison) -> Picture {
     let lines = lines(comparison, messages_by_copies);
     let points = || lines.iter().flat_map(|line| &line.points);
@@ -109,7 +109,7 @@ pub fn measure(comparison: &Comparison, measure: Measure) -> Picture {
     .draw()
 }
 
-/// Draws the maintenance of each way.
+/// Draws the maintenance traffic of each strategy.
 pub fn maintenance(comparison: &Comparison) -> Picture {
     let rows = comparison.ways.iter().map(|way| Row {
         name: &way.name,

@@ -4,7 +4,7 @@ use super::{Record, SheetError};
 use holdfast_tabular::{Cell, Rows, is_blank};
 use unicode_normalization::UnicodeNormalization;
 
-/// Returns the rows of a text that are not empty. The first row has the number `first`.
+/// Returns the non-empty rows of `text`. Row numbers start at `first`.
 pub(super) fn records(
     text: &str,
     separator: u8,
@@ -25,11 +25,11 @@ pub(super) fn records(
     records.filter(|record| !matches!(record, Ok(record) if record.cells.is_empty()))
 }
 
-/// Returns the texts up to the last one that is not empty.
+/// Returns the text of each cell, without trailing empty cells.
 pub(super) fn texts(cells: &[Cell<'_>]) -> Vec<String> {
     let text = |cell: &Cell<'_>| {
         let text = cell.unescaped();
-        // `="007"` keeps Excel from taking a text for a number, also within quotes.
+        // `="007"` stops Excel from converting text to a number, and may also appear inside quotes.
         let inner = text
             .strip_prefix("=\"")
             .and_then(|text| text.strip_suffix('"'));
@@ -40,7 +40,7 @@ pub(super) fn texts(cells: &[Cell<'_>]) -> Vec<String> {
     texts
 }
 
-/// Trims a cell, and joins letters with the accents that follow them, as macOS writes them.
+/// Trims a cell and normalizes it to NFC, because macOS writes decomposed accents.
 fn trim(cell: &str) -> String {
     match cell.trim_matches(|c| is_blank(c) || c == '\0') {
         ascii if ascii.is_ascii() => ascii.to_owned(),

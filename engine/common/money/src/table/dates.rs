@@ -1,16 +1,16 @@
-//! Dates as people and banks write them.
+//! Date parsing for the formats that spreadsheets and banks use.
 
 use crate::Date;
 use holdfast_tabular::DateOrder;
 
-/// A cell with a date, whose order may still be open.
+/// A date cell whose day/month order may be ambiguous.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Day {
-    /// A date whose spelling allows one reading.
+    /// A date in an unambiguous format.
     Plain(Date),
-    /// A date that exists in only one of the orders, such as 31/01/2027.
+    /// A date that is valid in only one order, such as 31/01/2027.
     Ordered(Date, DateOrder),
-    /// A date that exists in both orders, such as 01/02/2027.
+    /// A date that is valid in both orders, such as 01/02/2027.
     Open {
         /// The date if the day is first.
         day_first: Date,
@@ -20,12 +20,12 @@ pub enum Day {
 }
 
 impl Day {
-    /// Reads a date. A weekday before it and a time after it are ignored.
+    /// Parses a date, ignoring a leading weekday and a trailing time.
     pub fn parse(cell: &str) -> Option<Day> {
         Day::parse_in(cell, None)
     }
 
-    /// Like [`Day::parse`], but a date that ends with its year must have the order that an option names, if there is one.
+    /// Like [`Day::parse`], but a date that ends with the year must use the `requested` order, if given.
     pub fn parse_in(cell: &str, requested: Option<DateOrder>) -> Option<Day> {
         let day = holdfast_tabular::Day::find(cell)?;
         let read = |order| {
@@ -49,7 +49,7 @@ impl Day {
         )
     }
 
-    /// Returns the order that this date proves.
+    /// Returns the day/month order that this date implies, if any.
     pub fn order(self) -> Option<DateOrder> {
         match self {
             Day::Ordered(_, order) => Some(order),
@@ -57,7 +57,7 @@ impl Day {
         }
     }
 
-    /// Returns the date. `usual` decides only if it exists in both orders.
+    /// Returns the date. `usual` is used only if the date is valid in both orders.
     pub fn date(self, usual: Option<DateOrder>) -> Option<Date> {
         match self {
             Day::Plain(date) | Day::Ordered(date, _) => Some(date),

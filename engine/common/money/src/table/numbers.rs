@@ -1,11 +1,11 @@
-//! Numbers and currencies as people write them.
+//! Parsing of numbers and currencies in locale-specific formats.
 
 use super::{Record, SheetError, Table};
 use crate::{Currency, Number};
 use holdfast_tabular::{Mark, Numeral, is_gap, is_minus};
 use rust_decimal::Decimal;
 
-/// Signs and words, in lower case, with the currencies for which each may stand.
+/// Currency symbols and names, in lower case, with the currencies that each can denote.
 const SIGNS: [(&[&str], &str); 10] = [
     (&["€", "euro", "euros"], "EUR"),
     (&["£"], "GBP"),
@@ -19,12 +19,12 @@ const SIGNS: [(&[&str], &str); 10] = [
     (&["₹"], "INR"),
 ];
 
-/// The currencies that a sign may stand for. It is never empty.
+/// The non-empty set of currencies that a symbol can denote.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Currencies(Vec<Currency>);
 
 impl Currencies {
-    /// Reads a code such as `EUR`, or a sign such as `$`.
+    /// Parses a code such as `EUR`, or a symbol such as `$`.
     pub fn of_sign(sign: &str) -> Option<Currencies> {
         let sign = sign.trim_end_matches('.').to_lowercase();
         let known = SIGNS
@@ -35,7 +35,7 @@ impl Currencies {
         currencies.ok().map(Currencies)
     }
 
-    /// Takes the currency out of a header such as `Price (EUR)` or `Preis/€`, and returns the rest with it.
+    /// Splits a header such as `Price (EUR)` or `Preis/€` into the remaining text and the currency.
     pub fn split_off(header: &str) -> (String, Option<Currencies>) {
         let is_sign = |c: char| "€£$¥₹".contains(c);
         let (mut rest, mut found) = (String::new(), None);
@@ -56,7 +56,7 @@ impl Currencies {
         (rest, found)
     }
 
-    /// Returns the currencies that both allow, if there are any.
+    /// Returns the intersection of the two sets, or `None` if it is empty.
     pub fn and(&self, other: &Currencies) -> Option<Currencies> {
         let both: Vec<_> = self
             .0
@@ -67,7 +67,7 @@ impl Currencies {
         (!both.is_empty()).then_some(Currencies(both))
     }
 
-    /// Returns true if the sign may stand for this currency.
+    /// Returns whether the symbol can denote `currency`.
     pub fn allows(&self, currency: Currency) -> bool {
         self.0.contains(&currency)
     }
@@ -78,7 +78,7 @@ impl Currencies {
     }
 }
 
-/// A cell with a number, whose decimal mark may still be open.
+/// A numeric cell whose decimal mark may be ambiguous.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Figure {
     with_point: Option<Number>,
@@ -88,7 +88,7 @@ pub struct Figure {
 }
 
 impl Figure {
-    /// Reads a cell such as `1.234,50 €`, `(12.00)`, `12,50-` or `19 %`.
+    /// Parses a cell such as `1.234,50 €`, `(12.00)`, `12,50-` or `19 %`.
     pub fn parse(cell: &str) -> Option<Figure> {
         let numeral = Numeral::parse(cell)?;
         let factor = power_of_ten(numeral.exponent())?;
@@ -112,7 +112,7 @@ impl Figure {
         }
     }
 
-    /// Returns the decimal mark, if only one gives a number.
+    /// Returns the decimal mark, if only one yields a valid number.
     fn mark(&self) -> Option<Mark> {
         match (self.with_point, self.with_comma) {
             (Some(_), None) => Some(Mark::Point),
@@ -121,7 +121,7 @@ impl Figure {
         }
     }
 
-    /// Returns the number. `usual` decides only if the two marks give different ones.
+    /// Returns the number. `usual` is used only if the two marks yield different values.
     pub fn value(&self, usual: Option<Mark>) -> Option<Number> {
         match self.mark().or(usual) {
             Some(mark) => self.with_mark(mark),
@@ -140,16 +140,16 @@ fn power_of_ten(exponent: i16) -> Option<Decimal> {
     10_i64.checked_pow(size).map(Decimal::from)
 }
 
-/// The decimal mark of each column with numbers: its own if its cells agree on one, or else that of the whole file.
+/// The decimal mark of each numeric column: the one its cells use consistently, or else that of the whole file.
 pub struct Marks {
     columns: Vec<(usize, Option<Mark>)>,
-    /// The mark on which all cells agree, if there is one.
+    /// The mark that is consistent with all cells, if any.
     pub of_file: Option<Mark>,
     requested: Option<Mark>,
 }
 
 impl Marks {
-    /// Finds the marks of these columns.
+    /// Detects the decimal marks of `columns`.
     pub fn of(table: &Table, columns: impl IntoIterator<Item = usize>) -> Marks {
         let seen = |column| {
             let marks = table
@@ -176,13 +176,13 @@ impl Marks {
         }
     }
 
-    /// Requires the mark that an option names, if there is one, of every cell.
+    /// Requires every cell to use the `requested` mark, if given.
     #[must_use]
     pub fn requiring(self, requested: Option<Mark>) -> Marks {
         Marks { requested, ..self }
     }
 
-    /// Reads a cell into its number and its label. An empty one gives `None`.
+    /// Parses a cell into its number and label. Returns `None` for an empty cell.
     pub fn read(
         &self,
         table: &Table,

@@ -15,7 +15,7 @@ use libm::{lgamma, log, log1p};
 /// The logarithm of the square root of 2π.
 const LN_ROOT_TAU: f64 = 0.918_938_533_204_672_8;
 
-/// The most terms that a series or continued fraction may take.
+/// The maximum number of terms of a series or continued fraction.
 const MOST_TERMS: u32 = 2_000_000;
 
 /// Returns ln Γ(a) minus Stirling's approximation of it.
@@ -33,7 +33,7 @@ fn stirling_error(a: f64) -> f64 {
     coefficients.iter().fold(0.0, |sum, c| sum / (a * a) + c) / a
 }
 
-/// Returns ln(value / base). `excess` is value − base, which keeps the digits of a ratio near 1.
+/// Returns ln(value / base). `excess` is value − base, which preserves precision for a ratio near 1.
 fn ln_ratio(value: f64, base: f64, excess: f64) -> f64 {
     if excess.abs() < 0.5 * base {
         log1p(excess / base)

@@ -6,7 +6,7 @@ use libm::{erfc, exp, log};
 
 use super::LN_ROOT_TAU;
 
-/// The score from which the tail comes from Laplace's continued fraction, well before `erfc` underflows.
+/// The score above which the tail is computed with Laplace's continued fraction, well before `erfc` underflows.
 const FAR: f64 = 20.0;
 
 pub(crate) fn density(z: f64) -> f64 {
@@ -40,7 +40,7 @@ pub(crate) fn from_ln_tail(ln_p: f64) -> f64 {
     if ln_p >= -LN_2 {
         return 0.0;
     }
-    // The logarithm of the tail is concave, so Newton's method descends steadily from a start above the root.
+    // The logarithm of the tail is concave, so Newton's method converges monotonically from above the root.
     let mut z = SQRT_2 * (-ln_p).sqrt();
     for _ in 0..50 {
         let step = (ln_tail(z) - ln_p) * mills_ratio(z);

@@ -7,10 +7,10 @@ use libm::{exp, expm1, log};
 use super::{beta::Beta, normal};
 use crate::{finite, probability, significance};
 
-/// The score from which the tail is a pure power law to the last bit. Its square does not overflow.
+/// The score above which the tail is a pure power law to machine precision. Its square does not overflow.
 const POWER_LAW: f64 = 1e100;
 
-/// The t distribution with a number of degrees of freedom that need not be whole.
+/// The t distribution, with possibly fractional degrees of freedom.
 #[derive(Clone, Copy)]
 pub(crate) struct Student {
     freedom: f64,

@@ -11,44 +11,44 @@ use crate::{
 use html5gum::{Emitter, Error, State, Tokenizer};
 use std::{borrow::Cow, convert::Infallible};
 
-/// How much text is gathered before it is passed on.
+/// The number of bytes of text buffered before a flush.
 const TEXT_BYTES: usize = 16 << 10;
 
-/// Goes through one document and puts what it finds into the [`Sink`].
+/// A tokenizer emitter that processes one document and stores the results in the [`Sink`].
 pub struct Collector<'s, 'l, 't> {
     pub(super) sink: &'s mut Sink<'l>,
-    /// This document's number: that of its base.
+    /// The index of this document, and of its base.
     pub(super) document: u32,
-    /// How many documents are around it.
+    /// The number of enclosing documents.
     pub(super) depth: usize,
-    /// For a nested document, the place of the tag that holds it.
+    /// For a nested document, the position of the containing tag.
     outer: Option<Place>,
     cursor: Cursor<'t>,
-    /// The byte behind what was read.
+    /// The offset of the next unread byte.
     position: usize,
-    /// The byte at which the current tag starts.
+    /// The byte offset of the current tag.
     tag_start: usize,
     tag: Tag,
-    /// The last start tag that led to raw text, which its end tag must match.
+    /// The last start tag that began raw text. The end tag must match it.
     raw_tag: Vec<u8>,
     foreign: Foreign,
-    /// Open templates, whose contents are inert.
+    /// The number of open templates, whose contents are inert.
     templates: usize,
-    /// What becomes of the text that is being read.
+    /// The destination of the current text.
     capture: Capture,
     text: Vec<u8>,
-    /// Where the element whose text is captured starts.
+    /// The position of the element whose text is captured.
     capture_place: Place,
     /// The link whose text is being read.
     pub(super) anchor: Option<usize>,
-    /// The form that is open is not sent with GET.
+    /// Whether the open form uses a method other than GET.
     pub(super) is_form_post: bool,
     /// The last opened element, if it is empty so far and may be the root of an application.
     mount: Vec<u8>,
     is_in_noscript: bool,
 }
 
-/// The document around a nested one.
+/// The parent of a nested document.
 pub struct Outer {
     pub document: u32,
     pub depth: usize,
@@ -57,16 +57,16 @@ pub struct Outer {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Capture {
-    /// Text that a reader sees.
+    /// Text visible to the user.
     Visible,
     Title,
     Style,
-    /// Scripts, the contents of a text area and the like.
+    /// Ignored text, such as scripts and the contents of a text area.
     Nothing,
 }
 
 impl<'s, 'l, 't> Collector<'s, 'l, 't> {
-    /// Reads one document.
+    /// Parses one document.
     pub fn run(html: &'t str, outer: Option<Outer>, sink: &'s mut Sink<'l>) {
         let document = sink.bases.len() as u32;
         sink.bases.push(Base {
@@ -96,12 +96,12 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         let Ok(()) = Tokenizer::new_with_emitter(html, collector).finish();
     }
 
-    /// Whether the document is the page itself.
+    /// Returns whether this is the top-level document.
     pub fn is_outermost(&self) -> bool {
         self.depth == 0
     }
 
-    /// Where the current tag stands.
+    /// Returns the position of the current tag.
     pub fn place(&mut self) -> Place {
         match self.outer {
             Some(place) => place,
@@ -109,17 +109,17 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         }
     }
 
-    /// Whether the current tag is of HTML, SVG or MathML.
+    /// Returns the namespace of the current tag: HTML, SVG or MathML.
     pub fn space(&self) -> Space {
         self.foreign.tag()
     }
 
-    /// Whether the current tag ends among the first bytes of the document, those that are searched for its encoding.
+    /// Returns whether the current tag ends within the bytes that the encoding prescan covers.
     pub fn is_early(&self) -> bool {
         self.position <= charset::PRESCAN_BYTES
     }
 
-    /// Adds a link of the current tag.
+    /// Adds a link for the current tag.
     pub fn add(
         &mut self,
         kind: LinkKind,
@@ -162,7 +162,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         }
     }
 
-    /// Reads a document that an attribute of the current tag holds.
+    /// Parses a document nested in an attribute of the current tag.
     pub fn nest(&mut self, html: &str) {
         let place = self.place();
         if self.depth >= self.sink.limits.nesting {
@@ -181,7 +181,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         Collector::run(html, Some(outer), self.sink);
     }
 
-    /// Adds to the text of the link that is open.
+    /// Appends to the text of the open link.
     pub fn push_anchor_text(&mut self, piece: &str) {
         if let Some(at) = self.anchor
             && let Some((_, draft)) = self.sink.drafts.get_mut(at)
@@ -190,7 +190,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         }
     }
 
-    /// Opens the link that was added last: text from here on is its.
+    /// Opens the most recently added link, so that subsequent text belongs to it.
     pub fn open_anchor(&mut self) {
         self.anchor = self.sink.drafts.len().checked_sub(1);
     }
@@ -213,7 +213,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
             self.element(tag);
         }
         if self.sink.syntax.is_xml && tag.is_self_closing && self.space() == Space::Html {
-            // Nothing stands in it.
+            // A self-closing element has no contents.
             match &*tag.name {
                 b"a" => self.anchor = None,
                 b"form" => self.is_form_post = false,
@@ -227,7 +227,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         }
         self.is_in_noscript |= &*tag.name == b"noscript";
         if &*tag.name == b"template" && self.space() == Space::Html {
-            // A declarative shadow root is shown; a template in it is one of its own.
+            // A declarative shadow root is rendered, so it is not inert. A template inside it is tracked separately.
             if is_inert || !tag.has(b"shadowrootmode") {
                 self.templates += 1;
             }
@@ -244,12 +244,12 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         state
     }
 
-    /// How the text behind a start tag is read, if not as usual.
+    /// Returns the tokenizer state and capture mode for the text after a start tag, if they differ from the default.
     fn raw_text(&self, tag: &Tag, is_inert: bool) -> Option<(Option<State>, Capture)> {
         let unless_inert = |capture| if is_inert { Capture::Nothing } else { capture };
         let name = &*tag.name;
         if self.space() != Space::Html {
-            // Markup to the tokenizer, but no text that anybody reads.
+            // The contents are tokenized as markup, but are not visible text.
             return match name {
                 _ if tag.is_self_closing => None,
                 b"style" => Some((None, unless_inert(self.style_capture(tag)))),
@@ -278,7 +278,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         })
     }
 
-    /// A `<style>` of another type than CSS is data.
+    /// Returns the capture mode for a `<style>`. One whose type is not CSS is ignored as data.
     fn style_capture(&self, tag: &Tag) -> Capture {
         let is_css = tag
             .get(b"type")
@@ -306,7 +306,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         }
     }
 
-    /// Passes on the text that was gathered.
+    /// Flushes the buffered text.
     fn flush_text(&mut self) {
         if self.text.is_empty() {
             return;
@@ -355,7 +355,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
             Capture::Visible if !self.wants_text() => return,
             Capture::Visible if self.templates > 0 => return,
             Capture::Visible | Capture::Title => {
-                // Pieces may end within a character: pass on up to the last line or word.
+                // A chunk may end within a character, so flush only before an ASCII byte.
                 if self.text.len() > TEXT_BYTES && piece.first().is_some_and(u8::is_ascii) {
                     self.flush_text();
                 }
@@ -376,7 +376,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
     }
 }
 
-/// Whether it is the root element of a common framework, or a custom element.
+/// Returns whether a tag is the root element of a common framework, or a custom root element.
 fn is_mount(tag: &Tag) -> bool {
     const IDS: [&str; 9] = [
         "app",
@@ -393,7 +393,7 @@ fn is_mount(tag: &Tag) -> bool {
     is_own || tag.get(b"id").is_some_and(|id| IDS.contains(&&*id))
 }
 
-/// An element's name, without an allocation for those that usually have links.
+/// Returns an element's name, without allocating for those that commonly have links.
 fn element(name: &[u8]) -> Cow<'static, str> {
     const KNOWN: [&str; 16] = [
         "a", "img", "link", "script", "source", "iframe", "form", "meta", "div", "area", "video",
@@ -451,7 +451,7 @@ impl Emitter for Collector<'_, '_, '_> {
 
     fn emit_current_tag(&mut self) -> Option<State> {
         self.flush_text();
-        // Handed back below, with its buffers.
+        // Put back below, to reuse its buffers.
         let tag = std::mem::take(&mut self.tag);
         let is_own = self.is_outermost() && self.templates == 0;
         if let Some(content) = self.sink.page.content.as_mut().filter(|_| is_own) {

@@ -1,24 +1,24 @@
 use super::tag::Tag;
 use crate::text;
 
-/// The most characters of text that are kept.
+/// The maximum number of characters of text kept.
 const TEXT_CHARS: usize = 200_000;
-/// The most properties that are kept, and the most bytes of one.
+/// The maximum number of properties kept, and the maximum size of each in bytes.
 const PROPERTIES: (usize, usize) = (64, 2048);
 
-/// The visible text of a page, and its description of itself.
+/// The visible text and metadata of a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Content {
-    /// Its first 200,000 characters of text, white space collapsed.
+    /// The first 200,000 characters of text, with whitespace collapsed.
     pub text: String,
-    /// The language that `<html lang>` names.
+    /// The language from `<html lang>`.
     pub language: Option<String>,
     properties: Vec<(String, String)>,
     chars: usize,
 }
 
 impl Content {
-    /// The content of the first `<meta>` with this `name` or `property`, such as `description` or `og:video`.
+    /// Returns the content of the first `<meta>` with this `name` or `property`, such as `description` or `og:video`.
     pub fn property(&self, name: &str) -> Option<&str> {
         let found = self.properties.iter().find(|(known, _)| known == name);
         found.map(|(_, content)| content.as_str())

@@ -1,17 +1,17 @@
 use super::{collector::Collector, foreign::Space, tag::Tag};
 use crate::{LinkKind, Problem, Rel, header, srcset, text};
 
-/// How many targets of a `ping` are taken.
+/// The maximum number of targets taken from a `ping` attribute.
 const PING_LIMIT: usize = 16;
 
 impl Collector<'_, '_, '_> {
-    /// Takes what a start tag links to, what it names, and what it says about the page.
+    /// Extracts the links, fragment targets and page metadata from a start tag.
     pub(super) fn element(&mut self, tag: &Tag) {
         self.global_attributes(tag);
         match self.space() {
             Space::Html => self.html(tag),
             Space::Svg => self.svg(tag),
-            // It has no links that browsers follow.
+            // MathML has no links that browsers follow.
             Space::Math => {}
         }
     }
@@ -46,7 +46,7 @@ impl Collector<'_, '_, '_> {
             }
             b"script" => self.attribute(LinkKind::Script, tag, "src"),
             b"iframe" => match tag.get(b"srcdoc") {
-                // Of the two, browsers show the document that is there.
+                // `srcdoc` takes precedence over `src` in browsers.
                 Some(html) => self.nest(&html),
                 None => self.attribute(LinkKind::Frame, tag, "src"),
             },
@@ -71,7 +71,7 @@ impl Collector<'_, '_, '_> {
             b"blockquote" | b"q" | b"ins" | b"del" => self.attribute(LinkKind::Cite, tag, "cite"),
             b"meta" => self.meta(tag),
             b"base" => self.base(tag),
-            // Not of the current standard, but of all browsers.
+            // Obsolete in the standard, but supported by all browsers.
             b"body" | b"table" | b"thead" | b"tbody" | b"tfoot" | b"tr" | b"td" | b"th" => {
                 self.attribute(LinkKind::Image, tag, "background");
             }
@@ -92,7 +92,7 @@ impl Collector<'_, '_, '_> {
         }
     }
 
-    /// A name that a fragment can point to.
+    /// Records a fragment target.
     fn fragment(&mut self, name: &str) {
         if self.is_outermost() && !self.sink.page.fragments.add(name, self.sink.limits) {
             self.sink
@@ -101,14 +101,14 @@ impl Collector<'_, '_, '_> {
         }
     }
 
-    /// The link of an attribute, if it is there.
+    /// Adds the link in an attribute, if present.
     fn attribute(&mut self, kind: LinkKind, tag: &Tag, attribute: &'static str) {
         if let Some(reference) = tag.get(attribute.as_bytes()) {
             self.add(kind, &reference, tag, attribute);
         }
     }
 
-    /// An image: its text is what stands for it, also within a link around it.
+    /// Adds an image link. The alt text is used as its text, and is also appended to an enclosing link.
     fn with_alt(&mut self, kind: LinkKind, tag: &Tag, attribute: &'static str) {
         let alt = tag.get(b"alt").unwrap_or_default();
         if !alt.is_empty() {
@@ -133,7 +133,7 @@ impl Collector<'_, '_, '_> {
     }
 
     fn anchor_element(&mut self, tag: &Tag) {
-        // A link in a link ends the first.
+        // A nested link closes the enclosing one.
         self.anchor = None;
         if let Some(href) = tag.get(b"href") {
             let hreflang = hreflang(tag);
@@ -221,13 +221,13 @@ impl Collector<'_, '_, '_> {
         let Some(href) = tag.get(b"href") else { return };
         let (line, _) = self.place();
         let base = &mut self.sink.bases[self.document as usize];
-        // Only the first counts.
+        // Only the first `<base href>` applies.
         if base.href.is_none() {
             base.href = Some((href.into_owned(), line));
         }
     }
 
-    /// An element of SVG, where a link is `href` or, in older documents, `xlink:href`.
+    /// Handles an SVG element, whose link is in `href` or, in older documents, `xlink:href`.
     fn svg(&mut self, tag: &Tag) {
         let kind = match &*tag.name {
             b"a" => LinkKind::Anchor,
@@ -250,7 +250,7 @@ impl Collector<'_, '_, '_> {
                 if added && kind == LinkKind::Anchor && !tag.is_self_closing {
                     self.open_anchor();
                 }
-                // With both, `href` counts.
+                // `href` takes precedence if both are present.
                 break;
             }
         }
@@ -268,7 +268,7 @@ fn hreflang(tag: &Tag) -> Option<String> {
         .map(|lang| text::prefix(text::trim(&lang), 64).to_owned())
 }
 
-/// `post` and `dialog` are not GET; anything unknown is.
+/// Returns whether the method is `post` or `dialog`. Unknown methods default to GET.
 fn is_not_get(method: &str) -> bool {
     method.eq_ignore_ascii_case("post") || method.eq_ignore_ascii_case("dialog")
 }
@@ -281,7 +281,7 @@ fn form_kind(is_post: bool) -> LinkKind {
     }
 }
 
-/// Properties of Open Graph and of Twitter cards whose value is a URL.
+/// Returns whether `name` is an Open Graph or Twitter card property whose value is a URL.
 fn is_social(name: &str) -> bool {
     const NAMES: [&str; 13] = [
         "og:url",
@@ -301,8 +301,8 @@ fn is_social(name: &str) -> bool {
     NAMES.iter().any(|known| known.eq_ignore_ascii_case(name))
 }
 
-/// What kind of link a `rel` makes, in a `<link>` or a `Link` header: the first in this list that it has. `None`
-/// if it is no link: no relation at all, or only a hint to connect to somebody.
+/// Returns the link kind for the `rel` of a `<link>` or a `Link` header; the first match below wins. Returns `None` if
+/// there is no relation, or only connection hints.
 pub fn relation_kind(rel: &str) -> Option<LinkKind> {
     let has = |names: &[&str]| {
         rel.split_ascii_whitespace()

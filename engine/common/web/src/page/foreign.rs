@@ -1,19 +1,19 @@
 use super::tag::Tag;
 
-/// How many elements of SVG and MathML are followed into one another; deeper ones are taken for their surroundings.
+/// The maximum tracked nesting depth of SVG and MathML elements. Deeper elements inherit the enclosing namespace.
 const DEPTH_LIMIT: usize = 64;
 
-/// Whether the parser is in SVG or MathML, where other rules hold (HTML standard, section 13.2.6.5), as far as tags
-/// alone tell.
+/// Tracks, from tags alone, whether the parser is in SVG or MathML, where different rules apply (HTML standard, section
+/// 13.2.6.5).
 #[derive(Default)]
 pub struct Foreign {
-    /// What is open: roots of foreign content, and places in it where HTML is allowed again.
+    /// The stack of open foreign content roots and HTML integration points.
     open: Vec<Open>,
-    /// What the last start tag belongs to.
+    /// The namespace of the last start tag.
     tag: Space,
 }
 
-/// An open element, and what its contents are.
+/// An open element, and the namespace of its contents.
 struct Open {
     name: Vec<u8>,
     contents: Space,
@@ -29,17 +29,17 @@ pub enum Space {
 }
 
 impl Foreign {
-    /// What text and tags that come now belong to.
+    /// Returns the namespace of subsequent text and tags.
     pub fn contents(&self) -> Space {
         self.open.last().map_or(Space::Html, |open| open.contents)
     }
 
-    /// What the last start tag belongs to.
+    /// Returns the namespace of the last start tag.
     pub fn tag(&self) -> Space {
         self.tag
     }
 
-    /// Follows a start tag. Call it before the tag is looked at: some elements end foreign content.
+    /// Processes a start tag. Call this before inspecting the tag, because some elements end foreign content.
     pub fn start(&mut self, tag: &Tag) {
         self.tag = Space::Html;
         let name = &*tag.name;
@@ -66,7 +66,7 @@ impl Foreign {
             (b"svg" | b"math", Space::Svg | Space::Math) | (b"annotation-xml", Space::Math) => {
                 self.tag
             }
-            // Any other element's contents are what it is.
+            // Any other element's contents stay in its own namespace.
             _ => return,
         };
         if !tag.is_self_closing && self.open.len() < DEPTH_LIMIT {
@@ -77,17 +77,17 @@ impl Foreign {
         }
     }
 
-    /// Goes back to where HTML is allowed.
+    /// Pops open elements until HTML is allowed again.
     fn break_out(&mut self) {
         while self.contents() != Space::Html {
             self.open.pop();
         }
     }
 
-    /// Follows an end tag.
+    /// Processes an end tag.
     pub fn end(&mut self, name: &[u8]) {
         if matches!(name, b"p" | b"br") {
-            // They make elements of HTML, although they are end tags.
+            // These end tags create HTML elements.
             self.break_out();
         } else if let Some(at) = self.open.iter().rposition(|open| open.name == name) {
             self.open.truncate(at);
@@ -95,14 +95,14 @@ impl Foreign {
     }
 }
 
-/// Whether an `annotation-xml` says that HTML is in it.
+/// Returns whether an `annotation-xml` declares HTML contents.
 fn is_html(tag: &Tag) -> bool {
     let encoding = tag.get(b"encoding").unwrap_or_default();
     encoding.eq_ignore_ascii_case("text/html")
         || encoding.eq_ignore_ascii_case("application/xhtml+xml")
 }
 
-/// Whether a start tag ends foreign content.
+/// Returns whether a start tag ends foreign content.
 fn breaks_out(tag: &Tag) -> bool {
     match &*tag.name {
         b"b" | b"big" | b"blockquote" | b"body" | b"br" | b"center" | b"code" | b"dd" | b"div"

@@ -1,19 +1,19 @@
 use std::{borrow::Cow, ops::Range};
 
-/// The tag that is being read. Its buffers are used again for the next one.
+/// The tag being parsed. Its buffers are reused for the next tag.
 #[derive(Default)]
 pub struct Tag {
     pub name: Vec<u8>,
     pub is_end: bool,
     pub is_self_closing: bool,
-    /// One of its attributes is too long.
+    /// Whether an attribute exceeded the size limit.
     pub is_cut: bool,
-    /// It has more attributes than are looked at.
+    /// Whether the tag has more attributes than the limit.
     pub has_more: bool,
-    /// Names and values, one behind the other.
+    /// The concatenated attribute names and values.
     bytes: Vec<u8>,
     attributes: Vec<Attribute>,
-    /// Attributes beyond the limit are not kept.
+    /// Whether the current attribute is beyond the limit and is discarded.
     is_skipping: bool,
 }
 
@@ -73,26 +73,26 @@ impl Tag {
         then(attribute);
     }
 
-    /// The value of an attribute; the first of a name counts.
+    /// Returns the value of an attribute. The first occurrence wins.
     pub fn get(&self, name: &[u8]) -> Option<Cow<'_, str>> {
         self.attributes()
             .find(|(found, _)| *found == name)
             .map(|(_, value)| self.value(value))
     }
 
-    /// Whether it has an attribute.
+    /// Returns whether the tag has an attribute.
     pub fn has(&self, name: &[u8]) -> bool {
         self.attributes().any(|(found, _)| found == name)
     }
 
-    /// Names and places of values.
+    /// Returns each attribute's name and the byte range of its value.
     pub fn attributes(&self) -> impl Iterator<Item = (&[u8], Range<usize>)> {
         self.attributes
             .iter()
             .map(|a| (&self.bytes[a.start..a.value], a.value..a.end))
     }
 
-    /// A value of [`Tag::attributes`].
+    /// Returns the value for a range from [`Tag::attributes`].
     pub fn value(&self, range: Range<usize>) -> Cow<'_, str> {
         String::from_utf8_lossy(&self.bytes[range])
     }

@@ -1,6 +1,6 @@
 use super::{CRAWL_DELAY_LIMIT_SECONDS, LINE_LIMIT_BYTES, PARSE_LIMIT_BYTES, is_token_byte};
 
-/// A line that says something.
+/// A recognised line of robots.txt.
 pub enum Line<'a> {
     UserAgent(&'a [u8]),
     Rule { is_allow: bool, value: &'a [u8] },
@@ -8,32 +8,32 @@ pub enum Line<'a> {
     Sitemap(&'a [u8]),
 }
 
-/// Whom a `user-agent` line names.
+/// The crawlers that a `user-agent` line addresses.
 pub enum Agent<'a> {
     Any,
     Token(&'a [u8]),
 }
 
-/// The lines of a file that say something, in their order.
+/// Returns the recognised lines of a file, in order.
 pub fn lines(file: &[u8]) -> impl Iterator<Item = Line<'_>> {
     let (file, is_cut) = match file.get(..PARSE_LIMIT_BYTES) {
         Some(start) => (start, file.len() > PARSE_LIMIT_BYTES),
         None => (file, false),
     };
     let end = if is_cut {
-        // Half a line could forbid or allow more than the whole.
+        // A truncated line could disallow or allow more than the complete one.
         let last = file.iter().rposition(|byte| matches!(byte, b'\n' | b'\r'));
         last.map_or(0, |at| at + 1)
     } else {
         file.len()
     };
-    // `\r\n` makes an empty line between, which says nothing.
+    // `\r\n` yields an extra empty line, which is ignored.
     skip_byte_order_mark(&file[..end])
         .split(|byte| matches!(byte, b'\n' | b'\r'))
         .filter_map(line)
 }
 
-/// Skips a byte order mark, or what is left of one.
+/// Skips a complete or partial byte order mark.
 fn skip_byte_order_mark(file: &[u8]) -> &[u8] {
     let mark = b"\xef\xbb\xbf";
     let same = file.iter().zip(mark).take_while(|(a, b)| a == b).count();
@@ -63,7 +63,7 @@ fn line(line: &[u8]) -> Option<Line<'_>> {
     })
 }
 
-/// A key and its value with white space between them: exactly two words, so that prose is not taken for rules.
+/// Splits a whitespace-separated key and value. Requires exactly two words, so that prose is not parsed as rules.
 fn without_colon(line: &[u8]) -> Option<(&[u8], &[u8])> {
     let space = line.iter().position(|byte| matches!(byte, b' ' | b'\t'))?;
     let (key, value) = (&line[..space], line[space..].trim_ascii());
@@ -108,14 +108,13 @@ impl Key {
     }
 }
 
-/// The number of a `crawl-delay` line; what is no number of seconds says nothing.
+/// Parses a `crawl-delay` value. Returns `None` if it is not a valid number of seconds.
 fn seconds(value: &[u8]) -> Option<f64> {
     let seconds: f64 = std::str::from_utf8(value).ok()?.parse().ok()?;
     (seconds >= 0.0).then(|| seconds.min(CRAWL_DELAY_LIMIT_SECONDS))
 }
 
-/// Whom a `user-agent` line names: everybody, if it is `*` and perhaps more after a space; else the product token at
-/// its start.
+/// Parses a `user-agent` value: all crawlers if its first word is `*`, otherwise the leading product token.
 pub fn agent(value: &[u8]) -> Agent<'_> {
     match value {
         [b'*'] | [b'*', b' ' | b'\t', ..] => Agent::Any,

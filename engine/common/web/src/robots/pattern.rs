@@ -1,18 +1,17 @@
 use crate::text::{escaped, is_unreserved, push_escape};
 
-/// A rule's path, ready to be compared: normalised, split at its wildcards.
+/// A rule's path pattern, normalised and split at its wildcards.
 #[derive(Clone)]
 pub struct Pattern {
-    /// What stands between the wildcards; the first starts the path.
+    /// The literal segments between wildcards. The first must match the start of the path.
     pieces: Vec<Box<str>>,
-    /// It ends in `$`: the last piece ends the path.
+    /// Whether the pattern ends in `$`, so that the last segment must match the end of the path.
     is_anchored: bool,
     octets: usize,
 }
 
 impl Pattern {
-    /// A rule's value; `None` for one that matches nothing: an empty one, and one that starts with neither `/`
-    /// nor `*` and so begins no path.
+    /// Parses a rule's value. Returns `None` if it can never match: it is empty, or starts with neither `/` nor `*`.
     pub fn new(value: &[u8]) -> Option<Pattern> {
         let (value, is_anchored) = match value {
             [rest @ .., b'$'] => (rest, true),
@@ -22,7 +21,8 @@ impl Pattern {
             return None;
         }
         let normal = normalise(value, Wildcards::Kept);
-        // Wildcards that touch are one; the first and the last piece say how the path starts and ends.
+        // Collapse adjacent wildcards. The first and last segments are kept because they anchor the start and end of
+        // the path.
         let count = normal.split('*').count();
         let pieces = normal.split('*').enumerate();
         let pieces = pieces
@@ -36,15 +36,15 @@ impl Pattern {
         })
     }
 
-    /// How specific it is: its octets, wildcards included.
+    /// Returns the pattern's specificity: its length in octets, including wildcards.
     pub fn octets(&self) -> usize {
         self.octets
     }
 
-    /// Whether a path, normalised, starts as it says.
+    /// Returns whether the pattern matches a prefix of a normalised path.
     ///
-    /// Each piece is looked for at the first place behind the one before: if a later place led to a match, the
-    /// first one does too. So nothing is ever tried twice.
+    /// Each segment is matched at its first occurrence after the previous one: if a later occurrence leads to a match,
+    /// so does the first. No backtracking is needed.
     pub fn matches(&self, path: &str) -> bool {
         let Some(mut rest) = path.strip_prefix(&*self.pieces[0]) else {
             return false;
@@ -72,18 +72,18 @@ enum Wildcards {
     Escaped,
 }
 
-/// A URL's path and query as rules are compared with it; a fragment is no part of it.
+/// Normalises a URL's path and query for matching against rules, dropping any fragment.
 pub fn normalise_path(path_and_query: &str) -> String {
     let end = path_and_query.find('#').unwrap_or(path_and_query.len());
     normalise(&path_and_query.as_bytes()[..end], Wildcards::Escaped)
 }
 
-/// The common form of rules and paths (RFC 9309, section 2.2.2): octets outside of ASCII, and characters that no URI
-/// has, are escaped; unreserved characters are not; escapes are in upper case. Of the reserved characters a path
-/// keeps what it has, since `/` and `%2F` are not the same there; a query may have `/`, `?`, `:` and `@` in both
-/// forms (RFC 3986, section 3.4), so they are not escaped in it. That gives the RFC's examples.
+/// Normalises a rule or path (RFC 9309, section 2.2.2). Non-ASCII octets and characters that are invalid in URIs are
+/// percent-encoded, unreserved characters are decoded, and escapes are upper-cased. Reserved characters in a path are
+/// left as they are, because `/` and `%2F` differ there. In a query, both forms of `/`, `?`, `:` and `@` are allowed
+/// (RFC 3986, section 3.4), so they are decoded. This matches the RFC's examples.
 ///
-/// `*` and `$` of a path are escaped, so that a rule can name them as `%2A` and `%24` (section 2.2.3).
+/// `*` and `$` in a path are escaped, so that a rule can match them as `%2A` and `%24` (section 2.2.3).
 fn normalise(bytes: &[u8], wildcards: Wildcards) -> String {
     let mut out = String::with_capacity(bytes.len() + 8);
     let mut is_query = false;

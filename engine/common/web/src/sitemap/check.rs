@@ -1,4 +1,4 @@
-//! Judges a sitemap by the schemas, and by the rules that no schema can state.
+//! Validates a sitemap against the schemas, and against the rules that a schema cannot express.
 
 use super::{
     BYTE_LIMIT, URL_LIMIT,
@@ -15,26 +15,26 @@ use quick_xml::{
 use std::collections::BTreeSet;
 use url::Url;
 
-/// The most faults that are told.
+/// The maximum number of violations reported.
 const FAULTS: usize = 100;
 
-/// A broken rule.
+/// A rule violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// Its line, from 1.
+    /// The 1-based line.
     pub line: u32,
     /// A description.
     pub message: String,
 }
 
-/// The verdict on a sitemap.
+/// The result of validating a sitemap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checked {
-    /// The number of its pages, or of its files if it is an index.
+    /// The number of pages, or of files for an index.
     pub entries: usize,
-    /// The URLs of its files, if it is an index.
+    /// The URLs of the listed files, for an index.
     pub parts: Vec<String>,
-    /// Its first hundred faults.
+    /// The first 100 violations.
     pub faults: Vec<Fault>,
 }
 
@@ -42,7 +42,7 @@ pub struct Checked {
 struct Open {
     rule: &'static Element,
     space: String,
-    /// The count of each kind of child so far, and the place of the last child.
+    /// The count of each kind of child so far, and the schema index of the last child.
     counts: Vec<usize>,
     place: usize,
     text: String,
@@ -58,12 +58,12 @@ struct Checker<'a> {
     origin: Option<String>,
     page: u64,
     pages: BTreeSet<u64>,
-    /// Links between languages: the page, its target, and the line.
+    /// The `hreflang` links, as (page, target, line).
     named: Vec<(u64, u64, u32)>,
     checked: Checked,
 }
 
-/// Checks an uncompressed sitemap or index.
+/// Validates an uncompressed sitemap or index.
 pub fn check(bytes: &[u8]) -> Checked {
     let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     let xml = String::from_utf8_lossy(bytes);
@@ -182,7 +182,7 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// Finds the rule for an element at the present place.
+    /// Finds the schema rule for an element at the current position.
     fn rule(&mut self, space: &str, name: &str) -> Result<&'static Element, String> {
         let Some(parent) = self.open.last_mut() else {
             let is_first = !std::mem::replace(&mut self.has_root, true);

@@ -1,4 +1,4 @@
-//! Dates as sitemaps have them.
+//! The date format of sitemaps.
 
 use jiff::civil::Date;
 
@@ -6,10 +6,10 @@ const MONTHS: [&str; 12] = [
     "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
 ];
 
-/// Turns a date into the form that sitemaps take, `2026-03-01` or `2026-03-01T12:00:00Z`.
+/// Converts a date to the sitemap format, `2026-03-01` or `2026-03-01T12:00:00Z`.
 ///
-/// It reads ISO 8601 with a space, without seconds or without a zone (UTC), `2026/3/1`, `1.3.2026`, and HTTP's dates. It does
-/// not read `1/3/2026`, which is in March or in January.
+/// Accepts ISO 8601, even with a space separator, without seconds or without a zone (UTC), `2026/3/1`, `1.3.2026`, and
+/// HTTP dates. Rejects `1/3/2026`, which could be in March or January.
 pub fn w3c_date(text: &str) -> Option<String> {
     let text = text.trim();
     if is_date(text) && (text.len() == 10 || text.ends_with('Z')) {
@@ -39,7 +39,7 @@ fn iso(year: &str, month: &str, day: &str) -> Option<String> {
     Some(format!("{year:04}-{month:02}-{day:02}"))
 }
 
-/// Reads `Sun, 01 Mar 2026 12:00:00 GMT` up to its time.
+/// Parses the date in `Sun, 01 Mar 2026 12:00:00 GMT`, and returns it with the unparsed time.
 fn named_month(text: &str) -> Option<(String, &str)> {
     let text = text.split_once(", ").map_or(text, |(_, rest)| rest);
     let mut words = text.splitn(4, ' ');
@@ -50,7 +50,7 @@ fn named_month(text: &str) -> Option<(String, &str)> {
     Some((day, words.next().unwrap_or_default()))
 }
 
-/// Writes a time of day with seconds and a zone.
+/// Normalises a time of day to include seconds and a zone.
 fn clock(time: &str) -> Option<String> {
     let end = time.find(|letter: char| !matches!(letter, '0'..='9' | ':' | '.'));
     let (clock, zone) = time.split_at(end.unwrap_or(time.len()));
@@ -65,7 +65,7 @@ fn clock(time: &str) -> Option<String> {
     Some(format!("{hour:02}:{minute:02}:{second:02}{zone}"))
 }
 
-/// Tells whether a text is a `date` or a `dateTime` of XML Schema, with a year of four digits.
+/// Returns whether `text` is an XML Schema `date` or `dateTime` with a four-digit year.
 pub(super) fn is_date(text: &str) -> bool {
     let within = |text: &str, at: usize, before: u8, range: std::ops::RangeInclusive<u32>| {
         let follows = text.as_bytes().get(at - 1) == Some(&before);
@@ -105,7 +105,7 @@ fn digits(text: &str, place: std::ops::Range<usize>) -> Option<u32> {
     })
 }
 
-/// Counts the days from the year 0 to a date that [`w3c_date`] has written.
+/// Returns the number of days from year 0 to a date produced by [`w3c_date`].
 pub(super) fn day_number(date: &str) -> u32 {
     let start = Date::constant(0, 2, 29);
     leading_date(date).map_or(0, |date| {

@@ -1,4 +1,4 @@
-//! The facts about a page that decide its place in a sitemap.
+//! The page metadata that determines its sitemap entry.
 
 use super::{Alternate, Video, w3c_date};
 use crate::{Link, LinkKind, Page, text, urls};
@@ -6,45 +6,45 @@ use serde::{Deserialize, Serialize};
 use url::Url;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The most images, languages, videos and links that are kept of a page.
+/// The maximum numbers of images, languages, videos and links kept per page.
 const IMAGES: usize = 100;
 const LANGUAGES: usize = 200;
 const VIDEOS: usize = 8;
 const LINKS: usize = 2000;
-/// The most bytes of all URLs of images and languages together.
+/// The maximum total size of the image and language URLs, in bytes.
 const URL_BYTES: usize = 64 << 10;
 
-/// The number that stands for a [canonical](urls::canonical) URL in [`Facts::links`].
+/// Returns the hash that represents a [canonical](urls::canonical) URL in [`Facts::links`].
 pub fn url_hash(url: &str) -> u64 {
     xxh3_64(url.as_bytes())
 }
 
-/// The facts about a page that decide its place in a sitemap. Crawls store them, so members are only ever added in a new type.
+/// The page metadata that determines its sitemap entry. Crawls persist this type, so new fields must go in a new type.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Facts {
-    /// A hash of its bytes; 0 if they were not read.
+    /// A hash of the page's bytes, or 0 if they were not read.
     pub digest: u64,
     /// The [hashes](url_hash) of the pages that it links to, sorted.
     pub links: Vec<u64>,
-    /// It asks not to be indexed.
+    /// Whether the page is marked `noindex`.
     pub noindex: bool,
-    /// It leads to another URL at once.
+    /// Whether the page redirects to another URL.
     pub is_redirect: bool,
-    /// The URL that it names as its canonical one, if that is another.
+    /// The declared canonical URL, if it differs from the page's own.
     pub canonical: Option<String>,
     /// Its title.
     pub title: Option<String>,
     /// Its language.
     pub language: Option<String>,
-    /// The time of its last change, by its own `<meta>`.
+    /// The last modification time, from the page's `<meta>`.
     pub modified: Option<String>,
-    /// The time of its publication as an article.
+    /// The article's publication time.
     pub published: Option<String>,
     /// Its images.
     pub images: Vec<String>,
     /// Its videos.
     pub videos: Vec<Video>,
-    /// The languages that it names.
+    /// The alternate language versions.
     pub alternates: Vec<Alternate>,
 }
 
@@ -54,7 +54,7 @@ impl Facts {
         xxh3_64(bytes).max(1)
     }
 
-    /// The facts about a file that is no HTML, if it is a document that search engines list.
+    /// Returns the facts for a non-HTML file, if it is a document type that search engines index.
     pub fn of_document(media_type: &str, noindex: bool) -> Option<Facts> {
         let kinds = ["pdf", "msword", "officedocument", "opendocument"];
         let is_listed = kinds.iter().any(|kind| media_type.contains(kind));
@@ -64,7 +64,7 @@ impl Facts {
         })
     }
 
-    /// The facts about a redirect.
+    /// Returns the facts for a redirect.
     pub fn of_redirect(target: &str) -> Facts {
         Facts {
             links: vec![url_hash(target)],
@@ -73,7 +73,8 @@ impl Facts {
         }
     }
 
-    /// The facts about a page that was read with its content from these bytes. `ignored` are parameters that are no part of a URL.
+    /// Returns the facts for a page parsed with its content from `bytes`. `ignored` lists the query parameters to strip
+    /// from URLs.
     pub fn of(page: &Page, bytes: &[u8], url: &Url, ignored: &[String]) -> Facts {
         let target =
             |link: &Link| Some(urls::canonical(link.target.as_ref().ok()?.url()?, ignored));
@@ -135,7 +136,7 @@ fn property<'a>(page: &'a Page, name: &str) -> Option<&'a str> {
     found.filter(|content| !content.is_empty())
 }
 
-/// Finds `<video>` elements with a poster, or else the video of Open Graph. A video without a preview image cannot be listed.
+/// Finds `<video>` elements with a poster, or else the Open Graph video. A video without a thumbnail cannot be listed.
 fn videos(page: &Page) -> Vec<Video> {
     let named = |names: &[&str]| names.iter().find_map(|name| property(page, name));
     let absolute = |url: &str| Some(String::from(page.base.as_ref()?.join(url).ok()?));

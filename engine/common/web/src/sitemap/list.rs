@@ -1,4 +1,4 @@
-//! Reads lists of URLs as people and programs save them.
+//! Parses URL lists, whether hand-written or exported by programs.
 
 use super::Listing;
 use holdfast_tabular::{
@@ -7,9 +7,9 @@ use holdfast_tabular::{
 use serde::Deserialize;
 use std::io::{self, BufRead, Read};
 
-/// The header is among the first so many lines that are not empty.
+/// The number of leading non-empty lines searched for the header.
 const TOP_LINES: usize = 10;
-/// The names of the columns for the URL, `lastmod`, `changefreq` and `priority`, in lower case and without anything but letters.
+/// The accepted column names for the URL, `lastmod`, `changefreq` and `priority`, in lower case and with letters only.
 const COLUMNS: [&[&str]; 4] = [
     &[
         "url", "urls", "loc", "address", "link", "page", "pageurl", "path", "location",
@@ -30,8 +30,8 @@ fn line_error(line: u64, why: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("line {line}: {why}"))
 }
 
-/// Passes on the pages of a list: a URL in each line, a table, or JSON with the members of [`Listing`]. A table has a header, or a
-/// file name that ends in `.csv` or `.tsv`.
+/// Calls `each` for every page in a list: one URL per line, a table, or JSON with the fields of [`Listing`]. A table is
+/// recognised by its header, or by a file name that ends in `.csv` or `.tsv`.
 pub fn read_list(
     name: &str,
     input: &mut dyn Read,
@@ -68,7 +68,8 @@ fn unreadable(error: Error) -> io::Error {
     }
 }
 
-/// Goes to the next row, after `above` lines that the reader has not seen. Returns its line, or `None` at the end.
+/// Advances to the next row. Returns its line number, offset by the `above` lines that the reader has not seen, or
+/// `None` at the end.
 fn next_row(rows: &mut Reader<'_>, above: u64) -> io::Result<Option<u64>> {
     match rows.advance() {
         Ok(false) => Ok(None),
@@ -108,7 +109,7 @@ fn read_lines(
     Ok(())
 }
 
-/// Tells a row of a table from a URL, which may have commas, too.
+/// Returns whether a line is a table row rather than a URL, which may also contain commas.
 fn has_columns(line: &str) -> bool {
     let mut rest = line.split([',', ';']).skip(1);
     let is_cell = |cell: &str| cell.contains([' ', '"']) || super::w3c_date(cell).is_some();
@@ -118,14 +119,14 @@ fn has_columns(line: &str) -> bool {
 struct Header {
     /// The number of lines before the first row.
     lines: u64,
-    /// The number of their bytes.
+    /// The length of those lines in bytes.
     length: usize,
     separator: u8,
-    /// The places of the [`COLUMNS`].
+    /// The indexes of the [`COLUMNS`].
     places: [Option<usize>; 4],
 }
 
-/// Splits a line at the preferred separator that it has, or else at commas.
+/// Splits a line at the most preferred separator that it contains, or else at commas.
 fn split(line: Line<'_>) -> Option<Split<'_>> {
     let rank = |split: &Split<'_>| match split.cells.len() {
         1 => u8::from(split.separator == b','),
@@ -135,7 +136,7 @@ fn split(line: Line<'_>) -> Option<Split<'_>> {
     line.splits().max_by_key(rank)
 }
 
-/// Looks for a header in the first lines, since a title may stand above it.
+/// Searches the first lines for a header, because a title may precede it.
 fn find_header(begin: &str) -> Option<Header> {
     let mut lines = top_lines(begin, Separators::new(None)).take(TOP_LINES);
     lines.find_map(|line| {
@@ -166,7 +167,7 @@ fn places(cells: &[Cell<'_>]) -> [Option<usize>; 4] {
     COLUMNS.map(place)
 }
 
-/// Finds the column of URLs in a table whose header has no known name for it, or that has no header.
+/// Finds the URL column of a table that has no header, or no known name for that column.
 fn guess_header(name: &str, begin: &str) -> Option<Header> {
     let name = name.to_ascii_lowercase();
     let is_url = |cell: &Cell<'_>| {
@@ -240,7 +241,7 @@ fn read_table(
     Ok(())
 }
 
-/// Reads objects one after the other, or arrays of objects and URLs.
+/// Parses a sequence of objects, or arrays of objects and URLs.
 fn read_json(input: impl Read, each: &mut dyn FnMut(Listing) -> io::Result<()>) -> io::Result<()> {
     let mut number = 0;
     for value in serde_json::Deserializer::from_reader(input).into_iter() {
@@ -250,7 +251,7 @@ fn read_json(input: impl Read, each: &mut dyn FnMut(Listing) -> io::Result<()>) 
         };
         for mut value in values {
             number += 1;
-            // Programs that export tables write every cell as a text.
+            // Table exporters write every cell as a string.
             if let Some(priority) = value["priority"]
                 .as_str()
                 .and_then(|text| text.parse::<f64>().ok())

@@ -9,11 +9,11 @@ pub struct Listing {
     /// Its URL, or a path on the site.
     #[serde(alias = "loc")]
     pub url: String,
-    /// The time of its last change, in a form that [`w3c_date`](super::w3c_date) reads.
+    /// The last modification time, in a format that [`w3c_date`](super::w3c_date) accepts.
     pub lastmod: Option<String>,
-    /// Its rate of change.
+    /// The change frequency.
     pub changefreq: Option<Frequency>,
-    /// Its weight within the site, from 0 to 1.
+    /// The priority within the site, from 0 to 1.
     pub priority: Option<f64>,
     /// The URLs of its images.
     pub images: Vec<String>,
@@ -21,7 +21,7 @@ pub struct Listing {
     pub videos: Vec<Video>,
     /// Set if it is a news article.
     pub news: Option<News>,
-    /// The same page in all its languages, its own included.
+    /// All language versions of the page, including itself.
     pub alternates: Vec<Alternate>,
 }
 
@@ -44,7 +44,7 @@ impl Frequency {
         "always", "hourly", "daily", "weekly", "monthly", "yearly", "never",
     ];
 
-    /// The nearest word for a page that changes once in so many seconds.
+    /// Returns the closest frequency for a page that changes every `seconds` seconds.
     pub fn of(seconds: u64) -> Frequency {
         match seconds / 3600 {
             ..5 => Frequency::Hourly,
@@ -76,7 +76,7 @@ pub struct Alternate {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Video {
-    /// The URL of its preview image.
+    /// The URL of its thumbnail.
     #[serde(alias = "thumbnail_loc")]
     pub thumbnail: String,
     /// Its title.
@@ -99,7 +99,7 @@ pub struct Video {
 pub struct News {
     /// The name of the publication.
     pub publication: String,
-    /// Its language. A region is left out, except for Chinese.
+    /// The language. The region is omitted, except for Chinese.
     pub language: String,
     /// The time of publication.
     #[serde(alias = "publication_date")]

@@ -5,7 +5,7 @@ use crate::{Limits, LinkKind, gzip};
 use std::collections::BTreeSet;
 use url::Url;
 
-/// A sitemap of at least so many URLs is not replaced by one of a single page.
+/// A sitemap with at least this many URLs is not replaced by a single-page one.
 const COLLAPSE_URLS: u64 = 10;
 /// An unfinished crawl must list at least this percentage of the published number of URLs.
 const UNFINISHED_PERCENT: u64 = 90;
@@ -32,14 +32,15 @@ pub enum Incomplete {
         /// The number in the published one.
         published: u64,
     },
-    /// A single page is left of so many, which is how a maintenance or login page with the status 200 looks.
+    /// Only one page remains of this many, which suggests a maintenance or login page with status 200.
     #[error(
         "only one page was found, but {0} are published; the site may be showing a maintenance or login page"
     )]
     Collapsed(u64),
 }
 
-/// Compares a new sitemap with the published one. Give it the published files first, then the new files, then the responses.
+/// Compares a new sitemap with the published one. Add the published files first, then the new files, then the
+/// responses.
 #[derive(Clone, Debug, Default)]
 pub struct Replacement {
     published: u64,
@@ -56,7 +57,7 @@ fn pages(file: &[u8]) -> impl Iterator<Item = String> + use<> {
         links: 2 * URL_LIMIT,
         ..Limits::default()
     };
-    // The URLs of a sitemap are absolute, so its own does not matter.
+    // Sitemap URLs are absolute, so the document URL does not matter.
     let document = Url::parse("http://sitemap.invalid/").expect("it is a URL");
     let entries = read(&bytes, None, &document, &limits).entries.into_iter();
     entries
@@ -80,12 +81,12 @@ impl Replacement {
         }
     }
 
-    /// Returns true while published URLs are unaccounted for. Further responses matter only then.
+    /// Returns whether any published URLs are unaccounted for. If none are, further responses are irrelevant.
     pub fn has_missing(&self) -> bool {
         !self.missing.is_empty()
     }
 
-    /// Adds the last response for a URL. Its status is `None` if there was none.
+    /// Records the last response for a URL. `status` is `None` if there was no response.
     pub fn add_response(&mut self, url: &str, status: Option<u16>) {
         let is_failure = match status {
             None | Some(408 | 429 | 500..) => true,
@@ -95,7 +96,7 @@ impl Replacement {
                 self.exclude(url);
                 false
             }
-            // Many sites always link to some page that answers 401 or 403.
+            // Many sites always link to some page that returns 401 or 403.
             Some(_) => self.missing.contains(url),
         };
         if is_failure && self.failure.is_none() {
@@ -106,12 +107,12 @@ impl Replacement {
         }
     }
 
-    /// Accounts for a URL that is left out on purpose, such as by robots.txt.
+    /// Accounts for a URL that is deliberately excluded, such as by robots.txt.
     pub fn exclude(&mut self, url: &str) {
         self.missing.remove(url);
     }
 
-    /// Records that the crawl has left URLs unread.
+    /// Records that the crawl has left URLs unfetched.
     pub fn mark_unfinished(&mut self) {
         self.is_unfinished = true;
     }

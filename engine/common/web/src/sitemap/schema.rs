@@ -14,7 +14,7 @@ pub(super) const EXTENSIONS: [(&str, &str); 4] = [
 pub(super) const URL_CHARS: RangeInclusive<usize> = 12..=2048;
 pub(super) const VIDEO_SECONDS: u32 = 28_800;
 
-/// The values that a text may have, and their description.
+/// A validator for a text value, and a description of the valid values.
 pub(super) type Value = (fn(&str) -> bool, &'static str);
 
 /// The content of an element.
@@ -30,7 +30,7 @@ pub(super) struct Element {
     pub name: &'static str,
     pub times: RangeInclusive<usize>,
     pub content: Content,
-    /// The attributes that it must have.
+    /// The required attributes.
     pub attributes: &'static [(&'static str, Value)],
 }
 
@@ -127,7 +127,7 @@ const PART: &[Element] = &[one("loc", LOC), maybe("lastmod", DATE)];
 const PAGES: &[Element] = &[element("url", 1..=usize::MAX, Content::Sequence(PAGE))];
 const PARTS: &[Element] = &[element("sitemap", 1..=usize::MAX, Content::Sequence(PART))];
 
-/// The outermost elements.
+/// The root elements.
 pub(super) const ROOTS: &[Element] = &[
     element("urlset", 1..=1, Content::Sequence(PAGES)),
     element("sitemapindex", 1..=1, Content::Sequence(PARTS)),

@@ -1,31 +1,31 @@
-//! Decides which pages of a site belong into its sitemap, and how much each weighs.
+//! Selects the pages of a site for its sitemap, and computes their priorities.
 
 use super::{Facts, Listing, News, Omission, date::day_number, url_hash};
 use rustc_hash::FxHashMap;
 
-/// The most links that count for PageRank. Each takes eight bytes.
+/// The maximum number of links used for PageRank. Each takes eight bytes.
 const LINKS: usize = 20_000_000;
 /// Rounds of the power iteration.
 const ROUNDS: usize = 24;
-/// The rank that every page has by itself. Integers give the same ranks on every machine.
+/// The base rank of every page. Integer arithmetic gives the same ranks on every machine.
 const UNIT: u64 = 1 << 20;
-/// The share of a rank, in hundredths, that a page passes on.
+/// The damping factor: the percentage of its rank that a page passes on.
 const DAMPING: u64 = 85;
-/// Articles are news for so many days before the newest one.
+/// Articles published up to this many days before the newest one are listed as news.
 const NEWS_DAYS: u32 = 2;
 
 /// The first of two passes over the pages of a site.
 #[derive(Debug, Default)]
 pub struct Survey {
-    /// The place of each page, by the hash of its URL.
+    /// The index of each page, by URL hash.
     places: FxHashMap<u64, u32>,
     aliases: FxHashMap<u64, u64>,
-    /// The links of all pages, and where those of each page end.
+    /// The concatenated links of all pages, and the end offset for each page.
     links: Vec<u64>,
     ends: Vec<u32>,
-    /// For each content, the length and hash of its shortest URL.
+    /// For each content digest, the length and hash of its shortest URL.
     originals: FxHashMap<u64, (usize, u64)>,
-    /// The same for the whole site: its home page, which not every site links back to.
+    /// The shortest URL of the whole site: its home page, which not every site links back to.
     home: Option<(usize, u64)>,
     newest_article: u32,
 }
@@ -53,12 +53,12 @@ fn omission(facts: &Facts) -> Option<Omission> {
 }
 
 impl Survey {
-    /// Says that links to `alias` mean the page at `url`.
+    /// Records that links to `alias` refer to the page at `url`.
     pub fn alias(&mut self, alias: &str, url: &str) {
         self.aliases.insert(url_hash(alias), url_hash(url));
     }
 
-    /// Takes note of a page or a redirect.
+    /// Records a page or a redirect.
     pub fn see(&mut self, url: &str, facts: &Facts) {
         let hash = url_hash(url);
         self.places.insert(hash, self.ends.len() as u32);
@@ -81,7 +81,7 @@ impl Survey {
         self.newest_article = self.newest_article.max(day);
     }
 
-    /// Computes the PageRank of all pages. With the name of a publication, its latest articles are listed as news.
+    /// Computes the PageRank of all pages. If `publication` is given, the latest articles are listed as news.
     pub fn rank(mut self, publication: Option<String>) -> Ranked {
         let (mut links, mut from, mut kept) = (std::mem::take(&mut self.links), 0, 0);
         for end in &mut self.ends {
@@ -115,7 +115,7 @@ impl Survey {
 }
 
 impl Ranked {
-    /// Returns the listing of a page, without `changefreq`, or the reason why it has none.
+    /// Returns the listing of a page, without `changefreq`, or the reason why it is omitted.
     pub fn listing(&self, url: String, facts: Facts) -> Result<Listing, Omission> {
         let hash = url_hash(&url);
         omission(&facts).map_or(Ok(()), Err)?;
@@ -140,9 +140,10 @@ impl Ranked {
         })
     }
 
-    /// Ranks span orders of magnitude, so priorities follow their logarithm: 0.1 for a page without links to it, 1.0 for the best.
+    /// Returns the priority for a rank. Ranks span orders of magnitude, so the scale is logarithmic: 0.1 for a page
+    /// without inbound links, 1.0 for the highest rank.
     fn priority(&self, rank: u64) -> f64 {
-        // Four times the logarithm to base 2.
+        // Four times the base-2 logarithm.
         let steps = |rank: u64| u128::from(rank * 16 / UNIT).saturating_pow(4).ilog2() - 16;
         match steps(self.highest) {
             0 => 0.5,

@@ -10,7 +10,7 @@ use std::{
 };
 use url::Url;
 
-/// The protocol asks for both quotes to be escaped.
+/// The XML style. The protocol requires both quote characters to be escaped.
 const STYLE: Style = {
     let mut style = Style::COMPACT;
     style.escape = |letter| match letter {
@@ -21,27 +21,27 @@ const STYLE: Style = {
     };
     style
 };
-/// More bytes than the beginning and the end of a file have.
+/// An upper bound on the size of a file's header and footer.
 const FRAME_BYTES: usize = 512;
-/// The most news articles in a file, and images of a page, that search engines take.
+/// The maximum numbers of news articles per file, and of images per page, that search engines accept.
 const NEWS_LIMIT: usize = 1000;
 const IMAGE_LIMIT: usize = 1000;
-/// The most videos of a page that are written.
+/// The maximum number of videos written per page.
 const VIDEO_LIMIT: usize = 100;
 
-/// Selects the files to compress. `sitemap.xml` stays plain, so that robots.txt can always name it.
+/// The files to compress. `sitemap.xml` is never compressed, so that robots.txt can always refer to it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Gzip {
-    /// The parts of a sitemap that needs several files.
+    /// Compresses the parts of a multi-file sitemap.
     #[default]
     Parts,
-    /// Also a small sitemap becomes an index and a compressed part.
+    /// Writes even a small sitemap as an index and a compressed part.
     Always,
-    /// None.
+    /// Compresses nothing.
     Never,
 }
 
-/// The reason why a page, or something about it, is not in the sitemap.
+/// The reason why a page, or one of its properties, is omitted from the sitemap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages say it")]
 pub enum Omission {
@@ -73,10 +73,10 @@ pub enum Omission {
     Media,
 }
 
-/// A kind of omission: how often it happened, and where first.
+/// The count and first occurrence of one kind of omission.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Omitted {
-    /// The number of times.
+    /// The number of occurrences.
     pub count: u64,
     /// The first URL.
     pub example: String,
@@ -85,11 +85,11 @@ pub struct Omitted {
 /// The totals of a sitemap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
-    /// The number of pages in it.
+    /// The number of pages.
     pub urls: u64,
-    /// The number of its files, the index included.
+    /// The number of files, including the index.
     pub files: usize,
-    /// Everything that was left out.
+    /// The omissions, by reason.
     pub omitted: BTreeMap<Omission, Omitted>,
 }
 
@@ -113,7 +113,7 @@ pub struct File {
 }
 
 impl File {
-    /// Returns its bytes, compressed if its name says so.
+    /// Returns the file's bytes, compressed if its name ends in `.gz`.
     pub fn into_bytes(self) -> Vec<u8> {
         if !self.name.ends_with(".gz") {
             return self.xml.into_bytes();
@@ -121,7 +121,7 @@ impl File {
         gzip::zipped(self.xml.as_bytes())
     }
 
-    /// Returns the names of the parts in an index that a [`Writer`] has written. Any other file has none.
+    /// Returns the part names in an index written by a [`Writer`], or nothing for any other file.
     pub fn parts_of(index: &str) -> impl Iterator<Item = &str> {
         let begin = start_file("sitemapindex", &[("xmlns", schema::SITEMAP)]);
         let lines = index.strip_prefix(&begin).unwrap_or_default().lines();
@@ -130,7 +130,7 @@ impl File {
             .filter(|name| File::is_part(name))
     }
 
-    /// Tells whether a [`Writer`] could have given a part this name.
+    /// Returns whether `name` matches the part names that a [`Writer`] generates.
     pub fn is_part(name: &str) -> bool {
         let number = name
             .strip_prefix("sitemap-")
@@ -139,7 +139,7 @@ impl File {
     }
 }
 
-/// The entries of a file, or a single one.
+/// The entries of a file, or a single entry.
 #[derive(Debug, Default)]
 struct Part {
     xml: String,
@@ -150,7 +150,7 @@ struct Part {
     lastmod: Option<String>,
 }
 
-/// Makes the files of a sitemap. It holds one file, eight bytes for each URL, and the pages that have several languages.
+/// A sitemap writer. It keeps in memory one file, eight bytes per URL, and the pages with language alternates.
 #[derive(Debug)]
 pub struct Writer {
     base: Url,
@@ -159,13 +159,13 @@ pub struct Writer {
     part: Part,
     ready: Vec<File>,
     index: Xml,
-    /// Pages with languages wait for the end, when it is known who links back.
+    /// Pages with language alternates, deferred until all backlinks are known.
     waiting: Vec<Listing>,
     summary: Summary,
 }
 
 impl Writer {
-    /// Begins a sitemap that will be published in the folder `base`. It takes only URLs in and below that folder.
+    /// Starts a sitemap to be published in the directory `base`. Only URLs under that directory are accepted.
     pub fn new(base: &Url, gzip: Gzip) -> Writer {
         let mut base = Url::parse(&urls::canonical(base, &[])).expect("it was a URL");
         base.set_query(None);
@@ -184,7 +184,7 @@ impl Writer {
         }
     }
 
-    /// Counts something that is left out.
+    /// Records an omission.
     pub fn omit(&mut self, why: Omission, url: &str) {
         let omitted = self.summary.omitted.entry(why).or_insert_with(|| Omitted {
             count: 0,
@@ -193,7 +193,7 @@ impl Writer {
         omitted.count += 1;
     }
 
-    /// Adds a page. Returns a file if it has filled one.
+    /// Adds a page. Returns a file if one became full.
     pub fn add(&mut self, mut page: Listing) -> Option<File> {
         match self.admit(&mut page.url) {
             Err(why) => self.omit(why, &page.url),
@@ -203,7 +203,7 @@ impl Writer {
         self.ready.pop()
     }
 
-    /// Returns the remaining files, `sitemap.xml` last, and the totals. Without pages there are no files.
+    /// Returns the remaining files, with `sitemap.xml` last, and the totals. There are no files if there are no pages.
     pub fn finish(mut self) -> (Vec<File>, Summary) {
         self.write_languages();
         let name = "sitemap.xml".to_owned();
@@ -223,7 +223,7 @@ impl Writer {
         (self.ready, self.summary)
     }
 
-    /// Makes a URL absolute, and checks that it belongs here.
+    /// Makes a URL absolute, and checks that it is valid for this sitemap.
     fn admit(&mut self, url: &mut String) -> Result<(), Omission> {
         if !url.strip_prefix(self.base.as_str()).is_some_and(is_plain) {
             *url = self.absolute(url).ok_or(Omission::NoUrl)?;
@@ -236,7 +236,7 @@ impl Writer {
         }
     }
 
-    /// Reads a URL, a path from the root, or a URL of the site without its scheme.
+    /// Resolves an absolute URL, a root-relative path, or a URL of the site without its scheme.
     fn absolute(&self, text: &str) -> Option<String> {
         let text = text.trim();
         let url = match text {
@@ -250,7 +250,8 @@ impl Writer {
         Some(strictly_escaped(urls::key(&url).as_str()))
     }
 
-    /// Writes the pages that waited, each with the languages that name it in turn. Those outside the sitemap are believed.
+    /// Writes the deferred pages, keeping only the alternates that link back. Alternates outside the sitemap are kept
+    /// unchecked.
     fn write_languages(&mut self) {
         let mut pages = std::mem::take(&mut self.waiting);
         let mut named = BTreeSet::new();
@@ -438,7 +439,7 @@ fn news(article: &News) -> Option<String> {
     Some(xml.take())
 }
 
-/// Tells whether the rest of a URL is in its normal form already. Most are, and parsing them would take most of the time.
+/// Returns whether the rest of a URL is already normalized. Most are, and parsing them would dominate the run time.
 fn is_plain(rest: &str) -> bool {
     let is_safe = |byte| text::is_unreserved(byte) || matches!(byte, b'/' | b'?' | b'=' | b'&');
     rest.bytes().all(is_safe) && !rest.starts_with('.') && !rest.contains("/.")

@@ -1,6 +1,6 @@
 use std::borrow::Cow;
 
-/// An HTTP message, as a record holds it.
+/// An HTTP message stored in a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message<'a> {
     /// The status of a response.
@@ -18,7 +18,7 @@ pub(super) fn find<'a>(fields: &'a [(String, String)], name: &str) -> Option<&'a
     found.map(|(_, value)| value.as_str())
 }
 
-/// Adds a header line to the fields. A line that begins with white space continues the one before.
+/// Adds a header line to the fields. A line that begins with whitespace continues the previous one.
 pub(super) fn push_field(fields: &mut Vec<(String, String)>, line: &[u8]) {
     let line = String::from_utf8_lossy(line);
     match (fields.last_mut(), line.split_once(':')) {
@@ -57,7 +57,7 @@ impl<'a> Message<'a> {
         find(&self.headers, name)
     }
 
-    /// The body without its chunking. Some tools remove that and leave the header.
+    /// Returns the body with chunked encoding removed. Some tools remove the encoding but leave the header.
     pub fn unchunked(&self) -> Cow<'a, [u8]> {
         let coding = self.header("Transfer-Encoding").unwrap_or_default();
         let is_chunked = coding.to_ascii_lowercase().contains("chunked");

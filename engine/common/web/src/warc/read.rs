@@ -2,31 +2,32 @@ use super::{Record, message::push_field};
 use flate2::bufread::MultiGzDecoder;
 use std::io::{self, BufRead, BufReader, Read};
 
-/// The most bytes of a record's header.
+/// The maximum size of a record's header, in bytes.
 const HEAD_BYTES: u64 = 1 << 20;
-/// The most bytes of a block that is read.
+/// The maximum size of a block that is read, in bytes.
 const BLOCK_BYTES: u64 = 256 << 20;
 
-/// The reason why an archive cannot be read further.
+/// An error that stops reading an archive.
 #[derive(Debug, thiserror::Error)]
 #[error("record {record}: {why}")]
 pub struct WarcError {
-    /// The number of the record, from 1.
+    /// The 1-based record number.
     pub record: u64,
     /// The cause.
     pub why: String,
 }
 
-/// Reads the records of an archive of any version, compressed or not. It ends after the first error.
+/// An iterator over the records of an archive of any version, compressed or not. It ends after the first error.
 ///
-/// A block over 256 MiB is skipped: its record comes without block and digests, and says `WARC-Truncated`.
+/// A block over 256 MiB is skipped: its record is returned without the block and digests, and is marked
+/// `WARC-Truncated`.
 pub struct Reader<'a> {
     input: Option<Box<dyn BufRead + Send + 'a>>,
     records: u64,
 }
 
 impl<'a> Reader<'a> {
-    /// Begins to read.
+    /// Creates a reader.
     pub fn new(input: impl Read + Send + 'a) -> io::Result<Reader<'a>> {
         let mut input = BufReader::new(input);
         let input: Box<dyn BufRead + Send> = match input.fill_buf()?.first() {
