@@ -1,4 +1,4 @@
-//! A client of whole nodes, which tries again until it has an answer.
+//! A full-lane client that retries until it gets a response.
 
 use crate::cluster::endpoints;
 use bytes::Bytes;
@@ -14,18 +14,18 @@ use holdfast_sim::{
 use http::{Method, header::CONTENT_TYPE};
 use std::time::Duration;
 
-/// The longest time that one request may take, and the longest after the last fault until all are answered.
+/// The timeout of one attempt, and the time after the last fault within which all requests must succeed.
 const ATTEMPT: Duration = Duration::from_secs(4);
 const SETTLING: Duration = Duration::from_secs(80);
-/// The entities of [`Domain::Workload`] that draw what people do.
+/// The first [`Domain::Workload`] RNG stream of the clients.
 const SOMEBODY: u64 = 1 << 36;
 
-/// Somebody who uses the cluster. A function that returns `None` has failed the run.
+/// A client of the cluster. A method that returns `None` has failed the run.
 pub(crate) struct Person {
     pub world: World,
     pub host: Host,
     pub draws: Draws,
-    /// One for each node.
+    /// One client per node.
     pub clients: Vec<Client>,
     pub requests: u64,
 }
@@ -66,7 +66,7 @@ impl Person {
             .await;
     }
 
-    /// Sends a request until it is answered: to this node, or else to any.
+    /// Sends a request to `node`, or to random nodes if `None`, and retries until it succeeds.
     pub async fn send(
         &mut self,
         node: Option<usize>,
@@ -91,7 +91,7 @@ impl Person {
         self.insist(node, &call).await
     }
 
-    /// The same for any call.
+    /// Sends an arbitrary call, and retries until it succeeds.
     pub async fn insist(&mut self, node: Option<usize>, call: &Call) -> Option<Bytes> {
         self.requests += 1;
         let target = &call.target;
@@ -102,7 +102,7 @@ impl Person {
                 Ok(answer) => return Some(answer.body),
                 Err(error) => error,
             };
-            // A cluster founds a group and takes new commands only while it hears of all members.
+            // A cluster bootstraps a group and accepts new commands only while all members are reachable.
             let passes = |kind: ProblemKind| {
                 !kind.status().is_client_error()
                     || matches!(kind, ProblemKind::WrongStatus | ProblemKind::RequestTimeout)
@@ -120,7 +120,7 @@ impl Person {
         }
     }
 
-    /// Tells whether the cluster may still be recovering from its faults.
+    /// Returns whether the cluster may still be recovering from faults.
     pub fn is_early(&self) -> bool {
         self.world.now() < self.world.horizon() + SETTLING
     }

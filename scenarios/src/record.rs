@@ -8,7 +8,7 @@ use holdfast_sim::{
 };
 pub(crate) use holdfast_worker::record::{Stepped, cpu_ns, failure, in_fast_lane};
 
-/// The plan of a run in the full lane: the one that it is given, or the one that `draw` makes of its seed.
+/// Returns the plan of a full-lane run: the given plan, or one that `draw` generates from the seed.
 pub(crate) fn full_plan(run: &Run, draw: impl FnOnce(u64) -> FaultPlan) -> FaultPlan {
     let mut plan = match &run.source {
         Source::Seed(seed) => draw(*seed),
@@ -18,7 +18,7 @@ pub(crate) fn full_plan(run: &Run, draw: impl FnOnce(u64) -> FaultPlan) -> Fault
     plan
 }
 
-/// Runs whole nodes and their clients, and records the result. `simulate` returns how much was asked for.
+/// Runs full nodes and their clients, and records the result. `simulate` returns the number of operations.
 pub(crate) fn in_full_lane<F: Future<Output = u64>>(
     scenario: &str,
     run: &Run,
@@ -39,7 +39,7 @@ pub(crate) fn in_full_lane<F: Future<Output = u64>>(
     }
 }
 
-/// The bug to plant, among those that a scenario declares itself.
+/// Returns the bug to plant, if it is one of the scenario's own `bugs`.
 pub(crate) fn own_bug<M: Copy>(run: &Run, bugs: &[M], number: impl Fn(M) -> u8) -> Option<M> {
     let planted = run.mutant.map(|planted| planted.switch);
     let is_planted = |bug: &M| planted == Some(Switch::OfScenario(number(*bug)));

@@ -1,7 +1,7 @@
-//! `segments`: a store of immutable files, whose machine loses power at any operation of the disk, also while it starts again.
+//! `segments`: a store of immutable files. Its machine can lose power at any disk operation, including during recovery.
 //!
-//! After each start the version that was committed last is there, or the one whose commit was under way, with every byte of its
-//! segments. Nothing else is left on the disk, and a damaged file is named.
+//! After each start, the store must contain either the last committed version or the one whose commit was in flight,
+//! with all its segments intact. No other files may remain, and a corrupt file must be reported by name.
 
 use crate::{
     Outcome, Planted, Run, Scenario,
@@ -33,7 +33,7 @@ const NAME: &str = "segments";
 const STEP_NS: u64 = 1_000_000;
 const STORE: &str = "store";
 const IDENTITY: u64 = 7;
-/// Most bytes of a segment: several blocks.
+/// The maximum segment size: several blocks.
 const MOST_BYTES: u64 = 100_000;
 
 const MARKS: &[&str] = &[
@@ -118,17 +118,17 @@ impl Scenario for SegmentFiles {
 struct World {
     machine: Machine,
     options: Options,
-    /// None between the end of a process and the next start.
+    /// `None` between a process exit and the next start.
     store: Option<Segments>,
-    /// The bytes of every segment that there ever was.
+    /// The contents of every segment ever written.
     contents: BTreeMap<Segment, Vec<u8>>,
-    /// The version that was committed last, and one whose commit did not end.
+    /// The last committed version, and one whose commit did not complete.
     committed: Manifest,
     unsure: Option<Manifest>,
-    /// Kept versions by number, and those of which it is not known.
+    /// The retained versions by number, and those whose retention is unknown.
     kept: BTreeMap<u64, Manifest>,
     unsure_kept: BTreeSet<u64>,
-    /// Versions that somebody reads.
+    /// The versions held by readers.
     readers: Vec<Version>,
     commits: u64,
 }
@@ -205,13 +205,13 @@ impl World {
         broken("recovery", "the store failed to open after 100 restarts")
     }
 
-    /// The process ends.
+    /// Terminates the process.
     fn end(&mut self) {
         self.readers.clear();
         self.machine.end();
     }
 
-    /// Starts the process, which may lose its power in that, and looks at what is there.
+    /// Starts the process, possibly cutting the power during startup, and checks the recovered state.
     fn start(&mut self) -> Checked {
         self.end();
         self.spoil_state()?;
@@ -227,13 +227,13 @@ impl World {
         self.machine.disk.keep_power();
         match opened {
             Ok(store) => self.check(store),
-            // A sync has failed. The process is started again.
+            // An fsync failed. The process will be restarted.
             Err(SegmentsError::Disk(_)) => Ok(()),
             Err(error) => broken("recovery", format!("the store failed to open: {error}")),
         }
     }
 
-    /// Everything that was promised is there, and nothing else.
+    /// Checks that the store contains all acknowledged data and nothing else.
     fn check(&mut self, mut store: Segments) -> Checked {
         let found = store.current();
         if Some(&*found) == self.unsure.as_ref() {
@@ -338,9 +338,9 @@ impl World {
         store.finish(&mut self.machine.disk, writer)
     }
 
-    /// Commits some of the segments that are there, and some new ones. Returns whether the process can go on.
+    /// Commits a mix of existing and new segments. Returns whether the process can continue.
     fn commit(&mut self, store: &mut Segments) -> Result<bool, Violation> {
-        // One that failed is tried again.
+        // Retry a failed commit.
         let mut segments = match &self.unsure {
             Some(failed) => failed.segments.clone(),
             None => store.current().segments.clone(),
@@ -359,7 +359,7 @@ impl World {
                     self.contents.insert(segment, content);
                     segments.push(segment);
                 }
-                // Nothing is promised yet.
+                // Nothing has been acknowledged yet.
                 Err(_) => return Ok(self.go_on()),
             }
         }
@@ -397,7 +397,7 @@ impl World {
         )
     }
 
-    /// After an error a process may go on, if the store lets it, unless the machine is off.
+    /// Returns whether the process may try to continue after an error, which it may unless the power has failed.
     fn go_on(&mut self) -> bool {
         if self.machine.disk.power_failed() {
             return false;
@@ -406,7 +406,7 @@ impl World {
         true
     }
 
-    /// Keeps the current version, or releases one.
+    /// Retains the current version, or releases a retained one.
     fn keep(&mut self, store: &mut Segments) -> bool {
         let released = self
             .kept
@@ -429,7 +429,7 @@ impl World {
             (Err(SegmentsError::Failed), _) => return false,
             (Err(_), _) => {
                 self.unsure_kept.insert(number);
-                // The model goes by what the next start finds.
+                // The model adopts the state found at the next start.
                 return false;
             }
         }
@@ -457,7 +457,8 @@ impl World {
         Ok(())
     }
 
-    /// A byte of a segment changes on the disk. It is named, and written again as another member has it.
+    /// Corrupts a byte of a segment, checks that the error names the file, and rewrites it as if from another member's
+    /// copy.
     fn damage(&mut self, store: &mut Segments) -> Result<bool, Violation> {
         let segments = store.current().segments.clone();
         if segments.is_empty() {
@@ -492,13 +493,13 @@ impl World {
         }
         let content = self.contents[&segment].clone();
         while !matches!(self.write(store, &content), Ok(written) if written == segment) {
-            // The power comes back, and whoever finds the damage writes it again.
+            // Restore the power and retry the repair.
             self.machine.disk.keep_power();
         }
         Ok(true)
     }
 
-    /// Damages the newest list of versions for one start: it has to be named, not passed over.
+    /// Corrupts the newest version list for one start. It must be reported, not skipped.
     fn spoil_state(&mut self) -> Checked {
         if self.committed.number == 0 || !self.machine.draws.chance(0.1) {
             return Ok(());
@@ -536,7 +537,7 @@ impl World {
             Err(SegmentsError::Damaged { file, .. }) if file == newest => {
                 self.unspoil(&path, at, mask)
             }
-            // A sync has failed before it was read.
+            // An fsync failed before the file was read.
             Err(SegmentsError::Disk(_)) => self.unspoil(&path, at, mask),
             Err(error) => broken(
                 "recovery",

@@ -1,7 +1,7 @@
-//! `together`: all services on one cluster. The shop of `engine demo` trades all the time, and before the faults end, the clients of
-//! the other scenarios rush in, each with its own checks.
+//! `together`: all services on one cluster. The `engine demo` shop runs throughout. Shortly before the faults end, the
+//! other scenarios' workloads all start (the rush), each with its own checks.
 //!
-//! Seeds from [`DAYS_FROM`] on last a day, with faults every half hour. All others last as long as two bouts of faults.
+//! Seeds from [`DAYS_FROM`] on last a day, with faults every half hour. All others last for two fault bursts.
 
 use crate::{
     Outcome, Run, Scenario, clocks,
@@ -43,22 +43,22 @@ const SECOND: u64 = 1_000_000_000;
 /// The first seed that lasts a day.
 pub const DAYS_FROM: u64 = 1_000_000_000_000;
 const DAY_NS: u64 = 86_400 * SECOND;
-/// The length of a bout of faults, and of the rush, which has the last one.
+/// The duration of a fault burst, and of the rush, which coincides with the last burst.
 const BOUT_NS: u64 = 20 * SECOND;
-/// The time from one bout of a day to the next.
+/// The interval between fault bursts in a day-long run.
 const BOUTS_APART_NS: u64 = 1_800 * SECOND;
-/// More than all workloads have together.
+/// An upper bound on the number of clients in all workloads.
 const CLIENTS: u32 = 100;
 const NODES: u32 = 3;
-/// The time that the DHT and Gnutella have after the last fault.
+/// The time allowed for the DHT and Gnutella to recover after the last fault.
 const OVERLAYS_HEAL: Duration = Duration::from_secs(70);
 const GNUTELLA_PORT: u16 = 6346;
-/// The entities of [`Domain::Workload`] that draw further bouts, the nodes' settings, and the shop's pauses.
+/// The [`Domain::Workload`] RNG streams for fault bursts, node settings and the shop's delays.
 const BOUTS: u64 = 1 << 58;
 const SETTINGS: u64 = BOUTS + 1;
 const SHOP: u64 = BOUTS + 2;
 
-/// The last four are the world's own.
+/// Coverage marks. The last four are the simulator's generic marks.
 const MARKS: &[&str] = &[
     "shop-traded-in-the-rush",
     "stopped-by-a-failed-sync",
@@ -83,10 +83,10 @@ impl Scenario for Together {
     }
 }
 
-/// Draws bouts of faults, each like the plan of another scenario: one at the start, and one in the rush.
+/// Generates fault bursts, each like the plan of another scenario: one at the start, and one during the rush.
 fn plan(seed: u64) -> FaultPlan {
     let mut menu = cluster::menu(NAME, BOUT_NS, 600 * SECOND);
-    // The workloads' deadlines are made for a cluster that serves them alone, and steps of clocks add up over a day.
+    // Use milder faults: each workload's deadlines assume a dedicated cluster, and clock steps accumulate over a day.
     (menu.max_delay_ns, menu.max_loss, menu.max_step_ns) = (2_000_000, 0.01, 20 * SECOND);
     menu.node_counts = vec![NODES];
     let mut plan = FaultPlan::draw(seed, &menu);
@@ -109,7 +109,7 @@ fn plan(seed: u64) -> FaultPlan {
     plan
 }
 
-/// Switches everything on, with the settings that the workloads need. Raft has its timing of production.
+/// Enables all services, with the settings that the workloads need. Raft uses its production timing.
 fn config(plan: &FaultPlan, node: u32, draws: &mut Draws) -> NodeConfig {
     let mut config = cluster::config(node, plan.nodes, &choose(plan, None));
     for adapt in [
@@ -168,7 +168,7 @@ async fn simulate(world: World) -> u64 {
     world.sleep_until(rush(&world)).await;
     let of = |name| world.for_workload(name);
     let workloads = [
-        // Users of etcd would close the other interfaces to clients without keys.
+        // Creating etcd users would lock clients without keys out of the other interfaces.
         etcd::work(of("etcd"), None).boxed_local(),
         clocks::full::work(of("clocks")).boxed_local(),
         documents::full::work(of("documents")).boxed_local(),
@@ -185,14 +185,15 @@ async fn simulate(world: World) -> u64 {
     join_all(workloads).await.into_iter().sum::<u64>() + shop.await.unwrap_or(0)
 }
 
-/// Returns the time at which the other scenarios' clients come.
+/// Returns the time at which the other scenarios' workloads start.
 fn rush(world: &World) -> Duration {
     world
         .horizon()
         .saturating_sub(Duration::from_nanos(BOUT_NS))
 }
 
-/// Checks after the last fault that the nodes have found each other again, in the DHT and in Gnutella. Returns the number of requests.
+/// Checks that the nodes have reconnected in the DHT and in Gnutella after the last fault. Returns the number of
+/// requests.
 async fn look_at_overlays(world: World) -> u64 {
     world.sleep_until(world.horizon() + OVERLAYS_HEAL).await;
     let own = world.clone();
@@ -222,14 +223,14 @@ async fn look_at_overlays(world: World) -> u64 {
     looked.await.flatten().unwrap_or(0)
 }
 
-/// Opens the shop, serves visitors until the last fault is over, and audits it. Returns the number of its requests.
+/// Opens the shop, serves visitors until the last fault ends, and audits it. Returns its request count.
 async fn keep_shop(world: &World, host: &Host) -> Result<u64, Fault> {
     let listener = host.network.listen((Ipv4Addr::UNSPECIFIED, 80).into());
     let _site = serve_site(host, listener.await?);
     let settings = holdfast_demo::Settings {
         endpoints: endpoints(world.plan().nodes),
         site: "http://shop".to_owned(),
-        // The invoices' users book in euros and francs.
+        // The invoices workload uses euros and francs.
         currency: "DKK",
         patience: Duration::from_secs(120),
     };
@@ -257,11 +258,11 @@ async fn keep_shop(world: &World, host: &Host) -> Result<u64, Fault> {
     Ok(shop.requests())
 }
 
-/// The pauses of somebody in the shop: short ones during a bout of faults, and a minute on average between bouts.
+/// The delays between a shop client's actions: short during a fault burst, and a minute on average between bursts.
 struct Pauses<'a> {
     world: &'a World,
     draws: Draws,
-    /// The number of turns that are still owed, so that a shop that opens late is tried, too.
+    /// The minimum number of remaining actions, so that a shop that opens late is still exercised.
     owed: u32,
 }
 
@@ -274,7 +275,7 @@ impl Pauses<'_> {
         }
     }
 
-    /// Waits for the next turn. Returns false if there is none.
+    /// Waits until the next action is due. Returns `false` if there is none.
     async fn next(&mut self) -> bool {
         let (now, rush) = (
             self.world.now().as_nanos() as u64,

@@ -1,5 +1,5 @@
-//! The bug zoo: documented bugs of other systems, planted one at a time behind a run-time switch that exists only
-//! where debug assertions are on. The simulator is measured by how many it finds, and in how many seeds.
+//! The bug zoo: documented bugs of other systems, planted one at a time behind a run-time switch that exists only with
+//! debug assertions. The simulator is measured by how many it finds, and in how many seeds.
 
 use crate::SCENARIOS;
 use holdfast_record::{Lane, worker::MutantInfo};
@@ -12,19 +12,19 @@ pub enum Switch {
     Replica(Mutant),
     /// In the key-value store.
     Kv(holdfast_kv::Mutant),
-    /// In the tables of services, or in what SQLite stands on.
+    /// In the service tables, or in the storage layer under SQLite.
     Tables(holdfast_tables::Mutant),
     /// In the link checker.
     Links(holdfast_links::Mutant),
-    /// In a node of the DHT.
+    /// In a DHT node.
     Kademlia(holdfast_kademlia::Mutant),
-    /// In what runs nodes of the DHT.
+    /// In the DHT driver.
     Peers(holdfast_peers::Mutant),
-    /// In the store of blobs, or in fetching them.
+    /// In the blob store or in blob fetching.
     Blobs(holdfast_blobs::Mutant),
-    /// In the node: in how it finds its cluster, and announces its blobs.
+    /// In the node's cluster discovery or blob announcements.
     Node(holdfast_node::Mutant),
-    /// One of the scenario's own numbers.
+    /// A bug that the scenario declares itself, by number.
     OfScenario(u8),
 }
 
@@ -33,24 +33,24 @@ pub enum Switch {
 pub struct Planted {
     /// Its name on the command line.
     pub name: &'static str,
-    /// Its number in the zoo.
+    /// Its id in the zoo.
     pub id: &'static str,
-    /// Where it was seen.
+    /// The system or publication where it was observed.
     pub source: &'static str,
-    /// What is wrong.
+    /// A description of the bug.
     pub description: &'static str,
     /// The package in which it is planted.
     pub package: &'static str,
-    /// The scenario that hunts it.
+    /// The scenario that must detect it.
     pub scenario: &'static str,
-    /// The lane in which it is hunted.
+    /// The lane that must detect it.
     pub lane: Lane,
     /// The switch.
     pub switch: Switch,
 }
 
 impl Planted {
-    /// As `seeds mutants` prints it.
+    /// Returns the description that `seeds mutants` prints.
     pub fn info(&self) -> MutantInfo {
         MutantInfo {
             name: self.name.into(),
@@ -63,7 +63,7 @@ impl Planted {
         }
     }
 
-    /// The bug, if it is one of a replica.
+    /// Returns the bug if it is in a replica.
     pub fn replica(&self) -> Option<Mutant> {
         match self.switch {
             Switch::Replica(mutant) => Some(mutant),
@@ -71,7 +71,7 @@ impl Planted {
         }
     }
 
-    /// The bug, if it is one of the key-value store.
+    /// Returns the bug if it is in the key-value store.
     pub fn kv(&self) -> Option<holdfast_kv::Mutant> {
         match self.switch {
             Switch::Kv(mutant) => Some(mutant),
@@ -79,7 +79,7 @@ impl Planted {
         }
     }
 
-    /// The bug, if it is one of the tables.
+    /// Returns the bug if it is in the tables.
     pub fn tables(&self) -> Option<holdfast_tables::Mutant> {
         match self.switch {
             Switch::Tables(mutant) => Some(mutant),
@@ -87,7 +87,7 @@ impl Planted {
         }
     }
 
-    /// The bug, if it is one of a node of the DHT.
+    /// Returns the bug if it is in a DHT node.
     pub fn kademlia(&self) -> Option<holdfast_kademlia::Mutant> {
         match self.switch {
             Switch::Kademlia(mutant) => Some(mutant),
@@ -95,7 +95,7 @@ impl Planted {
         }
     }
 
-    /// The bug, if it is one of what runs nodes of the DHT.
+    /// Returns the bug if it is in the DHT driver.
     pub fn peers(&self) -> Option<holdfast_peers::Mutant> {
         match self.switch {
             Switch::Peers(mutant) => Some(mutant),
@@ -103,7 +103,7 @@ impl Planted {
         }
     }
 
-    /// The bug, if it is one of the store of blobs, or of fetching them.
+    /// Returns the bug if it is in the blob store or in blob fetching.
     pub fn blobs(&self) -> Option<holdfast_blobs::Mutant> {
         match self.switch {
             Switch::Blobs(mutant) => Some(mutant),
@@ -111,7 +111,7 @@ impl Planted {
         }
     }
 
-    /// The bug, if it is one of the node itself.
+    /// Returns the bug if it is in the node itself.
     pub fn node(&self) -> Option<holdfast_node::Mutant> {
         match self.switch {
             Switch::Node(mutant) => Some(mutant),
@@ -119,7 +119,7 @@ impl Planted {
         }
     }
 
-    /// The bug, if it is one of the link checker.
+    /// Returns the bug if it is in the link checker.
     pub fn links(&self) -> Option<holdfast_links::Mutant> {
         match self.switch {
             Switch::Links(mutant) => Some(mutant),
@@ -128,13 +128,13 @@ impl Planted {
     }
 }
 
-/// Every planted bug.
+/// Returns all planted bugs.
 pub fn mutants() -> Vec<&'static Planted> {
     let own = SCENARIOS.iter().flat_map(|scenario| scenario.planted());
     MUTANTS.iter().chain(own).collect()
 }
 
-/// The planted bug of that name or number.
+/// Returns the planted bug with this name or id.
 pub fn find(name: &str) -> Option<&'static Planted> {
     let mut all = mutants().into_iter();
     all.find(|one| one.name == name || one.id == name)

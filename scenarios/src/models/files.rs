@@ -1,7 +1,7 @@
-//! The ONNX files of the scenario, and what they must compute.
+//! The scenario's ONNX files and their expected outputs.
 //!
-//! Each has a mark. It takes features `x` and an index `pick`, and gives a forest's `label`, a product `y`, and `tag`, which tells the
-//! mark and the index. An index beyond the table of tags makes the run fail.
+//! Each file is identified by a mark. It takes features `x` and an index `pick`, and outputs a forest's `label`, a
+//! product `y`, and `tag`, which encodes the mark and the index. An index beyond the tag table makes inference fail.
 
 use holdfast_onnx::Exact;
 use holdfast_tensor::{Data, Runtime, Tensor};
@@ -13,7 +13,7 @@ pub(super) const SPLIT: f32 = 0.5;
 const FLOAT: u64 = 1;
 const INT64: u64 = 7;
 
-/// A message of protobuf.
+/// A protobuf message.
 #[derive(Default)]
 struct Message(Vec<u8>);
 
@@ -82,7 +82,7 @@ fn node(operator: &str, inputs: &[&str], outputs: &[&str]) -> Message {
     new().texts(1, inputs).texts(2, outputs).bytes(4, operator)
 }
 
-/// One tree with one split, written as scikit-learn's converter writes forests of two classes.
+/// Builds a single tree with one split, encoded as scikit-learn's converter encodes two-class forests.
 fn forest() -> Message {
     let attribute = |name: &str, kind| new().bytes(1, name).number(20, kind);
     let ints = |name, values: &[u64]| attribute(name, 7).numbers(8, values);
@@ -162,7 +162,7 @@ pub(super) fn file(mark: u32) -> Vec<u8> {
     new().number(1, 9).all(7, [graph]).all(8, operators).0
 }
 
-/// Says what is wrong with the outputs of the file with this mark.
+/// Checks the outputs of the file with this mark. Returns a description of the first error.
 pub(super) fn fault(mark: u32, inputs: &[Tensor], outputs: &[Tensor]) -> Option<String> {
     let all = Vec::from_iter(inputs.iter().chain(outputs).map(Tensor::data));
     let [

@@ -1,4 +1,4 @@
-//! What people have done and seen, and the checks of it.
+//! The history of client operations, and its checks.
 
 use super::{
     files::{fault, file},
@@ -20,14 +20,14 @@ use std::{
     sync::Mutex,
 };
 
-/// The predictions that are made again at the end.
+/// The number of predictions that are replayed at the end.
 const REPEATED: usize = 10;
 
-/// Who should get which version.
+/// The expected routing of requests to versions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Routes {
     pub live: u64,
-    /// The version and its percent.
+    /// The canary version and its traffic percentage.
     pub canary: Option<(u64, u64)>,
     pub shadow: Option<u64>,
     /// The version of the alias `staging`.
@@ -39,7 +39,7 @@ pub(super) struct Routes {
 pub(super) struct Asked {
     pub id: String,
     pub inputs: Vec<Tensor>,
-    /// Empty if the routes decide.
+    /// The requested version or alias. Empty for default routing.
     pub version: String,
     pub unit: String,
     pub priority: u64,
@@ -60,10 +60,10 @@ pub(super) struct Seen {
 pub(super) struct History {
     /// The mark of each version's file.
     pub marks: BTreeMap<u64, u32>,
-    /// By revision.
+    /// The expected routes, by revision.
     pub routes: BTreeMap<u64, Routes>,
     pub seen: Vec<Seen>,
-    /// Rejections that say that a node lacks a file.
+    /// Error messages reporting that a node is missing a file.
     pub without_file: Vec<String>,
     pub has_ended: bool,
 }
@@ -92,7 +92,8 @@ impl Seen {
 }
 
 impl History {
-    /// Checks that a reply names the version that its revision routes the request to, and that this version has computed it.
+    /// Checks that a reply reports the version that the request is routed to at its revision, and that this version
+    /// computed it.
     fn check(&self, person: &Person, seen: &Seen) -> Option<()> {
         let Seen {
             asked,
@@ -137,7 +138,7 @@ impl History {
         self.seen
             .iter()
             .try_for_each(|seen| self.check(person, seen))?;
-        // A node may miss the file of a version that is being deleted.
+        // Only a version that is being deleted may have a missing file.
         for version in &self.routes.last_key_value()?.1.versions {
             let hash = data_encoding::HEXLOWER.encode(&Sha256::digest(file(self.marks[version])));
             let rejection = self.without_file.iter().find(|told| told.contains(&hash));
@@ -148,7 +149,7 @@ impl History {
         Some(())
     }
 
-    /// Checks that the log has no request twice, and has the outputs that clients got.
+    /// Checks that no request is logged twice, and that the logged outputs match those that clients received.
     fn check_log(&self, person: &Person, log: &Logged) -> Option<()> {
         let (mut requests, seen) = (
             BTreeSet::new(),
@@ -192,7 +193,7 @@ impl History {
     }
 }
 
-/// Waits until a node serves the last revision without being asked for it.
+/// Waits until a node serves the latest revision to requests without a minimum revision.
 async fn settle(person: &mut Person, history: &Mutex<History>, node: usize) -> Option<()> {
     let last = *lock(history).routes.last_key_value()?.0;
     loop {
@@ -216,7 +217,7 @@ async fn settle(person: &mut Person, history: &Mutex<History>, node: usize) -> O
     }
 }
 
-/// Checks all replies, the log, and that each node comes to the last revision.
+/// Checks all replies and the log, and that each node reaches the latest revision.
 pub(super) async fn audit(person: &mut Person, history: &Mutex<History>) -> Option<()> {
     lock(history).check_all(person)?;
     let log = person

@@ -1,5 +1,5 @@
-//! `models`: versions switch under load while nodes fail. Every reply names the one version that has computed it, repeating it gives
-//! the same bytes, and each request is answered once.
+//! `models`: versions are switched under load while nodes fail. Every reply reports the single version that computed
+//! it, a replay returns the same bytes, and each request gets one response.
 
 mod files;
 mod history;
@@ -36,7 +36,7 @@ const NAME: &str = "models";
 const SECOND: u64 = 1_000_000_000;
 const PROGRAMS: u64 = 3;
 
-/// The last four are the world's own.
+/// Coverage marks. The last four are the simulator's generic marks.
 const MARKS: &[&str] = &[
     "canary-answered",
     "shadow-ran",
@@ -70,7 +70,7 @@ const OF_EVALUATOR: [Evaluator; 3] = [
     Evaluator::SumDependsOnBatch,
 ];
 
-/// The switch of a bug in the evaluator. They follow those of the service.
+/// Returns the switch number of an evaluator bug. These are numbered after the service's bugs.
 const fn in_evaluator(bug: Evaluator) -> u8 {
     MUTANTS.len() as u8 + bug as u8
 }
@@ -162,12 +162,12 @@ async fn simulate(world: World, planted: api::Planted) -> u64 {
     work(world).await
 }
 
-/// Changes the configuration of a node for these clients.
+/// Adjusts a node's configuration for this workload.
 pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
     // Files are stored in about ten parts, between which a node can fail. Nodes load them at different speeds.
     (config.models.enabled, config.models.part_bytes) = (true, 100);
     config.models.load_time = Duration::from_millis([40, 0, 700][node as usize % 3]);
-    // Proposals that time out, and are carried out all the same, are sent again.
+    // Makes some proposals time out and be retried even though they were applied.
     if node.is_multiple_of(2) {
         config.limits.request_timeout = Duration::from_millis(300);
     }

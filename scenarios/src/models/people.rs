@@ -1,4 +1,4 @@
-//! An operator who switches versions, and programs that ask for predictions.
+//! The workload: an operator that switches versions, and clients that request predictions.
 
 use super::{
     files::{FEATURES, PICKS, SPLIT, file},
@@ -22,19 +22,19 @@ use serde_json::{Value, json};
 use std::{sync::Mutex, time::Duration};
 
 pub(super) const MODEL: &str = "m";
-/// The time that a request may wait at a node.
+/// The maximum time that a request may wait at a node.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) fn lock(history: &Mutex<History>) -> std::sync::MutexGuard<'_, History> {
     history.lock().expect("no panic under this lock")
 }
 
-/// Makes one change after the other, each until its outcome is known, and keeps the routes that they should give.
+/// Makes changes sequentially, retrying each until its outcome is known, and tracks the expected routes.
 pub(super) struct Operator<'a> {
     pub person: Person,
     pub history: &'a Mutex<History>,
     pub routes: Routes,
-    /// The versions that were live before.
+    /// The previously live versions.
     pub earlier: Vec<u64>,
 }
 
@@ -110,7 +110,7 @@ impl Operator<'_> {
             alias,
             versions,
         } = self.routes.clone();
-        // The newest versions are the likeliest.
+        // Prefer the newest versions.
         let back = self.person.draws.range(0, versions.len().min(3) as u64) as usize;
         let version = versions[versions.len() - 1 - back];
         let is_free = ![
@@ -173,7 +173,7 @@ impl Operator<'_> {
             .change(Method::PATCH, "", tuning.to_string().into())
             .await?;
         self.note(&changed);
-        // Where faults have kept the first version back, there are still some switches.
+        // Make a minimum number of switches even if faults delayed the first version.
         while self.person.world.now() < self.person.world.horizon()
             || lock(self.history).routes.len() < 8
         {
@@ -190,7 +190,7 @@ impl Operator<'_> {
     }
 }
 
-/// Draws a request. Some of its first features sit exactly on the split.
+/// Generates a random request. In some rows, the first feature is exactly the split threshold.
 pub(super) fn draw(person: &mut Person, history: &Mutex<History>, id: String) -> Asked {
     let (draws, history) = (&mut person.draws, lock(history));
     let rows = draws.range(1, 4) as usize;
@@ -274,7 +274,7 @@ impl Asked {
     }
 }
 
-/// Sends a request once. Returns what a reply says.
+/// Sends a request without retrying. Returns the reply, if any.
 async fn ask(person: &Person, history: &Mutex<History>, node: usize, asked: Asked) -> Option<Seen> {
     let (began, call) = (person.world.now(), asked.call());
     let error = match person.clients[node].send(&call).await {
@@ -308,7 +308,7 @@ async fn ask(person: &Person, history: &Mutex<History>, node: usize, asked: Aske
     None
 }
 
-/// Sends a few requests at once to one node, again and again, until the operator has ended.
+/// Sends bursts of concurrent requests, each to one node, until the operator finishes.
 pub(super) async fn use_model(
     person: &mut Person,
     history: &Mutex<History>,

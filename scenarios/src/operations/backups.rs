@@ -1,4 +1,4 @@
-//! Writes to keys and tables, backups meanwhile, and what they restore to.
+//! Writes to keys and tables, takes concurrent backups, and checks the restored state.
 
 use crate::cluster::{CLIENT_PORT, PEER_PORT, endpoints};
 use holdfast_clocks::api::{Get, GetRequest, Put, PutRequest};
@@ -17,16 +17,16 @@ use holdfast_sim::{
 };
 use std::{net::SocketAddr, path::Path, time::Duration};
 
-/// The longest time of one attempt.
+/// The timeout of one attempt.
 const ATTEMPT: Duration = Duration::from_secs(2);
-/// The most backups that are restored.
+/// The maximum number of backups to restore.
 const RESTORED: usize = 5;
-/// The entities of [`Domain::Workload`] that draw what writers, the operator and the judge do.
+/// The [`Domain::Workload`] RNG streams of the writers, the operator and the checker.
 const WRITER: u64 = 1 << 36;
 const OPERATOR: u64 = 1 << 37;
 const JUDGE: u64 = 1 << 38;
 
-/// A name that was written once, as a key or into the tables.
+/// A single write of a unique name, as a key or as a table row.
 pub(super) struct Write {
     name: String,
     is_row: bool,
@@ -34,11 +34,11 @@ pub(super) struct Write {
     acknowledged: Option<Duration>,
 }
 
-/// A backup that was handed out.
+/// A completed backup.
 pub(super) struct Taken {
     bytes: Vec<u8>,
     called: Duration,
-    /// Whether it was taken without asking the others.
+    /// Whether it was taken from local state, without contacting other members.
     is_stale: bool,
     /// Whether the attempt before it failed. Such backups are restored first.
     is_troubled: bool,
@@ -50,7 +50,7 @@ fn client(world: &World, host: &Host) -> Client {
     Client::new(host, config)
 }
 
-/// Writes until the last fault is over. Each new name is followed by another version of one key.
+/// Writes until the last fault ends. After each new name, also overwrites one fixed key.
 pub(super) async fn write(world: World, host: Host, writer: u32) -> Vec<Write> {
     let mut draws = Draws::new(
         world.plan().seed,
@@ -90,7 +90,7 @@ fn row(name: &str) -> PutRequest {
     }
 }
 
-/// Takes backups at one node after another until the last fault is over.
+/// Takes backups from each node in turn until the last fault ends.
 pub(super) async fn take(world: World, host: Host) -> Vec<Taken> {
     let mut draws = Draws::new(world.plan().seed, Domain::Workload, OPERATOR);
     let (mut taken, mut has_failed) = (Vec::new(), false);
@@ -103,7 +103,7 @@ pub(super) async fn take(world: World, host: Host) -> Vec<Taken> {
         }
         config.endpoints = vec![endpoint];
         let (client, called) = (Client::new(&host, config.clone()), world.now());
-        // An operator who is refused takes what the node has.
+        // If a linearizable backup fails, fall back to a stale one.
         for consistency in [Consistency::Linearizable, Consistency::Stale] {
             let (mut bytes, is_stale) = (Vec::new(), consistency == Consistency::Stale);
             let query = BackupQuery {
@@ -130,7 +130,7 @@ pub(super) async fn take(world: World, host: Host) -> Vec<Taken> {
     taken
 }
 
-/// Restores some of the backups on the judge's machine, and compares each with what was written.
+/// Restores some of the backups on the checker's machine, and compares each with the writes.
 pub(super) async fn judge(
     world: &World,
     host: &Host,
@@ -192,7 +192,7 @@ pub(super) async fn judge(
     }
 }
 
-/// Restores a backup. The power fails after `cut` operations of the disk, and again when the restore has ended.
+/// Restores a backup. Cuts the power after `cut` disk operations, and again when the restore finishes.
 async fn restore_through_cuts(
     world: &World,
     host: &Host,
@@ -224,8 +224,8 @@ async fn restore_through_cuts(
     world.disk(machine, attempt)
 }
 
-/// Starts a node with a restored folder. It must take writes. Unless the backup is stale, it must have every write that was acknowledged before the backup began, or before
-/// another one began that it has.
+/// Starts a node from a restored directory and checks that it accepts writes. Unless the backup is stale, it must
+/// contain every write acknowledged before the start of the backup or of any write that it contains.
 async fn check(
     host: &Host,
     config: NodeConfig,

@@ -1,7 +1,9 @@
-//! `operations`: a cluster with a cluster key and a short history. People write, an operator takes backups, and the key is changed.
+//! `operations`: a cluster with a cluster key and a short history. Clients write, an operator takes backups, and the
+//! key is rotated.
 //!
-//! Each backup must [restore](backups) to the cluster as it was at one moment. In the end the history is within its bound, and
-//! only the new key opens the port for peers. Last, the leader's disk hangs, and another member must lead.
+//! Each backup must [restore](backups) to a point-in-time state of the cluster. At the end, the history must be within
+//! its limit, and the peer port must accept only the new key. Finally, the leader's disk hangs, and another member must
+//! become leader.
 
 mod backups;
 
@@ -41,14 +43,15 @@ const WRITERS: u32 = 3;
 const HISTORY_VERSIONS: u64 = 20;
 const OLD_KEY: &str = "the-key-with-which-the-cluster-begins";
 const NEW_KEY: &str = "the-key-that-takes-the-place-of-the-old";
-/// The time between two steps of the key's change. The last one comes after the last fault, so no restart takes it up.
+/// The interval between key rotation steps. The last step follows the last fault, so the key must be reloaded without a
+/// restart.
 const KEY_STEP: Duration = Duration::from_secs(11);
-/// The longest time of one request after the last fault.
+/// The request timeout after the last fault.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The time within which a leader whose disk hangs must have given way.
+/// The time within which a leader with a hung disk must be replaced.
 const GIVE_WAY: Duration = Duration::from_secs(20);
 
-/// The last three are the world's own.
+/// Coverage marks. The last four are the simulator's generic marks.
 const MARKS: &[&str] = &[
     "backup-failed",
     "backup-restored",
@@ -118,7 +121,7 @@ impl Scenario for Operations {
             FaultPlan::draw(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND))
         });
         let mutant = own_bug(run, &MUTANTS, |bug| bug as u8);
-        // Beside them, the operator and the judge.
+        // Two more clients: the operator and the checker.
         let settings = Settings::new(plan, WRITERS + 2);
         in_full_lane(NAME, run, settings, MARKS, move |world| {
             simulate(world, mutant)
@@ -166,7 +169,8 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     judge.await.unwrap_or(0)
 }
 
-/// The file of the cluster key at a time: the new key is first accepted, then used, and then the old one goes.
+/// Returns the cluster key file's contents at `now`. The new key is first accepted, then used, and finally the old key
+/// is removed.
 fn key_file(now: Duration) -> String {
     match now.as_nanos() / KEY_STEP.as_nanos() {
         0 => OLD_KEY.to_owned(),
@@ -176,7 +180,7 @@ fn key_file(now: Duration) -> String {
     }
 }
 
-/// Writes the file of the cluster key. Returns its text, unless the disk has failed.
+/// Writes the cluster key file. Returns its contents, or `None` on a disk error.
 async fn deploy(world: &World, host: &Host) -> Option<String> {
     let text = key_file(world.now());
     let written = host.blocking(move |disk| {
@@ -196,7 +200,7 @@ async fn keep_deployed(world: &World, host: &Host, mut deployed: Option<String>)
     }
 }
 
-/// A node's process, as `engine serve` runs it.
+/// Runs a node's process, as `engine serve` does.
 async fn live(world: World, host: Host, node: u32, config: NodeConfig, mutant: Option<Mutant>) {
     let life = Life::begin(&world, node);
     let Some(deployed) = deploy(&world, &host).await else {
@@ -272,7 +276,7 @@ async fn check_port(world: &World, host: &Host, node: u32) {
     }
 }
 
-/// Stalls the leader's disk while a client writes. Another member must take over, and the cluster must take writes then.
+/// Stalls the leader's disk while a client writes. Another member must take over and accept writes.
 async fn check_hung_leader(world: &World, host: &Host) {
     let mut others = endpoints(world.plan().nodes);
     let Some(hung) = world.leader().filter(|_| others.len() > 2) else {

@@ -1,4 +1,4 @@
-//! A bank with an account in euros and one in dollars. It knows what users have ordered, and so judges each file as it comes.
+//! A simulated bank with a euro account and a dollar account. It checks each incoming file against the users' orders.
 
 use super::{BANK, messages};
 use bytes::Bytes;
@@ -17,14 +17,14 @@ use std::{
 
 pub(super) const IBAN: &str = "DE89370400440532013000";
 pub(super) const NUMBER: &str = "4400112233";
-/// The recipients' accounts that are closed.
+/// The closed recipient accounts.
 pub(super) const CLOSED: [&str; 2] = ["NL91ABNA0417164300", "1000"];
-/// The text of a statement's line for a part of a transfer that comes back.
+/// The text of a statement line for a partially returned transfer.
 pub(super) const PARTIAL_RETURN: &str = "PARTIAL RETURN";
 const DAY: i64 = 86_400;
-/// The turns in which half a day passes.
+/// The number of ticks per half day.
 const HALF_DAY: u64 = 5;
-/// The days on which runs begin, each shortly before a holiday or a change of clocks.
+/// The start dates of runs, each shortly before a holiday or a daylight saving time change.
 const BEGINNINGS: [&str; 5] = [
     "2026-01-14",
     "2026-03-04",
@@ -32,23 +32,23 @@ const BEGINNINGS: [&str; 5] = [
     "2026-11-23",
     "2026-12-21",
 ];
-/// The weekdays on which TARGET is closed, and the Federal Reserve.
+/// The weekday holidays of TARGET and of the Federal Reserve.
 const HOLIDAYS: [&str; 2] = [
     "2026-04-03 2026-04-06 2026-05-01 2026-12-25 2027-01-01 2027-03-26 2027-03-29",
     "2026-01-19 2026-02-16 2026-05-25 2026-06-19 2026-11-26 2026-12-25 2027-01-01 2027-01-18 2027-02-15",
 ];
 
-/// The things that users have done with a payout, noted before they are asked for.
+/// The users' actions on a payout, recorded before each request is sent.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ordered {
     pub amount: i64,
     pub user: u32,
     pub is_acknowledged: bool,
-    /// Its source is not there, so it can never be reserved.
+    /// Whether its source account does not exist, so that funds can never be reserved.
     pub is_unfunded: bool,
-    /// It needs the approval of another user, and none has tried to give it.
+    /// Whether it requires a second user's approval and none has attempted it.
     pub lacks_approval: bool,
-    /// Somebody has tried to cancel or recall it.
+    /// Whether a user has attempted to cancel or recall it.
     pub is_unwanted: bool,
     pub has_rail: bool,
     pub on: Option<Date>,
@@ -56,17 +56,17 @@ pub(super) struct Ordered {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
-    /// It is to be executed on this day.
+    /// Scheduled for execution on this day.
     Waiting(Date),
-    /// The bank has lost it, and never says so.
+    /// Silently lost by the bank.
     Lost,
     Rejected(&'static str),
-    /// It is paid, and may be due to come back on a day with a code.
+    /// Paid, optionally with the date and reason code of a scheduled return.
     Paid(Option<(Date, &'static str)>),
     Returned,
 }
 
-/// An attempt as the bank has it.
+/// The bank's record of a payout attempt.
 #[derive(Clone, Debug)]
 pub(super) struct Transfer {
     pub payout: String,
@@ -76,10 +76,10 @@ pub(super) struct Transfer {
     pub amount: i64,
     pub to: String,
     pub is_instant: bool,
-    /// The file's header, the batch's header and the entry, if it came by ACH.
+    /// The file header, batch header and entry, for ACH transfers.
     pub ach: Option<[String; 3]>,
     pub state: State,
-    /// The amount that has come back of one that stays paid.
+    /// The partially returned amount of a transfer that stays paid.
     pub returned_part: i64,
 }
 
@@ -97,24 +97,24 @@ pub(super) struct Bank {
     pub world: World,
     draws: Draws,
     turns: u64,
-    /// The seconds by which all wall clocks are ahead of the world's.
+    /// The offset of all wall clocks from simulated time, in seconds.
     ahead: i64,
-    /// The files on its server, by their paths.
+    /// The files on the bank's server, by path.
     pub files: BTreeMap<String, Bytes>,
     received: BTreeSet<String>,
-    /// The answers that are on their way, by the time of their arrival and their number.
+    /// In-flight responses, by arrival time and sequence number.
     post: BTreeMap<(Duration, usize), String>,
     posted: usize,
     last_delivered: usize,
     pub accounts: [Account; 2],
     pub transfers: Vec<Transfer>,
     pub ordered: BTreeMap<String, Ordered>,
-    /// The events that the webhook has taken.
+    /// The events that the webhook has received.
     pub hooks: Vec<Value>,
 }
 
 fn is_open(account: usize, day: Date) -> bool {
-    // 1970 began on a Thursday.
+    // 1970-01-01 was a Thursday.
     ![2, 3].contains(&(day.number() % 7)) && !HOLIDAYS[account].contains(&day.to_string())
 }
 
@@ -179,12 +179,12 @@ impl Bank {
         Date::at(nanos, "UTC").expect("a zone")
     }
 
-    /// Decides whether a request fails. None does after the last fault.
+    /// Decides randomly whether a request fails. No request fails after the last fault.
     pub fn fails(&mut self, chance: f64) -> bool {
         self.world.now() < self.world.horizon() && self.draws.chance(chance)
     }
 
-    /// Returns true if it has nothing left to do or to say, and all its answers were taken.
+    /// Returns whether the bank has no pending work or responses, and all its responses have been read.
     pub fn is_done(&self) -> bool {
         let is_open = |it: &Transfer| matches!(it.state, State::Waiting(_) | State::Paid(Some(_)));
         let is_unread = |path: &String| path.starts_with("/in/") && !path.starts_with("/in/read/");
@@ -200,7 +200,7 @@ impl Bank {
         }
     }
 
-    /// Sends an answer after a while, and sometimes twice.
+    /// Sends a response after a random delay, sometimes twice.
     fn say(&mut self, text: String) {
         for _ in 0..1 + u64::from(self.draws.chance(0.2)) {
             let delay = Duration::from_millis(self.draws.magnitude(10, 6_000));
@@ -239,7 +239,7 @@ impl Bank {
         }
     }
 
-    /// Takes a file that is renamed on its server.
+    /// Handles a file that was renamed on the bank's server.
     pub fn arrive(&mut self, path: &str, bytes: Bytes) {
         let Some(name) = path.strip_prefix("/out/") else {
             self.holds(!path.starts_with("/in/refused/"), "answers-read", || {
@@ -267,8 +267,8 @@ impl Bank {
         }
     }
 
-    /// Sometimes rejects a second copy of a paid transfer, once the cluster has read a report that it is paid. A rejection that came
-    /// first could not be told from a true one.
+    /// Sometimes rejects a duplicate of a paid transfer, once the cluster has read a report of the payment. An earlier
+    /// rejection would be indistinguishable from a real one.
     fn contradict(&mut self, report: &str) {
         let is_reported = |it: &&Transfer| {
             let id = format!(">{}<", it.echoed_reference());
@@ -287,7 +287,7 @@ impl Bank {
 
     fn take_payments(&mut self, file: &str, payments: Vec<iso::Payment>) {
         self.say(messages::file_status(file, "ACCP", None));
-        // Its gateway has passed the file on twice.
+        // The bank's gateway forwarded the file twice.
         if self.draws.chance(0.08) {
             self.say(messages::file_status(file, "RJCT", Some("DU01")));
         }
@@ -340,7 +340,7 @@ impl Bank {
         }
     }
 
-    /// Judges a transfer by what was ordered, and draws its fate.
+    /// Checks a transfer against its order, and randomly loses or delays it.
     fn take(&mut self, mut it: Transfer) {
         let (State::Waiting(day), name) = (it.state, it.payout.clone()) else {
             unreachable!("a new transfer is always waiting")
@@ -412,7 +412,7 @@ impl Bank {
         }
     }
 
-    /// Books an amount to an account, and sometimes tells that at once.
+    /// Books an amount to an account, and sometimes sends an immediate notification.
     fn book(&mut self, account: usize, amount: i64, details: &str, text: &str) {
         self.posted += 1;
         let entry = messages::entry(
@@ -429,7 +429,7 @@ impl Bank {
         }
     }
 
-    /// Pays, rejects and returns what is due, unless the bank is closed.
+    /// Pays, rejects or returns the transfers that are due, unless the bank is closed.
     fn execute(&mut self, today: Date) {
         let mut paid = BTreeMap::<String, Vec<Transfer>>::new();
         for at in 0..self.transfers.len() {
@@ -484,7 +484,7 @@ impl Bank {
         state
     }
 
-    /// Debits the transfers of a file that are paid today, in one of the ways that banks have.
+    /// Debits a file's transfers that are paid today, in one of several booking styles.
     fn debit(&mut self, file: &str, paid: &[Transfer]) {
         let (total, way): (i64, _) = (
             paid.iter().map(|it| it.amount).sum(),

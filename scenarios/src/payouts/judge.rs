@@ -1,4 +1,5 @@
-//! An operator who acts only on alarms, and then compares payouts, the ledger, the bank and the webhook.
+//! The checker: acts as an operator that responds only to alarms, then compares the payouts, the ledger, the bank and
+//! the webhook.
 
 use super::{
     Shared, USERS,
@@ -20,10 +21,10 @@ use holdfast_sim::full::World;
 use serde_json::json;
 use std::{collections::BTreeMap, time::Duration};
 
-/// A broken property, and how it broke.
+/// A violated property and a description of the violation.
 type Broken = (&'static str, String);
 
-/// The time that the cluster and the bank have after the last fault.
+/// The time allowed for the cluster and the bank to finish after the last fault.
 const TIMEOUT: Duration = Duration::from_secs(240);
 const PAUSE: Duration = Duration::from_secs(2);
 
@@ -61,7 +62,7 @@ pub(super) async fn judge(world: &World, host: &Host, bank: &Shared) -> Result<(
         0,
         String::new(),
     );
-    // Twice, since a look is several requests.
+    // Require two idle polls in a row, because a poll is several requests and not atomic.
     while calm < 2 {
         holds(world.now() < world.horizon() + TIMEOUT, "liveness", || {
             format!("long after the last fault: {waiting}")
@@ -107,7 +108,7 @@ pub(super) async fn judge(world: &World, host: &Host, bank: &Shared) -> Result<(
     Ok(())
 }
 
-/// Does what the alarms ask for. Returns what is still under way, if anything is.
+/// Performs the actions that the alarms request. Returns a description of any pending work.
 async fn operate(world: &World, client: &Client, bank: &Shared) -> Result<String, ClientError> {
     let is_bank_done = bank.lock().is_done();
     let warnings = ask::<Check>(client, json!({})).await?.troubles.join("\n");
@@ -162,7 +163,8 @@ async fn operate(world: &World, client: &Client, bank: &Shared) -> Result<String
         .map_or(warnings, |line| format!("{line:?} is unmatched")))
 }
 
-/// Assigns the lines that nothing can match for sure: interest, partial returns, and ACH files that were late or have equal sums.
+/// Assigns the lines that cannot be matched unambiguously: interest, partial returns, and ACH files that were late or
+/// have equal sums.
 async fn assign(
     world: &World,
     client: &Client,
@@ -192,7 +194,7 @@ async fn assign(
     Ok(())
 }
 
-/// Checks that each attempt has the end that the bank knows, and that each payout is paid unless there is a reason.
+/// Checks that each attempt's outcome matches the bank's, and that no payout is unpaid without a reason.
 fn compare(world: &World, bank: &Bank, payouts: &[Payout]) -> Result<(), Broken> {
     for (id, _) in bank
         .ordered
@@ -318,7 +320,7 @@ async fn books(client: &Client, bank: &Shared, payouts: &[Payout]) -> Result<(),
     Ok(())
 }
 
-/// Checks that the webhook has heard of each payout in order. Returns true once it has had all events.
+/// Checks that the webhook received each payout's events in order. Returns whether it has received all events.
 fn is_told(bank: &Bank, events: &[Event]) -> Result<bool, Broken> {
     let (mut seen, mut last) = (BTreeMap::new(), BTreeMap::new());
     for hook in &bank.hooks {

@@ -1,4 +1,4 @@
-//! The files that the bank writes. They are put together by hand, so that they do not share a mistake with the engine.
+//! The files that the bank writes. They are built by hand so that they cannot share a bug with the engine.
 
 use super::bank::{Account, Transfer};
 use holdfast_money::{Currency, Date};
@@ -34,7 +34,7 @@ fn reason(tag: &str, code: Option<&str>) -> String {
         .unwrap_or_default()
 }
 
-/// A pain.002 on a whole file.
+/// Builds a pain.002 status report for a whole file.
 pub(super) fn file_status(file: &str, status: &str, code: Option<&str>) -> String {
     let group = format!(
         "<OrgnlGrpInfAndSts><OrgnlMsgId>{file}</OrgnlMsgId><GrpSts>{status}</GrpSts>{}</OrgnlGrpInfAndSts>",
@@ -43,7 +43,7 @@ pub(super) fn file_status(file: &str, status: &str, code: Option<&str>) -> Strin
     document("pain.002.001.10", "CstmrPmtStsRpt", &group)
 }
 
-/// A pacs.002 on one transfer.
+/// Builds a pacs.002 status report for one transfer.
 pub(super) fn status(it: &Transfer, status: &str, code: Option<&str>) -> String {
     let own = format!(
         "<TxInfAndSts><OrgnlEndToEndId>{}</OrgnlEndToEndId><TxSts>{status}</TxSts>{}</TxInfAndSts>",
@@ -53,7 +53,7 @@ pub(super) fn status(it: &Transfer, status: &str, code: Option<&str>) -> String 
     document("pacs.002.001.10", "FIToFIPmtStsRpt", &own)
 }
 
-/// A pacs.004, or an ACH return.
+/// Builds a pacs.004 or an ACH return.
 pub(super) fn returned(it: &Transfer, code: &str) -> String {
     if it.ach.is_some() {
         return ach(it, it.amount, &format!("99{code}"), "");
@@ -72,7 +72,7 @@ pub(super) fn returned(it: &Transfer, code: &str) -> String {
     )
 }
 
-/// A camt.029.
+/// Builds a camt.029 that rejects a recall.
 pub(super) fn recall_refused(end_to_end: &str) -> String {
     let own = format!(
         "<CxlDtls><TxInfAndSts><OrgnlEndToEndId>{end_to_end}</OrgnlEndToEndId><TxCxlSts>RJCR</TxCxlSts></TxInfAndSts></CxlDtls>"
@@ -82,12 +82,12 @@ pub(super) fn recall_refused(end_to_end: &str) -> String {
     )
 }
 
-/// A notification of change with another account number.
+/// Builds a notification of change with a corrected account number.
 pub(super) fn correction(it: &Transfer, account: &str) -> String {
     ach(it, 0, "98C01", account)
 }
 
-/// An ACH file with one answer. Every other one lacks the entry's id.
+/// Builds an ACH file with one response. Every second one omits the entry's id.
 fn ach(it: &Transfer, amount: i64, kind: &str, data: &str) -> String {
     let [header, batch, entry] = it.ach.as_ref().expect("it is an ACH entry");
     let (bank, trace) = (&entry[3..11], &entry[79..]);
@@ -122,7 +122,7 @@ fn ach(it: &Transfer, amount: i64, kind: &str, data: &str) -> String {
     lines.join("\n")
 }
 
-/// The transaction of an entry that names a transfer.
+/// Builds the transaction details of an entry that references a transfer.
 pub(super) fn detail(it: &Transfer, minor: i64, code: Option<&str>) -> String {
     format!(
         "<TxDtls><Refs><EndToEndId>{}</EndToEndId></Refs>{}{}</TxDtls>",
@@ -132,12 +132,12 @@ pub(super) fn detail(it: &Transfer, minor: i64, code: Option<&str>) -> String {
     )
 }
 
-/// The part of an entry that names only a file.
+/// Builds the details of an entry that references only a file.
 pub(super) fn batch(file: &str) -> String {
     format!("<Btch><PmtInfId>{file}</PmtInfId></Btch>")
 }
 
-/// An entry of a statement or a notification.
+/// Builds an entry for a statement or a notification.
 pub(super) fn entry(
     number: usize,
     day: Date,
@@ -152,7 +152,7 @@ pub(super) fn entry(
     format!("<Ntry>{head}<NtryDtls>{details}</NtryDtls><AddtlNtryInf>{text}</AddtlNtryInf></Ntry>")
 }
 
-/// A camt.054.
+/// Builds a camt.054 notification.
 pub(super) fn notification(account: &Account, entry: &str) -> String {
     document(
         "camt.054.001.08",
@@ -164,7 +164,7 @@ pub(super) fn notification(account: &Account, entry: &str) -> String {
     )
 }
 
-/// A camt.053 with the entries since the last one.
+/// Builds a camt.053 statement with the entries since the previous one.
 pub(super) fn statement(account: &Account, day: Date) -> String {
     let balance = |kind: &str, minor| {
         format!(

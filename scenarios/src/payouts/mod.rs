@@ -1,8 +1,9 @@
 //! `payouts`: users order, approve, cancel, retry and recall payouts while nodes fail, and a bank pays them.
 //!
-//! Half a day passes every second or so, in weeks that have holidays. The bank is slow, repeats itself, answers out of order, returns
-//! money on the third day, and now and then loses a payment without a word. It also contradicts itself: it rejects what it has
-//! paid, returns only a part, and changes the letter case of ids. Its WebDAV server fails before and after it acts.
+//! Half a day passes about every second, in weeks that include holidays. The bank is slow, sends duplicate and
+//! out-of-order responses, returns money on the third day, and occasionally loses a payment silently. It is also
+//! inconsistent: it rejects transfers that it has paid, makes partial returns, and changes the letter case of ids. Its
+//! WebDAV server fails both before and after executing a request.
 
 mod bank;
 mod judge;
@@ -42,11 +43,11 @@ pub struct Payouts;
 const NAME: &str = "payouts";
 const SECOND: u64 = 1_000_000_000;
 const USERS: u32 = 3;
-/// The entities of the workload's domain that draw what the bank and the users do.
+/// The workload RNG streams of the bank and the users.
 const BANK: u64 = 1 << 50;
 const USER: u64 = 1 << 51;
 
-/// The last four are the world's own.
+/// Coverage marks. The last four are the simulator's generic marks.
 const MARKS: &[&str] = &[
     "answer-overtaken",
     "batch-booked",
@@ -66,7 +67,7 @@ const MARKS: &[&str] = &[
     "wall-clock-went-back",
 ];
 
-/// The number of [`CheckMutant::Disabled`], behind those of [`Mutant`].
+/// The switch number of [`CheckMutant::Disabled`], following those of [`Mutant`].
 const UNCHECKED: u8 = Mutant::ALL.len() as u8;
 
 const BUGS: &[Planted] = zoo! {
@@ -130,7 +131,7 @@ impl Scenario for Payouts {
     fn run(&self, run: &Run) -> Outcome {
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
         let check_mutant = own_bug(run, &[CheckMutant::Disabled], |_| UNCHECKED);
-        // Beside the users, the bank and the judge.
+        // Two more clients: the bank and the checker.
         let settings = Settings::new(full_plan(run, plan), USERS + 2);
         in_full_lane(NAME, run, settings, MARKS, move |world| {
             simulate(world, mutant, check_mutant)
@@ -144,7 +145,7 @@ fn plan(seed: u64) -> FaultPlan {
     plan
 }
 
-/// The bank, which the server, the users and the judge all reach.
+/// The bank, shared by the server, the users and the checker.
 #[derive(Clone)]
 struct Shared(Arc<Mutex<Bank>>);
 
@@ -154,7 +155,7 @@ impl Shared {
     }
 }
 
-/// Returns the API key of a user. The one behind the last user's is the judge's.
+/// Returns the API key of a user. The number after the last user belongs to the checker.
 fn key(number: u32) -> ApiKey {
     ApiKey::generate(&mut ChaCha8Rng::seed_from_u64(number.into()))
 }

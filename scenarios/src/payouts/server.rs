@@ -1,4 +1,4 @@
-//! The bank's machine: a WebDAV server, a receiver of webhooks, and the calendar.
+//! The bank's machine: runs a WebDAV server and a webhook receiver, and advances the calendar.
 
 use super::Shared;
 use bytes::Bytes;
@@ -15,12 +15,12 @@ use std::{
 };
 
 pub(super) const URL: &str = "http://bank:80";
-/// The time between two turns of the bank.
+/// The bank's tick interval.
 const TURN: Duration = Duration::from_millis(250);
 
 struct Web(Shared);
 
-/// Serves until the world ends.
+/// Serves until the simulation ends.
 pub(super) fn serve(world: &World, bank: &Shared) {
     let bank = bank.clone();
     drop(world.client("bank", move |host| async move {

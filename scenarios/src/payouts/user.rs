@@ -1,4 +1,4 @@
-//! The people who order payouts. Each has an API key of their own.
+//! The users that order payouts, each with a separate API key.
 
 use super::{
     Shared, USER,
@@ -25,7 +25,7 @@ use std::time::Duration;
 /// The fee of the instant rail, and the amount above which a payout needs an approval.
 pub(super) const FEE: i64 = 50;
 const LARGE: i64 = 500_000;
-/// Few amounts, so that payouts often have the same.
+/// Only a few amounts, so that payouts often have equal amounts.
 const AMOUNTS: [i64; 5] = [1_999, 12_000, 12_000, 250_000, 730_001];
 const IBANS: [&str; 3] = [
     "DE02120300000000202051",
@@ -48,7 +48,7 @@ pub(super) fn client(world: &World, host: &Host, number: u32, timeout: Duration)
     Client::new(host, config)
 }
 
-/// Asks with a request that is written in JSON.
+/// Sends a request given as JSON.
 pub(super) async fn ask<T: Typed>(
     client: &Client,
     request: Value,
@@ -94,7 +94,7 @@ pub(super) async fn set_up(client: &Client) -> Result<(), ClientError> {
         .map(drop)
 }
 
-/// Works until the last fault is over. Returns the number of its requests.
+/// Runs a user until the last fault ends. Returns its request count.
 pub(super) async fn work(world: World, host: Host, bank: Shared, number: u32) -> u64 {
     let draws = Draws::new(
         world.plan().seed,
@@ -137,7 +137,7 @@ pub(super) async fn work(world: World, host: Host, bank: Shared, number: u32) ->
 }
 
 impl User {
-    /// Asks, and sometimes asks again with another idempotency key, as a job does that has lost its notes.
+    /// Sends a request, and sometimes repeats it with a new idempotency key, like a job that has lost its state.
     async fn ask<T: Typed>(&mut self, request: Value) -> Result<T::Reply, ClientError> {
         self.requests += 1;
         let first = ask::<T>(&self.client, request.clone()).await;
@@ -151,7 +151,7 @@ impl User {
         change(self.bank.lock().ordered.entry(id.to_owned()).or_default());
     }
 
-    /// Picks one of the latest payouts with a status.
+    /// Picks one of the latest payouts with the given status.
     async fn pick(&mut self, status: Status) -> Result<Option<String>, ClientError> {
         let page = ask::<List>(
             &self.client,
@@ -199,7 +199,7 @@ impl User {
                     .await
             }
             _ => {
-                // It is the maker of the next attempt, so the first maker may approve that.
+                // This user becomes the maker of the next attempt, so the original maker may approve it.
                 self.note(&id, |it| it.lacks_approval &= it.user == number);
                 self.ask::<Retry>(named).await
             }
@@ -207,7 +207,7 @@ impl User {
         .map(drop)
     }
 
-    /// Notes a new payout. Returns its id and its amount.
+    /// Records a new payout. Returns its id and amount.
     fn order(&mut self, part: u64, more: Ordered) -> (String, String) {
         let (id, amount) = (
             format!("C{}-{}-{part}", self.number, self.requests),

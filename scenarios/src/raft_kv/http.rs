@@ -1,5 +1,4 @@
-//! The scenario's calls over HTTP, through the engine's own client: how the full lane asks, and how real processes are
-//! asked.
+//! The scenario's calls over HTTP, using the engine's own client. Used by the full lane and against real processes.
 
 use super::workload::{is_command, key_bytes, key_number, value_bytes, value_number};
 use holdfast_node::{
@@ -12,24 +11,24 @@ use holdfast_node::{
 };
 use holdfast_sim::check::kv::{Answer, Body, Call, Change, Found};
 
-/// The number of keys on a page, for clients that read in pages.
+/// The number of keys per page, for clients that paginate.
 const PAGE: u64 = 2;
 
-/// How a client puts, and compares and sets; both must mean the same.
+/// The method that a client uses for put and compare-and-set. All must have the same semantics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CompareBy {
-    /// In a transaction that returns the value before.
+    /// In a transaction that returns the previous value.
     Txn,
     /// By the key's entity tag.
     Tag,
-    /// The same, and ranges are read in pages.
+    /// By entity tag, with paginated range reads.
     TagAndPages,
 }
 
-/// Makes a call.
+/// Executes a call.
 ///
 /// # Errors
-/// Whatever the client says; [`ClientError::is_definite`] tells whether the call may have been carried out.
+/// Returns the client's error. Unless [`ClientError::is_definite`] is true, the call may have been executed.
 pub async fn carry_out(client: &Client, by: CompareBy, call: &Call) -> Result<Answer, ClientError> {
     match *call {
         Call::PutMany { .. } => {
@@ -78,7 +77,7 @@ pub async fn carry_out(client: &Client, by: CompareBy, call: &Call) -> Result<An
             let put = client.put(&key, value_bytes(value), condition);
             conditional(put.await.map(|reply| reply.revision))
         }
-        // A get of one key by its path does not say at which revision it found nothing.
+        // Use a range read: a single-key get does not report the revision when the key is missing.
         Call::Get { key } => read(client, KeySet::one(key_bytes(key))).await,
         Call::Range { from, to } if by == CompareBy::TagAndPages => {
             read_pages(client, key_range(from..to)).await
@@ -87,7 +86,7 @@ pub async fn carry_out(client: &Client, by: CompareBy, call: &Call) -> Result<An
     }
 }
 
-/// Reads a range page by page: all of them tell of the revision of the first.
+/// Reads a range page by page. All pages must report the revision of the first.
 async fn read_pages(client: &Client, keys: KeySet) -> Result<Answer, ClientError> {
     let mut query = RangeQuery {
         keys,
@@ -125,7 +124,7 @@ fn answer(revision: u64, body: Body) -> Answer {
     Answer { revision, body }
 }
 
-/// The answer to a put whose condition held or did not.
+/// Converts the result of a conditional put, whether or not its condition held.
 fn conditional(result: Result<u64, ClientError>) -> Result<Answer, ClientError> {
     match result {
         Ok(revision) => Ok(answer(revision, Body::CompareAndSet(true))),
@@ -138,7 +137,7 @@ fn conditional(result: Result<u64, ClientError>) -> Result<Answer, ClientError> 
     }
 }
 
-/// A put that returns the value it replaced: an outcome as long as the longest value.
+/// Builds a put that returns the previous value, so its outcome can be as large as the largest value.
 fn put_and_return(key: u32, value: u64) -> TxnRequest {
     let put = TxnPut {
         key: Key(key_bytes(key)),
@@ -178,7 +177,7 @@ fn compare_and_set(key: u32, expected: u64, value: u64) -> TxnRequest {
     }
 }
 
-/// The revision of the value that a [`compare_and_set`] replaced; 0 when there was none.
+/// Returns the revision of the value that a [`compare_and_set`] replaced, or 0 if there was none.
 fn replaced(reply: &TxnReply) -> u64 {
     let [TxnResult::Put(put)] = reply.results.as_slice() else {
         panic!("expected the result of one put: {:?}", reply.results);
@@ -187,7 +186,7 @@ fn replaced(reply: &TxnReply) -> u64 {
     previous.map_or(0, |previous| previous.modified)
 }
 
-/// A pair as the checkers know it.
+/// Converts a key-value pair to the checkers' representation.
 pub fn found(pair: &KeyValue) -> Found {
     let value = pair.value.as_ref().expect("values were asked for");
     Found {
@@ -197,7 +196,7 @@ pub fn found(pair: &KeyValue) -> Found {
     }
 }
 
-/// What a watch tells, as the checkers know it.
+/// Converts a watch event to the checkers' representation.
 pub fn change(revision: u64, event: &WatchEvent) -> Change {
     let (key, value) = match event {
         WatchEvent::Put { kv } => {
@@ -215,12 +214,12 @@ pub fn change(revision: u64, event: &WatchEvent) -> Change {
     }
 }
 
-/// Every key there is.
+/// Returns the set of all keys.
 pub fn everything() -> KeySet {
     KeySet::prefix(bytes::Bytes::new())
 }
 
-/// The keys of a range.
+/// Returns the key set for a range of key numbers.
 pub fn key_range(keys: std::ops::Range<u32>) -> KeySet {
     KeySet {
         start: Some(key_bytes(keys.start).into()),
@@ -229,17 +228,17 @@ pub fn key_range(keys: std::ops::Range<u32>) -> KeySet {
     }
 }
 
-/// Whether a call was turned away because of the moment, and not because of what it asks.
+/// Returns whether a call was rejected for a transient reason, rather than as invalid.
 pub fn is_passing(call: &Call, error: &ClientError) -> bool {
     match error.problem_kind() {
         Some(ProblemKind::ReadTimeout) => !is_command(call),
-        // Between two pages.
+        // The history was compacted between two pages.
         Some(ProblemKind::Compacted) => matches!(call, Call::Range { .. }),
         _ => is_passing_moment(error),
     }
 }
 
-/// Whether something was turned away because of the moment: a node that cannot serve now, or none that could be reached.
+/// Returns whether an error is transient: the node is temporarily unable to serve, or no node was reachable.
 pub fn is_passing_moment(error: &ClientError) -> bool {
     error.problem_kind().is_none_or(|kind| {
         matches!(

@@ -1,5 +1,5 @@
-//! `raft-kv`: three or five replicas of a key-value store, and clients that put, get, compare-and-set, delete, read
-//! ranges, watch and compact, over few keys, while everything on the fault menu befalls the replicas.
+//! `raft-kv`: three or five replicas of a key-value store, under every fault on the fault menu. Clients put, get,
+//! compare-and-set, delete, read ranges, watch and compact on a few keys.
 
 mod full;
 pub mod http;
@@ -20,11 +20,11 @@ use holdfast_sim::plan::{FaultPlan, Menu};
 /// The scenario.
 pub struct RaftKv;
 
-/// In the full lane, one in so many seeds has no faults.
+/// In the full lane, one in this many seeds has no faults.
 const CALM: u64 = 8;
 
 impl RaftKv {
-    /// What befalls the replicas in a seed.
+    /// Returns the fault plan for a seed.
     pub fn plan(lane: Lane, seed: u64) -> FaultPlan {
         match lane == Lane::Full && seed % CALM == CALM - 1 {
             true => calm(seed),
@@ -60,7 +60,7 @@ impl Scenario for RaftKv {
 
         let began = cpu_ns();
         let mut plan = full_plan(run, |seed| RaftKv::plan(Lane::Full, seed));
-        // Whole nodes are checked through requests, so they always get time to recover.
+        // Full nodes are checked through requests, so they always get time to recover.
         if plan.liveness_ns == 0 {
             plan.liveness_ns = menu(Lane::Full).liveness_ns;
         }
@@ -70,7 +70,8 @@ impl Scenario for RaftKv {
     }
 }
 
-/// The first seconds of a new cluster, without faults. Only then can a run demand an answer to every request.
+/// Returns a fault-free plan for the first seconds of a new cluster. Only such a run can require a response to every
+/// request.
 fn calm(seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::quiet(NAME, seed, 3, 2_000_000_000);
     (plan.liveness_ns, plan.network.delay_min_ns) = (14_000_000_000, 3_000_000);

@@ -1,4 +1,4 @@
-//! One replica of the indexes, on a disk whose machine loses power at any operation.
+//! One replica of the indexes, on a disk that can lose power at any operation.
 
 use super::{
     INDEX, NAME,
@@ -46,9 +46,9 @@ const NOW: UnixTime = UnixTime::from_nanos(0);
 /// Longer than any run, in milliseconds.
 const FOR_EVER: i64 = 1 << 40;
 
-/// The reason why a step did not end.
+/// The reason why a step did not complete.
 enum Stop {
-    /// The storage has failed, which ends the process.
+    /// A storage failure, which terminates the process.
     Failed(String),
     Broken(&'static str, String),
 }
@@ -59,7 +59,7 @@ impl<E: std::error::Error> From<E> for Stop {
     }
 }
 
-/// Plays a seed.
+/// Runs one seed.
 pub(super) fn run(run: &Run) -> Outcome {
     let (began, seed) = (cpu_ns(), run.source.seed());
     let mut world = World::new(
@@ -87,7 +87,7 @@ pub(super) fn run(run: &Run) -> Outcome {
     )
 }
 
-/// The things that end with the process.
+/// The state that is lost when the process exits.
 struct Process {
     indexes: Indexes,
     begun: Option<Merge>,
@@ -98,15 +98,15 @@ struct World {
     machine: Machine,
     profile: DiskProfile,
     options: IndexesOptions,
-    /// Each command with the effects that it must have. A document that must be refused has none.
+    /// Each command with its expected effects. `None` marks a document that must be rejected.
     log: Vec<(DiskCommand, Vec<Option<Effect>>)>,
-    /// The last command that is on the disk for certain.
+    /// The index of the last command known to be durable.
     persisted: u64,
     history: History,
     /// The time at which each version was replaced by the next.
     replaced: Vec<u64>,
     history_ns: u64,
-    /// The number of different ids.
+    /// The number of distinct document ids.
     ids: u64,
     readers: Vec<Reader>,
     is_damaged: bool,
@@ -317,7 +317,7 @@ impl World {
         )
     }
 
-    /// Takes the next of the three steps of a merge.
+    /// Runs the next of a merge's three steps.
     fn merge(&mut self, process: &mut Process) -> Result<(), Stop> {
         let disk = &mut self.machine.disk;
         if let Some(merged) = process.merged.take() {
@@ -333,7 +333,8 @@ impl World {
         Ok(())
     }
 
-    /// Gives the replica the files of another one, which has applied the whole log at once, and so has other parts.
+    /// Replaces the replica's files with those of another replica, which applied the whole log at once and so has
+    /// different segments.
     fn copy(&mut self, process: &mut Process) -> Result<(), Stop> {
         let mut disk = SimDisk::new(0, 1, &DiskProfile::default());
         let mut other = Indexes::open(
@@ -372,7 +373,7 @@ impl World {
         Ok(())
     }
 
-    /// Flips a bit in a file. From then on, an answer must be right or name the damage.
+    /// Flips a bit in a file. Afterwards, every query must return a correct result or report the corruption.
     fn spoil(&mut self) -> Result<(), Stop> {
         let Machine { disk, draws, .. } = &mut self.machine;
         let names: Vec<String> = disk
@@ -418,7 +419,7 @@ impl World {
         Ok(reader)
     }
 
-    /// Lets a reader turn a page.
+    /// Fetches the next page for one reader.
     fn read(&mut self, indexes: &mut Indexes) -> Result<(), Stop> {
         let place = self.machine.draws.range(0, 5) as usize;
         let mut reader = if place < self.readers.len() {

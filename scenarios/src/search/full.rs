@@ -1,4 +1,4 @@
-//! Writers and readers use whole nodes. A reader asks another node for each page.
+//! Writers and readers against full nodes. A reader requests each page from a random node.
 
 use super::{
     INDEX, NAME,
@@ -28,7 +28,7 @@ use holdfast_sim::{
 use serde_json::value::RawValue;
 use std::{collections::BTreeMap, time::Duration};
 
-/// The last four are the world's own.
+/// Coverage marks. The last four are the simulator's generic marks.
 pub(super) const MARKS: &[&str] = &[
     "paged-to-the-end",
     "search-unanswered",
@@ -42,9 +42,9 @@ pub(super) const MARKS: &[&str] = &[
 const SECOND: u64 = 1_000_000_000;
 const PEOPLE: u32 = 4;
 const IDS: u64 = 30;
-/// The longest time that one request may take.
+/// The request timeout.
 const ATTEMPT: Duration = Duration::from_secs(3);
-/// The entities of [`Domain::Workload`] that draw what people do.
+/// The first [`Domain::Workload`] RNG stream of the clients.
 const SOMEBODY: u64 = 1 << 36;
 
 pub(super) fn run(run: &Run) -> Outcome {
@@ -52,7 +52,7 @@ pub(super) fn run(run: &Run) -> Outcome {
         FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 90 * SECOND))
     });
     let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-    // Beside them, the judge.
+    // One more client: the checker.
     in_full_lane(
         NAME,
         run,
@@ -62,16 +62,16 @@ pub(super) fn run(run: &Run) -> Outcome {
     )
 }
 
-/// The experience of people.
+/// The clients' observations.
 #[derive(Default)]
 struct Seen {
     /// Acknowledged changes with their versions.
     written: Vec<(u64, Change)>,
-    /// Changes that may have been made.
+    /// Changes whose outcome is unknown.
     unanswered: Vec<Change>,
-    /// Versions that somebody was told of, and when.
+    /// The versions returned to clients, with the time of each response.
     known: Vec<(Duration, u64)>,
-    /// Answers, and when they were asked for.
+    /// Search results, with the time of each request.
     told: Vec<(Duration, Told)>,
 }
 
@@ -84,9 +84,9 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     work(world).await
 }
 
-/// Changes the configuration of a node for these clients.
+/// Adjusts a node's configuration for this workload.
 pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
-    // Each node cuts other parts.
+    // Different buffer sizes give each node different segments.
     (config.search.enabled, config.search.buffer_bytes) = (true, 512 << (2 * node));
 }
 
@@ -170,7 +170,7 @@ struct Person {
     world: World,
     host: Host,
     draws: Draws,
-    /// One for each node.
+    /// One client per node.
     clients: Vec<Client>,
     seen: Seen,
 }
@@ -308,7 +308,7 @@ async fn everything(client: &Client, version: Option<u64>) -> Result<Told, Broke
 
 async fn judge(world: &World, host: &Host, mut seen: Seen) -> Result<(), Broken> {
     let client = Client::new(host, ClientConfig::new(endpoints(world.plan().nodes)));
-    // If nobody has got through, this must. The next step tells.
+    // Create the index if no client managed to. The next step detects a failure.
     let _ = create(&client).await;
     let (asked, last) = (world.now(), everything(&client, None).await?);
     let written: BTreeMap<u64, Change> = seen.written.iter().cloned().collect();

@@ -1,7 +1,7 @@
-//! `search`: every answer equals a naive scan of the documents that its version has.
+//! `search`: every result equals a naive scan of the documents in its version.
 //!
-//! In the fast lane, one replica is written, merged, saved, copied and crashed in any order. In the full lane, whole nodes are used
-//! over HTTP.
+//! In the fast lane, one replica is written, merged, saved, copied and crashed in random order. In the full lane,
+//! clients use full nodes over HTTP.
 
 mod fast;
 pub(crate) mod full;

@@ -1,19 +1,19 @@
-//! Documents, questions, and the answers of a scan. It shares no code with the index.
+//! The reference model: documents, queries, and results computed by a scan. It shares no code with the index.
 
 use holdfast_sim::draw::Draws;
 use serde_json::json;
 use std::{collections::BTreeMap, fmt};
 
-/// The first are the commonest.
+/// The vocabulary, most frequent words first.
 const WORDS: [&str; 12] = [
     "sea", "sand", "salt", "wind", "wave", "kelp", "reef", "tide", "törn", "shell", "wreck",
     "whale",
 ];
-/// The last field is rare, so that it is younger than some parts.
+/// The last field is rare, so that some segments predate it.
 const FIELDS: [&str; 3] = ["text", "title", "remark"];
 const TAGS: [&str; 4] = ["blue", "green", "grey", "red"];
 
-/// The definition of the index. Its last field is added by the first document that has it.
+/// Returns the index definition. The last field is added dynamically by the first document that has it.
 pub(super) fn definition(history: &str) -> String {
     let fields = json!({"text": {"type": "text"}, "title": {"type": "text"}, "tag": {"type": "keyword"}, "size": {"type": "long"}});
     json!({"settings": {"history": history}, "mappings": {"properties": fields}}).to_string()
@@ -75,7 +75,7 @@ pub(super) enum Question {
 }
 
 impl Question {
-    /// Draws a question about the first so many fields.
+    /// Generates a random query on the first `fields` fields.
     pub fn draw(draws: &mut Draws, fields: u64, depth: u32) -> Question {
         let field = if draws.chance(0.7) {
             0
@@ -101,7 +101,7 @@ impl Question {
         }
     }
 
-    /// The score of each note that matches.
+    /// Returns the score of each note, or `None` if it does not match.
     fn scores(&self, notes: &[&Note]) -> Vec<Option<f64>> {
         let count =
             |has: &dyn Fn(&Note) -> bool| notes.iter().filter(|note| has(note)).count() as f64;
@@ -194,10 +194,10 @@ impl fmt::Display for Question {
     }
 }
 
-/// The orders that are asked for, as the REST interface names them.
+/// The sort orders to request, in REST API syntax.
 pub(super) const ORDERS: [&str; 5] = ["_score", "_score", "_doc", "tag,size:desc", "size:desc,tag"];
 
-/// The pages that somebody has got for a question.
+/// The result pages that a client has received for a query.
 #[derive(Clone, Debug)]
 pub(super) struct Told {
     pub question: Question,
@@ -208,7 +208,7 @@ pub(super) struct Told {
     pub hits: Vec<(String, f32, String)>,
     /// The number of matches with each tag.
     pub tags: BTreeMap<String, u64>,
-    /// True after the last page.
+    /// Whether the last page has been received.
     pub is_whole: bool,
 }
 
@@ -229,7 +229,7 @@ impl Told {
 /// The id and the new content of a document.
 pub(super) type Change = (String, Option<Note>);
 
-/// The change that made each version, from version 1 on.
+/// The change that created each version, starting at version 1.
 #[derive(Default)]
 pub(super) struct History(pub Vec<Change>);
 
@@ -242,7 +242,7 @@ impl History {
         self.0.iter().rfind(|(known, _)| known == id)?.1.as_ref()
     }
 
-    /// The documents of a version, in the order in which they were written.
+    /// Returns the documents of a version, in write order.
     fn at(&self, version: u64) -> (Vec<&str>, Vec<&Note>) {
         let changes = self.0.iter().take(version as usize).enumerate();
         let mut last = BTreeMap::new();
@@ -253,7 +253,7 @@ impl History {
             .unzip()
     }
 
-    /// Compares an answer with a scan.
+    /// Compares a search result with a scan.
     pub fn judge(&self, told: &Told) -> Result<(), String> {
         let wrong = |what: String| {
             Err(format!(
@@ -283,7 +283,7 @@ impl History {
                 .iter_mut()
                 .find(|(place, _)| ids[*place] == id && notes[*place].json() == *json)
             {
-                // From here on the rounded score counts, which decides near ties.
+                // Use the rounded score from here on, because it decides near ties.
                 Some((_, exact)) if (*exact - f64::from(*score)).abs() <= 1e-5 * *exact => {
                     *exact = (*score).into()
                 }
@@ -297,7 +297,7 @@ impl History {
                 }
             }
         }
-        // A match on a later page may be better by as much as rounding explains.
+        // A match on a later page may score higher within the rounding error.
         for (_, score) in matches
             .iter_mut()
             .filter(|(place, _)| told.hits.iter().all(|(id, ..)| id != ids[*place]))
@@ -323,7 +323,7 @@ impl History {
     }
 }
 
-/// Sorts the places of notes, with their scores. Ties stay as they are.
+/// Sorts pairs of note index and score. The sort is stable.
 fn sort(matches: &mut [(usize, f64)], notes: &[&Note], order: &str) {
     let (tag, size) = (
         |place: usize| (notes[place].tag.is_none(), notes[place].tag),

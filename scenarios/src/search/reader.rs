@@ -1,4 +1,4 @@
-//! Pages through an answer in the fast lane, while everything else goes on.
+//! Pages through a search result in the fast lane, interleaved with other operations.
 
 use super::model::Told;
 use holdfast_search::fulltext::{
@@ -8,9 +8,9 @@ use std::{slice::from_ref, sync::Arc};
 
 pub(super) struct Reader {
     pub told: Told,
-    /// The pin that keeps its version, if there is one.
+    /// The pin that retains its version, if any.
     pub pin: Option<u64>,
-    /// The view of the last page. It is lost with the process.
+    /// The view used for the last page. It is lost when the process exits.
     pub view: Option<Arc<View>>,
     pub after: Vec<Key>,
 }
@@ -43,7 +43,7 @@ impl Reader {
                 is_descending: true,
             },
         });
-        // Both ways to count: beside the search for the best, and within it.
+        // Cover both ways of counting matches: separately from the top-k search, and within it.
         let counted = if size.is_multiple_of(3) {
             1 << 20
         } else {

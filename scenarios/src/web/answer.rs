@@ -1,10 +1,10 @@
-//! What is asked of a model site, and what it answers.
+//! Requests to a model site, and its responses.
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use std::time::Duration;
 
-/// One request as a site sees it.
+/// A request as received by a site.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
     /// The method.
@@ -13,33 +13,33 @@ pub struct Request<'a> {
     pub target: &'a str,
     /// The header fields.
     pub headers: &'a HeaderMap,
-    /// How often this client has asked for this target so far, this request included: 1 at first.
+    /// The number of times this client has requested this target, including this request.
     pub attempt: u32,
 }
 
 impl Request<'_> {
-    /// The path without the query.
+    /// Returns the path without the query.
     pub fn path(&self) -> &str {
         self.target
             .split_once('?')
             .map_or(self.target, |(path, _)| path)
     }
 
-    /// The value of a parameter of the query, as it is written there.
+    /// Returns the undecoded value of a query parameter.
     pub fn parameter(&self, name: &str) -> Option<&str> {
         let (_, query) = self.target.split_once('?')?;
         let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
         pairs.find(|(key, _)| *key == name).map(|(_, value)| value)
     }
 
-    /// Whether a cookie, written `name=value`, came along.
+    /// Returns whether the request has a cookie, given as `name=value`.
     fn has_cookie(&self, cookie: &str) -> bool {
         let fields = self.headers.get_all(header::COOKIE).iter();
         let mut texts = fields.filter_map(|field| field.to_str().ok());
         texts.any(|text| text.split(';').any(|pair| pair.trim() == cookie))
     }
 
-    /// Whether the client says that it decodes `coding`.
+    /// Returns whether the client accepts the content coding `coding`.
     fn accepts(&self, coding: &str) -> bool {
         let fields = self.headers.get_all(header::ACCEPT_ENCODING).iter();
         let mut texts = fields.filter_map(|field| field.to_str().ok());
@@ -55,17 +55,17 @@ impl Request<'_> {
     }
 }
 
-/// What a site does about a request.
+/// A site's reaction to a request.
 #[derive(Clone, Debug)]
 pub enum Answer {
-    /// It answers in HTTP.
+    /// An HTTP response.
     Reply(Reply),
-    /// It does not.
+    /// A fault instead of a response.
     Fault(Fault),
 }
 
 impl Answer {
-    /// The reply's status; `None` for a fault.
+    /// Returns the reply's status, or `None` for a fault.
     pub fn status(&self) -> Option<StatusCode> {
         match self {
             Answer::Reply(reply) => Some(reply.status),
@@ -86,32 +86,32 @@ impl From<Fault> for Answer {
     }
 }
 
-/// What a site does to a connection instead of answering. Over HTTP/2 each of these resets the stream.
+/// A connection fault that replaces the response. Over HTTP/2, each of these resets the stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// Takes the request and says nothing, for as long as the client waits.
+    /// Reads the request and never responds.
     Hang,
-    /// Drops the connection: a reset or an end, as the network likes.
+    /// Drops the connection. The client sees a reset or EOF, depending on the network.
     Drop,
     /// Writes these bytes, which need not be HTTP, and drops the connection.
     Raw(Bytes),
 }
 
-/// An answer in HTTP.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub struct Reply {
-    /// Its status.
+    /// The status code.
     pub status: StatusCode,
-    /// Its header fields, without those that say how long the body is.
+    /// The header fields, excluding those that specify the body length.
     pub headers: HeaderMap,
-    /// What it carries.
+    /// The body.
     pub body: Body,
-    /// How long the site thinks before it sends the head.
+    /// The delay before the response head is sent.
     pub delay: Duration,
 }
 
 impl Reply {
-    /// A reply without a body.
+    /// Creates a reply without a body.
     pub fn empty(status: u16) -> Self {
         Reply {
             status: StatusCode::from_u16(status).expect("the model's statuses have three digits"),
@@ -121,24 +121,24 @@ impl Reply {
         }
     }
 
-    /// A reply of that type.
+    /// Creates a reply with the given content type.
     pub fn of(status: u16, content_type: &str, body: impl Into<Bytes>) -> Self {
         Reply::empty(status)
             .with("content-type", content_type)
             .carrying(Body::Full(body.into()))
     }
 
-    /// A page in UTF-8.
+    /// Creates a UTF-8 HTML reply.
     pub fn html(status: u16, html: impl Into<Bytes>) -> Self {
         Reply::of(status, "text/html; charset=utf-8", html)
     }
 
-    /// A redirect.
+    /// Creates a redirect.
     pub fn redirect(status: u16, location: &str) -> Self {
         Reply::empty(status).with("location", location)
     }
 
-    /// The same with one more field.
+    /// Adds a header field.
     pub fn with(mut self, name: &'static str, value: &str) -> Self {
         // Bytes above ASCII are allowed in a field, and some sites send them in `Location`.
         let value = HeaderValue::from_bytes(value.as_bytes()).expect("no line ends in a field");
@@ -146,67 +146,67 @@ impl Reply {
         self
     }
 
-    /// The same with another body.
+    /// Replaces the body.
     pub fn carrying(mut self, body: Body) -> Self {
         self.body = body;
         self
     }
 }
 
-/// What a reply carries.
+/// The body of a reply.
 #[derive(Clone, Debug)]
 pub enum Body {
-    /// Everything, its length told.
+    /// A complete body with a declared length.
     Full(Bytes),
-    /// Everything, its length not told beforehand.
+    /// A complete body without a declared length.
     Chunked(Bytes),
-    /// A few bytes, and the end of the connection where more were announced.
+    /// A body that is shorter than declared, after which the connection closes.
     Truncated {
-        /// What comes.
+        /// The bytes that are sent.
         sent: Bytes,
-        /// The length that is told.
+        /// The declared length.
         announced: u64,
     },
-    /// The same bytes again and again, for as long as the client reads.
+    /// The same bytes, repeated for as long as the client reads.
     Endless(Bytes),
-    /// A byte, a pause, the next byte.
+    /// A body sent one byte at a time, with delays.
     Drip {
-        /// All of it; its length is told.
+        /// The complete body, whose length is declared.
         bytes: Bytes,
-        /// The pause.
+        /// The delay before each byte.
         pause: Duration,
     },
 }
 
-/// How one path of a site behaves.
+/// The behaviour of one path of a site.
 #[derive(Clone, Debug)]
 pub(super) enum Behaviour {
-    /// The same to everyone.
+    /// The same response to every request.
     Always(Answer),
-    /// Two faces: one for `HEAD`, one for all other methods.
+    /// One response for `HEAD`, and another for all other methods.
     ByMethod { head: Answer, other: Answer },
-    /// One answer after the other, then the last one for ever.
+    /// A sequence of responses, the last of which repeats forever.
     InTurn { first: Vec<Answer>, then: Answer },
-    /// Depends on a cookie, written `name=value`.
+    /// Depends on a cookie, given as `name=value`.
     ByCookie {
         cookie: &'static str,
         without: Answer,
         with: Answer,
     },
-    /// Encoded for those who say that they decode it.
+    /// Encoded for clients that accept the content coding.
     ByCoding {
         coding: &'static str,
         encoded: Answer,
         plain: Answer,
     },
-    /// Redirects to itself with a number that grows.
+    /// Redirects to itself with an increasing query parameter.
     Growing,
-    /// A page whose links lead to pages of the same kind, without an end.
+    /// A page that links to an endless chain of similar pages.
     Trap(Trap),
 }
 
 impl Behaviour {
-    /// The answer to `request`.
+    /// Returns the response to `request`.
     pub(super) fn answer(&self, request: &Request<'_>) -> Answer {
         match self {
             Behaviour::Always(answer) => answer.clone(),
@@ -253,14 +253,14 @@ impl<T: Into<Answer>> From<T> for Behaviour {
     }
 }
 
-/// A way of luring crawlers on.
+/// A kind of crawler trap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Trap {
     /// Each month links to the next.
     Calendar,
-    /// A relative link that adds one more segment of the same name.
+    /// A relative link that appends another path segment with the same name.
     Segments,
-    /// Each page has a new session in its links.
+    /// Each page has a new session id in its links.
     Session,
 }
 
@@ -285,7 +285,7 @@ impl Trap {
                     .parameter("sid")
                     .and_then(|n| n.parse().ok())
                     .unwrap_or(0);
-                // A step that is coprime to the range: as if drawn anew each time.
+                // The step is coprime to the range, so each id looks freshly generated.
                 format!("{path}?sid={}", (number + 7_919) % 1_000_003 + 100_000)
             }
         };

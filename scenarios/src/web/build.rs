@@ -1,4 +1,4 @@
-//! Putting a web together: origins, ordinary pages, and cases set among them.
+//! Builds a model web from origins, ordinary pages, and test cases placed among them.
 
 use super::{
     Certificate, Conduct, Link, Model, Origin, Place,
@@ -12,20 +12,20 @@ use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 use url::Url;
 
-/// What an origin is there for.
+/// The role of an origin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {
-    /// A site whose pages are full of links.
+    /// A site with pages that contain links.
     Site,
-    /// Another site, which is linked to.
+    /// An external site that is linked to.
     Partner,
-    /// A site that says 200 to everything.
+    /// A site that responds with 200 to every request.
     Soft,
-    /// Serves over TLS with that certificate.
+    /// Serves TLS with the given certificate.
     Tls(Certificate),
-    /// Nobody listens there.
+    /// Rejects connections: nothing listens on the port.
     Refusing,
-    /// The name does not exist.
+    /// The host name does not resolve.
     Nowhere,
 }
 
@@ -33,11 +33,11 @@ pub(super) enum Role {
 pub(super) struct Plot {
     pub(super) role: Role,
     origin: Origin,
-    /// What is added to each ordinary page.
+    /// The extra markup for each ordinary page.
     inserts: Vec<Vec<String>>,
-    /// Pages beside the ordinary ones that a crawl reaches.
+    /// Pages other than the ordinary ones that a crawl reaches.
     own_pages: Vec<String>,
-    /// `<loc>`s of the sitemap.
+    /// The sitemap's `<loc>` entries.
     sitemap: Vec<String>,
 }
 
@@ -50,7 +50,7 @@ pub(super) struct Builder {
     names: Names,
 }
 
-/// Texts by number, each once.
+/// A string interner.
 #[derive(Default)]
 struct Names {
     numbers: BTreeMap<String, u32>,
@@ -69,11 +69,11 @@ impl Names {
     }
 }
 
-/// Pictures, style sheets and scripts that ordinary pages of one origin share.
+/// The numbers of images, style sheets and scripts shared by an origin's ordinary pages.
 const PICTURES: usize = 50;
 const SHEETS: usize = 5;
 const SCRIPTS: usize = 5;
-/// Pages of whose sections there are links.
+/// The number of pages that are targets of fragment links.
 const QUOTED: usize = 50;
 
 impl Builder {
@@ -129,7 +129,8 @@ impl Builder {
         });
         let plot = self.plots.len() - 1;
         if role == Role::Soft {
-            // Who says the same on the front page may be one program that reads the path itself.
+            // Use a distinct front page: a site with the same page at every path could be an app that does its own
+            // routing.
             let front = "<h1>Welcome</h1><p>Boats for rent, by the hour and by the day, from Easter to October.</p>";
             let front = Reply::html(200, text::small(front));
             self.serve(plot, "/", front.into());
@@ -137,7 +138,7 @@ impl Builder {
         plot
     }
 
-    /// An origin of that role, by lot, other than `not`.
+    /// Picks a random origin with this role, other than `not`.
     fn some(&mut self, role: Role, not: usize) -> usize {
         let plots = self.plots.iter().enumerate();
         let fit = plots.filter(|(i, plot)| plot.role == role && *i != not);
@@ -146,12 +147,12 @@ impl Builder {
         fit[self.rng.random_range(0..fit.len())]
     }
 
-    /// Whether there is an origin of that role.
+    /// Returns whether an origin with this role exists.
     pub(super) fn has(&self, role: Role) -> bool {
         self.plots.iter().any(|plot| plot.role == role)
     }
 
-    /// Sets a case among the pages of a plot.
+    /// Places a case on a random page of an origin.
     pub(super) fn set(&mut self, plot: usize, case: &Case, number: usize) {
         let pages = self.plots[plot].inserts.len();
         let page = self.rng.random_range(0..pages);
@@ -164,7 +165,7 @@ impl Builder {
         });
     }
 
-    /// Notes a link and what is known of its target.
+    /// Records a link and the expected verdicts for its target.
     fn note(&mut self, page: &str, target: &str, place: Place, case: &str, verdicts: &[Verdict]) {
         self.truth.add(target, case, verdicts);
         if !verdicts.is_empty() {
@@ -178,7 +179,7 @@ impl Builder {
         }
     }
 
-    /// Writes the ordinary pages of every plot, `links` on each, and gives the web away.
+    /// Generates every origin's ordinary pages, with `links` links each, and returns the model.
     pub(super) fn finish(mut self, links: usize) -> Model {
         for plot in 0..self.plots.len() {
             self.write_pages(plot, links);
@@ -208,14 +209,14 @@ impl Builder {
                 (Place::named("img-src"), picture(rng)),
                 (Place::named("img-src"), picture(rng)),
             ];
-            // A tree, so that every page is reached.
+            // Link the pages as a tree, so that all are reachable.
             let children = [2 * page + 1, 2 * page + 2];
             let children = children.into_iter().filter(|child| *child < pages);
             hrefs.extend(children.map(|child| (Place::named("a-href"), page_path(child))));
             while hrefs.len() < links {
                 let mut href = page_path(rng.random_range(0..pages));
                 if rng.random_ratio(1, 8) {
-                    // Few pages are quoted by the section, and those often.
+                    // Fragment links concentrate on a few pages.
                     href = page_path(rng.random_range(0..pages.min(QUOTED)));
                     href += &format!("#s{}", rng.random_range(0..text::SECTIONS));
                 }
@@ -275,7 +276,7 @@ impl Builder {
     }
 
     pub(super) fn serve(&mut self, plot: usize, target: &str, behaviour: Behaviour) {
-        // What clients send has no fragment, and is percent-encoded.
+        // A request target has no fragment and is percent-encoded.
         let sent =
             Url::parse(&self.url(plot, target)).expect("the model's targets are well-formed");
         let sent = match sent.query() {
@@ -286,13 +287,13 @@ impl Builder {
         assert!(before.is_none(), "{target} is served twice");
     }
 
-    /// Lets everything under a path behave in one way.
+    /// Sets the behaviour of all paths under a prefix.
     pub(super) fn serve_under(&mut self, plot: usize, prefix: &str, behaviour: Behaviour) {
         let prefixes = &mut self.plots[plot].origin.prefixes;
         prefixes.push((prefix.to_string(), behaviour));
     }
 
-    /// What a polite client heeds on a plot.
+    /// Returns an origin's politeness rules.
     pub(super) fn conduct(&mut self, plot: usize) -> &mut Conduct {
         &mut self.plots[plot].origin.conduct
     }
@@ -302,14 +303,14 @@ impl Builder {
         format!("{}{}", base.trim_end_matches('/'), path)
     }
 
-    /// Origins that serve, by role.
+    /// Returns the origins with this role.
     pub(super) fn of_role(&self, role: Role) -> Vec<usize> {
         let plots = self.plots.iter().enumerate();
         let fit = plots.filter(|(_, plot)| plot.role == role);
         fit.map(|(i, _)| i).collect()
     }
 
-    /// Links pages of different sites with each other, so that one site's checker visits others.
+    /// Adds links between sites, so that checking one site also visits others.
     pub(super) fn cross_link(&mut self, links: usize) {
         let sites = self.of_role(Role::Site);
         let mut seen = BTreeSet::new();
@@ -343,18 +344,19 @@ fn script(rng: &mut ChaCha8Rng) -> String {
     format!("/asset/{}.js", rng.random_range(0..SCRIPTS))
 }
 
-/// Where an ordinary page is.
+/// Returns the path of an ordinary page.
 pub(super) fn page_path(page: usize) -> String {
     format!("/p/{page}.html")
 }
 
-/// The target of `href` on the page `url`, as [`Truth`] has it: the text itself when the two make no URL.
+/// Resolves `href` against the page `url`, in the form that [`Truth`] uses. Returns the text itself if the result is
+/// not a valid URL.
 pub fn resolve(url: &str, href: &str) -> String {
     let joined = Url::parse(url).and_then(|base| base.join(href));
     joined.map_or_else(|_| href.trim().to_string(), String::from)
 }
 
-/// Where a case is set: one ordinary page of one site, and paths of its own.
+/// The location of a case: one ordinary page of one site, plus the case's own paths.
 pub(super) struct Scene<'a> {
     builder: &'a mut Builder,
     plot: usize,
@@ -364,27 +366,27 @@ pub(super) struct Scene<'a> {
 }
 
 impl Scene<'_> {
-    /// The name of the case.
+    /// Returns the name of the case.
     pub(super) fn case(&self) -> &'static str {
         self.case
     }
 
-    /// Which of the cases of that name this is.
+    /// Returns the instance number among cases with this name.
     pub(super) fn number(&self) -> usize {
         self.number
     }
 
-    /// A path that belongs to this case alone.
+    /// Returns a path that is unique to this case.
     pub(super) fn path(&self, end: &str) -> String {
         format!("/c/{}-{}{end}", self.case, self.number)
     }
 
-    /// Lets a path of the site behave in some way.
+    /// Sets the behaviour of a path on the site.
     pub(super) fn serve(&mut self, path: &str, behaviour: impl Into<Behaviour>) {
         self.builder.serve(self.plot, path, behaviour.into());
     }
 
-    /// Lets a path of another origin behave in some way, and gives its URL.
+    /// Sets the behaviour of a path on another origin, and returns its URL.
     pub(super) fn serve_at(
         &mut self,
         role: Role,
@@ -396,45 +398,45 @@ impl Scene<'_> {
         self.builder.url(plot, path)
     }
 
-    /// The URL of a path that nobody serves, at an origin of that role.
+    /// Returns the URL of an unserved path on an origin with this role.
     pub(super) fn url_at(&mut self, role: Role, path: &str) -> String {
         let plot = self.builder.some(role, self.plot);
         self.builder.url(plot, path)
     }
 
-    /// The URL of a path of the site.
+    /// Returns the URL of a path on the site.
     pub(super) fn url(&self, path: &str) -> String {
         self.builder.url(self.plot, path)
     }
 
-    /// The path of the ordinary page on which the case is set.
+    /// Returns the path of the ordinary page that hosts the case.
     pub(super) fn here(&self) -> String {
         page_path(self.page)
     }
 
-    /// The path of the first ordinary page: it is always there.
+    /// Returns the path of the first ordinary page, which always exists.
     pub(super) fn some_page(&self) -> String {
         page_path(0)
     }
 
-    /// Puts a link on the ordinary page, and notes what its target is.
+    /// Adds a link to the ordinary page, and records the expected verdicts for its target.
     pub(super) fn link(&mut self, place: Place, href: &str, verdicts: &[Verdict]) {
         self.insert(place.markup(href));
         let here = self.here();
         self.expect(&here, place, href, verdicts);
     }
 
-    /// A plain link; see [`Scene::link`].
+    /// Adds a plain `<a>` link; see [`Scene::link`].
     pub(super) fn a(&mut self, href: &str, verdicts: &[Verdict]) {
         self.link(Place::named("a-href"), href, verdicts);
     }
 
-    /// Puts markup on the ordinary page.
+    /// Adds markup to the ordinary page.
     pub(super) fn insert(&mut self, markup: String) {
         self.builder.plots[self.plot].inserts[self.page].push(markup);
     }
 
-    /// Notes a link that the page at `path` holds, resolved against that page.
+    /// Records a link on the page at `path`, resolved against that page.
     pub(super) fn expect(&mut self, path: &str, place: Place, href: &str, verdicts: &[Verdict]) {
         let page = self.builder.url(self.plot, path);
         let target = resolve(&page, href);
@@ -442,7 +444,7 @@ impl Scene<'_> {
         self.builder.note(&page, &target, place, case, verdicts);
     }
 
-    /// Serves a page of the case's own and links to it.
+    /// Serves a page dedicated to this case and links to it.
     pub(super) fn own_page(&mut self, path: &str, behaviour: impl Into<Behaviour>) {
         self.serve(path, behaviour);
         self.a(path, &[Verdict::Alive]);
@@ -451,24 +453,24 @@ impl Scene<'_> {
             .push(path.to_string());
     }
 
-    /// Serves a page with that body and links to it.
+    /// Serves a page with the given body and links to it.
     pub(super) fn own_html(&mut self, path: &str, body: &str) {
         self.own_page(path, Reply::html(200, text::small(body)));
     }
 
-    /// Names a URL in the site's sitemap.
+    /// Lists a URL in the site's sitemap.
     pub(super) fn list_in_sitemap(&mut self, path: &str, verdicts: &[Verdict]) {
         let url = self.url(path);
         self.builder.plots[self.plot].sitemap.push(url.clone());
         self.expect("/sitemap.xml", Place::Sitemap, &url, verdicts);
     }
 
-    /// What a polite client heeds on the site.
+    /// Returns the site's politeness rules.
     pub(super) fn conduct(&mut self) -> &mut Conduct {
         self.builder.conduct(self.plot)
     }
 
-    /// Lets everything under a path of the site behave in one way.
+    /// Sets the behaviour of all paths under a prefix on the site.
     pub(super) fn serve_under(&mut self, prefix: &str, behaviour: impl Into<Behaviour>) {
         self.builder
             .serve_under(self.plot, prefix, behaviour.into());

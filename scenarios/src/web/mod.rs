@@ -1,12 +1,12 @@
-//! A model of a web whose truth is known: hosts, pages, links in every place that HTML has, and what goes wrong there.
+//! A model web with known ground truth: hosts, pages, links in every HTML location, and their failure modes.
 //!
-//! A [`Web`] is drawn from a seed and is then a value: it has no clock, no sockets and no state, and answers a
-//! [`Request`] with an [`Answer`]. [`serve`] puts it on a [`Host`](holdfast_host::Host)'s listeners, on loopback as in
-//! the simulator, and writes down what is asked. [`Truth`] says what a correct checker must find, where honest checkers
-//! may differ all that is right, and [`Conduct`] what a polite one does not do.
+//! A [`Web`] is generated from a seed and is immutable: it has no clock, sockets or state, and maps a [`Request`] to an
+//! [`Answer`]. [`serve`] runs it on a [`Host`](holdfast_host::Host)'s listeners, on loopback or in the simulator, and
+//! records the requests. [`Truth`] lists the expected findings, with every acceptable verdict where correct checkers
+//! may disagree. [`Conduct`] has the politeness rules.
 //!
-//! What the model promises: every target has one expectation, every fault is linked from a page that a crawl reaches,
-//! and the same seed and shape give the same web to the last byte.
+//! Invariants: every target has one expectation, every fault is linked from a page that a crawl reaches, and the same
+//! seed and shape give a byte-identical web.
 
 mod answer;
 mod build;
@@ -31,7 +31,7 @@ use std::{
     time::Duration,
 };
 
-/// A web. Clones share it.
+/// A model web. Clones share the same data.
 #[derive(Clone)]
 pub struct Web(Arc<Model>);
 
@@ -39,27 +39,27 @@ struct Model {
     origins: Vec<Origin>,
     truth: Truth,
     links: Vec<Link>,
-    /// The URLs that links name by number.
+    /// The interned URLs that links refer to by index.
     names: Vec<String>,
 }
 
-/// A certificate that an origin shows.
+/// The kind of certificate that an origin presents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Certificate {
-    /// From the authority that clients are told to trust.
+    /// Valid, and signed by the authority that clients are configured to trust.
     Good,
-    /// The same, long over.
+    /// Signed by the trusted authority, but long expired.
     Expired,
-    /// The same, for another name.
+    /// Signed by the trusted authority, but for another host name.
     WrongHost,
-    /// From nobody but itself.
+    /// Self-signed.
     SelfSigned,
-    /// From an authority that nobody knows.
+    /// Signed by an untrusted authority.
     UnknownAuthority,
 }
 
 impl Certificate {
-    /// All of them.
+    /// All kinds.
     pub const ALL: [Certificate; 5] = [
         Certificate::Good,
         Certificate::Expired,
@@ -69,12 +69,12 @@ impl Certificate {
     ];
 }
 
-/// A scheme, a host and a port, and all that is there.
+/// A scheme, host and port, with the content served there.
 #[derive(Clone, Debug)]
 pub struct Origin {
-    /// Its root, e.g. `http://site-7.example/`.
+    /// The root URL, e.g. `http://site-7.example/`.
     base: String,
-    /// As in a `Host` field: the port only where it is not the scheme's own.
+    /// The host and any non-default port, as in a `Host` header.
     authority: String,
     certificate: Option<Certificate>,
     exists: bool,
@@ -82,98 +82,98 @@ pub struct Origin {
     /// URLs of the HTML pages that a crawl from the root reaches.
     pages: Vec<String>,
     conduct: Conduct,
-    /// By path and query.
+    /// Behaviours by path and query.
     paths: BTreeMap<String, Behaviour>,
-    /// By the beginning of a path; after `paths`.
+    /// Behaviours by path prefix, consulted after `paths`.
     prefixes: Vec<(String, Behaviour)>,
     fallback: Behaviour,
 }
 
 impl Origin {
-    /// Its root, e.g. `http://site-7.example/`.
+    /// Returns the root URL, e.g. `http://site-7.example/`.
     pub fn base(&self) -> &str {
         &self.base
     }
 
-    /// Its host, and its port where that is not the scheme's own, as clients name it.
+    /// Returns the host and any non-default port, as clients send them.
     pub fn authority(&self) -> &str {
         &self.authority
     }
 
-    /// The certificate that it shows; `None` without TLS.
+    /// Returns the certificate that it presents, or `None` without TLS.
     pub fn certificate(&self) -> Option<Certificate> {
         self.certificate
     }
 
-    /// Whether its name resolves.
+    /// Returns whether its host name resolves.
     pub fn exists(&self) -> bool {
         self.exists
     }
 
-    /// Whether somebody listens there.
+    /// Returns whether it accepts connections.
     pub fn listens(&self) -> bool {
         self.listens
     }
 
-    /// URLs of the HTML pages that a crawl from the root reaches, the root first.
+    /// Returns the URLs of the HTML pages that a crawl from the root reaches, root first.
     pub fn pages(&self) -> &[String] {
         &self.pages
     }
 
-    /// What a polite client heeds here.
+    /// Returns its politeness rules.
     pub fn conduct(&self) -> &Conduct {
         &self.conduct
     }
 }
 
-/// What a polite client heeds at one origin.
+/// The politeness rules of one origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Conduct {
-    /// Beginnings of paths that robots.txt disallows to everyone.
+    /// The path prefixes that robots.txt disallows for all user agents.
     pub forbidden: Vec<String>,
-    /// Whether nothing but robots.txt may be asked for.
+    /// Whether everything except robots.txt is disallowed.
     pub forbids_all: bool,
-    /// The least time between two requests' starts.
+    /// The minimum interval between the starts of two requests.
     pub min_gap: Duration,
-    /// Beginnings of paths that go on for ever, with how many requests a careful crawler makes there at most.
+    /// The path prefixes of crawler traps, each with the maximum acceptable number of requests.
     pub traps: Vec<(String, usize)>,
 }
 
 impl Conduct {
-    /// Whether `target` (path and query) must not be asked for.
+    /// Returns whether `target` (path and query) is disallowed.
     pub fn forbids(&self, target: &str) -> bool {
         let all = self.forbids_all && target != "/robots.txt";
         all || self.forbidden.iter().any(|begin| target.starts_with(begin))
     }
 }
 
-/// A link of the web.
+/// A link in the web.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Link {
     source: u32,
     target: u32,
-    /// Where on the page it is.
+    /// Its location in the page.
     pub place: Place,
 }
 
 impl Web {
-    /// Its origins. A number of an origin is an index into this.
+    /// Returns the origins. Origin numbers are indexes into this slice.
     pub fn origins(&self) -> &[Origin] {
         &self.0.origins
     }
 
-    /// The origin that clients name so in a `Host` field; case does not matter.
+    /// Returns the origin that matches a `Host` header, ignoring case.
     pub fn origin_of(&self, authority: &str) -> Option<usize> {
         let mut origins = self.0.origins.iter();
         origins.position(|origin| origin.authority.eq_ignore_ascii_case(authority))
     }
 
-    /// What is known of every target.
+    /// Returns the expectations for all targets.
     pub fn truth(&self) -> &Truth {
         &self.0.truth
     }
 
-    /// What is known of the targets that pages of one origin link to, and of what only looks like a link there.
+    /// Returns the expectations for the targets that one origin's pages link to, and for its decoy links.
     pub fn truth_of(&self, origin: usize) -> Truth {
         let base = &self.0.origins[origin].base;
         let links = self.links().filter(|(page, _, _)| page.starts_with(base));
@@ -184,20 +184,20 @@ impl Web {
         self.0.truth.only(&linked)
     }
 
-    /// Every link: the page that holds it, its target, its place.
+    /// Returns the source page, target and location of every link.
     pub fn links(&self) -> impl Iterator<Item = (&str, &str, Place)> {
         let name = |number: u32| self.0.names[number as usize].as_str();
         let links = self.0.links.iter();
         links.map(move |link| (name(link.source), name(link.target), link.place))
     }
 
-    /// What `origin` does about `request`: a function of the two, and of nothing else.
+    /// Returns the response of `origin` to `request`. This is a pure function.
     pub fn answer(&self, origin: usize, request: &Request<'_>) -> Answer {
         self.behaviour(origin, request.target, request.path())
             .answer(request)
     }
 
-    /// Whether asking for `target` once is enough: it does not fail first and work later.
+    /// Returns whether one request for `target` is enough: it does not fail first and succeed later.
     pub fn is_steady(&self, origin: usize, target: &str) -> bool {
         let path = target.split_once('?').map_or(target, |(path, _)| path);
         match self.behaviour(origin, target, path) {

@@ -1,24 +1,24 @@
-//! The places where a document may hold a link, and what only looks like one.
+//! The locations in a document that can hold a link, and decoys that only look like links.
 
-/// A place in a document.
+/// The location of a link in a document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Place {
-    /// An attribute, a declaration, an element of a page's body; see [`Place::markup`].
+    /// An attribute, declaration or element in a page's body; see [`Place::markup`].
     Markup(&'static str),
-    /// `<base href>`, on a link that is relative to it.
+    /// A link that is relative to `<base href>`.
     Base,
-    /// A link in a style sheet of its own.
+    /// A link in an external style sheet.
     Sheet,
-    /// A field of the response's head: `Link` or `Refresh`.
+    /// A response header: `Link` or `Refresh`.
     Header,
-    /// `<loc>` of a sitemap.
+    /// A `<loc>` entry in a sitemap.
     Sitemap,
-    /// A page of its own, for what an ordinary page cannot hold.
+    /// A separate page, for content that an ordinary page cannot hold.
     OwnPage,
 }
 
-/// Every place of a page's body, by name, with its markup around `{}`. All are in the HTML standard, except the
-/// metadata of social networks, which is so common that its images break unseen.
+/// Every link location in a page's body, by name, with its markup around `{}`. All are in the HTML standard, except
+/// social network metadata, which is common and whose broken images go unnoticed.
 pub const PLACES: [(&str, &str); 49] = [
     ("a-href", r#"<a href="{}">a link</a>"#),
     ("a-href-unquoted", "<a class=x href={}>unquoted</a>"),
@@ -161,7 +161,7 @@ pub const PLACES: [(&str, &str); 49] = [
     ),
 ];
 
-/// What looks like a link and is none: nothing that renders or indexes the page follows it.
+/// Markup that only looks like a link: neither browsers nor indexers follow it.
 pub const DECOYS: [(&str, &str); 11] = [
     ("comment", r#"<!-- <a href="{}">was here</a> -->"#),
     (
@@ -198,17 +198,17 @@ pub const DECOYS: [(&str, &str); 11] = [
 ];
 
 impl Place {
-    /// The place of that name in [`PLACES`].
+    /// Returns the location with this name in [`PLACES`].
     ///
     /// # Panics
-    /// When there is none.
+    /// Panics if the name is unknown.
     pub fn named(name: &str) -> Place {
         let mut places = PLACES.iter();
         let place = places.find(|(known, _)| *known == name);
         Place::Markup(place.expect("a place of the list").0)
     }
 
-    /// Its name, for reports.
+    /// Returns the name used in reports.
     pub fn name(self) -> &'static str {
         match self {
             Place::Markup(name) => name,
@@ -220,7 +220,8 @@ impl Place {
         }
     }
 
-    /// What an ordinary page says to hold `href` there; nothing for places outside of a page's body.
+    /// Returns the markup for a link to `href` in this location, or an empty string for locations outside a page's
+    /// body.
     pub fn markup(self, href: &str) -> String {
         let Place::Markup(name) = self else {
             return String::new();
@@ -233,7 +234,7 @@ impl Place {
     }
 }
 
-/// Puts `href` into a template, as an attribute's value has to be written.
+/// Substitutes `href` into a template, escaped as an attribute value.
 pub(super) fn fill(template: &str, href: &str) -> String {
     template.replace("{}", &href.replace('&', "&amp;").replace('"', "&quot;"))
 }

@@ -1,4 +1,4 @@
-//! What kinds of web there are.
+//! The kinds of model web.
 
 use super::{
     Certificate, Model, Web,
@@ -8,38 +8,39 @@ use super::{
 use rand::{Rng, seq::SliceRandom};
 use std::{net::SocketAddr, sync::Arc};
 
-/// Where the origins of a static site are.
+/// The addresses of a static site's origins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Addresses {
     /// The site.
     pub site: SocketAddr,
-    /// Another site.
+    /// An external site.
     pub partner: SocketAddr,
-    /// A site that says 200 to everything.
+    /// A site that responds with 200 to every request.
     pub soft: SocketAddr,
-    /// Where nobody listens.
+    /// An address where nothing listens.
     pub refusing: SocketAddr,
-    /// Servers that show certificates, by those. May be empty: then nothing speaks TLS.
+    /// The TLS servers, by certificate kind. Empty for no TLS.
     pub tls: Vec<(Certificate, SocketAddr)>,
 }
 
-/// A site on loopback, as a benchmark wants it.
+/// The parameters of a loopback site for benchmarks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StaticShape {
-    /// Ordinary pages.
+    /// The number of ordinary pages.
     pub pages: usize,
-    /// Links on each.
+    /// The number of links per page.
     pub links: usize,
-    /// Targets that a checker must report. The kinds come first, each once and in random order; then plain 404s.
+    /// The number of targets that a checker must report. Each kind of fault is used once, in random order; the rest are
+    /// plain 404s.
     pub faults: usize,
-    /// Whether there are kinds for which a client has to wait.
+    /// Whether to include cases that make a client wait.
     pub slow: bool,
-    /// Where it is.
+    /// The addresses of the origins.
     pub addresses: Addresses,
 }
 
 impl StaticShape {
-    /// The shape of the benchmark: 2,000 pages with 27 links each, and a fault of every kind that lets nobody wait.
+    /// Returns the benchmark's shape: 2,000 pages with 27 links each, and one fault of every kind that is not slow.
     pub fn benchmark(addresses: Addresses) -> Self {
         StaticShape {
             pages: 2000,
@@ -50,7 +51,7 @@ impl StaticShape {
         }
     }
 
-    /// How many kinds of faults there are, with those for which a client has to wait or without.
+    /// Returns the number of fault kinds, including the slow ones if `slow` is set.
     pub fn kinds(slow: bool) -> usize {
         let all = cases::all().into_iter();
         let faults = all.filter(|case| case.nature == Nature::Fault && (slow || !case.is_slow));
@@ -75,7 +76,7 @@ impl StaticShape {
     }
 }
 
-/// Makes the origins of a static site; the site has number 0.
+/// Creates the origins of a static site. The site itself is origin 0.
 pub(super) fn lay_out(builder: &mut Builder, shape: &StaticShape, pages: usize) {
     let at = &shape.addresses;
     let site = builder.plot(Role::Site, &at.site.to_string(), pages);
@@ -83,7 +84,7 @@ pub(super) fn lay_out(builder: &mut Builder, shape: &StaticShape, pages: usize) 
     builder.plot(Role::Partner, &at.partner.to_string(), 0);
     builder.plot(Role::Soft, &at.soft.to_string(), 0);
     builder.plot(Role::Refusing, &at.refusing.to_string(), 0);
-    // No such top-level domain is delegated. Checkers leave out the reserved `.invalid` (RFC 6761) without a look.
+    // This top-level domain is not delegated. Checkers skip the reserved `.invalid` (RFC 6761) without a lookup.
     builder.plot(Role::Nowhere, "no-such-host.nowhere", 0);
     for (certificate, address) in &at.tls {
         builder.plot(Role::Tls(*certificate), &address.to_string(), 0);
@@ -97,7 +98,8 @@ impl From<Model> for Web {
 }
 
 impl Web {
-    /// One site with faults that a site on loopback can have. Its number is 0, its root is where to begin.
+    /// Generates one site with the faults that are possible on loopback. It is origin 0, and a crawl starts at its
+    /// root.
     pub fn static_site(seed: u64, shape: &StaticShape) -> Web {
         let mut builder = Builder::new(seed);
         lay_out(&mut builder, shape, shape.pages);
@@ -122,13 +124,13 @@ impl Web {
         builder.finish(shape.links).into()
     }
 
-    /// `hosts` sites with names, a few pages each, that link to each other; and a few of every special kind of host.
-    /// Nothing speaks TLS, whose keys no seed decides.
+    /// Generates `hosts` small named sites that link to each other, plus a few hosts of each special role. None uses
+    /// TLS, because keys cannot be derived from the seed.
     pub fn simulated(seed: u64, hosts: usize) -> Web {
         Web::simulated_without(seed, hosts, &[])
     }
 
-    /// The same without the cases of these names.
+    /// Generates a simulated web without the cases named in `left_out`.
     pub fn simulated_without(seed: u64, hosts: usize, left_out: &[&str]) -> Web {
         let mut builder = Builder::new(seed);
         for i in 0..hosts.max(1) {
@@ -140,7 +142,7 @@ impl Web {
             let pages = builder.rng.random_range(2..8);
             let site = builder.plot(Role::Site, &name, pages);
             let policy = builder.rng.random_range(0..Policy::MIX.len());
-            // The first site is where one begins.
+            // Crawls start at the first site.
             let policy = if i == 0 {
                 Policy::Private
             } else {
@@ -166,7 +168,7 @@ impl Web {
             let count = builder.rng.random_range(4..12);
             for number in 0..count {
                 let case = all[builder.rng.random_range(0..all.len())];
-                // Paths on hosts that are shared carry the number: one for every case of the web.
+                // Paths on shared hosts include this number, so it must be unique across the web.
                 builder.set(site, &case, site * 100 + number);
             }
         }

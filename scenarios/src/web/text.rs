@@ -1,12 +1,12 @@
-//! The prose of a model web.
+//! The text content of a model web.
 
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
-/// How many sections an ordinary page has; their ids are `s0` and on.
+/// The number of sections in an ordinary page. Their ids are `s0`, `s1` and so on.
 pub(super) const SECTIONS: usize = 4;
 
-/// A transparent picture of one pixel.
+/// A transparent one-pixel image.
 pub(super) const PICTURE: &[u8] = &[
     0x89, 0x50, 0x4E, 0x47, 0x0D, 0x0A, 0x1A, 0x0A, 0x00, 0x00, 0x00, 0x0D, 0x49, 0x48, 0x44, 0x52,
     0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00, 0x01, 0x08, 0x06, 0x00, 0x00, 0x00, 0x1F, 0x15, 0xC4,
@@ -23,7 +23,7 @@ const WORDS: [&str; 40] = [
     "jigsaw", "keeper", "linen", "marble",
 ];
 
-/// Words in sentences.
+/// Generates sentences of random words.
 fn prose(words: usize, rng: &mut ChaCha8Rng) -> String {
     let mut text = String::new();
     for i in 0..words {
@@ -40,7 +40,7 @@ fn prose(words: usize, rng: &mut ChaCha8Rng) -> String {
     text
 }
 
-/// An ordinary page: sections with ids and prose, and the links between them.
+/// Generates an ordinary page: links, and sections with ids and text.
 pub(super) fn page(number: usize, head: &str, links: &str, rng: &mut ChaCha8Rng) -> String {
     let title = WORDS[rng.random_range(0..WORDS.len())];
     let mut html = format!(
@@ -58,7 +58,7 @@ pub(super) fn page(number: usize, head: &str, links: &str, rng: &mut ChaCha8Rng)
     html
 }
 
-/// A small page.
+/// Wraps `body` in a minimal page.
 pub(super) fn small(body: &str) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head><meta charset=\"utf-8\"><title>A page apart</title></head>\n\
@@ -66,7 +66,7 @@ pub(super) fn small(body: &str) -> String {
     )
 }
 
-/// What a site shows for what it does not have.
+/// Returns a site's "not found" page.
 pub(super) fn missing() -> String {
     small(
         "<h1>Page not found</h1>\n<p>We are sorry: the page that you are looking for does not exist, or has been \

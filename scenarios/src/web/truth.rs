@@ -1,42 +1,42 @@
-//! What a correct checker must find, and how a checker's findings are held against it.
+//! The expected findings of a link checker, and the comparison of actual findings with them.
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a checker may say of a target.
+/// A checker's verdict on a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// It is there.
+    /// The target exists.
     Alive,
-    /// It is there, and has said that it moved for good (301, 308).
+    /// The target exists behind a permanent redirect (301, 308).
     Moved,
-    /// It is not there: 404, 410, errors that do not pass, nobody who answers, no such name.
+    /// The target is unavailable: 404, 410, a persistent error, no response, or an unknown host.
     Dead,
-    /// Whoever answers lets no checker in: a bot wall, a login.
+    /// The server blocks checkers, with a bot challenge or a login.
     Blocked,
-    /// Whoever answers asks to come later, and goes on doing so.
+    /// The server keeps responding with a request to retry later.
     Throttled,
-    /// It failed, and worked when it was asked again.
+    /// The request failed, then succeeded on retry.
     Flaky,
-    /// The document is there, what the fragment names is not.
+    /// The document exists, but the fragment's target does not.
     FragmentMissing,
-    /// It says 200 and shows its page for what is missing.
+    /// The server returns its "not found" page with status 200.
     Soft404,
-    /// Redirects that lead nowhere.
+    /// The redirects never terminate.
     RedirectLoop,
-    /// No trust in whoever answers.
+    /// The server's certificate is not trusted.
     TlsProblem,
-    /// The link is not a URL.
+    /// The link is not a valid URL.
     InvalidUrl,
-    /// The site asks not to be asked for it.
+    /// The site's robots.txt disallows the target.
     Excluded,
-    /// Nothing that can be asked for: `mailto:` and its like.
+    /// The URL cannot be fetched, for example `mailto:`.
     Unverifiable,
 }
 
 impl Verdict {
-    /// Whether a person has to repair the link: `None` where that is open, because a wall hides what is behind it.
+    /// Returns whether the link needs repair, or `None` if that is unknown because the server denies access.
     pub fn is_broken(self) -> Option<bool> {
         use Verdict::*;
         match self {
@@ -47,68 +47,68 @@ impl Verdict {
     }
 }
 
-/// What is known of one target of links.
+/// The expected result for one link target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expectation {
-    /// The target: a URL in the form of the WHATWG URL standard, fragment included; as it is written if it is none.
+    /// The target URL in WHATWG normal form, including the fragment, or the original text if it is not a valid URL.
     pub target: String,
-    /// The verdicts that are right, the best first. Empty: it is no link, and any report of it is wrong.
+    /// The acceptable verdicts, best first. Empty for a decoy, for which any report is wrong.
     pub verdicts: Vec<Verdict>,
-    /// The case that made it, e.g. `redirect-loop`; `page` and `asset` for what is ordinary.
+    /// The case that created it, e.g. `redirect-loop`; `page` or `asset` for ordinary targets.
     pub case: String,
 }
 
 impl Expectation {
-    /// Whether a checker that calls it fine is wrong.
+    /// Returns whether a checker must report the target as broken.
     pub fn is_fault(&self) -> bool {
         let mut verdicts = self.verdicts.iter();
         !self.verdicts.is_empty() && verdicts.all(|v| v.is_broken() == Some(true))
     }
 
-    /// Whether a checker that calls it broken is wrong.
+    /// Returns whether a checker must not report the target as broken.
     pub fn is_fine(&self) -> bool {
         self.verdicts.iter().all(|v| v.is_broken() == Some(false))
     }
 }
 
-/// Everything that is known of a web's targets.
+/// The expectations for all targets of a web.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Truth {
-    /// By target.
+    /// The expectations, by target.
     targets: BTreeMap<String, Expectation>,
 }
 
-/// How a checker that only tells broken from fine did.
+/// The score of a checker that reports only whether a link is broken.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Score {
-    /// Faults that it reported, by their cases.
+    /// The case names of the reported faults.
     pub found: Vec<String>,
-    /// Faults that it did not report, by their cases.
+    /// The case names of the missed faults.
     pub missed: Vec<String>,
-    /// What it reported without need: targets with their cases.
+    /// The false positives, each with its case and target.
     pub false_alarms: Vec<String>,
-    /// What it reported that the web does not know.
+    /// Reported targets that are not in the model.
     pub unknown: Vec<String>,
 }
 
-/// How a checker with verdicts did.
+/// A wrong or missing verdict from a checker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mismatch {
-    /// Of what.
+    /// The link target.
     pub target: String,
     /// The case.
     pub case: String,
-    /// What it said; `None` for nothing.
+    /// The checker's verdict, if any.
     pub said: Option<Verdict>,
-    /// What would have been right.
+    /// The acceptable verdicts.
     pub right: Vec<Verdict>,
 }
 
 impl Truth {
-    /// Adds what is known of a target.
+    /// Adds the expectation for a target.
     ///
     /// # Panics
-    /// When something else is known of it already.
+    /// Panics if the target already has different verdicts.
     pub(super) fn add(&mut self, target: &str, case: &str, verdicts: &[Verdict]) {
         let expectation = Expectation {
             target: target.to_string(),
@@ -120,22 +120,22 @@ impl Truth {
         assert_eq!(known.verdicts, expectation.verdicts, "{target}");
     }
 
-    /// What is known of a target.
+    /// Returns the expectation for a target.
     pub fn get(&self, target: &str) -> Option<&Expectation> {
         self.targets.get(target)
     }
 
-    /// All, by target.
+    /// Returns all expectations, sorted by target.
     pub fn iter(&self) -> impl Iterator<Item = &Expectation> {
         self.targets.values()
     }
 
-    /// How many faults there are.
+    /// Returns the number of faults.
     pub fn faults(&self) -> usize {
         self.iter().filter(|e| e.is_fault()).count()
     }
 
-    /// The part about `targets`.
+    /// Returns the subset for `targets`.
     pub fn only(&self, targets: &BTreeSet<String>) -> Truth {
         let kept = self.targets.iter().filter(|(t, _)| targets.contains(*t));
         Truth {
@@ -143,8 +143,8 @@ impl Truth {
         }
     }
 
-    /// Holds the targets that a checker calls broken against the truth. Those that are URLs may be written in any way
-    /// that parses to the same; a fault counts as found only under its own target, fragment included.
+    /// Scores the targets that a checker reports as broken. URLs are normalized first. A fault counts as found only
+    /// under its exact target, including the fragment.
     pub fn score<'a>(&self, broken: impl IntoIterator<Item = &'a str>) -> Score {
         let reported: BTreeSet<String> = broken.into_iter().map(normal).collect();
         let mut score = Score::default();
@@ -167,7 +167,8 @@ impl Truth {
         score
     }
 
-    /// Holds verdicts against the truth: every target must have one that is right, what is no link none.
+    /// Compares verdicts with the expectations. Every target must have an acceptable verdict, and decoys must have
+    /// none.
     pub fn mismatches(&self, said: &BTreeMap<String, Verdict>) -> Vec<Mismatch> {
         let said: BTreeMap<String, Verdict> = said.iter().map(|(t, v)| (normal(t), *v)).collect();
         let wrong = self.iter().filter_map(|expectation| {
@@ -187,7 +188,7 @@ impl Truth {
     }
 }
 
-/// A target in the form in which the truth has it.
+/// Normalizes a target to the form used in expectations.
 pub fn normal(target: &str) -> String {
     url::Url::parse(target).map_or_else(|_| target.trim().to_string(), String::from)
 }

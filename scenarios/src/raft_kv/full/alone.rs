@@ -1,8 +1,8 @@
-//! The last part of some runs: `engine cluster recover` at one node.
+//! The final phase of some runs: `engine cluster recover` on one node.
 //!
-//! If the others are lost, they start twice: first with their old data, which no client may be served, then with empty
-//! disks, which the cluster must fill. If the recovery is a mistake, the others still work and must go on, whatever
-//! happens at the recovered node.
+//! If the other nodes are lost, they start twice: first with their old data, which must not be served to clients, then
+//! with empty disks, which the cluster must rebuild. If the recovery is a mistake, the other nodes are healthy and must
+//! stay available, regardless of the recovered node.
 
 use super::{ATTEMPT, SETTLING, Stage, judge};
 use crate::cluster::{PEER_PORT, name};
@@ -15,37 +15,37 @@ use holdfast_node::{
 use holdfast_sim::draw::{Domain, Draws};
 use std::{path::Path, time::Duration};
 
-/// The share of runs with this part.
+/// The fraction of runs with this phase.
 const SHARE: f64 = 0.25;
-/// The share of those in which the recovery is a mistake.
+/// The fraction of those runs in which the recovery is a mistake.
 const MISTAKES: f64 = 0.4;
-/// The entity of [`Domain::Workload`] that draws it.
+/// The [`Domain::Workload`] RNG stream of this phase.
 const ENTITY: u64 = 1 << 36;
-/// The number of times that the nodes with old data are asked.
+/// The number of times that the nodes with old data are queried.
 pub(super) const LOOKS: u32 = 20;
-/// The number of election timeouts that a recovered node waits before it takes part.
+/// The number of election timeouts that a recovered node waits before it participates.
 const WAITING: u32 = 5;
-/// The longest time that a start takes on a slow disk.
+/// The maximum startup time on a slow disk.
 const STARTING: Duration = Duration::from_secs(5);
-/// The longest time that it takes to fill the other nodes over a slow network.
+/// The maximum time to rebuild the other nodes over a slow network.
 const FILLING: Duration = Duration::from_secs(60);
-/// The time that a run has for this part.
+/// The time budget of this phase.
 const LAST_PART: Duration = Duration::from_secs(60);
 pub(super) const KEY: &[u8] = b"after the recovery";
 
-/// The recovery in a run.
+/// The parameters of a run's recovery.
 pub(super) struct Recovery {
     /// The node that is recovered.
     survivor: u32,
-    /// Whether the other nodes have time to find each other before they are added.
+    /// Whether the other nodes have time to connect to each other before they are added.
     is_late: bool,
-    /// Whether the other nodes still work.
+    /// Whether the other nodes are still healthy.
     is_mistake: bool,
-    /// True if the recovered node stops for a while after the others have heard that they were left behind.
+    /// Whether the recovered node stops temporarily after the others have learned that the recovery excluded them.
     is_away: bool,
 }
 
-/// Draws whether there is a recovery in this run, and which.
+/// Decides randomly whether this run has a recovery, and with which parameters.
 pub(super) fn choose(stage: &Stage) -> Option<Recovery> {
     let plan = stage.world.plan();
     let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
@@ -58,7 +58,7 @@ pub(super) fn choose(stage: &Stage) -> Option<Recovery> {
     })
 }
 
-/// The run, its client's host and the addresses of its nodes.
+/// The context of a final phase: the run, the client host and the node addresses.
 pub(super) struct Scene<'a> {
     pub stage: &'a Stage,
     pub host: &'a Host,
@@ -67,7 +67,7 @@ pub(super) struct Scene<'a> {
 }
 
 impl Scene<'_> {
-    /// The longest time after which a recovered node serves.
+    /// Returns the maximum time until a recovered node serves requests.
     pub(super) fn bound(&self) -> Duration {
         STARTING + self.election_timeout * (SETTLING + WAITING)
     }
@@ -83,7 +83,7 @@ impl Scene<'_> {
         self.stage.world.fail(invariant, message, Some(node));
     }
 
-    /// Recovers a node that does not run. Returns whether that worked.
+    /// Recovers a stopped node. Returns whether it succeeded.
     fn recover(&self, node: u32) -> bool {
         let world = &self.stage.world;
         let seed = world.plan().seed | 1;
@@ -108,7 +108,7 @@ impl Scene<'_> {
         world.restart(node);
     }
 
-    /// Whether all nodes have the same data in the end.
+    /// Returns whether all nodes eventually have the same data.
     pub(super) async fn converges(&self, client: &Client) -> bool {
         self.host.sleep(self.bound()).await;
         judge::convergence(self.stage, self.host, client, self.endpoints, FILLING)
@@ -117,7 +117,7 @@ impl Scene<'_> {
     }
 }
 
-/// Recovers one node and checks what clients see.
+/// Recovers one node and checks the client-visible behaviour.
 pub(super) async fn go_on(scene: &Scene<'_>, recovery: Recovery) {
     let others: Vec<u32> = (0..scene.endpoints.len() as u32)
         .filter(|node| *node != recovery.survivor)
@@ -129,7 +129,7 @@ pub(super) async fn go_on(scene: &Scene<'_>, recovery: Recovery) {
     }
 }
 
-/// The others are lost: they start with their old data, then with empty disks.
+/// Tests a recovery in which the other nodes are lost. They start with their old data, then with empty disks.
 async fn alone(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]) {
     let (world, host, survivor) = (&scene.stage.world, scene.host, recovery.survivor);
     for node in 0..scene.endpoints.len() as u32 {
@@ -184,7 +184,7 @@ async fn alone(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]) {
     }
     let end = world.horizon() + Duration::from_nanos(world.plan().liveness_ns) + LAST_PART;
     let has_time = world.now() + 3 * scene.bound() < end;
-    // Only then they have had the time to hear that they were left behind.
+    // The others have had time to learn of their exclusion only if they are added late.
     if recovery.is_late && recovery.is_away && has_time && !stay_away(scene, survivor, others).await
     {
         return;
@@ -195,7 +195,7 @@ async fn alone(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]) {
     }
 }
 
-/// The recovered node is away for a while. The others have their old data, and must not go on with them. Returns whether that is so.
+/// Stops the recovered node temporarily. Returns whether the other nodes, which have old data, correctly reject writes.
 async fn stay_away(scene: &Scene<'_>, survivor: u32, others: &[u32]) -> bool {
     let world = &scene.stage.world;
     world.kill(survivor);
@@ -214,7 +214,8 @@ async fn stay_away(scene: &Scene<'_>, survivor: u32, others: &[u32]) -> bool {
     true
 }
 
-/// The others still work. They go on, also after all of them have started again, and the recovered node serves nobody.
+/// Tests a mistaken recovery. The other nodes must stay available, even after they all restart, and the recovered node
+/// must not serve requests.
 async fn by_mistake(scene: &Scene<'_>, survivor: u32, others: &[u32]) {
     let (world, host) = (&scene.stage.world, scene.host);
     let cluster = scene.client(others, Retry::For(scene.bound()));

@@ -1,7 +1,7 @@
-//! The last part of some runs: one member gets back a folder that it had before. The others must go on without it.
+//! The final phase of some runs: one member restarts with an old data directory. The others must continue without it.
 //!
-//! In some of them the cluster has begun anew meanwhile. Then the folder belongs to another cluster with the same name and the
-//! same members, and has the longer log. In the others the member had lost its disk, and was filled again.
+//! In some of these runs, the cluster was bootstrapped again in between. The directory then belongs to another cluster
+//! with the same name and members, and has the longer log. In the rest, the member had lost its disk and was rebuilt.
 
 use super::alone::{KEY, LOOKS, Scene};
 use holdfast_node::{
@@ -10,19 +10,19 @@ use holdfast_node::{
 };
 use holdfast_sim::draw::{Domain, Draws};
 
-/// The share of runs with this part, among those that have no other.
+/// The fraction of runs with this phase, among those with no other final phase.
 const SHARE: f64 = 0.25;
-/// The entity of [`Domain::Workload`] that draws it.
+/// The [`Domain::Workload`] RNG stream of this phase.
 const ENTITY: u64 = 1 << 37;
 
-/// The member that gets an old folder.
+/// The member that gets an old data directory.
 pub(super) struct Return {
     member: u32,
-    /// Whether the cluster has begun anew.
+    /// Whether the cluster was bootstrapped again.
     is_foreign: bool,
 }
 
-/// Draws whether a member gets an old folder in this run, and which.
+/// Decides randomly whether a member gets an old data directory in this run, and which member.
 pub(super) fn choose(scene: &Scene<'_>) -> Option<Return> {
     let plan = scene.stage.world.plan();
     let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
@@ -32,7 +32,7 @@ pub(super) fn choose(scene: &Scene<'_>) -> Option<Return> {
     member.map(|member| Return { member, is_foreign })
 }
 
-/// Gives a member its old folder back, and checks what clients see.
+/// Restores a member's old data directory and checks the client-visible behaviour.
 pub(super) async fn go_on(scene: &Scene<'_>, Return { member, is_foreign }: Return) {
     match is_foreign {
         true => begin_anew(scene, member).await,
@@ -40,7 +40,8 @@ pub(super) async fn go_on(scene: &Scene<'_>, Return { member, is_foreign }: Retu
     }
 }
 
-/// A member loses its disk and is filled again. Then the old disk returns, while only members run that a majority needs it for.
+/// Replaces a member's disk and lets it be rebuilt. Then reattaches the old disk while the running members need this
+/// member for a quorum.
 async fn lose_disk(scene: &Scene<'_>, member: u32) {
     let (world, host) = (&scene.stage.world, scene.host);
     scene.stage.look_away();
@@ -52,7 +53,7 @@ async fn lose_disk(scene: &Scene<'_>, member: u32) {
     if !scene.converges(&cluster).await {
         return;
     }
-    // Acknowledged by one of the others and the new disk.
+    // This write is acknowledged only by one other member and the new disk.
     world.kill(others[0]);
     if let Err(error) = cluster.put(KEY, "acknowledged", Condition::None).await {
         let message = format!("a rebuilt member does not count towards the quorum: {error}");
@@ -79,7 +80,7 @@ async fn lose_disk(scene: &Scene<'_>, member: u32) {
     }
 }
 
-/// Begins a new cluster, and gives `member` its old folder back.
+/// Bootstraps a new cluster, then restores the old data directory of `member`.
 async fn begin_anew(scene: &Scene<'_>, member: u32) {
     let (world, host) = (&scene.stage.world, scene.host);
     scene.stage.look_away();
@@ -96,14 +97,14 @@ async fn begin_anew(scene: &Scene<'_>, member: u32) {
         let message = format!("a new cluster accepts no writes: {error}");
         return scene.fail("liveness", message, others[0]);
     }
-    // Time for its birth mark to reach all members.
+    // Wait for the new cluster id to reach all members.
     host.sleep(scene.election_timeout).await;
     world.kill(member);
     world.disk(member, |disk| *disk = old);
     world.restart(member);
     for look in 0..LOOKS {
         if look == LOOKS / 2 {
-            // Now nobody leads when they meet.
+            // Restart all nodes, so that there is no leader when they reconnect.
             (0..scene.endpoints.len() as u32).for_each(|node| world.kill(node));
             (0..scene.endpoints.len() as u32).for_each(|node| world.restart(node));
         }

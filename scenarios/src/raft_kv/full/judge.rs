@@ -1,4 +1,5 @@
-//! After the last fault: every node serves, one leads, all are equal, and the log is what a watch tells.
+//! Checks after the last fault: every node serves, there is one leader, and all states are equal. Also reads the log
+//! through a watch.
 
 use super::{
     super::{http::CompareBy, workload::Generator},
@@ -13,12 +14,12 @@ use holdfast_node::{
 use holdfast_sim::check::kv::{Call, Operation};
 use std::time::Duration;
 
-/// How long the nodes may take to become equal when nobody asks for anything any more.
+/// The time allowed for the nodes to converge once the load has stopped.
 const CONVERGENCE: Duration = Duration::from_secs(5);
-/// How often they are looked at meanwhile.
+/// The interval between convergence polls.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// Looks at everything, and tells what it asked and what it was told.
+/// Runs the final checks. Returns the operations and watches that they performed.
 pub(super) async fn judge(
     stage: Stage,
     host: Host,
@@ -51,7 +52,7 @@ pub(super) async fn judge(
     }
 }
 
-/// A put and a read through one node, both answered within `bound`.
+/// Sends a put and a read through one node. Each must complete within `bound`.
 async fn ask_at(
     stage: &Stage,
     host: &Host,
@@ -67,8 +68,8 @@ async fn ask_at(
     config.connect_timeout = ATTEMPT;
     config.attempt_timeout = ATTEMPT;
     let client = Client::new(host, config);
-    // Its writes are numbered apart from those of all clients, and go to a key of its own: answers that carry others'
-    // long values take as long as the network needs.
+    // Use write numbers distinct from those of all clients, and a separate key: a response with another client's long
+    // value could take long to transfer.
     let key = keys + node;
     let mut generator = Generator::new(plan.seed, number, keys);
     let put = loop {

@@ -1,7 +1,8 @@
-//! The last part of some runs: a member starts with an old list of the members, or with none.
+//! The final phase of some runs: a member starts with an outdated member list, or with none.
 //!
-//! In some of them all members have moved, and the list names the member alone: it must find the others by what the cluster has
-//! told it. In the others the member has lost its disk, too, and may not begin a cluster beside the one that works.
+//! In some of these runs, all members have changed address and the list contains only this member, which must use the
+//! addresses received from the cluster. In the rest, the member has also lost its disk, and must not bootstrap a second
+//! cluster alongside the healthy one.
 
 use super::alone::{KEY, LOOKS, Scene};
 use crate::cluster::PEER_PORT;
@@ -15,22 +16,22 @@ use holdfast_sim::{
 };
 use std::{net::SocketAddr, time::Duration};
 
-/// The share of runs with this part, among those that have no other.
+/// The fraction of runs with this phase, among those with no other final phase.
 const SHARE: f64 = 0.5;
-/// The entity of [`Domain::Workload`] that draws it.
+/// The [`Domain::Workload`] RNG stream of this phase.
 const ENTITY: u64 = (1 << 37) + 2;
-/// The longest time until a member's snapshot has the addresses.
+/// The maximum time until a member's snapshot contains the addresses.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The member whose list is old.
+/// The member with the outdated list.
 pub(super) struct OldList {
     member: u32,
     has_lost_disk: bool,
-    /// True if only one other member runs.
+    /// Whether only one other member is running.
     is_alone: bool,
 }
 
-/// Draws whether a member has an old list in this run, and which.
+/// Decides randomly whether a member has an outdated list in this run, and which member.
 pub(super) fn choose(scene: &Scene<'_>) -> Option<OldList> {
     let plan = scene.stage.world.plan();
     let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
@@ -42,7 +43,7 @@ pub(super) fn choose(scene: &Scene<'_>) -> Option<OldList> {
     })
 }
 
-/// Starts the member with its old list, and checks what clients see.
+/// Starts the member with its outdated list and checks the client-visible behaviour.
 pub(super) async fn go_on(scene: &Scene<'_>, old: OldList) {
     scene.stage.look_away();
     match old.has_lost_disk {
@@ -51,7 +52,7 @@ pub(super) async fn go_on(scene: &Scene<'_>, old: OldList) {
     }
 }
 
-/// The member starts with an empty disk and without a list, while the others work, or one of them runs.
+/// Starts the member with an empty disk and no member list, while all or only one of the others are running.
 async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
     let (world, host) = (&scene.stage.world, scene.host);
     let nodes = 0..scene.endpoints.len() as u32;
@@ -66,7 +67,7 @@ async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
     }
     scene.stage.tell_members(member, Some(Vec::new()));
     if is_alone {
-        // Then nobody leads who could call it.
+        // This leaves no leader that could contact the member.
         others[1..].iter().for_each(|node| world.kill(*node));
     }
     scene.start_empty(member);
@@ -82,7 +83,7 @@ async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
     if is_alone {
         others[1..].iter().for_each(|node| world.restart(*node));
     }
-    // It was told to start again with the list, and has nothing to remove.
+    // Its error advised restarting with the member list; no data has to be removed.
     world.kill(member);
     world.restart(member);
     if scene.converges(&cluster).await {
@@ -90,7 +91,7 @@ async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
     }
 }
 
-/// All members have moved, and only the cluster has told the member where the others are.
+/// Changes all members' addresses, so that the member knows the new ones only from the cluster.
 async fn find_others(scene: &Scene<'_>, member: u32) {
     let (world, host) = (&scene.stage.world, scene.host);
     let nodes: Vec<u32> = (0..scene.endpoints.len() as u32).collect();
@@ -120,13 +121,14 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
         status.is_ok_and(|status| moved > 0 && status.snapshot_index > moved)
     };
     while !has_snapshot().await {
-        // Some clusters take one seldom.
+        // Some configurations rarely take a snapshot.
         if host.now() >= until || cluster.put(KEY, "more", Condition::None).await.is_err() {
             return;
         }
     }
     world.kill(member);
-    // Then its log ends with entries of an earlier term, and it has to answer before it can apply anything.
+    // Force a new term. The member's log then ends with entries of an earlier term, so it must respond before it can
+    // apply anything.
     for node in nodes.iter().filter(|node| **node != member) {
         world.kill(*node);
         world.restart(*node);

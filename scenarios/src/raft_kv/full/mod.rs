@@ -1,7 +1,8 @@
-//! `raft-kv` in the full lane: whole nodes, and clients that talk HTTP with them.
+//! `raft-kv` in the full lane: complete nodes and HTTP clients.
 //!
-//! [`stage`] stands in every node and looks on, [`people`] ask, watch and operate, [`judge`] judges. Some runs go on after
-//! that: one node goes on [`alone`], or gets a folder back that is [`foreign`] by now, or is told old [`lists`] of the members.
+//! [`stage`] observes every node, [`people`] has the clients, watchers and operator, and [`judge`] runs the final
+//! checks. Some runs add a final phase: single-node recovery ([`alone`]), an old data directory ([`foreign`]), or an
+//! outdated member list ([`lists`]).
 
 mod alone;
 mod foreign;
@@ -38,7 +39,7 @@ use stage::{Stage, Watched};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::Notify;
 
-/// What must have happened in some seed. The last three are the world's own.
+/// Coverage marks: each must occur in some seed. The last three are the simulator's generic marks.
 pub const MARKS: &[&str] = &[
     "append-conflict-repaired",
     "compacted",
@@ -78,23 +79,23 @@ pub const MARKS: &[&str] = &[
 
 pub(super) const CLIENTS: u32 = 6;
 const WATCHERS: u32 = 4;
-/// How long one attempt of a client may take.
+/// The timeout of one client attempt.
 const ATTEMPT: Duration = Duration::from_secs(1);
-/// How many election timeouts after the last fault every client must be served again.
+/// The number of election timeouts after the last fault within which every client must be served again.
 const SETTLING: u32 = 5;
-/// How long a node that is shut down lets requests under way finish.
+/// The time that a node waits for in-flight requests during shutdown.
 const DRAIN: Duration = Duration::from_millis(500);
-/// Time between a quiet watch's signs of life: well below what is left after the last fault.
+/// The progress notification interval of an idle watch: well below the time left after the last fault.
 const WATCH_PROGRESS: Duration = Duration::from_millis(500);
 
-/// The entity of [`Domain::Workload`] that draws how nodes are rigged.
+/// The [`Domain::Workload`] RNG stream for the nodes' test hooks.
 const TEST_HOOKS: u64 = 1 << 35;
 
-/// What the clients and the judge bring back.
+/// The results collected from the clients and the checker.
 struct Told {
     history: Vec<Operation>,
     watches: Vec<Watched>,
-    /// What the log did.
+    /// The changes made by the committed log.
     changes: Vec<Change>,
 }
 
@@ -107,12 +108,12 @@ impl Told {
     }
 }
 
-/// Runs a plan and judges the run.
+/// Runs a plan and checks the result.
 pub fn run(plan: FaultPlan, run: &Run) -> Outcome {
     let mutant = run.mutant.and_then(|planted| planted.replica());
     let kv_mutant = run.mutant.and_then(|planted| planted.kv());
     let chosen = choose(&plan, mutant);
-    // Beside clients and watchers: who operates, and the judge.
+    // Two more clients: the operator and the checker.
     let mut settings = Settings::new(plan, CLIENTS + WATCHERS + 2);
     settings.timeline = run.timeline;
     settings.marks = MARKS;
@@ -144,7 +145,7 @@ pub fn run(plan: FaultPlan, run: &Run) -> Outcome {
     }
 }
 
-/// What the page shows of a property that the history breaks: it is found when the run is over.
+/// Returns the timeline event for a violation in the history, which is detected only after the run.
 fn broke(failure: &Failure) -> TimelineEvent {
     TimelineEvent::Violation {
         at: failure.at_ns,
@@ -162,8 +163,8 @@ async fn simulate(
     let world = stage.world.clone();
     let nodes = world.plan().nodes;
     let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
-    // Small pieces, few at a time: a transfer lasts long enough for faults to meet it. One each way makes 50 KB a second at
-    // least, and 5 MB with long values, so that it does not outlast the run.
+    // Small chunks and a small window make a transfer last long enough to overlap with faults. One chunk per one-way
+    // delay gives at least 50 KB/s, or 5 MB/s with long values, so the transfer does not outlast the run.
     let network = &world.plan().network;
     let piece_ns = match chosen.lengths == Lengths::LONG {
         true => 100,
@@ -225,7 +226,7 @@ async fn simulate(
         true => never_answered(&history),
         false => None,
     };
-    // Clients with planned calls may make none after the last fault. The judge does.
+    // Clients with planned calls may make none after the last fault. The checker always does.
     let all_ask = plan.calls.is_none();
     if let Some(message) = unanswered.or_else(|| unserved(&history, settled).filter(|_| all_ask)) {
         world.fail("liveness", message, None);
@@ -280,7 +281,7 @@ async fn simulate(
     }
 }
 
-/// An operation without an answer, if there is one.
+/// Describes the first operation that got no response, if any.
 fn never_answered(history: &[Operation]) -> Option<String> {
     let lost = history.iter().find(|o| o.returned.is_none())?;
     Some(format!(
@@ -290,7 +291,7 @@ fn never_answered(history: &[Operation]) -> Option<String> {
     ))
 }
 
-/// Which client had no write or no read that was called after `settled` answered, if one had not.
+/// Describes the first client that completed no write or no read started after `settled`, if any.
 fn unserved(history: &[Operation], settled: u64) -> Option<String> {
     let is_served = |client: u32, is_write: bool| {
         history.iter().any(|operation| {
@@ -319,7 +320,7 @@ fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     config
 }
 
-/// A node's process, from its start to its end.
+/// Runs a node's process from startup to exit.
 async fn live(
     stage: Stage,
     host: Host,
@@ -359,7 +360,7 @@ async fn live(
             running.shutdown(Duration::ZERO).await;
             continue;
         }
-        // Before the last part of a run, nobody sets data back.
+        // Data is never rolled back before a run's final phase.
         let is_bug =
             |why: &str| why.contains("was committed here") && outside.now() < outside.horizon();
         return match told {

@@ -1,4 +1,4 @@
-//! Clients: those who ask, those who watch, and one who operates the cluster.
+//! The workload: request clients, watchers and an operator.
 
 use super::{
     super::{
@@ -23,23 +23,24 @@ use holdfast_sim::{
 use std::{ops::Range, sync::Arc, time::Duration};
 use tokio::sync::Notify;
 
-/// The mean pause of a client between calls: with what the calls take, about a hundred calls a second in all.
+/// A client's mean delay between calls. Including latency, this gives about 100 calls per second in total.
 const PAUSE_NS: u64 = 45_000_000;
-/// The mean pause of the operator.
+/// The operator's mean delay between actions.
 const OPERATOR_PAUSE_NS: u64 = 3_000_000_000;
-/// How long before the last fault ends the operator leaves the nodes alone.
+/// The period before the end of the last fault in which the operator no longer disrupts nodes.
 const QUIET_PERIOD: Duration = Duration::from_secs(2);
-/// How long a watch of some keys lasts, on average, before another takes its place.
+/// The mean lifetime of a watch on a key range before it is replaced.
 const WATCH_NS: u64 = 8_000_000_000;
-/// How long a client tries again.
+/// The time for which a client retries.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Entities of [`Domain::Workload`] beside the clients, which are numbered from zero.
+/// Additional [`Domain::Workload`] RNG streams. Those of the clients are numbered from zero.
 const WATCHER: u64 = 1 << 33;
 const OPERATOR: u64 = 1 << 34;
-/// The share of long values in seeds with many: a retried write whose outcome is too long to keep must be seen.
+/// The fraction of long values in seeds that favour them, high enough to cover a retried write whose outcome is too
+/// large to cache.
 const LONG_VALUES: f64 = 1.0 / 2.0;
 
-/// Makes one call and writes down what became of it; `None` when it certainly was not carried out.
+/// Makes one call and records its outcome. Returns `None` if it was definitely not executed.
 pub(super) async fn call(
     stage: &Stage,
     client: &Client,
@@ -99,7 +100,7 @@ fn label(call: &Call, answer: Option<&Answer>) -> String {
     }
 }
 
-/// How long the clients' values are in a seed with these.
+/// Returns the clients' value lengths, given those chosen for the seed.
 fn lengths(chosen: Lengths) -> Lengths {
     Lengths {
         share: match chosen == Lengths::LONG {
@@ -111,7 +112,7 @@ fn lengths(chosen: Lengths) -> Lengths {
     }
 }
 
-/// A client: half of them have sessions and try again, the others make one attempt a call.
+/// Runs a client. Half of the clients use sessions and retry; the others make one attempt per call.
 pub(super) async fn ask(
     stage: Stage,
     host: Host,
@@ -145,7 +146,7 @@ pub(super) async fn ask(
         let now = stage.world.now().as_nanos() as u64;
         let mut pause = generator.pause(PAUSE_NS);
         if let Some(next) = planned.take(number) {
-            // The calls that the plan leaves out are drawn, so that the rest stay what they were.
+            // Still generate the calls that the plan omits, so that the remaining calls are unchanged.
             for _ in drawn..next.number {
                 generator.call();
                 generator.pause(PAUSE_NS);
@@ -174,8 +175,9 @@ pub(super) async fn ask(
     history
 }
 
-/// Watches: every other watcher all keys from the beginning, the others some keys, from some revision on, and others
-/// after a while. Each goes on until it has been told of everything that was acknowledged when the last fault ended.
+/// Runs a watcher. Every second watcher watches all keys from the first revision. The others watch a key range from a
+/// recent revision, and periodically switch ranges. Each runs until it has received everything that was acknowledged
+/// when the last fault ended.
 pub(super) async fn watch(
     stage: Stage,
     host: Host,
@@ -209,7 +211,7 @@ pub(super) async fn watch(
         match next {
             Next::Over => return watched,
             Next::Elsewhere => {
-                // What is told from here on is told by whoever is behind, too.
+                // Start slightly in the past, so that a lagging node can also serve the watch.
                 let back = draws.range(0, 50);
                 from = stage.acknowledged().saturating_sub(back).max(1);
                 if from > 1 {
@@ -221,19 +223,19 @@ pub(super) async fn watch(
     }
 }
 
-/// One key or several in a row.
+/// Picks a random range of one or more keys.
 fn some_keys(draws: &mut Draws, keys: u32) -> Range<u32> {
     let first = draws.range(0, u64::from(keys)) as u32;
     first..first + 1 + draws.range(0, u64::from(keys - first)) as u32
 }
 
-/// What comes after a watch.
+/// The next step after a watch ends.
 enum Next {
-    /// Nothing.
+    /// Stop watching.
     Over,
-    /// Another one.
+    /// Start another watch.
     Elsewhere,
-    /// Another one from the oldest revision that is left.
+    /// Start another watch from the oldest retained revision.
     From(u64),
 }
 
@@ -271,7 +273,7 @@ async fn watch_once(
         } else if world.now() >= until {
             return (watched, Next::Elsewhere);
         }
-        // An item under way is not lost when the time is over: the watch keeps it.
+        // An in-flight item is not lost on timeout: the watch keeps it.
         let Ok(item) = host.timeout(ATTEMPT, watch.next()).await else {
             continue;
         };
@@ -297,13 +299,13 @@ async fn watch_once(
                 world.fail("watch", error.to_string(), None);
                 return (watched, Next::Over);
             }
-            // Nobody could be asked for a while.
+            // No node was reachable for a while.
             Err(_) => {}
         }
     }
 }
 
-/// Takes in what a watch tells; returns whether something happened.
+/// Records a watch item. Returns whether it contained events.
 pub(super) fn hear(told: &mut holdfast_sim::check::kv::Watch, item: WatchItem) -> bool {
     match item {
         WatchItem::Events { revision, events } => {
@@ -319,8 +321,8 @@ pub(super) fn hear(told: &mut holdfast_sim::check::kv::Watch, item: WatchItem) -
     }
 }
 
-/// Operates the cluster: hands leadership on, compacts, and shuts nodes down in order, which are started again as a
-/// supervisor would.
+/// Runs the operator: transfers leadership, compacts, and shuts nodes down gracefully. Stopped nodes are restarted, as
+/// by a supervisor.
 pub(super) async fn operate(
     stage: Stage,
     host: Host,
@@ -341,7 +343,7 @@ pub(super) async fn operate(
         host.sleep(Duration::from_nanos(pause)).await;
         let node = draws.range(0, u64::from(plan.nodes));
         let action = draws.range(0, 10);
-        // To stop a node is a fault, too: there are none after the horizon, and none in a plan without faults.
+        // Stopping a node counts as a fault, so it is not done after the horizon or in a fault-free plan.
         let is_safe = !plan.faults.is_empty() && world.now() + QUIET_PERIOD < world.horizon();
         let result = match action {
             0..3 if is_safe && !plan.has(SwarmOption::NoHandovers) => {
@@ -369,7 +371,7 @@ pub(super) async fn operate(
     }
 }
 
-/// Compacts what is older than `kept` revisions.
+/// Compacts all but the last `kept` revisions.
 async fn compact(stage: &Stage, client: &Client, lane: u32, kept: u64) -> Result<(), ClientError> {
     let revision = stage.acknowledged().saturating_sub(kept).max(1);
     let world = &stage.world;
@@ -379,13 +381,13 @@ async fn compact(stage: &Stage, client: &Client, lane: u32, kept: u64) -> Result
             world.mark("compacted");
             Ok(())
         }
-        // It was already, up to a later revision.
+        // Already compacted to a later revision.
         Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::Compacted => Ok(()),
         Err(error) => Err(error),
     }
 }
 
-/// A watch of everything since `from`, read up to and with `revision`.
+/// Watches all keys from `from` up to and including `revision`.
 pub(super) async fn read_up_to(
     client: &Client,
     from: u64,

@@ -1,4 +1,4 @@
-//! The last part of some runs: a member is removed by mistake while it runs, and added again. It must count as before.
+//! The final phase of some runs: a running member is removed by mistake and added again. It must become a voter again.
 
 use super::alone::{KEY, Scene};
 use crate::cluster::{PEER_PORT, name};
@@ -9,14 +9,14 @@ use holdfast_node::{
 use holdfast_sim::draw::{Domain, Draws};
 use std::time::Duration;
 
-/// The share of runs with this part, among those that have no other.
+/// The fraction of runs with this phase, among those with no other final phase.
 const SHARE: f64 = 0.25;
-/// The entity of [`Domain::Workload`] that draws it.
+/// The [`Domain::Workload`] RNG stream of this phase.
 const ENTITY: u64 = (1 << 37) + 1;
-/// The longest time until it votes again.
+/// The maximum time until the member is a voter again.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Draws whether a member is removed and added again in this run, and which.
+/// Decides randomly whether a member is removed and added again in this run, and which member.
 pub(super) fn choose(scene: &Scene<'_>) -> Option<u32> {
     let plan = scene.stage.world.plan();
     let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
@@ -24,7 +24,7 @@ pub(super) fn choose(scene: &Scene<'_>) -> Option<u32> {
     is_so.then(|| draws.range(0, u64::from(plan.nodes)) as u32)
 }
 
-/// Removes a member, adds it again, and waits until it votes.
+/// Removes a member, adds it again, and waits until it is a voter.
 pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
     let (world, host) = (&scene.stage.world, scene.host);
     scene.stage.look_away();

@@ -1,7 +1,7 @@
-//! What the observers of all nodes, the clients and the judge know together.
+//! State shared by the node observers, the clients and the checker.
 //!
-//! An observer stands in each node's replica and sees what its core does as it does it. From that come the checks of
-//! Raft's safety, the marks, who leads (for the faults that strike leaders), and what the committed log did.
+//! An observer in each node's replica sees the core's actions as they happen. This provides the Raft safety checks, the
+//! coverage marks, the current leader (for faults that target leaders), and the changes made by the committed log.
 
 use super::super::fast::{changes_since, watch_from};
 use crate::BLACK_BOX;
@@ -23,47 +23,47 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-/// Shared by everybody in one run; clones are handles on the same.
+/// The shared state of one run. Clones refer to the same state.
 #[derive(Clone)]
 pub(super) struct Stage {
-    /// The world.
+    /// The simulation.
     pub(super) world: World,
-    /// Only the properties of [`BLACK_BOX`] count.
+    /// Whether only the properties in [`BLACK_BOX`] are checked.
     black_box: bool,
     seen: Arc<Mutex<Seen>>,
-    /// The members that nodes are told when they start, where these are not all.
+    /// The member list that a node starts with, for nodes whose list is incomplete.
     lists: Arc<Mutex<BTreeMap<u32, Vec<u32>>>>,
 }
 
-/// What was seen.
+/// The observations so far.
 struct Seen {
     checker: RaftChecker,
     nodes: Vec<SeenOfNode>,
-    /// A contradiction was found: what follows from it is not told as well.
+    /// Whether a violation was found. Follow-on violations are not reported.
     is_broken: bool,
     /// Every change of the committed log, up to revision `collected`.
     changes: Vec<Change>,
     collected: u64,
-    /// Writes of clients that are under way.
+    /// The number of in-flight client writes.
     writes: u64,
-    /// The highest revision that a client was told.
+    /// The highest revision returned to a client.
     acknowledged: u64,
-    /// The same when the last fault ended.
+    /// The value of `acknowledged` when the last fault ended.
     acknowledged_at_horizon: u64,
 }
 
 #[derive(Clone, Default)]
 struct SeenOfNode {
-    /// The last index that was held against what others applied.
+    /// The last index that was compared with the entries applied by other nodes.
     checked: u64,
-    /// Its term and commit index when it was last seen to lead.
+    /// Its term and commit index when it was last observed as leader.
     led: Option<(Term, u64)>,
-    /// The leader told it to campaign.
+    /// Whether the leader requested that it campaign.
     was_ordered: bool,
 }
 
 impl Stage {
-    /// A stage on which nothing has happened.
+    /// Creates the initial state.
     pub(super) fn new(world: World, black_box: bool) -> Self {
         let nodes = vec![SeenOfNode::default(); world.plan().nodes as usize];
         Stage {
@@ -83,7 +83,7 @@ impl Stage {
         }
     }
 
-    /// From its next start on, a node is told these members. `None`: all.
+    /// Sets the member list that a node uses from its next start. `None` means all members.
     pub(super) fn tell_members(&self, node: u32, members: Option<Vec<u32>>) {
         let mut lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
         match members {
@@ -92,7 +92,7 @@ impl Stage {
         };
     }
 
-    /// Returns true if a node that starts now is told that the other one is a member.
+    /// Returns whether `other` is in the member list that `node` would start with now.
     pub(super) fn is_told(&self, node: u32, other: u32) -> bool {
         let lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
         lists
@@ -100,7 +100,7 @@ impl Stage {
             .is_none_or(|members| members.contains(&other))
     }
 
-    /// Who looks on at node `node`.
+    /// Returns the observer for `node`.
     pub(super) fn observer(&self, node: u32) -> Arc<dyn Observer<Kv>> {
         Arc::new(NodeObserver {
             stage: self.clone(),
@@ -112,17 +112,17 @@ impl Stage {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A client begins a write.
+    /// Records the start of a client write.
     pub(super) fn write_begins(&self) {
         self.seen().writes += 1;
     }
 
-    /// A client's write is over, whatever became of it.
+    /// Records the end of a client write, regardless of its outcome.
     pub(super) fn write_ends(&self) {
         self.seen().writes -= 1;
     }
 
-    /// A client was told of a revision.
+    /// Records that a revision was returned to a client.
     pub(super) fn acknowledge(&self, revision: u64) {
         let by_horizon = self.world.now() <= self.world.horizon();
         let mut seen = self.seen();
@@ -132,22 +132,22 @@ impl Stage {
         }
     }
 
-    /// The highest revision that a client was told.
+    /// Returns the highest revision returned to a client.
     pub(super) fn acknowledged(&self) -> u64 {
         self.seen().acknowledged
     }
 
-    /// The same when the last fault ended.
+    /// Returns the highest revision returned to a client before the last fault ended.
     pub(super) fn acknowledged_at_horizon(&self) -> u64 {
         self.seen().acknowledged_at_horizon
     }
 
-    /// Everything that the committed log did.
+    /// Returns all changes made by the committed log.
     pub(super) fn changes(&self) -> Vec<Change> {
         self.seen().changes.clone()
     }
 
-    /// Ends the checks inside the nodes. What clients see is still checked.
+    /// Disables the checks inside the nodes. Client-visible behaviour is still checked.
     pub(super) fn look_away(&self) {
         let mut seen = self.seen();
         (seen.is_broken, seen.collected) = (true, u64::MAX);
@@ -166,22 +166,22 @@ impl Stage {
     }
 }
 
-/// A watch, and which keys it is for: `None` for all.
+/// A watch and its key range.
 pub(super) struct Watched {
-    /// The keys.
+    /// The watched keys, or `None` for all keys.
     pub(super) keys: Option<std::ops::Range<u32>>,
-    /// What it told.
+    /// The events received.
     pub(super) watch: Watch,
 }
 
 impl Watched {
-    /// One that begins at a revision.
+    /// Creates a watch that starts at revision `from`.
     pub(super) fn new(keys: Option<std::ops::Range<u32>>, from: u64) -> Self {
         let watch = watch_from(from);
         Watched { keys, watch }
     }
 
-    /// Holds it against what the log did to its keys.
+    /// Checks the watch against the log's changes to its keys.
     pub(super) fn check(&self, changes: &[Change]) -> Result<(), Violation> {
         let watch = std::slice::from_ref(&self.watch);
         let Some(keys) = &self.keys else {
@@ -239,7 +239,7 @@ impl Observer<Kv> for NodeObserver {
         }
     }
 
-    /// What must hold after every step.
+    /// Checks the invariants that must hold after every step.
     fn settled(&self, replica: &Replica<Kv>) {
         let raft = replica.raft();
         let (commit, term, last) = (raft.commit(), raft.term(), raft.last_index());
@@ -274,7 +274,7 @@ impl NodeObserver {
                 self.collect(replica);
             }
             Event::SnapshotTaken { .. } => world.mark("snapshot-taken"),
-            // That the leader changes within a transfer is rare at this pace; the fast lane asks for it.
+            // A leader change during a transfer is rare at this rate; the fast lane covers it.
             Event::SnapshotResumed { .. } => {}
             Event::DuplicateSuppressed { .. } => world.mark("duplicate-suppressed"),
             Event::Raft(event) => self.raft_event(replica, *event),
@@ -327,7 +327,7 @@ impl NodeObserver {
             Role::PreCandidate | Role::Candidate => return,
         }
         let raft = replica.raft();
-        // What it had in its log when it was elected is seen only while it leads.
+        // Its log at election time can be checked only while it is still leader.
         let is_still = raft.role() == Role::Leader && raft.term() == term;
         let checked = match is_still {
             true => seen
@@ -350,7 +350,7 @@ impl NodeObserver {
     fn applied(&self, replica: &Replica<Kv>, index: u64) {
         let raft = replica.raft();
         let mut seen = self.stage.seen();
-        // A snapshot that was installed meanwhile has taken the place of entries.
+        // A snapshot installed in the meantime may have replaced entries.
         let from = (seen.nodes[self.node as usize].checked + 1).max(raft.first_index());
         if index < from {
             return;
@@ -363,7 +363,7 @@ impl NodeObserver {
         self.collect(replica);
     }
 
-    /// Takes in what the log did since the last time, if this node is the first to have applied it.
+    /// Collects the log's new changes, if this node is the first to apply them.
     fn collect(&self, replica: &Replica<Kv>) {
         let machine = replica.state().machine();
         let mut seen = self.stage.seen();
@@ -375,7 +375,7 @@ impl NodeObserver {
                 seen.changes.extend(changes);
                 seen.collected = next;
             }
-            // Clients compact what they were told of, so it was collected when it was applied.
+            // Clients compact only acknowledged revisions, which were collected when they were applied.
             Err(error) => {
                 drop(seen);
                 let message = format!("history was compacted before it was observed: {error}");

@@ -1,4 +1,4 @@
-//! Clients that put, get, compare-and-set, delete and read ranges over few keys, and the record of what they were told.
+//! Clients that put, get, compare-and-set, delete and read ranges on a few keys, and the history of their operations.
 
 use super::{
     super::{
@@ -21,12 +21,12 @@ use std::{
     time::Duration,
 };
 
-/// Half of them have sessions and try again until they know the outcome; the others make one attempt a call.
+/// The number of clients. Half use sessions and retry until the outcome is known; the others make one attempt per call.
 const CLIENTS: u32 = 8;
-/// Few, so that operations meet.
+/// The number of keys: small, so that operations conflict.
 const KEYS: u32 = 5;
 
-/// The history, in the order of returns. All times are those of one host's monotonic clock.
+/// The history, in completion order. All times come from one host's monotonic clock.
 #[derive(Default)]
 pub struct Recorder {
     operations: Mutex<Vec<Operation>>,
@@ -34,17 +34,17 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Operations recorded up to now.
+    /// Returns the number of recorded operations.
     pub fn len(&self) -> usize {
         self.operations.lock().expect("nobody panicked").len()
     }
 
-    /// Whether nothing was recorded yet.
+    /// Returns whether no operation has been recorded.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Returns the first call that was refused as invalid. The clients make only valid calls.
+    /// Returns the first call that was rejected as invalid. The clients make only valid calls.
     pub fn unexpected_rejection(&self) -> Option<Violation> {
         let unexpected_rejection = self.unexpected_rejection.lock().expect("nobody panicked");
         unexpected_rejection
@@ -52,8 +52,8 @@ impl Recorder {
             .map(|message| Violation::new("refusal", message))
     }
 
-    /// When the first write was acknowledged that was called after `moment`; what was recorded before operation
-    /// `from` is not looked at.
+    /// Returns the acknowledgement time of the first write started after `moment`. Ignores operations recorded before
+    /// index `from`.
     pub fn first_write(&self, from: usize, moment: Moment) -> Option<Moment> {
         let operations = self.operations.lock().expect("nobody panicked");
         let mut later = operations[from..]
@@ -65,7 +65,7 @@ impl Recorder {
         })
     }
 
-    /// The whole history.
+    /// Removes and returns the whole history.
     pub fn take(&self) -> Vec<Operation> {
         std::mem::take(&mut *self.operations.lock().expect("nobody panicked"))
     }
@@ -77,7 +77,7 @@ impl Recorder {
     }
 }
 
-/// Whether an answer acknowledges a change.
+/// Returns whether a response acknowledges a change.
 pub fn is_write(answer: &Answer) -> bool {
     matches!(
         answer.body,
@@ -85,7 +85,7 @@ pub fn is_write(answer: &Answer) -> bool {
     )
 }
 
-/// Clients under way.
+/// A set of running clients.
 pub struct Load {
     host: Host,
     stop: Arc<AtomicBool>,
@@ -93,7 +93,7 @@ pub struct Load {
 }
 
 impl Load {
-    /// Starts the clients. `seed` decides what they ask, and `pause` is their mean pause between two calls.
+    /// Starts the clients. `seed` determines their calls, and `pause` is the mean delay between calls.
     pub fn start(
         host: &Host,
         endpoints: &[String],
@@ -117,10 +117,10 @@ impl Load {
         load
     }
 
-    /// Lets every client finish the call under way.
+    /// Stops the clients and waits for their in-flight calls.
     ///
     /// # Errors
-    /// When that takes too long.
+    /// Fails on timeout.
     pub async fn stop(self) -> Result<(), Violation> {
         self.stop.store(true, Ordering::Relaxed);
         wait_for(&self.host, "the clients' last responses", async || {
@@ -178,14 +178,14 @@ impl Actor {
         }
     }
 
-    /// Makes a call, and records it unless it certainly was not carried out.
+    /// Makes a call, and records it unless it was definitely not executed.
     async fn step(&mut self) {
         let call = self.generator.call();
         let called = self.host.now().as_nanos();
         let result = carry_out(&self.client, self.by, &call).await;
         let returned = match result {
             Ok(answer) => Some((self.host.now().as_nanos(), answer)),
-            // A call may be turned away because of the moment, never because of what it asks.
+            // A call may be rejected for a transient reason, but never as invalid.
             Err(error) if error.is_definite() => {
                 if !is_passing(&call, &error) {
                     let mut unexpected_rejection = self

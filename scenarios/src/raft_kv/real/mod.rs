@@ -15,7 +15,7 @@ use holdfast_node::{
 use holdfast_sim::check::Violation;
 use std::time::Duration;
 
-/// How long to wait for a cluster to react before that counts as a failure.
+/// The maximum time to wait for a cluster to react.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
 /// The polling interval.
 const LOOK: Duration = Duration::from_millis(5);
@@ -23,7 +23,7 @@ const LOOK: Duration = Duration::from_millis(5);
 /// Polls `look` until it returns a value.
 ///
 /// # Errors
-/// When it returns none for [`TIMEOUT`].
+/// Fails if it returns no value within [`TIMEOUT`].
 pub async fn wait_for<T>(
     host: &Host,
     what: &str,
@@ -53,7 +53,7 @@ pub struct Nodes {
 }
 
 impl Nodes {
-    /// The nodes behind these endpoints, in the order of their numbers from 1.
+    /// Creates an observer for these endpoints, ordered by node id starting at 1.
     pub fn new(host: &Host, endpoints: Vec<String>) -> Nodes {
         let observer = ClientConfig {
             connect_timeout: Duration::from_secs(1),
@@ -67,13 +67,13 @@ impl Nodes {
         }
     }
 
-    /// Returns a node's status, or `None` if it does not answer.
+    /// Returns a node's status, or `None` if it does not respond.
     pub async fn status(&self, node: u64) -> Option<StatusReply> {
         let endpoint = &self.endpoints[(node - 1) as usize];
         self.observer.status(endpoint).await.ok()
     }
 
-    /// Returns the status of all nodes with digests of their state, or `None` if one does not answer.
+    /// Returns the status of all nodes with their state digests, or `None` if any does not respond.
     pub async fn digests(&self) -> Option<Vec<StatusReply>> {
         let mut all = Vec::new();
         for endpoint in &self.endpoints {
@@ -93,10 +93,10 @@ impl Nodes {
         None
     }
 
-    /// Waits until a node leads and a quorum agrees on that, the leader among it; returns it.
+    /// Waits until a quorum, including the leader itself, agrees on a leader. Returns its id.
     ///
     /// # Errors
-    /// When that takes too long.
+    /// Fails on timeout.
     pub async fn leader(&self) -> Result<u64, Violation> {
         let nodes = self.endpoints.len() as u64;
         wait_for(&self.host, "a leader", async || {

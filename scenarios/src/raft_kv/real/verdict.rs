@@ -1,4 +1,4 @@
-//! What is held against the history: the log as a watch tells it, the search for an order, and the nodes' contents.
+//! Checks the history against the log as read by a watch, for linearizability, and against the nodes' contents.
 
 use super::{
     super::http::{self, change, everything},
@@ -15,10 +15,10 @@ use holdfast_sim::check::{
 };
 use std::collections::BTreeMap;
 
-/// Judges the history of clients that have stopped, and the nodes that they left.
+/// Checks the history and the nodes' final state after the clients have stopped.
 ///
 /// # Errors
-/// When anything is not as it must be.
+/// Returns the first violation.
 pub async fn check(nodes: &Nodes, history: &[Operation]) -> Result<(), Violation> {
     let contents = contents(nodes).await?;
     let changes = changes(nodes, contents.revision).await?;
@@ -32,10 +32,10 @@ pub async fn check(nodes: &Nodes, history: &[Operation]) -> Result<(), Violation
     Ok(())
 }
 
-/// The same verdict on the same history, had the log lost a write that was acknowledged.
+/// Verifies that the check fails if an acknowledged write is removed from the log.
 ///
 /// # Panics
-/// When such a loss would not be found.
+/// Panics if the loss is not detected.
 pub fn check_that_a_loss_shows(history: &[Operation], mut changes: Vec<Change>) {
     let revision = history.iter().rev().find_map(|operation| {
         let (_, answer) = operation.returned.as_ref()?;
@@ -47,16 +47,16 @@ pub fn check_that_a_loss_shows(history: &[Operation], mut changes: Vec<Change>) 
     assert_eq!(violation.property, "witness");
 }
 
-/// Whether clients were told the truth: every answer against the log, and against the other answers.
+/// Checks every response against the log and against the other responses.
 ///
 /// # Errors
-/// When they were not.
+/// Fails if a response is inconsistent with either.
 pub fn judge(history: &[Operation], changes: &[Change]) -> Result<(), Violation> {
     kv::witness(history, changes)?;
     kv::linearizable(history)
 }
 
-/// What every node holds by itself, which must be the same once all are equally far.
+/// Returns the nodes' local contents, which must be equal once all have the same applied index.
 async fn contents(nodes: &Nodes) -> Result<RangeReply, Violation> {
     let statuses = wait_for(
         &nodes.host,
@@ -93,10 +93,10 @@ async fn contents(nodes: &Nodes) -> Result<RangeReply, Violation> {
     Ok(contents.expect("there are nodes"))
 }
 
-/// Everything that happened up to `revision`, as a watch tells it.
+/// Reads all changes up to `revision` through a watch.
 ///
 /// # Errors
-/// When the watch ends before that.
+/// Fails if the watch ends early.
 pub async fn changes(nodes: &Nodes, revision: u64) -> Result<Vec<Change>, Violation> {
     let client = client(&nodes.host, &nodes.endpoints);
     let mut watch = client.watch(everything(), Some(1));
@@ -113,7 +113,7 @@ pub async fn changes(nodes: &Nodes, revision: u64) -> Result<Vec<Change>, Violat
     Ok(changes)
 }
 
-/// What changes lead to, in order of keys.
+/// Returns the state that results from `changes`, sorted by key.
 fn outcome(changes: &[Change]) -> Vec<Found> {
     let mut held = BTreeMap::new();
     for change in changes {

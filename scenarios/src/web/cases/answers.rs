@@ -1,4 +1,4 @@
-//! What a server may answer.
+//! Cases for server responses.
 
 use super::{Case, Role, Scene, fault, fine, open};
 use crate::web::{

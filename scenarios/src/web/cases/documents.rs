@@ -1,4 +1,4 @@
-//! Documents in which links have to be found.
+//! Cases for extracting links from documents.
 
 use super::{Case, Scene, fault, fine, open};
 use crate::web::{
@@ -12,7 +12,7 @@ use std::{io::Write, time::Duration};
 
 use Verdict::{Alive, Dead};
 
-/// What a bomb unfolds to, bytes.
+/// The decompressed size of the gzip bomb, in bytes.
 const BOMB_BYTES: usize = 256 << 20;
 
 pub(super) const CASES: [Case; 36] = [
@@ -61,7 +61,7 @@ pub(super) const CASES: [Case; 36] = [
         in_sheet(s, "@charset \"utf-8\";\n@import url({}) screen;\n")
     }),
     fault("sheet-escaped", |s| {
-        // `\6d` is an m, and the blank ends the escape (CSS Syntax, §4.3.7).
+        // `\6d` is an m, and the space ends the escape (CSS Syntax, §4.3.7).
         let (sheet, missing) = (s.path(".css"), s.path("/missing.png"));
         let escaped = missing.replace("/missing", "/\\6d issing");
         serve_sheet(
@@ -102,7 +102,7 @@ pub(super) const CASES: [Case; 36] = [
         s.expect(&page, Place::OwnPage, &missing, &[Dead]);
     }),
     fault("page-windows-1252", |s| {
-        // The path has an é, which the page has as one byte and the request as two, percent-encoded.
+        // The é in the path is one byte in the page, and two percent-encoded bytes in the request.
         let page = s.path(".html");
         let (before, after) = (s.path("/caf"), ".html");
         let mut bytes = b"<!doctype html><meta charset=windows-1252><a href=\"".to_vec();
@@ -118,7 +118,7 @@ pub(super) const CASES: [Case; 36] = [
         in_own_page(s, body);
     }),
     fault("page-behind-redirect", |s| {
-        // Relative to where the page was found, not to where it was looked for.
+        // Links resolve against the final URL, not the requested one.
         let (path, page) = (s.path(""), s.path("/deep/down.html"));
         s.serve(&path, Reply::redirect(302, &page));
         s.a(&path, &[Alive]);
@@ -137,7 +137,7 @@ pub(super) const CASES: [Case; 36] = [
         s.expect(&page, Place::OwnPage, &decoy, &[]);
     }),
     fine("links-of-a-redirect", |s| {
-        // What a redirect says in its body is for those who do not follow it.
+        // The body of a redirect is only for clients that do not follow it.
         let (page, decoy) = (s.path(""), s.path("/decoy"));
         let html = text::small(&format!("<a href=\"{decoy}\">elsewhere</a>"));
         let wall = Reply::redirect(302, "/p/0.html");
@@ -220,14 +220,14 @@ pub(super) const CASES: [Case; 36] = [
     .slow(),
 ];
 
-/// A page of its own with a link to what is not there in `body`, where `{}` stands.
+/// Serves `body` as a separate page, with `{}` replaced by a broken link.
 fn in_own_page(s: &mut Scene<'_>, body: &str) {
     let (page, missing) = (s.path(".html"), s.path("/missing.html"));
     s.own_html(&page, &body.replace("{}", &missing));
     s.expect(&page, Place::OwnPage, &missing, &[Dead]);
 }
 
-/// The same in a style sheet.
+/// Serves `css` as a style sheet, with `{}` replaced by a broken link.
 fn in_sheet(s: &mut Scene<'_>, css: &str) {
     let (sheet, missing) = (s.path(".css"), s.path("/missing.css"));
     serve_sheet(s, &sheet, &css.replace("{}", &missing));
@@ -245,7 +245,7 @@ fn page_with_missing(s: &Scene<'_>) -> (String, String, String) {
     (page, html, missing)
 }
 
-/// A page that comes in a content coding to those who accept it.
+/// Serves a page in a content coding to clients that accept it.
 fn coded(s: &mut Scene<'_>, coding: &'static str, encode: fn(&[u8]) -> Vec<u8>) {
     let (page, html, missing) = page_with_missing(s);
     let encoded = Reply::html(200, encode(html.as_bytes()))
@@ -268,7 +268,7 @@ fn alive(s: &mut Scene<'_>, reply: Reply) {
     s.a(&path, &[Alive]);
 }
 
-/// Whether a document that cannot be read is there, is a matter of taste.
+/// Serves an unreadable document, which a checker may report as either alive or dead.
 fn maybe(s: &mut Scene<'_>, reply: Reply) {
     let path = s.path("");
     s.serve(&path, reply);
@@ -289,19 +289,19 @@ fn zlib(bytes: &[u8]) -> Vec<u8> {
     encoder.finish().expect(IN_MEMORY)
 }
 
-/// What some servers call `deflate`, though RFC 9110, §8.4.1.2, means zlib's format.
+/// Encodes raw DEFLATE, which some servers send as `deflate` although RFC 9110, §8.4.1.2, specifies the zlib format.
 fn deflate(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(bytes).expect(IN_MEMORY);
     encoder.finish().expect(IN_MEMORY)
 }
 
-/// Zeros, a thousand times smaller than they unfold: one flushed block again and again (RFC 1952).
+/// Builds a gzip bomb of zeros, compressed about 1000:1, by repeating one flushed block (RFC 1952).
 fn bomb() -> Vec<u8> {
     let zeros = vec![0; 1 << 20];
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
     encoder.write_all(&zeros).expect(IN_MEMORY);
-    // Ends on a byte and refers to nothing before, so that it can be repeated.
+    // The flushed block is byte-aligned and has no references to earlier data, so it can be repeated.
     encoder.flush().expect(IN_MEMORY);
     let block = encoder.get_ref().clone();
     let last = encoder.finish().expect(IN_MEMORY).split_off(block.len());

@@ -1,11 +1,11 @@
-//! What comes after `#`.
+//! Cases for URL fragments.
 
 use super::{Case, Role, Scene, fault, fine, open};
 use crate::web::{Verdict, answer::Reply, text};
 
 use Verdict::{Alive, FragmentMissing};
 
-/// A document with everything that a fragment can name, and what it cannot.
+/// A document with every kind of valid fragment target, and some invalid ones.
 const DOCUMENT: &str = "<h2 id=\"first\">First</h2>\n<h2 id=\"caf\u{e9}\">Caf\u{e9}</h2>\n\
     <a name=\"old-anchor\"></a>\n<h2 id='with space'>Space</h2>\n<p id=unquoted>x</p>\n\
     <h2 id=\"a%20b\">A per cent sign in an id</h2>\n<!-- <p id=\"in-comment\"> -->\n\
@@ -75,20 +75,20 @@ pub(super) const CASES: [Case; 25] = [
         );
         s.a(&format!("{path}#page=3"), &[Alive]);
     }),
-    // In the document's markup, but not in the document; most parsers see no difference.
+    // The id is in the markup but not in the DOM; most parsers do not distinguish the two.
     open("fragment-in-template", |s| {
         named(s, "#in-template", &[FragmentMissing, Alive])
     }),
 ];
 
-/// A link to a fragment of a document of its own.
+/// Links to a fragment of a separate document.
 fn named(s: &mut Scene<'_>, fragment: &str, verdicts: &[Verdict]) {
     let path = s.path(".html");
     s.own_html(&path, DOCUMENT);
     s.a(&format!("{path}{fragment}"), verdicts);
 }
 
-/// The same by way of a redirect, which inherits the fragment (RFC 9110, §10.2.2).
+/// Links to a fragment through a redirect, which inherits the fragment (RFC 9110, §10.2.2).
 fn redirected(s: &mut Scene<'_>, fragment: &str, verdicts: &[Verdict]) {
     let (path, end) = (s.path(""), s.path(".html"));
     s.serve(&path, Reply::redirect(302, &end));

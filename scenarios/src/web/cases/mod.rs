@@ -1,4 +1,4 @@
-//! What may be wrong with a link, or look wrong: one small function a case.
+//! Test cases for links that are broken or only appear so, with one small function per case.
 
 mod answers;
 mod documents;
@@ -17,20 +17,20 @@ use super::build::{Role, Scene};
 pub(super) enum Nature {
     /// Exactly one target that a checker must report.
     Fault,
-    /// Nothing to report, though careless checkers do.
+    /// Nothing to report, although naive checkers report a false positive.
     Fine,
-    /// Honest checkers differ; they must survive it.
+    /// Correct checkers may disagree, but must not crash or hang.
     Open,
 }
 
-/// One kind of thing to meet on the web.
+/// One kind of situation that occurs on the web.
 #[derive(Clone, Copy)]
 pub(super) struct Case {
     pub(super) name: &'static str,
     pub(super) nature: Nature,
-    /// A client has to wait for its own timeout, or for seconds.
+    /// Whether a client must wait for several seconds, or until its own timeout.
     pub(super) is_slow: bool,
-    /// An origin without which it cannot be set.
+    /// The role of an origin that the case requires.
     pub(super) needs: Option<Role>,
     pub(super) build: fn(&mut Scene<'_>),
 }
@@ -69,12 +69,12 @@ impl Case {
     }
 }
 
-/// The plainest fault, to fill up with.
+/// Returns the simplest fault, used as filler.
 pub(super) fn plain() -> Case {
     answers::CASES[0]
 }
 
-/// Every case.
+/// Returns all cases.
 pub(super) fn all() -> Vec<Case> {
     let mut all = Vec::new();
     all.extend(answers::CASES);

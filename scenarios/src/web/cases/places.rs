@@ -1,4 +1,4 @@
-//! A link to what is not there, in every place that holds links; and in places that only look like it.
+//! Cases with a broken link in every location that can hold a link, and in locations that only appear to.
 
 use super::{Case, Nature, Scene};
 use crate::web::{
@@ -6,7 +6,7 @@ use crate::web::{
     place::{DECOYS, PLACES, Place, fill},
 };
 
-/// A case for every place.
+/// Returns one case per location.
 pub(super) fn cases() -> Vec<Case> {
     let places = PLACES.iter().map(|(name, _)| Case {
         name,

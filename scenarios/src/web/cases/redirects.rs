@@ -1,4 +1,4 @@
-//! Redirects, and where they end.
+//! Cases for redirects.
 
 use super::{Case, Role, Scene, answers::ok, fault, fine, open};
 use crate::web::{
@@ -115,7 +115,7 @@ pub(super) const CASES: [Case; 33] = [
         s.a(&path, &[Alive]);
     }),
     fine("redirect-cookie-wall", |s| {
-        // The same URL twice, and no loop: the second time a cookie comes along.
+        // The same URL twice is not a loop here: the second request has a cookie.
         let path = s.path("");
         let wall = Reply::redirect(302, &path).with("set-cookie", "passed=1; Path=/c/; HttpOnly");
         s.serve(
@@ -143,7 +143,7 @@ pub(super) const CASES: [Case; 33] = [
         s.a(&path, &[Alive]);
     }),
     open("redirect-cookie-wall-permanent", |s| {
-        // What moved for good to itself has hardly moved.
+        // A permanent redirect to the same URL is not really a move.
         let path = s.path("");
         let wall = Reply::redirect(301, &path).with("set-cookie", "gone-by=1; Path=/c/");
         s.serve(

@@ -1,4 +1,4 @@
-//! What a site asks of robots (RFC 9309), and where they would run for ever.
+//! Cases for robots.txt (RFC 9309) and crawler traps.
 
 use super::{Case, Scene, fine};
 use crate::web::{
@@ -29,10 +29,10 @@ pub(super) const CASES: [Case; 4] = [
     }),
 ];
 
-/// The most requests in one trap that are not too many.
+/// The maximum acceptable number of requests in one trap.
 const TRAP_REQUESTS: usize = 500;
 
-/// A place without an end, of which a crawler may see a little.
+/// Adds an endless URL space, of which a crawler may fetch a limited part.
 fn trap(s: &mut Scene<'_>, trap: Trap, name: &str, begin: &str) {
     let prefix = format!("/trap/{name}-{}", s.number());
     s.serve_under(&prefix, Behaviour::Trap(trap));
@@ -41,7 +41,7 @@ fn trap(s: &mut Scene<'_>, trap: Trap, name: &str, begin: &str) {
     s.a(&format!("{prefix}{begin}"), &[verdict]);
 }
 
-/// What to say of a target that is there, if one may look.
+/// Returns the expected verdict for an existing target, depending on whether robots.txt allows it.
 fn verdict(s: &mut Scene<'_>, path: &str) -> Verdict {
     match s.conduct().forbids(path) {
         true => Excluded,
@@ -49,35 +49,35 @@ fn verdict(s: &mut Scene<'_>, path: &str) -> Verdict {
     }
 }
 
-/// How a site's robots.txt is.
+/// The kind of robots.txt that a site has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::web) enum Policy {
-    /// Private paths and traps are off limits.
+    /// Disallows private paths and traps.
     Strict,
-    /// Private paths are off limits, traps are not.
+    /// Disallows private paths, but not traps.
     Private,
-    /// The same, told in a syntax that real sites have.
+    /// Like `Private`, in irregular syntax seen on real sites.
     Odd,
-    /// The same, at the end of a redirect.
+    /// Like `Private`, behind a redirect.
     Redirected,
-    /// The same, and a pause between requests.
+    /// Like `Private`, with a crawl delay.
     Delay,
     /// 404: everything is allowed.
     Missing,
     /// 403: everything is allowed (RFC 9309, §2.3.1.3).
     Refused,
-    /// A page of HTML: nothing is said.
+    /// An HTML page, which contains no rules.
     Page,
-    /// Larger than the 500 KiB that must be read, with nothing of interest in them.
+    /// Larger than the 500 KiB that crawlers must parse, and without rules.
     Huge,
     /// 503: nothing is allowed (RFC 9309, §2.3.1.4).
     Unavailable,
-    /// The connection is dropped: nothing is allowed either.
+    /// The connection is dropped: nothing is allowed.
     Broken,
 }
 
 impl Policy {
-    /// Those that a simulated web mixes, the likely ones more than once.
+    /// The policies used in a simulated web. Common ones are repeated for weight.
     pub(in crate::web) const MIX: [Policy; 15] = [
         Policy::Strict,
         Policy::Private,
@@ -96,23 +96,23 @@ impl Policy {
         Policy::Broken,
     ];
 
-    /// Whether private paths are off limits.
+    /// Returns whether private paths are disallowed.
     fn keeps_private(self) -> bool {
         use Policy::*;
         matches!(self, Strict | Private | Odd | Redirected | Delay)
     }
 
-    /// Whether nothing may be asked for.
+    /// Returns whether all paths are disallowed.
     pub(in crate::web) fn forbids_all(self) -> bool {
         matches!(self, Policy::Unavailable | Policy::Broken)
     }
 }
 
 const RULES: &str = "# Rules for everyone\nUser-agent: *\nDisallow: /private/\nAllow: /p/\n";
-/// The pause that [`Policy::Delay`] asks for.
+/// The crawl delay of [`Policy::Delay`].
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Gives a site its robots.txt, and notes what that asks for. To be called before cases are set.
+/// Adds a site's robots.txt and records its rules. Must be called before cases are placed.
 pub(in crate::web) fn set(builder: &mut Builder, plot: usize, policy: Policy) {
     let plain = |text: String| Behaviour::from(Reply::of(200, "text/plain; charset=utf-8", text));
     let sitemap = format!("Sitemap: {}\n", builder.url(plot, "/sitemap.xml"));

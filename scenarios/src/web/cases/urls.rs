@@ -1,4 +1,4 @@
-//! How a URL may be written.
+//! Cases for URL syntax.
 
 use super::{Case, Role, Scene, answers::ok, fault, fine};
 use crate::web::Verdict;
@@ -67,7 +67,7 @@ pub(super) const CASES: [Case; 27] = [
         let path = s.path("/stra\u{df}e/\u{4f60}\u{597d}");
         s.serve(&path, ok());
         s.a(&path, &[Alive]);
-        // The same, as others write it.
+        // The same path, percent-encoded.
         let encoded = s.path("/stra%C3%9Fe/%E4%BD%A0%E5%A5%BD");
         s.a(&encoded, &[Alive]);
     }),
@@ -102,7 +102,7 @@ pub(super) const CASES: [Case; 27] = [
     .needing(Role::Partner),
 ];
 
-/// What no URL parser takes.
+/// Links to a URL that cannot be parsed.
 fn unwritten(s: &mut Scene<'_>, template: &str) {
     let url = template.replace("{}", &s.number().to_string());
     s.a(&url, &[InvalidUrl]);

@@ -1,4 +1,4 @@
-//! A model's bodies as hyper sends them.
+//! The model's response bodies, adapted for hyper.
 
 use super::observed::Asked;
 use crate::web::answer::Body;
@@ -12,10 +12,10 @@ use std::{
     time::Duration,
 };
 
-/// How long a connection lives on after the last byte of a body that breaks off: long enough for that to be written.
+/// The delay before a truncated body's connection is closed, long enough to flush its last byte.
 const UNTIL_CUT: Duration = Duration::from_millis(20);
 
-/// A body on its way. The request counts as under way until this is dropped.
+/// A body being sent. The request counts as in flight until this is dropped.
 pub(super) struct Sending {
     kind: Kind,
     _asked: Asked,
@@ -74,8 +74,8 @@ impl hyper::body::Body for Sending {
             Kind::Truncated { sent, sleep } => match sent.take() {
                 Some(bytes) => Some(bytes),
                 None => {
-                    // hyper closes the connection, or resets the stream, at a body's error; at once, and with it goes
-                    // what it has not written yet.
+                    // On a body error, hyper immediately closes the connection or resets the stream, discarding
+                    // unwritten data.
                     ready!(sleep.as_mut().poll(cx));
                     return Poll::Ready(Some(Err(io::ErrorKind::UnexpectedEof.into())));
                 }

@@ -5,39 +5,39 @@ use crate::web::{Addresses, Certificate, StaticShape, Web};
 use holdfast_host::{Host, Listener};
 use std::{io, net::SocketAddr};
 
-/// A static site that is being served: every origin of it on a port of its own.
+/// A running static site, with each origin on its own port.
 pub struct Loopback {
     /// The web; its origin 0 is the site.
     pub web: Web,
-    /// What it was asked.
+    /// The requests received.
     pub observed: Observed,
-    /// The authority of its good certificates, in PEM.
+    /// The certificate of the trusted authority, in PEM.
     pub authority_pem: String,
     servers: Vec<Server>,
 }
 
-/// Why a site is not served.
+/// An error starting a site.
 #[derive(Debug, thiserror::Error)]
 pub enum LoopbackError {
-    /// A port could not be had.
+    /// Binding a port failed.
     #[error("cannot listen on {address}: {source}")]
     Listen {
-        /// Which.
+        /// The listen address.
         address: SocketAddr,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// There are no certificates for it.
+    /// Creating the certificates failed.
     #[error(transparent)]
     Tls(#[from] TlsError),
 }
 
 impl Loopback {
-    /// Serves the site that `shape` makes of the addresses which are free, on 127.0.0.1, with the site itself on
-    /// `port` (0 for any).
+    /// Binds free ports on 127.0.0.1 and serves the site that `shape` builds from their addresses. The site itself
+    /// listens on `port` (0 for any).
     ///
     /// # Errors
-    /// When a port cannot be had, or keys cannot be made.
+    /// Fails if a port cannot be bound or keys cannot be generated.
     pub async fn start(
         host: &Host,
         port: u16,
@@ -47,7 +47,7 @@ impl Loopback {
         let site = listen(host, port).await?;
         let partner = listen(host, 0).await?;
         let soft = listen(host, 0).await?;
-        // Had for a moment, so that nobody else has it; then nobody listens there.
+        // Bind and immediately release a port, to get an address where nothing listens.
         let refusing = listen(host, 0).await?.local_addr();
         let mut tls = Vec::new();
         for certificate in Certificate::ALL {
@@ -70,7 +70,7 @@ impl Loopback {
         let listeners = [site, partner, soft].into_iter();
         for listener in listeners.chain(tls.into_iter().map(|(_, listener)| listener)) {
             let address = listener.local_addr().to_string();
-            // The shape may have left it out.
+            // The shape may have omitted this origin.
             if let Some(origin) = web.origin_of(&address) {
                 let speaks = Speaks::For(origin);
                 let server =
@@ -86,12 +86,12 @@ impl Loopback {
         })
     }
 
-    /// Where the site is: the URL to begin with.
+    /// Returns the site's root URL, where a crawl starts.
     pub fn root(&self) -> &str {
         self.web.origins()[0].base()
     }
 
-    /// Where its servers listen.
+    /// Returns the servers' listen addresses.
     pub fn addresses(&self) -> Vec<SocketAddr> {
         self.servers.iter().map(Server::address).collect()
     }

@@ -1,8 +1,8 @@
-//! A web on a [`Host`]'s listeners, with hyper: on loopback and, unchanged, in the simulator.
+//! Serves a model web on a [`Host`]'s listeners with hyper. The same code runs on loopback and in the simulator.
 //!
-//! A [`Server`] takes connections of one listener, for one origin or for all that are named in `Host` fields, and tells
-//! [`Observed`] of every request. What is not HTTP (garbage, half a head, silence) is written on the same connection
-//! after hyper has let go of it.
+//! A [`Server`] accepts connections on one listener, for one origin or for all origins by `Host` header, and reports
+//! every request to [`Observed`]. Non-HTTP behaviour (garbage, a partial head, a hang) uses the same connection after
+//! hyper has released it.
 
 mod body;
 mod loopback;
@@ -41,22 +41,22 @@ use std::{
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio_rustls::TlsAcceptor;
 
-/// Connections of one server at a time; further ones wait to be accepted.
+/// The maximum number of concurrent connections per server. Further ones wait to be accepted.
 pub const MAX_CONNECTIONS: usize = 4096;
-/// Largest head of a request, bytes.
+/// The maximum size of a request head, in bytes.
 const MAX_HEAD_BYTES: usize = 64 << 10;
-/// How long a connection may take to send a head, and stay idle between requests.
+/// The timeout for receiving a request head, and the idle timeout between requests.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a TLS handshake may take.
+/// The TLS handshake timeout.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long an answer that is not HTTP may take to be written.
+/// The timeout for writing a non-HTTP response.
 const RAW_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a hanging request holds its connection; longer than any client waits.
+/// The time for which a hanging request holds its connection: longer than any client timeout.
 const HANG: Duration = Duration::from_secs(600);
-/// How long to wait after a failed accept (the process may be out of file descriptors).
+/// The backoff after a failed accept (the process may be out of file descriptors).
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Serves a web on one listener. Dropping it refuses new connections; open ones live on.
+/// Serves a web on one listener. Dropping it closes the listener, but not open connections.
 pub struct Server {
     address: SocketAddr,
     acceptor: TaskHandle,
@@ -68,21 +68,21 @@ impl Drop for Server {
     }
 }
 
-/// Whom a listener speaks for.
+/// The origins that a listener serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Speaks {
-    /// For every origin of the web, by the name in the request; 421 for a name that it does not know.
+    /// All origins, selected by the request's host name. Unknown names get a 421.
     ForAll,
-    /// For one origin, whatever name is asked for.
+    /// One origin, regardless of the request's host name.
     For(usize),
 }
 
 impl Server {
-    /// Serves connections of `listener`. A listener that speaks for one origin with a certificate wants `authorities`
-    /// to have it signed, and speaks TLS then.
+    /// Serves connections from `listener`. Uses TLS if it serves a single origin with a certificate and `authorities`
+    /// is given to sign it.
     ///
     /// # Errors
-    /// When the certificate cannot be made.
+    /// Fails if the certificate cannot be generated.
     pub fn start(
         host: &Host,
         listener: Listener,
@@ -121,13 +121,13 @@ impl Server {
         })
     }
 
-    /// Where it listens.
+    /// Returns the listen address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 }
 
-/// What the connections of a server share.
+/// State shared by a server's connections.
 #[derive(Clone)]
 struct Site {
     host: Host,
@@ -147,7 +147,7 @@ async fn accept(mut listener: Listener, site: Site) {
             Ok((stream, peer)) => {
                 let connection = site.clone();
                 site.host.spawn("web-connection", async move {
-                    // A client that goes away is nobody's trouble.
+                    // A client disconnect is not an error.
                     let _ended = connection.connection(stream, peer.ip()).await;
                     drop(slot);
                 });
@@ -157,7 +157,7 @@ async fn accept(mut listener: Listener, site: Site) {
     }
 }
 
-/// An end that a request has brought on its connection.
+/// The fault with which a request terminates its connection, if any.
 type End = Arc<Mutex<Option<(Fault, Asked)>>>;
 
 fn lock(end: &End) -> MutexGuard<'_, Option<(Fault, Asked)>> {
@@ -186,7 +186,7 @@ impl Site {
         let (site, ending) = (self.clone(), end.clone());
         let service = service_fn(move |request| {
             let (site, ending) = (site.clone(), ending.clone());
-            // Boxed, so that the connection can be moved out of hyper in the end.
+            // Boxed, so that the stream can be taken back from hyper afterwards.
             let answering: BoxFuture<'static, io::Result<Response<Sending>>> =
                 Box::pin(async move {
                     match site.answer(client, &request) {
@@ -206,7 +206,7 @@ impl Site {
             .max_headers(200)
             .max_buf_size(MAX_HEAD_BYTES)
             .serve_connection(self.io(stream), service);
-        // hyper polls the service inside its own poll, so that an end is there to be seen when that returns.
+        // hyper polls the service inside its own poll, so any fault is set by the time that returns.
         let fault = poll_fn(|cx| {
             let polled = connection.poll_without_shutdown(cx);
             let fault = lock(&end).take();
@@ -223,7 +223,7 @@ impl Site {
         };
         match fault {
             Fault::Hang => {
-                // Until the client has had enough.
+                // Wait until the client disconnects.
                 let mut ignored = [0; 64];
                 let gone = async {
                     while stream.read(&mut ignored).await? > 0 {}
@@ -274,12 +274,12 @@ impl Site {
         pin!(connection).await.map_err(io::Error::other)
     }
 
-    /// A client may be slow as long as it likes, but for one that is gone for good.
+    /// Wraps a stream with a long timeout that tolerates slow clients and only drops dead ones.
     fn io<S>(&self, stream: S) -> HostIo<S> {
         HostIo::new(&self.host, stream, Bytes::new(), HANG)
     }
 
-    /// What the web answers, and the mark of the request's being under way.
+    /// Returns the web's response, and a guard that marks the request as in flight.
     fn answer(&self, client: IpAddr, request: &Request<Incoming>) -> (Answer, Asked) {
         let named = match request.version() {
             Version::HTTP_2 => request.uri().authority().map(|a| a.as_str()),
@@ -329,7 +329,7 @@ impl Site {
         let mut response = Response::new(Sending::new(&self.host, reply.body, asked));
         *response.status_mut() = reply.status;
         *response.headers_mut() = reply.headers;
-        // linkchecker asks no faster than ten times a second where it is not told that it may.
+        // Without this header, linkchecker limits itself to ten requests per second.
         response
             .headers_mut()
             .insert("linkchecker", HeaderValue::from_static("1"));

@@ -1,4 +1,4 @@
-//! What a served web was asked, and whether that was polite.
+//! Records the requests to a served web and checks them for politeness.
 
 use crate::web::Web;
 use holdfast_host::Moment;
@@ -10,21 +10,21 @@ use std::{
     time::Duration,
 };
 
-/// Requests that are written down; further ones are only counted.
+/// The maximum number of recorded requests. Further ones are only counted.
 pub const MAX_RECORDS: usize = 1 << 20;
-/// Targets for each of which a client's attempts are counted; further ones are always asked for the first time.
+/// The maximum number of targets with attempt counters. Requests for further targets always count as first attempts.
 const MAX_TARGETS: usize = 1 << 18;
-/// By how much a client may come early: what is measured is when requests arrive, not when they leave.
+/// The tolerance for early requests, because arrival times are measured rather than send times.
 const EARLY: Duration = Duration::from_millis(20);
 
 /// One request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// When it came, by the server's clock.
+    /// The arrival time, by the server's clock.
     pub at: Moment,
-    /// From where.
+    /// The client's address.
     pub client: IpAddr,
-    /// Which of the web's origins was asked.
+    /// The index of the requested origin.
     pub origin: usize,
     /// The method.
     pub method: String,
@@ -32,24 +32,24 @@ pub struct Record {
     pub target: String,
 }
 
-/// Several requests of one client under way at one origin, when the last of them came.
+/// A set of concurrent requests from one client to one origin, as of the last one's arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Crowd {
-    /// The time at which the last of them came, by the server's clock.
+    /// The arrival time of the last request, by the server's clock.
     pub at: Moment,
     /// The client's address.
     pub client: IpAddr,
-    /// The origin's place among those of the web.
+    /// The index of the origin.
     pub origin: usize,
     /// The number of requests.
     pub under_way: u64,
 }
 
-/// What is being observed; clones are handles on the same.
+/// The request log of a web. Clones refer to the same log.
 #[derive(Clone)]
 pub struct Observed {
     web: Web,
-    /// All clients are one: its machines take turns.
+    /// Whether all clients count as one, because they are nodes of a cluster.
     is_cluster: bool,
     seen: Arc<Mutex<Seen>>,
 }
@@ -60,14 +60,14 @@ struct Seen {
     uncounted: u64,
     attempts: BTreeMap<(IpAddr, usize), BTreeMap<String, u32>>,
     targets: usize,
-    /// Requests under way, by origin and by who asks.
+    /// In-flight requests, by origin and client.
     running: BTreeMap<usize, BTreeSet<(IpAddr, u64)>>,
     most_running: BTreeMap<usize, u64>,
     crowds: Vec<Crowd>,
     next: u64,
 }
 
-/// A request under way, until this is dropped.
+/// A guard that marks a request as in flight until it is dropped.
 pub(super) struct Asked {
     observed: Observed,
     origin: usize,
@@ -83,48 +83,48 @@ impl Drop for Asked {
     }
 }
 
-/// What was asked, in numbers.
+/// Request statistics.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// All requests, those for robots.txt included.
+    /// The number of requests, including those for robots.txt.
     pub requests: u64,
-    /// URLs that were asked for.
+    /// The number of distinct URLs requested.
     pub distinct: u64,
-    /// Requests beyond the first for a URL that answers at once what it always answers, `HEAD` and `GET` together.
+    /// Repeated requests for URLs whose first response is final, counting `HEAD` and `GET` together.
     pub duplicates: u64,
-    /// Requests for what robots.txt disallows.
+    /// Requests for paths that robots.txt disallows.
     pub forbidden: u64,
-    /// Requests in traps, beyond those that a careful crawler makes.
+    /// Requests in traps whose request limit was exceeded.
     pub trapped: u64,
-    /// Requests that came sooner after another than their origin asks for.
+    /// Requests that violated their origin's crawl delay.
     pub hasty: u64,
-    /// The most requests that any origin had under way at a time.
+    /// The peak number of concurrent requests at any origin.
     pub concurrency: u64,
 }
 
-/// Something impolite.
+/// A violation of the politeness rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Violation {
-    /// A request for what robots.txt disallows.
+    /// A request for a path that robots.txt disallows.
     Forbidden(Record),
-    /// Two requests' starts nearer to each other than the origin asks for.
+    /// Two requests that started closer together than the origin's crawl delay.
     Hasty {
-        /// The second.
+        /// The second request.
         record: Record,
-        /// How long after the first it came.
+        /// The time since the first request.
         gap: Duration,
     },
-    /// More requests in a trap than a careful crawler makes.
+    /// More requests in a trap than its limit allows.
     Trapped {
-        /// The URL where the trap begins.
+        /// The URL prefix of the trap.
         trap: String,
-        /// How many.
+        /// The number of requests.
         requests: usize,
     },
 }
 
 impl Observed {
-    /// Nothing has been asked yet.
+    /// Creates an empty log.
     pub fn new(web: &Web) -> Self {
         Observed {
             web: web.clone(),
@@ -133,7 +133,8 @@ impl Observed {
         }
     }
 
-    /// The same, by clients that act as one: what one of them was told when it asked first is not told another.
+    /// Creates an empty log for clients that act as one: they share attempt counters, so a first-attempt response is
+    /// sent only once.
     pub fn by_a_cluster(web: &Web) -> Self {
         Observed {
             is_cluster: true,
@@ -141,8 +142,8 @@ impl Observed {
         }
     }
 
-    /// The process of a client has ended, whatever its connections look like: nothing that it asked for is under way
-    /// any more.
+    /// Records that a client's process has exited. Its requests are no longer in flight, even if its connections appear
+    /// open.
     pub fn client_ended(&self, client: IpAddr) {
         for running in self.seen().running.values_mut() {
             running.retain(|(of, _)| *of != client);
@@ -153,8 +154,8 @@ impl Observed {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes a request down; how often its client has asked for this target by now, and the mark of its being under
-    /// way.
+    /// Records a request. Returns the client's attempt count for the target, and a guard that marks the request as in
+    /// flight.
     pub(super) fn ask(&self, record: Record) -> (u32, Asked) {
         let origin = record.origin;
         let mut seen = self.seen();
@@ -206,7 +207,7 @@ impl Observed {
         (attempt, asked)
     }
 
-    /// Forgets everything, attempts included: the next client meets the web as it was at first.
+    /// Clears all records and attempt counters, so that the next client sees the web in its initial state.
     pub fn reset(&self) {
         let mut seen = self.seen();
         let running = std::mem::take(&mut seen.running);
@@ -219,22 +220,22 @@ impl Observed {
         };
     }
 
-    /// Every request, in the order of their coming.
+    /// Returns all requests, in arrival order.
     pub fn records(&self) -> Vec<Record> {
         self.seen().records.clone()
     }
 
-    /// The most requests that an origin had under way at a time.
+    /// Returns the peak number of concurrent requests at an origin.
     pub fn concurrency(&self, origin: usize) -> u64 {
         self.seen().most_running.get(&origin).copied().unwrap_or(0)
     }
 
-    /// The moments at which one client had several requests under way at one origin.
+    /// Returns each occurrence of one client having concurrent requests at one origin.
     pub fn crowds(&self) -> Vec<Crowd> {
         self.seen().crowds.clone()
     }
 
-    /// Everything impolite that was seen.
+    /// Returns all politeness violations.
     pub fn violations(&self) -> Vec<Violation> {
         let mut violations = Vec::new();
         let mut last: BTreeMap<usize, Moment> = BTreeMap::new();
@@ -268,7 +269,7 @@ impl Observed {
         violations
     }
 
-    /// What was asked, in numbers.
+    /// Returns the request statistics.
     pub fn summary(&self) -> Summary {
         let records = self.records();
         let mut urls: BTreeSet<(usize, &str)> = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! Certificates, good and bad, made when a web starts to be served.
+//! Valid and invalid certificates, generated when the servers start.
 
 use crate::web::Certificate;
 use holdfast_host::Host;
@@ -12,28 +12,28 @@ use rustls::{
 };
 use std::sync::Arc;
 
-/// Two authorities: one that clients can be told to trust, one that nobody knows.
+/// Two certificate authorities: one for clients to trust, and an untrusted one.
 pub struct Authorities {
     trusted: CertifiedIssuer<'static, KeyPair>,
     unknown: CertifiedIssuer<'static, KeyPair>,
 }
 
-/// Why certificates could not be made.
+/// An error setting up TLS.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A key or a certificate could not be made.
+    /// Generating a key or a certificate failed.
     #[error("cannot generate a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
-    /// They do not fit together.
+    /// rustls rejected the certificate or key.
     #[error("cannot use the server's certificates: {0}")]
     Config(#[from] rustls::Error),
 }
 
 impl Authorities {
-    /// New authorities with new keys.
+    /// Creates the authorities with new keys.
     ///
     /// # Errors
-    /// When the system has no randomness for keys.
+    /// Fails if the system provides no randomness for keys.
     pub fn new() -> Result<Self, TlsError> {
         let authority = |name: &str| {
             let mut params = CertificateParams::default();
@@ -48,12 +48,12 @@ impl Authorities {
         })
     }
 
-    /// The certificate that clients have to trust, in PEM.
+    /// Returns the certificate that clients must trust, in PEM.
     pub fn trusted_pem(&self) -> String {
         self.trusted.pem()
     }
 
-    /// What a server needs to show `certificate` as the host `name`, which may be an IP address.
+    /// Returns a server configuration that presents `certificate` for the host `name`, which may be an IP address.
     pub(super) fn config(
         &self,
         host: &Host,
