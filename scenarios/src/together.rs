@@ -58,7 +58,7 @@ const BOUTS: u64 = 1 << 58;
 const SETTINGS: u64 = BOUTS + 1;
 const SHOP: u64 = BOUTS + 2;
 
-/// Coverage marks. The last four are the simulator's generic marks.
+/// Coverage marks. The simulator itself reports the last three.
 const MARKS: &[&str] = &[
     "shop-traded-in-the-rush",
     "stopped-by-a-failed-sync",

@@ -36,7 +36,7 @@ const NAME: &str = "models";
 const SECOND: u64 = 1_000_000_000;
 const PROGRAMS: u64 = 3;
 
-/// Coverage marks. The last four are the simulator's generic marks.
+/// Coverage marks. The simulator itself reports the last three.
 const MARKS: &[&str] = &[
     "canary-answered",
     "shadow-ran",

@@ -51,7 +51,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The time within which a leader with a hung disk must be replaced.
 const GIVE_WAY: Duration = Duration::from_secs(20);
 
-/// Coverage marks. The last four are the simulator's generic marks.
+/// Coverage marks. The simulator itself reports the last three.
 const MARKS: &[&str] = &[
     "backup-failed",
     "backup-restored",

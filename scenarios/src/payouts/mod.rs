@@ -47,7 +47,7 @@ const USERS: u32 = 3;
 const BANK: u64 = 1 << 50;
 const USER: u64 = 1 << 51;
 
-/// Coverage marks. The last four are the simulator's generic marks.
+/// Coverage marks. The simulator itself reports the last three.
 const MARKS: &[&str] = &[
     "answer-overtaken",
     "batch-booked",

@@ -28,7 +28,7 @@ use holdfast_sim::{
 use serde_json::value::RawValue;
 use std::{collections::BTreeMap, time::Duration};
 
-/// Coverage marks. The last four are the simulator's generic marks.
+/// Coverage marks. The simulator itself reports the last three.
 pub(super) const MARKS: &[&str] = &[
     "paged-to-the-end",
     "search-unanswered",

@@ -39,7 +39,7 @@ use stage::{Stage, Watched};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::Notify;
 
-/// Coverage marks: each must occur in some seed. The last three are the simulator's generic marks.
+/// Coverage marks: each must occur in some seed. The simulator itself reports the last three.
 pub const MARKS: &[&str] = &[
     "append-conflict-repaired",
     "compacted",
