@@ -1,4 +1,4 @@
-//! The store for async code.
+//! The async interface to the store.
 
 use crate::{BlobId, BlobInfo, BlobStore, Draft, Mutant, StoreError, StoreLimits, verify};
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-/// Blobs of one directory; clones share them.
+/// The blobs in one directory. Clones share the store.
 #[derive(Clone)]
 pub struct Blobs {
     host: Host,
@@ -26,7 +26,7 @@ impl Blobs {
         Blobs::open_with_mutant(host, directory, limits, None).await
     }
 
-    /// The same, with a bug of the zoo planted.
+    /// Opens a directory, optionally with a planted bug.
     pub async fn open_with_mutant(
         host: &Host,
         directory: PathBuf,
@@ -40,38 +40,37 @@ impl Blobs {
         })
     }
 
-    /// Never held while a blob is read or written: only while one is given its name, or is removed.
+    /// Locks the store. The lock is held while a blob is renamed or removed, but never while one is read or written.
     fn lock(&self) -> MutexGuard<'_, BlobStore> {
         // A destructor locks too, and a second panic during unwinding would abort the process.
         self.store.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Those after `after`, in the order of their names.
+    /// Lists the blobs after `after`, ordered by ID.
     pub fn list(&self, after: Option<BlobId>, limit: usize) -> Vec<BlobInfo> {
         self.lock().list(after, limit)
     }
 
-    /// Returns the number of blobs and their bytes.
+    /// Returns the number of blobs and their total size in bytes.
     pub fn size(&self) -> (usize, u64) {
         let store = self.lock();
         (store.len(), store.bytes())
     }
 
-    /// Whether there is a blob of this name, as far as is known without a look at it.
+    /// Returns whether the blob is in the index, without verifying its contents.
     pub fn contains(&self, id: BlobId) -> bool {
         self.lock().find(id).is_some()
     }
 
-    /// The limits.
+    /// Returns the limits.
     pub fn limits(&self) -> StoreLimits {
         self.lock().limits()
     }
 
-    /// The blob of this name. The first who asks for it after a start waits until it was read and compared with its
-    /// name.
+    /// Looks up a blob. The first lookup after startup waits until the blob has been read and verified against its ID.
     ///
     /// # Errors
-    /// [`StoreError::NotFound`]; [`StoreError::Damaged`] when it is not what its name says, once.
+    /// [`StoreError::NotFound`]; [`StoreError::Damaged`], only once, if the contents do not match the ID.
     pub async fn find(&self, id: BlobId) -> Result<BlobInfo, StoreError> {
         let (info, is_checked) = self.lock().find(id).ok_or(StoreError::NotFound(id))?;
         if is_checked {
@@ -102,10 +101,10 @@ impl Blobs {
         }
     }
 
-    /// Bytes `at` to `at + length` of a blob that was [found](Blobs::find).
+    /// Reads bytes `at` to `at + length` of a blob that was [found](Blobs::find).
     ///
     /// # Errors
-    /// [`StoreError::Disk`], also when it has been removed.
+    /// [`StoreError::Disk`], including when the blob has been removed.
     pub async fn read(&self, id: BlobId, at: u64, length: usize) -> Result<Bytes, StoreError> {
         let path = self.lock().path(id);
         let shown = path.clone();
@@ -120,14 +119,14 @@ impl Blobs {
             .map_err(|error| StoreError::Disk { path: shown, error })
     }
 
-    /// Removes a blob; whether it was there.
+    /// Removes a blob. Returns whether it existed.
     pub async fn remove(&self, id: BlobId) -> Result<bool, StoreError> {
         let this = self.clone();
         let removed = self.host.blocking(move |disk| this.lock().remove(disk, id));
         removed.await
     }
 
-    /// Begins to store one.
+    /// Starts an upload.
     pub async fn begin(&self) -> Result<Upload, StoreError> {
         let this = self.clone();
         let begun = self.host.blocking(move |disk| {
@@ -142,13 +141,12 @@ impl Blobs {
     }
 }
 
-/// A blob that is being stored. Dropped before its end, it is given up.
+/// An upload in progress. Dropping it before it finishes aborts it.
 pub struct Upload {
     lease: Lease,
 }
 
-/// What gives a draft up when nobody holds it any more: also when it was on its way back from the disk to somebody who
-/// has gone.
+/// A guard that abandons a draft on drop, including when the caller is cancelled during a disk operation.
 struct Lease {
     blobs: Blobs,
     held: Option<Draft>,
@@ -176,7 +174,7 @@ impl Lease {
         let Some(draft) = &self.held else {
             unreachable!("the draft is only sealed when it is finished");
         };
-        // An error leaves the draft to be given up.
+        // On error, the draft stays in the lease and is abandoned on drop.
         let sealed = draft.seal(disk)?;
         self.held = None;
         self.blobs.lock().commit(disk, sealed)
@@ -184,7 +182,7 @@ impl Lease {
 }
 
 impl Upload {
-    /// Writes on; after an error the blob is given up.
+    /// Appends bytes. An error aborts the upload.
     pub async fn write(self, bytes: Bytes) -> Result<Upload, StoreError> {
         let host = self.lease.blobs.host.clone();
         let mut lease = self.lease;
@@ -195,7 +193,7 @@ impl Upload {
         written.await.map(|lease| Upload { lease })
     }
 
-    /// Ends it: the blob is there, durably, and whether it was not before.
+    /// Stores the blob durably. Returns its metadata and whether it is new.
     pub async fn finish(self) -> Result<(BlobInfo, bool), StoreError> {
         let host = self.lease.blobs.host.clone();
         let lease = self.lease;

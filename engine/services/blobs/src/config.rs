@@ -1,12 +1,12 @@
-//! The section `[blobs]` of a node's configuration.
+//! The `[blobs]` section of a node's configuration.
 
 use crate::StoreLimits;
 use holdfast_api::units;
 use serde::Deserialize;
 use std::num::NonZeroU16;
 
-/// Most blobs of a node: each is an announcement that the DHT is told again and again, and of these there is room for
-/// 10,000 ([`holdfast_peers::MAX_KEPT`]), others included.
+/// Maximum number of blobs on a node. Each needs a periodic DHT announcement, and the limit of 10,000
+/// ([`holdfast_peers::MAX_KEPT`]) is shared with other announcements.
 const MAX_BLOBS: usize = 9_000;
 
 /// `[blobs]`: content-addressed blobs. The node stores them, announces them in the DHT, and serves them to any client
@@ -43,7 +43,7 @@ impl Default for BlobsSection {
 }
 
 impl BlobsSection {
-    /// What is wrong with it.
+    /// Validates the section, returning an error message if it is invalid.
     pub fn fault(&self, has_tls: bool) -> Option<String> {
         if !self.enabled {
             return None;
@@ -72,7 +72,7 @@ impl BlobsSection {
         })
     }
 
-    /// What the store is told.
+    /// Returns the limits for the store.
     pub fn limits(&self) -> StoreLimits {
         StoreLimits {
             blob_bytes: self.blob_bytes,

@@ -1,10 +1,10 @@
-//! Getting a blob from providers, none of whom is believed.
+//! Downloads a blob from untrusted providers.
 //!
-//! What comes is written to a part file beside the target, and hashed while it comes. A provider that fails is followed
-//! by the next, which goes on where it stopped; so does the next call. When all is there and the hash is not the name,
-//! somebody has lied, or the part file was damaged: it is begun anew, and the provider who came last is asked for all
-//! of it alone. Who is caught lying in this way is not asked again. Only what was verified and synced is given the
-//! target's name.
+//! Data is hashed as it arrives and written to a part file next to the target. If a provider fails, the next one
+//! resumes at the same offset, as does a later call. If the final hash does not match the ID, a provider sent wrong
+//! data or the part file was corrupt. The download then restarts using only the last provider. A provider that is the
+//! sole source of wrong data is not tried again. The file is renamed to the target only after it has been verified and
+//! synced.
 
 use crate::{BlobId, Mutant, store::hash};
 use bytes::Bytes;
@@ -22,16 +22,16 @@ use std::{
 };
 use url::Url;
 
-/// How a blob is fetched.
+/// Settings for fetching a blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchSettings {
-    /// Largest blob that is taken, bytes.
+    /// Maximum blob size, in bytes.
     pub blob_bytes: u64,
-    /// Most providers that are asked.
+    /// Maximum number of providers to try.
     pub providers: usize,
-    /// How much is asked for at once, bytes: as much is in memory.
+    /// Size of each range request, in bytes. One range is buffered in memory.
     pub piece_bytes: u64,
-    /// How long all of it may take.
+    /// Timeout for the whole download.
     pub patience: Duration,
     /// A bug to plant; has an effect only where debug assertions are on.
     pub mutant: Option<Mutant>,
@@ -49,61 +49,61 @@ impl Default for FetchSettings {
     }
 }
 
-/// A blob that was fetched and is what its name says.
+/// A blob that was fetched and verified against its ID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fetched {
-    /// How long it is.
+    /// The size in bytes.
     pub bytes: u64,
-    /// How much of it was there from before.
+    /// The number of bytes resumed from an earlier attempt.
     pub resumed: u64,
     /// Providers that failed.
     pub failed: Vec<(SocketAddr, ProviderError)>,
 }
 
-/// Why a provider did not give a blob.
+/// An error from a single provider.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProviderError {
-    /// No answer.
+    /// The provider did not respond.
     #[error("{0}")]
     Http(String),
-    /// Another answer than a range.
+    /// The response was not a range response.
     #[error("responded with status {0}")]
     Status(StatusCode),
-    /// A range that was not asked for.
+    /// The response has a different range than requested.
     #[error("returned a different range than requested")]
     Range,
-    /// It says that the blob is larger than is taken.
+    /// The reported blob size exceeds the limit.
     #[error("reported a blob size of {0} bytes, which exceeds the limit (--max-bytes)")]
     TooLarge(u64),
-    /// What it gave is something else.
+    /// The returned data does not match the ID.
     #[error("returned a different blob, with ID {0}")]
     Lie(BlobId),
 }
 
-/// Why a blob was not fetched.
+/// An error from fetching a blob.
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
-    /// Nobody has given it.
+    /// No provider delivered the blob.
     #[error("{}", told(.0))]
     Nobody(Vec<(SocketAddr, ProviderError)>),
-    /// It took too long; what came is kept for the next attempt.
+    /// The download timed out. The partial data is kept for the next attempt.
     #[error("timed out fetching the blob; the partial download is kept in {}", part.display())]
     TimedOut {
-        /// Where.
+        /// The part file.
         part: PathBuf,
     },
-    /// It is being fetched to the same place.
+    /// Another download to the same target is in progress.
     #[error("{} is being fetched by another process", target.display())]
     InUse {
-        /// The place.
+        /// The target path.
         target: PathBuf,
     },
-    /// The disk refused.
+    /// A disk operation failed.
     #[error("{}: {error}", path.display())]
     Disk {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         error: io::Error,
     },
 }
@@ -122,9 +122,9 @@ fn told(failed: &[(SocketAddr, ProviderError)]) -> String {
     )
 }
 
-/// Fetches a blob to `target` from these providers, asked in this order; what is there of that name is replaced.
+/// Fetches a blob to `target`, trying the providers in order. Replaces any existing file.
 ///
-/// Beside it is `<target>.<id>.part` with what came so far, which is locked while it is being fetched.
+/// Partial data is kept in `<target>.<id>.part`, which is locked during the download.
 pub fn fetch<'a>(
     host: &'a Host,
     client: &'a Client,
@@ -170,7 +170,7 @@ async fn fetch_here(
     }
 }
 
-/// What came so far.
+/// A partial download.
 struct Part {
     host: Host,
     id: BlobId,
@@ -179,11 +179,11 @@ struct Part {
     files: OpenFiles,
     bytes: u64,
     hasher: Sha256,
-    /// Whose bytes are in it; `None`: from before.
+    /// The providers that contributed data; `None` stands for an earlier attempt.
     sources: BTreeSet<Option<SocketAddr>>,
 }
 
-/// Closed however the fetching ends, also when nobody waits for it any more.
+/// File handles that are closed when the download ends, even if it is cancelled.
 struct OpenFiles {
     host: Host,
     part: FileId,
@@ -224,7 +224,7 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> FetchError {
     move |error| FetchError::Disk { path, error }
 }
 
-/// The path with this at its end.
+/// Returns the path with `ending` appended as an extension.
 fn beside(target: &Path, ending: impl fmt::Display) -> PathBuf {
     let mut name = target.as_os_str().to_owned();
     name.push(format!(".{ending}"));
@@ -238,7 +238,7 @@ impl Part {
         target: &Path,
         settings: &FetchSettings,
     ) -> Result<Part, FetchError> {
-        // The blob's name is in it: what came of another one is of no use.
+        // The file name includes the ID, so partial data of another blob is never resumed.
         let path = beside(target, format_args!("{id}.part"));
         let (limit, host) = (settings.blob_bytes, host.clone());
         let (settings, target, own) = (*settings, target.to_owned(), host.clone());
@@ -276,7 +276,7 @@ impl Part {
         BlobId(self.hasher.clone().finalize().into())
     }
 
-    /// Pulls until all is there and right; false: nobody gave it.
+    /// Downloads until the blob is complete and verified. Returns false if no provider delivered it.
     async fn pull_from(
         &mut self,
         client: &Client,
@@ -313,7 +313,7 @@ impl Part {
         Ok(false)
     }
 
-    /// Pulls the rest from one provider.
+    /// Downloads the remaining bytes from one provider.
     async fn pull(&mut self, client: &Client, provider: SocketAddr) -> Result<(), Failed> {
         let url = format!("http://{provider}/v1/blobs/{}", self.id);
         let url = Url::parse(&url).map_err(|error| provider_failed(error.to_string()))?;
@@ -332,8 +332,8 @@ impl Part {
             let response = response.map_err(|error| provider_failed(error.to_string()))?;
             match response.head.status {
                 StatusCode::PARTIAL_CONTENT => {}
-                // There is more here from before than the blob has. Who has just said how long it is contradicts
-                // himself, and would be asked again and again.
+                // The part file is longer than the blob. Restart only if this provider has not reported a size yet: one
+                // that contradicts itself would cause an endless loop.
                 StatusCode::RANGE_NOT_SATISFIABLE if self.bytes > 0 && total.is_none() => {
                     self.clear().await?;
                     continue;
@@ -378,7 +378,7 @@ impl Part {
         Ok(())
     }
 
-    /// Gives what is right its name, durably.
+    /// Durably renames the verified file to the target.
     async fn finish(&self, target: &Path) -> Result<(), FetchError> {
         let (file, target) = (self.files.part, target.to_owned());
         let path = self.path.clone();
@@ -387,7 +387,7 @@ impl Part {
                 Some(folder) if !folder.as_os_str().is_empty() => folder,
                 _ => Path::new("."),
             };
-            // What a sync that failed should have covered is not known: it is fetched again.
+            // After a failed fsync the contents are unknown, so the blob must be fetched again.
             if let Err(error) = disk.sync(file) {
                 let _ = disk.remove(&path);
                 return Err(failed(&path)(error));
@@ -398,14 +398,14 @@ impl Part {
         finished.await
     }
 
-    /// Closes the files; a part with nothing in it is no use to anybody.
+    /// Closes the files, and removes the part file if it is empty.
     async fn close(mut self) {
         self.files.are_open = false;
         let (part, lock) = (self.files.part, self.files.lock);
         let litter = (self.bytes == 0).then(|| self.path.clone());
         let closed = self.host.blocking(move |disk| {
             if let Some(path) = litter {
-                // Where it was given its name it is not there any more.
+                // The file no longer exists if it was renamed to the target.
                 let _ = disk.remove(&path);
             }
             disk.close(part);
@@ -419,9 +419,9 @@ fn provider_failed(detail: String) -> Failed {
     Failed::Provider(ProviderError::Http(detail))
 }
 
-/// What is there from before, and its hash.
+/// Opens the part file. Returns it with the length and hash of its existing contents.
 fn begin(disk: &mut dyn Disk, path: &Path, limit: u64) -> io::Result<(FileId, u64, Sha256)> {
-    // The lock has made it. Where it is gone, it was given its name between the two.
+    // Locking created the file. If it is missing, it was renamed to the target in between.
     let file = disk.open(path, OpenMode::Write)?;
     let read = (|| {
         let bytes = disk.len(file)?;
@@ -437,7 +437,7 @@ fn begin(disk: &mut dyn Disk, path: &Path, limit: u64) -> io::Result<(FileId, u6
     read
 }
 
-/// First byte, last byte, and length of all, of a `Content-Range` (RFC 9110, section 14.4).
+/// Parses a `Content-Range` into first byte, last byte and total length (RFC 9110, section 14.4).
 fn content_range(headers: &HeaderMap) -> Option<(u64, u64, u64)> {
     let text = headers.get(header::CONTENT_RANGE)?.to_str().ok()?;
     let (range, all) = text.strip_prefix("bytes ")?.split_once('/')?;

@@ -3,25 +3,24 @@ use holdfast_kademlia::Id;
 use sha2::{Digest, Sha256};
 use std::{fmt, str::FromStr};
 
-/// What a blob is called: the SHA-256 of its bytes (FIPS 180-4). Written as 64 hexadecimal digits in lower case, as
-/// `sha256sum` writes it.
+/// A blob's ID: the SHA-256 of its contents (FIPS 180-4). Formatted as 64 lower-case hexadecimal digits, like the
+/// output of `sha256sum`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BlobId(pub [u8; 32]);
 
-/// What is no blob's name.
+/// The error for an invalid blob ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid blob ID: expected a SHA-256 hash of 64 hexadecimal digits")]
 pub struct MalformedBlobId;
 
 impl BlobId {
-    /// That of these bytes.
+    /// Computes the ID of these bytes.
     pub fn of(bytes: &[u8]) -> BlobId {
         BlobId(Sha256::digest(bytes).into())
     }
 
-    /// Under which key of the DHT its providers are: its first 20 bytes, which is all that a key has room for. That two
-    /// blobs share them takes 2^80 attempts, and does no harm: a provider of the other is one that has not got this
-    /// one.
+    /// Returns the DHT key of the blob's providers: the ID truncated to the key size of 20 bytes. Finding a collision
+    /// takes 2^80 attempts and is harmless: it only yields providers that do not have this blob.
     pub fn key(self) -> Id {
         let (first, _) = self.0.split_first_chunk::<20>().expect("it has 32");
         Id::new(*first)

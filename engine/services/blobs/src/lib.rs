@@ -1,14 +1,14 @@
 //! Content-addressed blobs.
 //!
-//! A blob is bytes, and its name is their SHA-256 ([`BlobId`]): whoever has the name can tell whether he was given the
-//! right bytes, so it does not matter whom he asks. Providers are found in the DHT, where they announce themselves as
-//! peers of the name's first 20 bytes, as clients do with the SHA-256 of torrents (BEP 52, "infohash"); blobs
-//! themselves travel over HTTP, in ranges.
+//! A blob is a byte string identified by its SHA-256 ([`BlobId`]). A client can verify the data against the ID, so it
+//! need not trust the source. Providers announce themselves in the DHT as peers of the ID's first 20 bytes, as
+//! BitTorrent clients do with a torrent's SHA-256 (BEP 52, "infohash"). The blobs themselves are transferred with HTTP
+//! range requests.
 //!
-//! - [`BlobStore`] keeps blobs on a [`Disk`](holdfast_host::Disk): a core without a task or a clock. A power cut leaves
-//!   a blob there whole, or not at all.
-//! - [`Blobs`] is the same for async code, any number of callers at a time.
-//! - [`fetch()`] gets one from providers, some of whom may lie.
+//! - [`BlobStore`] stores blobs on a [`Disk`](holdfast_host::Disk), without tasks or a clock. After a power failure a
+//!   blob is either complete or absent.
+//! - [`Blobs`] is its async interface, for any number of concurrent callers.
+//! - [`fetch()`] downloads a blob from untrusted providers.
 
 mod blobs;
 mod compat;

@@ -1,18 +1,18 @@
-/// A bug of the zoo, planted in the store or in fetching. Has an effect only where debug assertions are on.
+/// A planted bug in the store or in fetching. Has an effect only with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mutant {
-    /// A blob is given its name before its bytes are synced.
+    /// A blob is renamed to its ID before its data is synced.
     AcknowledgedUnsynced,
-    /// What providers give is taken for the blob without a look at its hash.
+    /// Data from providers is accepted without verifying its hash.
     HashUnchecked,
-    /// What was being written when the process ended stays on the disk for ever.
+    /// Drafts left over from a previous run are never removed.
     DraftsLeft,
-    /// Only what has its name counts when it is seen whether there is room.
+    /// Drafts are not counted toward the size limit.
     DraftsUncounted,
 }
 
 impl Mutant {
-    /// Whether this is the one that was planted.
+    /// Returns whether this is the planted bug.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)
     }

@@ -1,12 +1,12 @@
-//! Blobs on a disk.
+//! On-disk blob storage.
 //!
 //! ```text
 //! <directory>/<id>        a blob: its bytes and nothing else
 //! <directory>/draft-<n>   one that is being written; removed at the next start
 //! ```
-//! A draft is synced before it gets its name, and the directory after. So under a name there is a whole blob or none,
-//! also after a power cut; and as disks have been known to lie, each is read and compared with its name once after a
-//! start, before it is given to anybody.
+//! A draft is synced before it is renamed, and the directory is synced afterwards, so a blob is either complete or
+//! absent, even after a power failure. Because disks can corrupt data silently, each blob is also verified against its
+//! ID once after startup, before it is first served.
 
 use crate::{BlobId, Mutant};
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
@@ -19,20 +19,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Most blobs that are being written at a time.
+/// Maximum number of concurrent uploads.
 pub const MAX_DRAFTS: usize = 16;
-/// How much is read at once where a blob is compared with its name.
+/// Chunk size for reading a blob to verify it.
 const PIECE_BYTES: usize = 256 << 10;
 const DRAFT: &str = "draft-";
 
-/// How much is kept.
+/// Size limits of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoreLimits {
-    /// Largest blob, bytes.
+    /// Maximum blob size, in bytes.
     pub blob_bytes: u64,
-    /// Most bytes in all, drafts included.
+    /// Maximum total size in bytes, including drafts.
     pub store_bytes: u64,
-    /// Most blobs.
+    /// Maximum number of blobs.
     pub blobs: usize,
 }
 
@@ -46,64 +46,65 @@ impl Default for StoreLimits {
     }
 }
 
-/// A blob that is there.
+/// Metadata of a stored blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BlobInfo {
-    /// Its name.
+    /// The blob ID.
     pub id: BlobId,
-    /// How long it is, bytes.
+    /// The size in bytes.
     pub bytes: u64,
 }
 
-/// Why something is not stored, or not given.
+/// An error from storing or reading a blob.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The blob is larger than any may be.
+    /// The blob exceeds the size limit.
     #[error("the blob exceeds the size limit of {0} bytes")]
     TooLarge(u64),
-    /// All blobs together would take more than they may.
+    /// The total size would exceed the limit.
     #[error("the blob store is full ({0} bytes used); delete some blobs")]
     Full(u64),
-    /// There are as many as may be.
+    /// The store holds the maximum number of blobs.
     #[error("the blob store is full ({0} blobs); delete some blobs")]
     TooMany(usize),
-    /// Too many are being written.
+    /// Too many uploads are in progress.
     #[error("{MAX_DRAFTS} blob uploads are already in progress")]
     Busy,
-    /// It is not there.
+    /// The blob does not exist.
     #[error("blob {0} not found")]
     NotFound(BlobId),
-    /// What is there is not what its name says; it was removed.
+    /// The stored data did not match its ID and was removed.
     #[error("blob {0} was corrupt on disk and has been removed")]
     Damaged(BlobId),
-    /// The disk refused.
+    /// A disk operation failed.
     #[error("{}: {error}", path.display())]
     Disk {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         error: io::Error,
     },
 }
 
-/// The blobs of a directory: a core that is handed the disk.
+/// The blobs in one directory. The caller passes in the disk for each operation.
 #[derive(Clone, Debug)]
 pub struct BlobStore {
     directory: PathBuf,
     limits: StoreLimits,
     blobs: BTreeMap<BlobId, Entry>,
-    /// What the blobs take.
+    /// Total size of the blobs.
     bytes: u64,
-    /// What each draft may take.
+    /// The bytes reserved for each draft.
     drafts: BTreeMap<u64, u64>,
     next_draft: u64,
     orphans: Vec<Orphan>,
-    /// Blobs whose removal is not durable yet, with their sizes. They keep their room, since a power cut may bring them back.
+    /// Blobs whose removal is not durable yet, with their sizes. They still count toward the limits, since a power
+    /// failure may bring them back.
     revenants: BTreeMap<BlobId, u64>,
     mutant: Option<Mutant>,
 }
 
-/// A draft that nobody writes any more, to be closed and removed. Until it is, it takes its room.
+/// An abandoned draft. It counts toward the limits until it is closed and removed.
 #[derive(Clone, Copy, Debug)]
 struct Orphan {
     number: u64,
@@ -114,7 +115,7 @@ struct Orphan {
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     bytes: u64,
-    /// It was compared with its name since the start.
+    /// Whether the blob has been verified against its ID since startup.
     is_checked: bool,
 }
 
@@ -129,7 +130,7 @@ pub struct Draft {
     mutant: Option<Mutant>,
 }
 
-/// A blob that is written and synced, and has no name yet.
+/// A blob that has been written and synced, but not yet renamed.
 #[derive(Clone, Debug)]
 pub struct Sealed {
     number: u64,
@@ -138,7 +139,7 @@ pub struct Sealed {
 }
 
 impl Sealed {
-    /// What it is.
+    /// Returns the blob's ID and size.
     pub fn info(&self) -> BlobInfo {
         self.info
     }
@@ -150,8 +151,8 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
 }
 
 impl BlobStore {
-    /// Makes the directory when it is missing, removes drafts, and sees what is there. More than the limits allow
-    /// stays; it only gets no company.
+    /// Creates the directory if needed, removes drafts and indexes the blobs. Existing blobs are kept even if they
+    /// exceed the limits, but then no more can be added.
     pub fn open(
         disk: &mut dyn Disk,
         directory: &Path,
@@ -189,27 +190,27 @@ impl BlobStore {
         Ok(store)
     }
 
-    /// The limits.
+    /// Returns the limits.
     pub fn limits(&self) -> StoreLimits {
         self.limits
     }
 
-    /// What the blobs take, drafts aside.
+    /// Returns the total size of the blobs, excluding drafts.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// How many there are.
+    /// Returns the number of blobs.
     pub fn len(&self) -> usize {
         self.blobs.len()
     }
 
-    /// Whether there is none.
+    /// Returns whether the store has no blobs.
     pub fn is_empty(&self) -> bool {
         self.blobs.is_empty()
     }
 
-    /// Those after `after`, in the order of their names.
+    /// Lists the blobs after `after`, ordered by ID.
     pub fn list(&self, after: Option<BlobId>, limit: usize) -> Vec<BlobInfo> {
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let range = self.blobs.range((start, Bound::Unbounded)).take(limit);
@@ -220,28 +221,28 @@ impl BlobStore {
         range.map(info).collect()
     }
 
-    /// The blob of this name, and whether it was compared with it since the start. Who is to be given one that was not
-    /// must [`verify`] it first.
+    /// Returns a blob's metadata and whether it has been verified since startup. If not, the caller must [`verify`] it
+    /// before serving it.
     pub fn find(&self, id: BlobId) -> Option<(BlobInfo, bool)> {
         let entry = self.blobs.get(&id)?;
         let bytes = entry.bytes;
         Some((BlobInfo { id, bytes }, entry.is_checked))
     }
 
-    /// The file of a blob.
+    /// Returns the path of a blob's file.
     pub fn path(&self, id: BlobId) -> PathBuf {
         self.directory.join(id.to_string())
     }
 
-    /// Notes that a blob was compared with its name, and that it is right.
+    /// Records that a blob was successfully verified against its ID.
     pub fn note_checked(&mut self, id: BlobId) {
         if let Some(entry) = self.blobs.get_mut(&id) {
             entry.is_checked = true;
         }
     }
 
-    /// Closes and removes what was given up. What cannot be removed now is tried again with the next draft, and at the
-    /// next start. Removals that were not durable are repeated.
+    /// Closes and removes abandoned drafts, and repeats removals that were not durable. Failed removals are retried
+    /// with the next draft and at the next startup.
     fn sweep(&mut self, disk: &mut dyn Disk) {
         for mut orphan in std::mem::take(&mut self.orphans) {
             if let Some(file) = orphan.file.take() {
@@ -254,7 +255,7 @@ impl BlobStore {
             }
         }
         for (id, bytes) in std::mem::take(&mut self.revenants) {
-            // A sync that failed is not made up for by the next one: the name must go once more.
+            // Retrying a failed fsync is not enough: the directory entry must be removed again.
             let path = self.path(id);
             let again = disk.open(&path, OpenMode::Create);
             let again = again.map(|file| disk.close(file));
@@ -265,7 +266,7 @@ impl BlobStore {
         }
     }
 
-    /// Begins to write one.
+    /// Starts a new draft.
     pub fn begin(&mut self, disk: &mut dyn Disk) -> Result<Draft, StoreError> {
         self.sweep(disk);
         if self.drafts.len() + self.orphans.len() >= MAX_DRAFTS {
@@ -279,7 +280,7 @@ impl BlobStore {
         self.next_draft += 1;
         let path = self.draft_path(number);
         let opened = disk.open(&path, OpenMode::Create).and_then(|file| {
-            // A draft that could not be removed may have been there.
+            // A draft that could not be removed may still exist at this path.
             match disk.set_len(file, 0) {
                 Ok(()) => Ok(file),
                 Err(error) => {
@@ -300,7 +301,7 @@ impl BlobStore {
         })
     }
 
-    /// Makes room for so many more bytes of a draft, before they are written; what was given up goes first.
+    /// Reserves space for `more` bytes of a draft before they are written. Removes abandoned drafts first.
     pub fn reserve(
         &mut self,
         disk: &mut dyn Disk,
@@ -320,7 +321,7 @@ impl BlobStore {
         Ok(())
     }
 
-    /// What is on the disk and has no name yet, or will never have one, without this draft.
+    /// Returns the bytes used by other drafts, abandoned drafts and removals that are not durable yet.
     fn unfinished_beside(&self, draft: &Draft) -> u64 {
         if planted!(self.mutant, DraftsUncounted) {
             return 0;
@@ -331,12 +332,12 @@ impl BlobStore {
         others + orphans + self.revenants.values().sum::<u64>()
     }
 
-    /// Gives a blob that is written and synced its name, durably. Whether it is new; one that was there is replaced by
-    /// the same bytes.
+    /// Durably renames a sealed blob to its ID. Returns its metadata and whether it is new; an existing copy is
+    /// replaced by identical bytes.
     ///
     /// # Errors
-    /// [`StoreError::Disk`]. Where the name could not be made durable the blob is there all the same, whole, and counts;
-    /// after a power cut it may not be.
+    /// [`StoreError::Disk`]. If only the directory sync failed, the blob is complete and counts as stored, but may be
+    /// lost in a power failure.
     pub fn commit(
         &mut self,
         disk: &mut dyn Disk,
@@ -367,7 +368,7 @@ impl BlobStore {
         Ok((info, before.is_none()))
     }
 
-    /// Gives up a draft; its file goes when the next one is begun, or written on.
+    /// Abandons a draft. Its file is removed when a draft is next started or extended.
     pub fn abandon(&mut self, draft: &Draft) {
         if let Some(bytes) = self.drafts.remove(&draft.number) {
             self.orphans.push(Orphan {
@@ -378,10 +379,10 @@ impl BlobStore {
         }
     }
 
-    /// Removes a blob, durably; whether it was there. Who is reading it finds its end early.
+    /// Durably removes a blob and returns whether it existed. Concurrent reads end early.
     ///
     /// # Errors
-    /// [`StoreError::Disk`]. Where its removal could not be made durable it may be back after a power cut.
+    /// [`StoreError::Disk`]. If the removal could not be made durable, the blob may reappear after a power failure.
     pub fn remove(&mut self, disk: &mut dyn Disk, id: BlobId) -> Result<bool, StoreError> {
         if !self.blobs.contains_key(&id) {
             return Ok(false);
@@ -408,12 +409,13 @@ impl BlobStore {
 }
 
 impl Draft {
-    /// How much was written.
+    /// Returns the number of bytes written.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// Writes on. There must be [room](BlobStore::reserve). After an error the draft must be given up.
+    /// Appends bytes, for which space must be [reserved](BlobStore::reserve). After an error the draft must be
+    /// abandoned.
     pub fn write(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<(), StoreError> {
         write_all_at(disk, self.file, self.bytes, bytes).map_err(failed(&self.path))?;
         self.hasher.update(bytes);
@@ -421,8 +423,8 @@ impl Draft {
         Ok(())
     }
 
-    /// Syncs and closes it: there is nothing more to be done with the draft. After an error it must be given up: of
-    /// what a sync that failed should have covered, nothing is known.
+    /// Syncs and closes the draft, which must not be used afterwards. On error it must be abandoned, because the
+    /// contents are unknown after a failed fsync.
     pub fn seal(&self, disk: &mut dyn Disk) -> Result<Sealed, StoreError> {
         if !planted!(self.mutant, AcknowledgedUnsynced) {
             disk.sync(self.file).map_err(failed(&self.path))?;
@@ -446,7 +448,7 @@ fn length(disk: &mut dyn Disk, path: &Path) -> io::Result<u64> {
     length
 }
 
-/// Reads a file and says what blob it is.
+/// Reads a file and returns its blob ID and size.
 pub fn measure(disk: &mut dyn Disk, path: &Path) -> io::Result<BlobInfo> {
     let file = disk.open(path, OpenMode::Read)?;
     let measured = disk.len(file).and_then(|bytes| {
@@ -458,20 +460,20 @@ pub fn measure(disk: &mut dyn Disk, path: &Path) -> io::Result<BlobInfo> {
     measured
 }
 
-/// Reads a file and says whether it is the blob of this name.
+/// Reads a file and returns whether it matches the blob's ID.
 pub fn verify(disk: &mut dyn Disk, path: &Path, info: BlobInfo) -> io::Result<bool> {
     let file = disk.open(path, OpenMode::Read)?;
     let hashed = hash(disk, file, info.bytes);
     disk.close(file);
     match hashed {
         Ok(hasher) => Ok(<[u8; 32]>::from(hasher.finalize()) == info.id.0),
-        // It has become shorter.
+        // The file has been truncated.
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(false),
         Err(error) => Err(error),
     }
 }
 
-/// The hash of a file's first bytes, so far.
+/// Hashes the first `bytes` bytes of a file, and returns the unfinalized hasher.
 pub(crate) fn hash(disk: &mut dyn Disk, file: FileId, bytes: u64) -> io::Result<Sha256> {
     let mut hasher = Sha256::new();
     let mut buffer = vec![0; PIECE_BYTES];

@@ -1,4 +1,4 @@
-//! The JSON reply about the cluster's list of members in the DHT.
+//! The JSON response for the cluster's member list in the DHT.
 
 use super::{DiscoveryState, SignedRoster};
 use holdfast_api::rfc3339;

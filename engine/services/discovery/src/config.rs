@@ -5,7 +5,7 @@ use holdfast_peers::DhtSection;
 use serde::Deserialize;
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
-/// The sections that discovery reads.
+/// The configuration sections that discovery reads.
 #[derive(Clone)]
 #[doc(hidden)]
 pub struct DiscoveryConfig<'a> {
@@ -57,12 +57,12 @@ impl Default for DiscoverySection {
 }
 
 impl DiscoverySection {
-    /// Whether there is any.
+    /// Returns whether discovery is enabled.
     pub fn is_on(&self) -> bool {
         self.key.is_some() || self.key_file.is_some()
     }
 
-    /// What is wrong with it.
+    /// Validates the section, returning an error message if it is invalid.
     #[doc(hidden)]
     pub fn fault(&self, dht: &DhtSection, node: &NodeSection) -> Option<String> {
         if !self.is_on() {

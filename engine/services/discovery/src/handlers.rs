@@ -1,4 +1,4 @@
-//! Where the members are, as the DHT has it.
+//! Handlers for the cluster's member list in the DHT.
 
 use crate::{DiscoveryHandle, RoundError, api::DhtClusterReply};
 use holdfast_api::{Problem, ProblemKind, Query, ReplyBody, call::json_reply, table::Call};

@@ -1,4 +1,4 @@
-//! The task that looks the item up as long as the node runs, and keeps it right and remembered.
+//! The background task that periodically looks up, updates and republishes the cluster's item.
 
 use super::{
     Addresses, ClusterSecret, ItemName, LookError, Roster, RosterError, SignError, SignedRoster,
@@ -31,74 +31,74 @@ use std::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// How often a writer that others were faster than looks again, in one round.
+/// Maximum number of attempts per round when writes conflict.
 const ATTEMPTS: u32 = 5;
-/// Longest pause after a round that failed.
+/// Maximum delay after a failed round.
 const SOON: Duration = Duration::from_secs(60);
-/// Longest pause after a round that changed the list: others may have written at the same time.
+/// Maximum delay after a round that changed the list, since other nodes may have written concurrently.
 const AGAIN: Duration = Duration::from_secs(5);
-/// How often the leader looks whether the members of the cluster have changed.
+/// Interval at which the leader checks for membership changes.
 const LOOK: Duration = Duration::from_secs(5);
-/// Pause after the first failed round; it doubles with each further one. A node that starts before its neighbours
-/// fails at first.
+/// Delay after the first failed round, doubled after each further failure. The first rounds fail on a node that starts
+/// before its neighbours.
 const AT_ONCE: Duration = Duration::from_secs(2);
-/// How long a writer that came second waits at most; the wait grows with every attempt.
+/// Maximum backoff after a write conflict, multiplied by the attempt number.
 const BACKOFF: Duration = Duration::from_millis(500);
-/// When at the latest who has begun to lead looks, and stores.
+/// Maximum delay before a new leader looks up and stores the item.
 const INAUGURAL: Duration = Duration::from_secs(10);
-/// Most callers who wait for a round.
+/// Maximum number of callers waiting for a round.
 const ASKED: usize = 16;
-/// Errors of nodes that have another item than the one that was compared with, or a newer one (BEP 44, "Errors").
+/// Error codes for a compare-and-swap mismatch and for an outdated sequence number (BEP 44, "Errors").
 const OVERTAKEN: [i64; 2] = [301, 302];
 
-/// Why a round came to nothing.
+/// An error from a discovery round.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RoundError {
-    /// The DHT could not be asked.
+    /// The DHT request failed.
     #[error(transparent)]
     Dht(#[from] DhtError),
-    /// None of the nodes that answered has the item, and this node does not write it.
+    /// None of the responding nodes has the item, and this node is not a writer.
     #[error("none of the {replies} nodes that responded has the cluster's item")]
     Missing {
-        /// How many did.
+        /// The number of nodes that responded.
         replies: u32,
     },
-    /// Whoever has the key signed something that cannot be used. It is replaced only by who is told to.
+    /// The item is validly signed but unusable. It is replaced only on explicit request.
     #[error(transparent)]
     Unusable(#[from] Unusable),
-    /// The item is of other members. It is replaced only by who is told to.
+    /// The item lists different members. It is replaced only on explicit request.
     #[error(
         "the cluster's item with sequence number {sequence} lists the members {found:?}, but the actual members are {own:?}"
     )]
     OtherMembers {
-        /// Its number.
+        /// The item's sequence number.
         sequence: i64,
-        /// Those that it lists.
+        /// The members that the item lists.
         found: BTreeSet<u64>,
-        /// Those that this node was told.
+        /// The members known to this node.
         own: BTreeSet<u64>,
     },
-    /// The list is no value of an item.
+    /// The list is not a valid item value.
     #[error(transparent)]
     List(#[from] SignError),
-    /// It has the last number that there is.
+    /// The item has reached the maximum sequence number.
     #[error(
         "the cluster's item has reached the maximum sequence number: the cluster needs a new key"
     )]
     Exhausted,
-    /// Nobody took it.
+    /// No node stored the item.
     #[error("no node has stored the cluster's item")]
     NotStored,
-    /// Others wrote it at the same time, again and again.
+    /// Every attempt conflicted with a concurrent write.
     #[error("the cluster's item was modified concurrently in all {ATTEMPTS} attempts")]
     Overtaken,
-    /// This node has no secret.
+    /// This node has no secret key.
     #[error("this node cannot publish the cluster's item: it has no discovery.key_file")]
     ReadOnly,
-    /// Too many wait for a round already.
+    /// Too many callers are already waiting for a round.
     #[error("too many requests are already waiting for the cluster's item")]
     Busy,
-    /// The node is being stopped.
+    /// The node is shutting down.
     #[error("the node is stopping")]
     Stopped,
 }
@@ -109,31 +109,31 @@ impl From<RosterError> for RoundError {
     }
 }
 
-/// What is known of the item.
+/// The last known state of the item.
 #[derive(Clone, Debug)]
 pub struct DiscoveryState {
-    /// Its name.
+    /// The item's key and salt.
     pub name: ItemName,
-    /// Whether this node writes it.
+    /// Whether this node publishes the item.
     pub is_writer: bool,
-    /// The newest one that was seen, of this cluster's members.
+    /// The newest list seen that has this cluster's members.
     pub known: Option<SignedRoster>,
-    /// When the last round ended.
+    /// The time at which the last round ended.
     pub looked: Option<UnixTime>,
-    /// Nodes that took the item when this node stored it last.
+    /// The number of nodes that accepted the item when this node last stored it.
     pub stored: Option<u32>,
-    /// Why the last round came to nothing.
+    /// The error of the last round, if it failed.
     pub error: Option<RoundError>,
 }
 
-/// What a round is to do.
+/// A request to run a round.
 struct Ask {
-    /// Write it also where it is of other members, or no list at all.
+    /// Whether to overwrite an item that lists different members or is not a valid list.
     replace: bool,
     reply: oneshot::Sender<Result<DiscoveryState, RoundError>>,
 }
 
-/// Talks to the task. When the last one is dropped, the task ends.
+/// A handle to the task, which ends when the last handle is dropped.
 #[derive(Clone)]
 pub struct DiscoveryHandle {
     asked: mpsc::Sender<Ask>,
@@ -141,13 +141,13 @@ pub struct DiscoveryHandle {
 }
 
 impl DiscoveryHandle {
-    /// What is known now.
+    /// Returns the current state.
     pub fn state(&self) -> DiscoveryState {
         self.state.lock().expect("no panic under this lock").clone()
     }
 
-    /// Stores the item now, and says what is known then. With `replace`, also in place of one of other members, or of
-    /// one that is no list: for an operator who knows that it is out of date.
+    /// Stores the item now and returns the resulting state. With `replace`, also overwrites an item that lists
+    /// different members or is not a valid list, for an operator who knows that it is stale.
     pub async fn publish(&self, replace: bool) -> Result<DiscoveryState, RoundError> {
         if !self.state().is_writer {
             return Err(RoundError::ReadOnly);
@@ -162,7 +162,7 @@ impl DiscoveryHandle {
     }
 }
 
-/// What the task works with.
+/// The task's dependencies.
 #[doc(hidden)]
 pub struct KeeperParts<'a> {
     pub host: &'a Host,
@@ -170,17 +170,17 @@ pub struct KeeperParts<'a> {
     pub secret: Option<ClusterSecret>,
     pub dht: DhtHandle,
     pub replica: ReplicaHandle<Kv>,
-    /// Where clients find this node, as it was bound.
+    /// The bound address of this node's client listener.
     pub client: SocketAddr,
     /// The initial members of the cluster.
     pub initial_members: BTreeSet<u64>,
-    /// Where the last list that was found is kept.
+    /// The file that caches the last list found.
     pub file: PathBuf,
     /// A bug to plant.
     pub mutant: Option<Mutant>,
 }
 
-/// The task.
+/// The discovery task.
 #[doc(hidden)]
 pub struct Keeper {
     host: Host,
@@ -190,11 +190,11 @@ pub struct Keeper {
     secret: Option<ClusterSecret>,
     node: u64,
     own: Addresses,
-    /// The members and their addresses: at first those of the configuration, later those of the replica.
+    /// The members and their addresses: initially from the configuration, later from the replica.
     members: BTreeMap<u64, String>,
     initial_members: BTreeSet<u64>,
-    /// Whether this node decides which members the list has: it leads, and the members have changed since the cluster was
-    /// founded.
+    /// Whether this node determines the list's members: it is the leader, and the membership has changed since
+    /// bootstrap.
     decides: bool,
     interval: Duration,
     file: PathBuf,
@@ -205,7 +205,7 @@ pub struct Keeper {
 }
 
 impl Keeper {
-    /// Starts it; `None` where there is no discovery.
+    /// Starts the task. Returns `None` if discovery is disabled.
     pub async fn start(parts: KeeperParts<'_>) -> Result<Option<DiscoveryHandle>, DiscoveryError> {
         let KeeperParts {
             host,
@@ -274,7 +274,7 @@ impl Keeper {
         if let Some(known) = self.known.clone() {
             self.hint(known.roster());
         }
-        // So that members that start together do not write together.
+        // Jitter keeps members that start together from writing at the same time.
         let mut next = self.within(Duration::from_secs(1).min(self.interval));
         let mut failed = 0;
         let (mut standing, mut led) = (self.replica.disk().standing(), 0);
@@ -285,7 +285,7 @@ impl Keeper {
                 First::One(First::One(None)) => return,
                 First::One(First::One(Some(ask))) => Some(ask),
                 First::One(First::Other(())) => {
-                    // Who led before may have gone when it was his turn.
+                    // The previous leader may have failed just when a refresh was due.
                     next = next.min(self.within(INAUGURAL.min(self.interval)));
                     continue;
                 }
@@ -303,7 +303,7 @@ impl Keeper {
             let has_changed = before != self.known.as_ref().map(SignedRoster::sequence);
             let state = self.note(&round);
             if let Some(ask) = ask {
-                // Who does not wait any more is told nothing.
+                // The caller may have stopped waiting.
                 let _ = ask.reply.send(round.clone().map(|_| state));
             }
             failed = if round.is_err() { failed + 1 } else { 0 };
@@ -336,7 +336,7 @@ impl Keeper {
         state.clone()
     }
 
-    /// An instant by chance in the time that is to come.
+    /// Returns a random instant at most `most` from now.
     fn within(&mut self, most: Duration) -> Moment {
         let pause = self.jitter(most);
         self.host.now().saturating_add(pause)
@@ -346,7 +346,8 @@ impl Keeper {
         most.mul_f64(f64::from(self.rng.next_u32()) / f64::from(u32::MAX))
     }
 
-    /// Looks, and writes where that is this node's to do; how many took it, when it was stored.
+    /// Looks up the item and writes it if this node should. If it was stored, returns the number of nodes that accepted
+    /// it.
     async fn round(&mut self, mut store: bool, replace: bool) -> Result<Option<u32>, RoundError> {
         self.ask_members().await;
         let mut anew = replace;
@@ -391,22 +392,22 @@ impl Keeper {
             match (stored, is_contended) {
                 (0, false) => return Err(RoundError::NotStored),
                 (_, false) => return Ok(Some(stored)),
-                // Some have another one, although others took this: it must not stay like that unseen.
+                // Some nodes accepted this item but others hold a different one, so look it up again.
                 (_, true) => stored_again = (stored > 0 && !is_new).then_some(stored),
             }
             store = true;
             let pause = self.jitter(BACKOFF * attempt);
             self.host.sleep(pause).await;
         }
-        // What is found is this one: those who say that they have another are few, or lie.
+        // Lookups return this item: the nodes that report a conflict are few, or malicious.
         if let Some(stored) = stored_again {
             return Ok(Some(stored));
         }
         Err(RoundError::Overtaken)
     }
 
-    /// Looks the item up and takes in what is usable; the number of the one that is there. Where there is none, or one
-    /// that is to be replaced, that is no failure for a writer.
+    /// Looks up the item, adopts it if usable, and returns its sequence number. For a writer, a missing item or one
+    /// that is to be replaced is not an error.
     async fn found(&mut self, replace: bool) -> Result<Option<i64>, RoundError> {
         let is_writer = self.secret.is_some();
         let found = match look(&self.dht, &self.name).await {
@@ -428,7 +429,7 @@ impl Keeper {
                 }),
             };
         }
-        // Of two with one number that one counts which others find.
+        // On equal sequence numbers, prefer the item that other nodes will find.
         let known = self.known.as_ref().map(SignedRoster::sequence);
         if known <= Some(sequence) || planted!(self.mutant, OlderListTaken) {
             self.know(found).await;
@@ -436,7 +437,7 @@ impl Keeper {
         Ok(Some(sequence))
     }
 
-    /// Takes in a list of this cluster's members that is newer than the last, or the last one.
+    /// Adopts a list of this cluster's members that is at least as new as the known one.
     async fn know(&mut self, signed: SignedRoster) {
         if self.known.as_ref() == Some(&signed) {
             return;
@@ -458,8 +459,8 @@ impl Keeper {
         }
     }
 
-    /// Lists the members: this node with its own addresses, the others with those that `known` has, or that this node was
-    /// told.
+    /// Builds the member list: this node with its own addresses, and the others with those in `known`, falling back to
+    /// the locally known ones.
     fn list(&self, known: Option<&Roster>) -> Result<Roster, RosterError> {
         let address = |(&member, peer): (&u64, &String)| {
             let known = known.and_then(|known| known.members().get(&member));
@@ -496,7 +497,7 @@ impl Keeper {
         !self.members.keys().eq(&self.initial_members)
     }
 
-    /// Whether the list lacks a change of the members that this node must publish.
+    /// Returns whether the list lacks a membership change that this node must publish.
     async fn is_outdated(&mut self) -> bool {
         if self.secret.is_none() {
             return false;
@@ -506,8 +507,8 @@ impl Keeper {
         self.decides && known.is_none_or(|known| !known.lists(self.members.keys()))
     }
 
-    /// Whether it is this node who stores what has not changed: the leader, or anybody when none is known. When the
-    /// leader does not, the item is missing one day, and whoever notices first stores it.
+    /// Returns whether this node republishes an unchanged item: the leader does, or any node if no leader is known. If
+    /// the leader fails to, the item eventually expires, and the first node to notice stores it.
     async fn is_refresher(&self) -> bool {
         match self.replica.status().await {
             Ok(status) => status.leader.is_none_or(|leader| leader == self.node),
@@ -530,7 +531,7 @@ impl Keeper {
     }
 }
 
-/// Completes when this node leads in a term that it was not seen to lead in before.
+/// Completes when this node is leader in a term later than `led`.
 async fn leads_anew(standing: &mut watch::Receiver<Standing>, led: &mut Term) {
     loop {
         let now = *standing.borrow_and_update();
@@ -545,8 +546,8 @@ async fn leads_anew(standing: &mut watch::Receiver<Standing>, led: &mut Term) {
     }
 }
 
-/// The number of the next item: the time in microseconds, so that two writers do not have the same, or one more than
-/// the last.
+/// Returns the next sequence number: the time in microseconds, so that two writers do not collide, or the last number
+/// plus one if that is higher.
 fn next_sequence(last: Option<i64>, now: UnixTime) -> Result<i64, RoundError> {
     let now = i64::try_from(now.as_nanos() / 1_000).unwrap_or(i64::MAX);
     match last {

@@ -1,35 +1,36 @@
-//! How the members of a cluster are found through the DHT.
+//! Discovery of a cluster's members through the DHT.
 //!
-//! A cluster has an ed25519 key. A mutable item of that key (BEP 44) lists every member: its number, where it listens
-//! for its peers, and where for clients. A member that has the secret sees to it that its own addresses in the list are
-//! right, and that the item is not forgotten; who has only the public key can read it.
+//! A cluster has an ed25519 key. A mutable item under that key (BEP 44) lists each member's ID, peer address and client
+//! address. A member with the secret key keeps its own addresses in the list up to date, and keeps the item from
+//! expiring. The public key is enough to read it.
 //!
 //! # What it may do, and what not
-//! It finds addresses; it does not decide who is a member.
+//! Discovery provides addresses; it does not determine the membership.
 //!
-//! - A node that was told its members (`--peer`, `cluster.peers`) tries addresses of the item beside those that it was
-//!   told, in turns. A list of other members is an error in the log and nothing else.
-//! - A node whose data folder belongs to a cluster has the members of that folder. A list of others is not taken.
-//! - A node without data that was told no members takes those of the list, as it would take them from its operator:
-//!   once, for the folder then says who they are. It takes only a list that has it and somebody else, so no item can
-//!   make a node a cluster of its own; and peers of another cluster, or that were told other members, are unknown peers to
-//!   each other.
-//! - Nobody takes a list with a lower sequence number than one that he has seen: an old item that was kept by somebody
-//!   and stored again when the last one was forgotten leads nobody back to addresses that others may have by now.
+//! - A node with configured members (`--peer`, `cluster.peers`) alternates between the item's addresses and the
+//!   configured ones. A list of different members is only logged as an error.
+//! - A node whose data directory belongs to a cluster uses the members recorded there, and ignores a list of different
+//!   members.
+//! - A node with no data and no configured members adopts the listed members as if they had been configured. This
+//!   happens once; afterwards the data directory records them. The list must contain this node and at least one other,
+//!   so no item can make a node a single-node cluster. Nodes of different clusters, or with different configured
+//!   members, treat each other as unknown peers.
+//! - A node never accepts a lower sequence number than it has seen. Replaying an old item after the latest has expired
+//!   therefore cannot send it back to addresses that may have been reassigned.
 //!
 //! # Two writers
-//! A writer changes its own line of the list that it found, signs it with a higher sequence number, and stores it on
-//! the condition that the one it found is still there (`cas`). Who is refused by anybody, also when others took it,
-//! looks again, and changes the list that is there then. The number is the time in microseconds since 1970, or one more
-//! than the last where that is higher: two writers do not have the same, and it rises also when everybody has forgotten
-//! the last one. Where there is no item yet there is nothing to compare with; so a writer looks again a minute after
-//! everything that was new to it.
+//! A writer updates its own entry in the list that it found, signs the list with a higher sequence number, and stores
+//! it with compare-and-swap (`cas`). If any node reports a conflict, even though others accepted the write, the writer
+//! looks the item up again and updates that list. The sequence number is the Unix time in microseconds, or the last
+//! number plus one if that is higher: two writers do not collide, and it increases even after the last item has expired
+//! everywhere. Compare-and-swap is impossible while no item exists, so a writer repeats the lookup shortly after every
+//! change that it sees.
 //!
 //! # Who keeps it
-//! The leader stores it again after every interval, and whoever begins to lead soon after it does: the one before him may
-//! have been about to. Any other writer stores it when it is not there.
+//! The leader republishes the item at every interval. A new leader does so soon after its election, since a refresh may
+//! have been due. Any other writer stores the item if it is missing.
 //!
-//! Everybody can read an item whose key he knows: what stands in it is public.
+//! The item's contents are public: its public key is enough to read it.
 
 pub mod api;
 mod config;
@@ -50,7 +51,7 @@ pub use launch::MANIFEST;
 pub use resolve::DiscoveryError;
 pub use table::SERVICE;
 
-// The node's wiring.
+// Used by the node's wiring.
 #[doc(hidden)]
 pub use config::DiscoveryConfig;
 pub use keeper::{Keeper, KeeperParts};

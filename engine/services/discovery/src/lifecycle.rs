@@ -1,4 +1,4 @@
-//! Metrics of discovery.
+//! Discovery metrics.
 
 use crate::DiscoveryHandle;
 use holdfast_api::lifecycle::{HealthCheck, Lifecycle};

@@ -1,4 +1,4 @@
-//! What is done before a start: a node that was told no members looks for them.
+//! Member discovery before startup, for a node with no configured members.
 
 use super::{ClusterKey, ClusterSecret, ItemName, LookError, Roster, SignedRoster};
 use crate::config::DiscoveryConfig;
@@ -20,96 +20,96 @@ use std::{
     time::Duration,
 };
 
-/// Largest file with a secret that is read.
+/// Maximum size of the secret key file.
 const MAX_SECRET_BYTES: u64 = 1 << 10;
-/// How long after nothing was found it is looked again, at first and at most.
+/// Initial and maximum backoff after an unsuccessful lookup.
 const LOOK_AGAIN: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
 
-/// Why a node does not know whom to join.
+/// An error from discovering the members to join.
 #[derive(Debug, thiserror::Error)]
 pub enum DiscoveryError {
-    /// The file with the secret cannot be used.
+    /// The secret key file is unreadable or invalid.
     #[error("discovery.key_file, {}: {detail}", file.display())]
     Secret {
         /// The file.
         file: PathBuf,
-        /// Why.
+        /// The reason.
         detail: String,
     },
-    /// The secret is that of another key.
+    /// The secret key does not match the configured public key.
     #[error("discovery.key is {told}, but discovery.key_file has the secret of {found}")]
     OtherKey {
-        /// The public key that was configured.
+        /// The configured public key.
         told: ClusterKey,
-        /// The one of the secret.
+        /// The public key derived from the secret key.
         found: ClusterKey,
     },
-    /// The data folder cannot be read.
+    /// The data directory cannot be read.
     #[error(transparent)]
     Folder(#[from] FolderError),
-    /// The DHT cannot be asked.
+    /// The DHT client failed to start.
     #[error(transparent)]
     Dht(#[from] holdfast_peers::StartError),
-    /// Nothing usable was found in time.
+    /// No usable list was found before the timeout.
     #[error(
         "no members were found through the DHT in {}: {last}. To bootstrap a cluster, list them with --peer or cluster.peers",
         holdfast_api::units::format_duration(*.patience)
     )]
     NotFound {
-        /// How long it was looked.
+        /// The timeout that elapsed.
         patience: Duration,
-        /// What became of the last attempt.
+        /// The error of the last attempt.
         last: Refused,
     },
-    /// What was found cannot work.
+    /// The discovered members form an invalid configuration.
     #[error("the members found through the DHT are invalid: {0}")]
     Config(ConfigError),
 }
 
-/// Why a node does not take what was found for its members.
+/// The reason why a lookup yielded no acceptable member list.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// Nothing was looked at yet.
+    /// No lookup has completed yet.
     #[error("the DHT did not respond")]
     NoAnswer,
-    /// Nothing was found.
+    /// The lookup found no usable item.
     #[error(transparent)]
     Look(#[from] LookError),
-    /// An older list than one that was seen before.
+    /// The list is older than one seen before.
     #[error("the item has sequence number {found}, but {seen} was seen before")]
     Older {
-        /// Its number.
+        /// The list's sequence number.
         found: i64,
-        /// That of the one before.
+        /// The sequence number seen before.
         seen: i64,
     },
-    /// The folder belongs to a cluster of others.
+    /// The data directory belongs to a cluster with different members.
     #[error(
         "it lists the members {}, but the data directory belongs to a cluster of {}",
         list(found),
         list(own)
     )]
     OtherMembers {
-        /// Those that it lists.
+        /// The listed members.
         found: BTreeSet<u64>,
-        /// Those of the folder.
+        /// The members recorded in the data directory.
         own: BTreeSet<u64>,
     },
-    /// It does not list this node.
+    /// The list does not include this node.
     #[error("it lists the members {}, but not this node, {node}", list(found))]
     NotListed {
-        /// Those that it lists.
+        /// The listed members.
         found: BTreeSet<u64>,
-        /// This node.
+        /// This node's ID.
         node: u64,
     },
-    /// It lists nobody else.
+    /// The list includes only this node.
     #[error("it lists only this node, and discovery never bootstraps a single-member cluster")]
     Alone,
-    /// It does not say where a member is.
+    /// The list has no peer address for a member.
     #[error("it has no peer address for member {member}")]
     NoAddress {
-        /// Which.
+        /// The member's ID.
         member: u64,
     },
 }
@@ -119,7 +119,8 @@ fn list(members: &BTreeSet<u64>) -> String {
     members.join(", ")
 }
 
-/// Looks for the members, unless they are configured or discovery is off. Returns `None` if the configuration stays as it is.
+/// Discovers the members, unless they are configured or discovery is disabled. Returns `None` if the configuration
+/// needs no change.
 #[doc(hidden)]
 pub async fn find_members(
     host: &Host,
@@ -147,7 +148,7 @@ pub async fn find_members(
     let known = saved.and_then(|saved| judge.judge(&saved).ok());
     let peers = match known {
         Some(peers) if judge.has_data => peers,
-        // It began alone: its replicated log says where later members are.
+        // The cluster was bootstrapped as a single node: the replicated log has the addresses of later members.
         _ if members.is_some_and(|members| members == [config.base.node.id]) => return Ok(None),
         _ => find(host, config, &name, &judge, mutant).await?,
     };
@@ -155,7 +156,7 @@ pub async fn find_members(
     Ok(Some(peers))
 }
 
-/// The secret, where there is one.
+/// Reads the secret key, if one is configured.
 #[doc(hidden)]
 pub async fn secret_of(
     host: &Host,
@@ -177,10 +178,10 @@ pub async fn secret_of(
     Ok(Some(secret))
 }
 
-/// Whom to believe.
+/// Returns the trusted public key.
 ///
 /// # Panics
-/// When there is no discovery.
+/// If discovery is disabled.
 pub(super) fn key_of(
     config: &DiscoveryConfig<'_>,
     secret: Option<&ClusterSecret>,
@@ -192,7 +193,8 @@ pub(super) fn key_of(
     }
 }
 
-/// Asks the DHT, as a node that is in nobody's table and keeps none (BEP 43): the folder is not taken yet.
+/// Queries the DHT as a read-only node (BEP 43) with no saved routing table, because the data directory is not locked
+/// yet.
 async fn find(
     host: &Host,
     config: &DiscoveryConfig<'_>,
@@ -214,7 +216,7 @@ async fn find(
     })
 }
 
-/// Returns the planted bug of the DHT's core that a planted bug of the node stands for.
+/// Maps a planted bug of the node to the corresponding one in the DHT core.
 #[doc(hidden)]
 pub fn dht_mutant(planted: Option<Mutant>) -> Option<holdfast_kademlia::Mutant> {
     planted!(planted, UnsignedBelieved).then_some(holdfast_kademlia::Mutant::ItemUnverified)
@@ -225,7 +227,7 @@ fn visitor(config: &DiscoveryConfig<'_>) -> Settings {
     settings.directory = None;
     settings.config.read_only = true;
     for node in &mut settings.nodes {
-        // Its own ports are those of the node that is to be started.
+        // Use ephemeral ports: the configured ones belong to the node that is about to start.
         if let Some(address) = &mut node.v4 {
             address.set_port(0);
         }
@@ -264,13 +266,14 @@ async fn ask(
     }
 }
 
-/// Which lists a node takes for its members.
+/// Decides whether a node accepts a list as its members.
 #[derive(Clone, Debug)]
 struct Judge {
     node: u64,
-    /// Whether there is a data folder. Then only addresses are taken from the list: the members are in the replicated log.
+    /// Whether a data directory exists. If so, only addresses are taken from the list: the members are in the
+    /// replicated log.
     has_data: bool,
-    /// The highest number that was seen.
+    /// The highest sequence number seen.
     seen: Option<i64>,
 }
 
@@ -290,7 +293,7 @@ impl Judge {
                 let (found, node) = (listed(), self.node);
                 return Err(Refused::NotListed { found, node });
             }
-            // A cluster of one that its operator has made goes on as one.
+            // An existing single-node cluster may continue, but discovery never creates one.
             false if roster.members().len() == 1 => return Err(Refused::Alone),
             _ => {}
         }
@@ -302,7 +305,7 @@ impl Judge {
     }
 }
 
-/// Keeps what was found for the next start.
+/// Saves the discovered list for the next startup.
 pub(super) async fn save(host: &Host, file: &Path, signed: &SignedRoster) {
     let (file, bytes) = (file.to_owned(), signed.to_file());
     let shown = file.display().to_string();

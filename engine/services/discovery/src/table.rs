@@ -1,4 +1,4 @@
-//! The part of the table for the cluster's list of members in the DHT.
+//! The route table for the cluster's member list in the DHT.
 
 use crate::{api::DhtClusterReply, handlers};
 use holdfast_api::{

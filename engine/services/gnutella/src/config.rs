@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-/// The most peers that are named in the configuration or added later.
+/// Maximum number of peers that can be configured, or added at runtime.
 pub(crate) const MAX_PEERS: usize = 64;
 const MAX_ULTRAPEERS: usize = 64;
 
@@ -117,13 +117,13 @@ pub(crate) fn split_peer(peer: &str) -> Result<(&str, u16), String> {
 }
 
 impl GnutellaSection {
-    /// The most sockets that the service would use; 0 while it is off.
+    /// Returns the maximum number of sockets that the service needs, or 0 if it is disabled.
     pub fn sockets_needed(&self) -> usize {
         self.listen
             .map_or(0, |_| self.leaves + MAX_ULTRAPEERS + MAX_CALLERS.0)
     }
 
-    /// Describes what is wrong with it.
+    /// Validates the section, returning an error message if it is invalid.
     pub fn fault(&self) -> Option<String> {
         if let Some(fault) = self.peers.iter().find_map(|peer| split_peer(peer).err()) {
             return Some(format!("gnutella.peers: {fault}"));
@@ -158,14 +158,14 @@ impl GnutellaSection {
     }
 }
 
-/// Everything that the service starts with.
+/// The service's startup settings.
 #[derive(Clone)]
 pub struct Settings {
-    /// The section of the configuration. It must have `listen`.
+    /// The configuration section, in which `listen` must be set.
     pub section: GnutellaSection,
-    /// The folder for the service's state and downloads.
+    /// The directory for the service's state and downloads.
     pub folder: PathBuf,
-    /// A folder that has all of these names is a data folder, and is never shared.
+    /// A directory that contains all of these names is a data directory, and is never shared.
     pub private_signs: Vec<String>,
     /// The blobs that can be shared.
     pub blobs: Option<Arc<dyn BlobStore>>,
@@ -174,7 +174,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Settings for a service without a node around it.
+    /// Returns settings for running the service standalone, outside a node.
     pub fn new(section: GnutellaSection, folder: PathBuf) -> Settings {
         Settings {
             section,

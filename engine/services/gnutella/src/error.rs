@@ -2,10 +2,10 @@
 
 use std::{io, net::SocketAddrV4, path::PathBuf};
 
-/// The reason why the service did not start.
+/// An error from starting the service.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The settings are wrong.
+    /// The settings are invalid.
     #[error("{0}")]
     Settings(String),
     /// The port cannot be opened.
@@ -16,32 +16,32 @@ pub enum StartError {
         /// The host's error.
         error: io::Error,
     },
-    /// The service's folder cannot be used.
+    /// The service's directory cannot be used.
     #[error("{}: {error}", path.display())]
     Disk {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// The host's error.
         error: io::Error,
     },
 }
 
-/// The reason why a request was refused.
+/// The reason why a request was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The request is wrong.
+    /// The request is invalid.
     #[error("{0}")]
     Invalid(String),
     /// The share, search or download does not exist.
     #[error("{0}")]
     NotFound(String),
-    /// The request is not possible in the present state.
+    /// The request is not possible in the current state.
     #[error("{0}")]
     NotReady(String),
     /// A limit is reached.
     #[error("{0}")]
     Full(String),
-    /// The disk failed.
+    /// A disk operation failed.
     #[error("{0}")]
     Disk(String),
 }

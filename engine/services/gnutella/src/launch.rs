@@ -22,7 +22,8 @@ pub const MANIFEST: Manifest = Manifest {
 const DATA_DIRECTORY_FILES: [&str; 2] = ["identity", "lock"];
 
 impl GnutellaSection {
-    /// Lowers the number of sockets to `max`, so that untrusted peers cannot use up the open files of clients. Returns the number.
+    /// Limits the number of sockets to `max`, so that untrusted peers cannot exhaust the file descriptors that clients
+    /// need. Returns the resulting limit.
     #[doc(hidden)]
     pub fn limit_sockets(&mut self, max: usize) -> usize {
         let needed = self.sockets_needed();

@@ -1,13 +1,14 @@
-//! A Gnutella node: shared files, searches by words, and downloads by hash.
+//! A Gnutella node: file sharing, keyword search, and downloads by hash.
 //!
-//! [`Gnutella`] drives the protocol of `holdfast-gnutella` on one port of a [`Host`](holdfast_host::Host), and serves files over
-//! HTTP on the same port. [`Settings`] says how. The state belongs to one node and is not replicated.
+//! [`Gnutella`] drives the protocol of `holdfast-gnutella` on one port of a [`Host`](holdfast_host::Host), and serves
+//! files over HTTP on the same port. It is configured by [`Settings`]. Its state is local to the node and is not
+//! replicated.
 //!
 //! # Invariants
 //! - A download gets its final name only when its bytes match its hash and are synced.
 //! - One honest source is enough to finish a download, whatever the others send.
-//! - A file whose size or time of change differs from when it was hashed is not served under that hash.
-//! - Links, hidden files and data folders inside a share are not offered.
+//! - A file whose size or modification time has changed since it was hashed is not served under that hash.
+//! - Symbolic links, hidden files and data directories inside a share are not offered.
 
 pub mod api;
 mod compat;

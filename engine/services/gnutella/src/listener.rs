@@ -1,4 +1,4 @@
-//! The one port. The first bytes of a connection decide who gets it.
+//! The listener on the single port. It dispatches each connection by its first bytes.
 
 use crate::{metrics::add, overlay, places::Place, push, service::Shared, upload};
 use holdfast_host::{Listener, Stream};
@@ -9,10 +9,10 @@ use std::{
 };
 use tokio::io::AsyncReadExt;
 
-/// The longest time that a caller may take to say what it wants.
+/// Timeout for an incoming connection to send its greeting.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_GREETING_BYTES: usize = 2048;
-/// The pause after the host could not accept a connection, for example for lack of file descriptors.
+/// Delay after a failed accept, such as when file descriptors are exhausted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy)]
@@ -68,7 +68,7 @@ async fn answer(shared: Arc<Shared>, mut stream: Stream, address: SocketAddrV4, 
     }
 }
 
-/// Reads until the kind of the caller is clear, and for `GIV` to its empty line. `None` for any other protocol.
+/// Reads enough to identify the protocol, and for `GIV` up to the empty line. Returns `None` for an unknown protocol.
 async fn greeting(stream: &mut Stream) -> Option<(Caller, Vec<u8>)> {
     let (mut read, mut buffer) = (Vec::new(), [0; 512]);
     while read.len() < MAX_GREETING_BYTES {

@@ -1,9 +1,9 @@
-/// A bug of the zoo, planted in downloads or uploads. Has an effect only where debug assertions are on.
+/// A planted bug in downloads or uploads. Has an effect only with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mutant {
-    /// A download ends without a check of its hash.
+    /// A download completes without hash verification.
     HashUnchecked,
-    /// A 200 answer to a `Range` request is written at the offset of the range.
+    /// A 200 response to a `Range` request is written at the offset of the range.
     WholeTakenForRange,
     /// A download gets its final name before its bytes are synced.
     NamedUnsynced,
@@ -12,7 +12,7 @@ pub enum Mutant {
 }
 
 impl Mutant {
-    /// Whether this is the one that was planted.
+    /// Returns whether this is the planted bug.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)
     }

@@ -1,6 +1,6 @@
-//! Text from untrusted peers: file names, and messages for terminals.
+//! Sanitizes text from untrusted peers: file names and terminal output.
 
-/// The longest file name. File systems take 255 bytes, and a clash adds a hash.
+/// Maximum file name length. File systems allow 255 bytes, and a hash is appended on a name collision.
 const MAX_NAME_BYTES: usize = 200;
 const MAX_TEXT_BYTES: usize = 512;
 
@@ -8,12 +8,13 @@ fn is_invisible(letter: char) -> bool {
     letter.is_control() || matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Shortens a text, and replaces the characters that could steer a terminal.
+/// Truncates text and replaces characters that could control a terminal.
 pub(crate) fn printable(text: &str) -> String {
     text[..text.floor_char_boundary(MAX_TEXT_BYTES)].replace(is_invisible, " ")
 }
 
-/// Makes a plain file name of a remote name: one component, not hidden, of bounded length. `None` when nothing is left.
+/// Sanitizes a remote name into a file name: one component, not hidden, of bounded length. Returns `None` if nothing is
+/// left.
 pub fn file_name(remote: &str) -> Option<String> {
     let last = remote
         .rsplit(['/', '\\'])

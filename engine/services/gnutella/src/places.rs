@@ -1,4 +1,4 @@
-//! A bound on connections, in all and for each address.
+//! Connection limits, in total and per address.
 
 use crate::tasks::lock;
 use std::{
@@ -13,14 +13,14 @@ struct Taken {
     by_address: BTreeMap<Ipv4Addr, usize>,
 }
 
-/// A fixed number of places, of which one address may take only some.
+/// A fixed number of slots, with a limit per address.
 pub(crate) struct Places {
     most: usize,
     most_each: usize,
     taken: Arc<Mutex<Taken>>,
 }
 
-/// A place, which is free again when this is dropped.
+/// A slot, released on drop.
 pub(crate) struct Place {
     address: Ipv4Addr,
     taken: Arc<Mutex<Taken>>,

@@ -1,4 +1,4 @@
-//! Transfers from nodes that cannot be called: a Push asks, and the node calls back with `GIV`.
+//! Transfers from firewalled nodes: in response to a Push, the node connects back and sends `GIV`.
 
 use crate::{metrics::add, search::Source, service::Shared, tasks::lock, upload};
 use bytes::Bytes;
@@ -13,14 +13,14 @@ use std::{
 };
 use tokio::{io::AsyncWriteExt, sync::oneshot};
 
-/// The longest wait for a call back, and the longest time that our own takes.
+/// Timeout for a push connection, incoming or outgoing.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The downloads that wait for a call back, each with the id of the servent. Running downloads bound their number.
+/// The downloads waiting for a push connection, each with the servent ID. Bounded by the number of running downloads.
 #[derive(Default)]
 pub(crate) struct Pushes(Mutex<Vec<([u8; 16], oneshot::Sender<Stream>)>>);
 
-/// Whether a `GIV` has its empty line.
+/// Returns whether a `GIV` greeting ends with its empty line.
 pub(crate) fn is_whole(greeting: &[u8]) -> bool {
     greeting.ends_with(b"\n\n") || greeting.ends_with(b"\n\r\n")
 }
@@ -34,7 +34,7 @@ fn servent_of(greeting: &[u8]) -> Option<[u8; 16]> {
 }
 
 impl Pushes {
-    /// Hands a stream to the download that asked for it, or closes it.
+    /// Hands a stream to the download that requested it, or closes it.
     pub fn given(&self, greeting: &[u8], stream: Stream) {
         let (servent, mut waiting) = (servent_of(greeting), lock(&self.0));
         if let Some(at) = waiting
@@ -46,7 +46,7 @@ impl Pushes {
     }
 }
 
-/// Asks a source to call back, and waits for the call.
+/// Sends a push request to a source and waits for it to connect back.
 pub(crate) async fn ask(shared: &Shared, source: &Source) -> Result<Stream, &'static str> {
     if shared.section.firewalled {
         return Err("push is not possible because this node is firewalled");
@@ -67,7 +67,7 @@ pub(crate) async fn ask(shared: &Shared, source: &Source) -> Result<Stream, &'st
         .ok_or("no connection received after a push request")
 }
 
-/// Answers a Push: calls the downloader, and serves its requests on that stream.
+/// Handles a Push: connects to the downloader and serves its requests on that stream.
 pub(crate) fn call_back(shared: &Arc<Shared>, own: Guid, index: u32, address: SocketAddrV4) {
     let Some(place) = shared.callers.take(*address.ip()) else {
         return add(&shared.counters.callers_refused, 1);

@@ -17,14 +17,14 @@ use std::{
 };
 use tokio::sync::Notify;
 
-/// The most searches that are kept.
+/// Maximum number of searches kept.
 const MAX_SEARCHES: usize = 32;
-/// The most hits that are kept of one search, of one file in it, and of one address in it.
+/// Maximum number of hits kept per search, and within a search per file and per address.
 const MAX_HITS: usize = 4096;
 const MAX_HITS_OF_FILE: usize = 64;
 const MAX_HITS_OF_ADDRESS: usize = 512;
 
-/// A host that says it has a file.
+/// A host that advertises a file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Source {
     pub address: SocketAddrV4,
@@ -32,7 +32,7 @@ pub(crate) struct Source {
     pub index: u32,
     pub name: String,
     pub size: u64,
-    /// It may be called. Otherwise only a push reaches it.
+    /// Whether it accepts direct connections. Otherwise a push is needed.
     pub is_reachable: bool,
 }
 
@@ -42,7 +42,7 @@ impl Source {
     }
 }
 
-/// The hash of a file and perhaps its name. It is read from a magnet link, a URN, or a hash in base32 or hex.
+/// A file's hash and optional name, parsed from a magnet link, a URN, or a hash in base32 or hex.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Magnet {
     /// The SHA-1.
@@ -108,7 +108,7 @@ pub(crate) struct Searches {
 }
 
 impl Searches {
-    /// Begins to keep the results of a search. Returns the search that it pushes out, if that still runs.
+    /// Starts collecting the results of a search. Returns the evicted search, if it is still running.
     pub fn begin(&self, id: SearchId, words: &str) -> Option<SearchId> {
         let mut recent = lock(&self.recent);
         recent.push_back(Search {
@@ -168,7 +168,7 @@ impl Searches {
         self.changed.notify_waiters();
     }
 
-    /// The sources of a file in all recent searches, the newest first.
+    /// Returns the sources of a file from all recent searches, newest first.
     pub fn sources_of(&self, hash: Sha1) -> Vec<Source> {
         let recent = lock(&self.recent);
         recent
@@ -191,7 +191,7 @@ impl Searches {
     }
 }
 
-/// The value that most sources agree on; of equally common ones, the first.
+/// Returns the most common value among the sources, or the first in a tie.
 fn commonest<'a, T: PartialEq>(sources: &'a [Source], of: impl Fn(&'a Source) -> T) -> T {
     let count = |value: &T| sources.iter().filter(|source| of(source) == *value).count();
     sources

@@ -1,4 +1,4 @@
-//! The handle of a running service, its start and its stop.
+//! The handle of a running service, with startup and shutdown.
 
 use crate::{
     BlobStore, Error, GnutellaSection, Mutant, Settings, StartError,
@@ -22,9 +22,9 @@ use std::{
 use tokio::sync::oneshot;
 
 pub(crate) const AGENT: &str = concat!("Holdfast/", env!("CARGO_PKG_VERSION"));
-/// The most connections that are not links, in all and from one address.
+/// Maximum number of connections other than links, in total and per address.
 pub(crate) const MAX_CALLERS: (usize, usize) = (512, 32);
-/// The longest time that a stop waits for downloads to save their state.
+/// Maximum time that shutdown waits for downloads to save their state.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The state that all tasks of the service share.
@@ -53,7 +53,7 @@ impl Shared {
     }
 }
 
-/// Ends all tasks when the last handle is dropped. It also holds the task that has the port.
+/// Stops all tasks when the last handle is dropped. Also holds the listener task.
 struct Owner(Arc<Shared>, Mutex<Option<TaskHandle>>);
 
 impl Drop for Owner {
@@ -68,7 +68,8 @@ impl Drop for Owner {
 pub struct Gnutella(Arc<Owner>);
 
 impl Gnutella {
-    /// Opens the port, reads the service's folder, and starts to call peers, scan shares and resume downloads.
+    /// Opens the port, loads the service's directory, and starts connecting to peers, scanning shares and resuming
+    /// downloads.
     pub async fn start(host: &Host, settings: Settings) -> Result<Gnutella, StartError> {
         let unset = || StartError::Settings("gnutella.listen is not set".to_owned());
         let mut address = settings.section.listen.ok_or_else(unset)?;
@@ -129,19 +130,19 @@ impl Gnutella {
         ))))
     }
 
-    /// The address that it listens on.
+    /// Returns the listen address.
     pub fn address(&self) -> SocketAddrV4 {
         self.shared().address
     }
 
-    /// Returns the faults that need a person.
+    /// Returns the problems that need an operator's attention.
     pub fn warnings(&self) -> Vec<String> {
         let shared = self.shared();
         let lonely = shared.overlay.warning(shared.host.now().as_nanos());
         lonely.into_iter().chain(shared.shares.warnings()).collect()
     }
 
-    /// Says Bye on all links, saves the known hosts and the state of downloads, and ends all tasks.
+    /// Sends Bye on all links, saves the known hosts and the download state, and stops all tasks.
     pub async fn shutdown(&self) {
         let shared = self.shared();
         shared.downloads.cancel_all();
@@ -160,7 +161,7 @@ impl Gnutella {
         &self.0.0
     }
 
-    /// Runs a change in a task of its own, so that a caller who goes away does not leave disk and memory at odds.
+    /// Runs a change in its own task, so that cancelling the caller cannot leave disk and memory inconsistent.
     pub(crate) async fn to_its_end<F>(
         &self,
         change: impl FnOnce(Arc<Shared>) -> F,

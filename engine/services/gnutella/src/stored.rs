@@ -1,4 +1,4 @@
-//! The small files of the service: a version, a value and a checksum.
+//! The service's small state files, each with a version, a value and a checksum.
 
 use holdfast_host::{Disk, read_file, write_durably};
 use serde::{Serialize, de::DeserializeOwned};
@@ -18,7 +18,7 @@ pub(crate) fn save(
     write_durably(disk, folder, name, &bytes)
 }
 
-/// Reads a file. A missing file gives the default value, and a damaged one `InvalidData`.
+/// Reads a file. Returns the default value if it is missing, and `InvalidData` if it is corrupt.
 pub(crate) fn load<T: DeserializeOwned + Default>(
     disk: &mut dyn Disk,
     path: &Path,
@@ -35,7 +35,7 @@ pub(crate) fn load<T: DeserializeOwned + Default>(
     value.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged))
 }
 
-/// Reads a file that the service can do without.
+/// Reads a non-essential file, falling back to the default value on error.
 pub(crate) fn load_or_default<T: DeserializeOwned + Default>(
     disk: &mut dyn Disk,
     path: &Path,

@@ -23,7 +23,7 @@ pub(crate) async fn until<T>(changed: &Notify, mut check: impl FnMut() -> Option
     }
 }
 
-/// A flag that is raised once, and that tasks can wait for. Clones share it.
+/// A one-shot flag that tasks can wait for. Clones share it.
 #[derive(Clone, Default)]
 pub(crate) struct Signal(Arc<(AtomicBool, Notify)>);
 

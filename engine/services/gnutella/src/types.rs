@@ -1,4 +1,4 @@
-//! The states that the service reports.
+//! The status types that the service reports.
 
 use crate::Role;
 use schemars::JsonSchema;
@@ -120,7 +120,7 @@ impl DownloadState {
         ("failed", DownloadState::Failed),
     ];
 
-    /// Whether the download is done or has failed.
+    /// Returns whether the download is done or has failed.
     pub fn is_over(self) -> bool {
         matches!(self, DownloadState::Done | DownloadState::Failed)
     }

@@ -25,12 +25,12 @@ use tokio::sync::mpsc;
 
 pub(crate) const CONTENT_URN: &str = "x-gnutella-content-urn";
 const NAME_ESCAPES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
-/// The bytes that are read from the disk at once.
+/// Chunk size for disk reads.
 const PIECE_BYTES: u64 = 256 << 10;
 const MAX_BUFFER_BYTES: usize = 16 << 10;
-/// The longest wait for a request.
+/// Timeout for receiving a request head.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
-/// The longest time that a client may take no bytes.
+/// Timeout for a client that reads no data.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_AFTER_SECONDS: u32 = 5;
 
@@ -41,7 +41,7 @@ struct Upload {
     slot: Mutex<Option<Place>>,
 }
 
-/// Answers the requests on a stream, of which `before` was read already.
+/// Serves the requests on a stream. `before` holds the bytes already read from it.
 pub(crate) async fn serve(shared: Arc<Shared>, stream: Stream, client: Ipv4Addr, before: Bytes) {
     let io = HostIo::new(&shared.host, stream, before, WRITE_TIMEOUT).lingering();
     let timer = HostTimer::new(&shared.host);
@@ -141,7 +141,7 @@ impl Upload {
             return empty(StatusCode::NOT_FOUND, &[]);
         };
         let size = item.file.size;
-        // The file behind `/get/` can change between two parts of one download.
+        // The file at a `/get/` path can change between two range requests of one download.
         let tag = format!("\"{}\"", item.file.sha1);
         let range = match head.headers.get(header::IF_RANGE) {
             Some(condition) if *condition != tag => ByteRange::Whole,
@@ -170,7 +170,7 @@ impl Upload {
                 &[retry, (header::CONNECTION, "close".to_owned())],
             );
         }
-        // The first read also shows whether the file still is the one that was hashed.
+        // The first read also checks that the file has not changed since it was hashed.
         let Ok(piece) = read(shared, &item, start, if is_get { end } else { start }).await else {
             return empty(StatusCode::NOT_FOUND, &[]);
         };

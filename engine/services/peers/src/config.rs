@@ -1,4 +1,4 @@
-//! The section `[dht]` of a node's configuration.
+//! The `[dht]` section of a node's configuration.
 
 use crate::{LocalNode, MAX_BOOTSTRAP, PUBLIC_ROUTERS, Settings};
 use holdfast_api::units;
@@ -15,7 +15,7 @@ use std::{
 /// version query each other faster.
 const VERSION: [u8; 4] = [b'H', b'F', 0, 2];
 
-/// Most addresses in `dht.also`: with the first node there are 256, as many as announce one after another
+/// Maximum number of addresses in `dht.also`. With the first node that makes 256, the limit for announcing in turn
 /// ([`holdfast_peers::Via::Each`]).
 const MAX_ALSO: usize = 255;
 
@@ -83,7 +83,7 @@ impl Default for DhtSection {
 }
 
 impl DhtSection {
-    /// What is wrong with it.
+    /// Validates the section, returning an error message if it is invalid.
     pub fn fault(&self) -> Option<String> {
         if !self.enabled {
             return None;
@@ -102,15 +102,15 @@ impl DhtSection {
             .map(|error| format!("dht: {error}"))
     }
 
-    /// All addresses to listen on.
+    /// Returns all listen addresses.
     fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
         let v4 = self.ipv4.then_some(SocketAddr::V4(self.listen));
         let v6 = self.listen6.map(SocketAddr::V6);
         v4.into_iter().chain(v6).chain(self.also.iter().copied())
     }
 
-    /// What BEP 45 rules out where there are several: an address that is none in particular, from which it is not known
-    /// who is answered, and two ports of one address, which others take for one that asks too much.
+    /// Checks the BEP 45 rules for multiple addresses. A wildcard address makes the source address of responses
+    /// unpredictable, and two ports on one IP address look like a single node that sends too many queries.
     fn addresses_fault(&self) -> Option<String> {
         if self.also.len() > MAX_ALSO {
             return Some(format!("dht.also may list at most {MAX_ALSO} addresses"));
@@ -124,7 +124,7 @@ impl DhtSection {
                     "dht: {address} is a wildcard address; with several nodes (dht.also), each needs a specific address"
                 ));
             }
-            // Of this machine alone nobody else thinks anything.
+            // Loopback addresses are not visible to other hosts, so they may be shared.
             if !ip.is_loopback() && !known.insert(ip) {
                 return Some(format!(
                     "dht: two nodes share the IP address {ip} (dht.also)"
@@ -134,7 +134,7 @@ impl DhtSection {
         None
     }
 
-    /// The first two addresses of IPv6 that are in one network of 64 bits: others may take them for one (BEP 45).
+    /// Returns the first two IPv6 addresses in the same /64 network, which other nodes may treat as one node (BEP 45).
     pub fn crowded(&self) -> Option<[SocketAddr; 2]> {
         let mut networks = BTreeMap::new();
         let network = |address: &SocketAddr| match address.ip().to_canonical() {
@@ -147,7 +147,7 @@ impl DhtSection {
         })
     }
 
-    /// A node at one address more. Where that is one that others see, its id is one of it (BEP 42).
+    /// Returns the node for an additional address. If the address is public, the node ID is derived from it (BEP 42).
     fn another(address: SocketAddr) -> LocalNode {
         let (v4, v6) = match address {
             SocketAddr::V4(address) => (Some(address), None),
@@ -161,7 +161,7 @@ impl DhtSection {
         }
     }
 
-    /// What the service is told; its tables are kept in `directory`.
+    /// Returns the service's settings, with the routing tables saved in `directory`.
     pub fn settings(&self, directory: PathBuf) -> Settings {
         let routers = match self.public_routers {
             true => PUBLIC_ROUTERS.map(str::to_owned).to_vec(),

@@ -1,5 +1,5 @@
-//! Walks over a whole DHT: every region of the id space is asked for, and divided as long as it may hold more nodes than one
-//! answer names.
+//! Crawls a whole DHT: looks up every region of the ID space, and splits it while it may hold more nodes than one
+//! response returns.
 
 use crate::NodeContact;
 use holdfast_kademlia::Id;
@@ -7,12 +7,12 @@ use rand::Rng;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 
-/// When a crawl ends before it has seen everything.
+/// Limits that stop a crawl early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CrawlLimits {
-    /// Lookups at most.
+    /// Maximum number of lookups.
     pub lookups: usize,
-    /// Nodes at most.
+    /// Maximum number of nodes.
     pub nodes: usize,
 }
 
@@ -25,23 +25,23 @@ impl Default for CrawlLimits {
     }
 }
 
-/// A crawl: says which ids to look up, and is told what was found.
+/// The state of a crawl. It yields IDs to look up, and the caller reports the results.
 ///
-/// A region is all ids with the same first bits. A lookup of an id in it finds the k nodes closest to that id; if all of
-/// them are in the region, there may be more there than were found, and both of its halves are asked for next. A network of
-/// n nodes takes some 4n/k lookups.
+/// A region is the set of IDs with a common prefix. A lookup of an ID in the region finds the k closest nodes. If all
+/// of them are in the region, it may hold more, so both halves are looked up next. A network of n nodes takes about
+/// 4n/k lookups.
 #[derive(Clone, Debug)]
 pub struct Crawl {
     limits: CrawlLimits,
     k: usize,
-    /// Regions that are still to be asked for: an id in each, and how many of its first bits count.
+    /// The regions still to look up, each as an ID and a prefix length in bits.
     regions: VecDeque<(Id, u32)>,
     lookups: usize,
     nodes: BTreeMap<Id, SocketAddr>,
 }
 
 impl Crawl {
-    /// One of a network whose nodes answer with `k` contacts.
+    /// Creates a crawl of a network whose nodes respond with `k` contacts.
     pub fn new(k: usize, limits: CrawlLimits) -> Crawl {
         Crawl {
             limits,
@@ -52,7 +52,7 @@ impl Crawl {
         }
     }
 
-    /// What to look up next, as a region to give back with what was found there; `None` when the crawl is over.
+    /// Returns the next region to look up, to be passed back with the results, or `None` when the crawl is over.
     pub fn next(&mut self, rng: &mut impl Rng) -> Option<(Id, u32)> {
         if self.is_cut_short() {
             return None;
@@ -62,7 +62,8 @@ impl Crawl {
         Some((prefix.random_with_prefix(bits, rng), bits))
     }
 
-    /// The nodes that a lookup of [`next`](Crawl::next)'s id found closest, and those that it met on its way.
+    /// Records the result of looking up the ID from [`next`](Crawl::next): the closest nodes, and those encountered on
+    /// the way.
     pub fn found(
         &mut self,
         (target, bits): (Id, u32),
@@ -84,22 +85,22 @@ impl Crawl {
         }
     }
 
-    /// The nodes that answered.
+    /// Returns the nodes that responded.
     pub fn nodes(&self) -> &BTreeMap<Id, SocketAddr> {
         &self.nodes
     }
 
-    /// Lookups that were begun.
+    /// Returns the number of lookups started.
     pub fn lookups(&self) -> usize {
         self.lookups
     }
 
-    /// Regions that are known to be left.
+    /// Returns the number of regions still queued.
     pub fn left(&self) -> usize {
         self.regions.len()
     }
 
-    /// Whether a limit has ended it.
+    /// Returns whether a limit stopped the crawl early.
     pub fn is_cut_short(&self) -> bool {
         let is_spent = self.lookups >= self.limits.lookups || self.nodes.len() >= self.limits.nodes;
         is_spent && !self.regions.is_empty()

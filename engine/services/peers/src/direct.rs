@@ -1,4 +1,4 @@
-//! Datagrams between local nodes that do not go through the network.
+//! In-process delivery of datagrams between local nodes, bypassing the network.
 
 use crate::local::Local;
 use std::{
@@ -7,37 +7,36 @@ use std::{
     ops::Range,
 };
 
-/// Most that wait for the ones before them; more are lost, as they would be in a socket.
+/// Maximum number of queued datagrams. Further ones are dropped, as with a full socket buffer.
 const MAX_WAITING: usize = 65_536;
 
-/// A datagram under way.
+/// A datagram in flight.
 pub(crate) struct Parcel {
-    /// The socket that it is for.
+    /// The destination socket.
     pub socket: u32,
     pub from: SocketAddr,
-    /// Where its bytes are.
+    /// The range of its payload in the batch's buffer.
     bytes: Range<usize>,
 }
 
-/// Datagrams and their bytes, in the order in which they were sent.
+/// Datagrams and their payloads, in the order sent.
 #[derive(Default)]
 struct Batch {
     parcels: VecDeque<Parcel>,
     bytes: Vec<u8>,
 }
 
-/// Those under way.
+/// The queue of datagrams in flight.
 #[derive(Default)]
 pub(crate) struct Direct {
-    /// Which socket is where.
+    /// The socket numbers by address.
     sockets: BTreeMap<SocketAddr, u32>,
-    /// Those that are being delivered, and those that were sent meanwhile: a buffer is used again when all of it was
-    /// delivered.
+    /// The batch being delivered, and the batch sent in the meantime. A buffer is reused once it is fully delivered.
     batches: [Batch; 2],
 }
 
 impl Direct {
-    /// Between all these; one that listens on no address in particular is left to the network.
+    /// Creates a queue between these nodes. Nodes bound to a wildcard address use the network instead.
     pub fn of(locals: &[Local]) -> Direct {
         let mut sockets = BTreeMap::new();
         for (number, local) in (0..).zip(locals) {
@@ -55,7 +54,8 @@ impl Direct {
         }
     }
 
-    /// Takes a datagram that is for a local node; false: it is not, or not from one that can be answered.
+    /// Queues a datagram for a local node. Returns false if the destination is not local or the source is a wildcard
+    /// address.
     pub fn send(&mut self, from: SocketAddr, to: SocketAddr, bytes: &[u8]) -> bool {
         if from.ip().is_unspecified() {
             return false;
@@ -77,7 +77,7 @@ impl Direct {
         true
     }
 
-    /// The next one.
+    /// Removes and returns the next datagram.
     pub fn next(&mut self) -> Option<Parcel> {
         if self.batches[0].parcels.is_empty() {
             self.batches[0].bytes.clear();
@@ -86,7 +86,7 @@ impl Direct {
         self.batches[0].parcels.pop_front()
     }
 
-    /// What the last one that was taken holds.
+    /// Returns the payload of the most recently removed datagram.
     pub fn bytes(&self, parcel: &Parcel) -> &[u8] {
         &self.batches[0].bytes[parcel.bytes.clone()]
     }

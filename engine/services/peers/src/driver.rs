@@ -1,4 +1,4 @@
-//! The task: one turn looks at whatever may have something, and no turn is longer than its bounds.
+//! The driver task. Each turn polls the event sources that may be ready, and does a bounded amount of work.
 
 mod lookups;
 mod turns;
@@ -29,24 +29,24 @@ use std::{
 };
 use tokio::sync::{mpsc, oneshot};
 
-/// Commands that are taken in one turn.
+/// Maximum number of commands handled per turn.
 const COMMANDS_PER_TURN: usize = 64;
-/// Datagrams that are taken of one socket in one turn.
+/// Maximum number of datagrams read from one socket per turn.
 const DATAGRAMS_PER_TURN: usize = 64;
-/// Datagrams between local nodes that are delivered in one turn.
+/// Maximum number of datagrams delivered between local nodes per turn.
 const DIRECT_PER_TURN: usize = 512;
-/// Longest datagram that is understood; what is longer is cut, and malformed.
+/// Maximum datagram size. Longer datagrams are truncated and treated as malformed.
 const DATAGRAM_BYTES: usize = 8 << 10;
-/// How often it is looked for callers who wait no longer.
+/// Interval between checks for callers that have stopped waiting.
 const SWEEP_INTERVAL: Nanos = 1_000_000_000;
-/// When a socket is tried again that cannot be read.
+/// Delay before retrying a socket after a read error.
 const FAULT_PAUSE: Nanos = 1_000_000_000;
-/// The time after which a node logs that no other node has answered.
+/// Delay before a node logs that no other node has responded.
 const ALONE: Nanos = 10_000_000_000;
-/// A node that wants to be woken at once is, but not twice without a pause.
+/// Minimum delay between wake-ups, for a node that asks to be woken immediately.
 const SHORTEST_SLEEP: Nanos = 1_000_000;
 
-/// Everything that the task has.
+/// The state of the driver task.
 pub(crate) struct Driver {
     host: Host,
     time: Time,
@@ -61,18 +61,18 @@ pub(crate) struct Driver {
     buffer: Box<[u8]>,
     turn: Vec<u32>,
     direct: Option<Direct>,
-    /// Sockets that cannot be read, and when each is tried again.
+    /// The sockets that had a read error, each with its retry time.
     faulty: BTreeSet<(Nanos, u32)>,
-    /// When which node is to be woken.
+    /// The wake-up time of each node.
     wakes: BTreeSet<(Nanos, u32)>,
     touched: Vec<u32>,
     pending: BTreeMap<u64, Pending>,
-    /// What the next of several nodes is to do, and when.
+    /// Requests waiting for the next local node's turn, by start time.
     spaced: BTreeMap<(Nanos, u64), Pending>,
     next_number: u64,
     lookup_timeout: Nanos,
     sweep_at: Nanos,
-    /// The time from which the next turn logs that no node has answered yet.
+    /// The time after which a turn logs a warning if no node has responded yet.
     alone_at: Nanos,
     kept: Kept,
     traffic: Traffic,
@@ -81,7 +81,7 @@ pub(crate) struct Driver {
     save_at: Nanos,
     saving: Option<BoxFuture<'static, io::Result<()>>>,
     sleep: Option<(Nanos, Sleep)>,
-    /// Another task, which is of no use after this one.
+    /// A helper task, aborted when this one ends.
     helper: Option<TaskHandle>,
 }
 
@@ -121,7 +121,7 @@ impl Driver {
             },
             kept: Kept::default(),
             traffic: Traffic::default(),
-            // At once, so that whoever is killed soon is back under the same id.
+            // Save immediately, so that a node that is killed early restarts with the same ID.
             save_at: match settings.directory {
                 Some(_) => time.now(),
                 None => Nanos::MAX,
@@ -137,12 +137,12 @@ impl Driver {
         }
     }
 
-    /// A task that ends when this one does: it may be waiting for long.
+    /// Registers a task to abort when this one ends, since it may be in a long wait.
     pub fn ends_with(&mut self, helper: TaskHandle) {
         self.helper = Some(helper);
     }
 
-    /// Runs until it is told to stop, or nobody is left who could tell it anything.
+    /// Runs until a stop command arrives or all handles are dropped.
     pub async fn run(mut self) {
         self.join(&[]);
         let stopped = poll_fn(|cx| self.turn(cx)).await;
@@ -157,7 +157,7 @@ impl Driver {
             let saved = saving.await;
             self.saved(saved);
         }
-        // Sockets first: who was told that it is over may bind their addresses.
+        // Close the sockets first: once notified, the caller may bind their addresses.
         drop(self);
         if let Some(stopped) = stopped {
             let _ = stopped.send(());
@@ -168,7 +168,7 @@ impl Driver {
         self.time.now()
     }
 
-    /// Does what there is to do, and says when it is told to stop.
+    /// Handles all ready work. Returns `Ready` when the task should stop.
     fn turn(&mut self, cx: &mut Context<'_>) -> Poll<Option<oneshot::Sender<()>>> {
         self.ready.register(cx.waker());
         for _ in 0..COMMANDS_PER_TURN {
@@ -199,13 +199,13 @@ impl Driver {
         Poll::Pending
     }
 
-    /// Sees to it that there is another turn in time.
+    /// Schedules the next turn.
     fn arm(&mut self, cx: &mut Context<'_>) {
         let is_behind = self
             .direct
             .as_ref()
             .is_some_and(|direct| !direct.is_empty());
-        // A queue that was left in the middle wakes nobody.
+        // A partially drained queue does not wake the task.
         if is_behind || !self.commands.is_empty() {
             cx.waker().wake_by_ref();
             return;
@@ -215,7 +215,7 @@ impl Driver {
             self.sleep = None;
             return;
         }
-        // One that is over earlier than it must be does no harm, and most of them are never waited for to the end.
+        // Keep an earlier timer: firing early is harmless, and most timers never run to completion.
         if self.sleep.as_ref().is_none_or(|(at, _)| *at > due) {
             let sleep = self.time.sleep_until(due);
             self.sleep = Some((due, sleep));
@@ -228,7 +228,7 @@ impl Driver {
         }
     }
 
-    /// When something is due.
+    /// Returns the earliest deadline.
     fn due(&self) -> Nanos {
         let first = |set: &BTreeSet<(Nanos, u32)>| set.first().map_or(Nanos::MAX, |(at, _)| *at);
         let pending = self.pending.first_key_value();
@@ -246,7 +246,7 @@ impl Driver {
             .min(saves)
     }
 
-    /// Does what is due.
+    /// Handles all expired deadlines.
     fn wake(&mut self, now: Nanos) {
         while let Some((at, number)) = self.wakes.first().copied()
             && at <= now
@@ -289,7 +289,7 @@ impl Driver {
         }
     }
 
-    /// Looks again at when nodes want to be woken that something has happened to.
+    /// Recomputes the wake-up times of the nodes that had activity.
     fn settle(&mut self, now: Nanos) {
         let mut touched = std::mem::take(&mut self.touched);
         for number in touched.drain(..) {
@@ -313,7 +313,7 @@ impl Driver {
         }
     }
 
-    /// Lets one half of a node do something, and carries out what it wants of the world.
+    /// Runs `act` on a node's core for one address family, then flushes its output.
     fn with<A: Side, T>(
         &mut self,
         number: u32,
@@ -327,7 +327,7 @@ impl Driver {
         Some(value)
     }
 
-    /// Sends what a node has left, and tells what it has to say.
+    /// Sends a node's queued datagrams and dispatches its events.
     fn flush<A: Side>(&mut self, now: Nanos, number: u32) {
         self.touch(number);
         let (Some(half), _) = A::half(&mut self.locals[number as usize]) else {
@@ -363,7 +363,7 @@ impl Driver {
         }
     }
 
-    /// Takes what has come at a socket.
+    /// Reads the pending datagrams from a socket.
     fn receive(&mut self, socket: u32) {
         match socket % 2 {
             0 => self.receive_at::<SocketAddrV4>(socket),
@@ -477,7 +477,7 @@ impl Driver {
                 }
                 let _ = reply.send(was_kept);
             }
-            // Taken by the turn.
+            // Handled in `turn`.
             Command::Stop(_) => {}
         }
     }
@@ -501,7 +501,7 @@ impl Driver {
         }
     }
 
-    /// Encodes the tables of all nodes that know somebody, for a job that writes them; `None` where nothing is saved.
+    /// Encodes the routing tables of all nodes and returns a job that writes them, or `None` if saving is disabled.
     fn save(&self) -> Option<BoxFuture<'static, io::Result<()>>> {
         let directory = self.directory.clone()?;
         let locals = self.locals.iter().enumerate();

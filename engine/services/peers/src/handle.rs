@@ -15,36 +15,36 @@ use std::{
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
 
-/// Most commands that wait for the task.
+/// Maximum number of commands queued for the task.
 pub(crate) const COMMANDS: usize = 1_024;
-/// How much of what a lookup finds waits for its reader.
+/// Maximum number of a lookup's intermediate results buffered for its reader.
 const FOUND: usize = 64;
 
-/// Why something has no outcome.
+/// An error from a DHT request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum DhtError {
-    /// The nodes are being stopped, or were.
+    /// The nodes are stopping or have stopped.
     #[error("the DHT is stopped")]
     Stopped,
-    /// Too much is under way.
+    /// Too many requests are in flight.
     #[error("too many concurrent DHT requests; raise `dht.lookups` in the node's configuration")]
     Overloaded,
-    /// There is no local node of this number.
+    /// There is no local node with this index.
     #[error("local node {0} not found")]
     NoSuchNode(usize),
-    /// More nodes than can do the same one after another.
+    /// There are too many local nodes to run the request on each in turn.
     #[error("too many local nodes to run the request on each in turn")]
     TooManyNodes,
-    /// It would never be accepted anywhere.
+    /// The item is invalid, so no node would accept it.
     #[error("{0}")]
     Invalid(ItemError),
-    /// It took longer than it may.
+    /// The request timed out.
     #[error("the lookup timed out")]
     TimedOut,
-    /// It stores nothing that could be kept.
+    /// The request stores nothing, so it cannot be republished.
     #[error("only announcements and items can be republished")]
     NotKept,
-    /// As much is kept as may be.
+    /// The limit of republished entries is reached.
     #[error("limit of {MAX_KEPT} republished announcements and items reached")]
     KeepsEnough,
 }
@@ -58,7 +58,7 @@ impl From<Refused> for DhtError {
     }
 }
 
-/// What the task is told.
+/// A command for the driver task.
 pub(crate) enum Command {
     Start(Start),
     Join(Vec<SocketAddr>),
@@ -77,7 +77,7 @@ pub(crate) struct Start {
     pub stream: Option<mpsc::Sender<Found>>,
 }
 
-/// A local node as callers know it.
+/// A local node's ID and addresses, as visible to callers.
 #[derive(Debug)]
 pub(crate) struct Known {
     pub id: Mutex<Id>,
@@ -85,8 +85,9 @@ pub(crate) struct Known {
     pub v6: Option<SocketAddr>,
 }
 
-/// Talks to the task that drives local nodes; they are named by their place in
-/// [`Settings::nodes`](crate::Settings::nodes). When the last handle is dropped, the task saves the tables and ends.
+/// A handle to the task that drives the local nodes, which are identified by their index in
+/// [`Settings::nodes`](crate::Settings::nodes). When the last handle is dropped, the task saves the routing tables and
+/// ends.
 #[derive(Clone)]
 pub struct DhtHandle {
     pub(crate) commands: mpsc::Sender<Command>,
@@ -94,15 +95,15 @@ pub struct DhtHandle {
 }
 
 impl DhtHandle {
-    /// How many local nodes there are.
+    /// Returns the number of local nodes.
     pub fn nodes(&self) -> usize {
         self.known.len()
     }
 
-    /// The id of a local node.
+    /// Returns the ID of a local node.
     ///
     /// # Panics
-    /// When there is none of this number.
+    /// If there is no node with this index.
     pub fn id(&self, node: usize) -> Id {
         *self.known[node]
             .id
@@ -110,10 +111,10 @@ impl DhtHandle {
             .expect("no panic under this lock")
     }
 
-    /// Where a local node listens, in IPv4 and in IPv6.
+    /// Returns a local node's IPv4 and IPv6 listen addresses.
     ///
     /// # Panics
-    /// When there is none of this number.
+    /// If there is no node with this index.
     pub fn addresses(&self, node: usize) -> [Option<SocketAddr>; 2] {
         [self.known[node].v4, self.known[node].v6]
     }
@@ -154,44 +155,44 @@ impl DhtHandle {
         answer.await.map_err(|_| DhtError::Stopped)
     }
 
-    /// Begins something and tells what it finds on its way. A lookup whose handle was dropped is given up.
+    /// Starts a request and streams its intermediate results. Dropping the returned handle cancels the lookup.
     pub fn begin(&self, node: usize, request: Request) -> Result<Lookup, DhtError> {
         let (stream, found) = mpsc::channel(FOUND);
         let outcome = self.start(Via::Node(node), request, false, Some(stream))?;
         Ok(Lookup { found, outcome })
     }
 
-    /// Carries something out.
+    /// Runs a request to completion.
     pub async fn run(&self, node: usize, request: Request) -> Result<Outcome, DhtError> {
         self.run_via(Via::Node(node), request).await
     }
 
-    /// Carries something out through one node or several.
+    /// Runs a request through one or several local nodes.
     pub async fn run_via(&self, via: Via, request: Request) -> Result<Outcome, DhtError> {
         let outcome = self.start(via, request, false, None)?;
         outcome.await.map_err(|_| DhtError::Stopped)?
     }
 
-    /// Stores something, and again before it would be forgotten, until [`forget`](DhtHandle::forget) or the end of the task,
-    /// which nothing that is kept outlives. What was kept under the same target is no longer. Of a mutable item that
-    /// somebody puts a newer one in place of nothing is stored any more.
+    /// Stores an entry and republishes it before it expires, until [`forget`](DhtHandle::forget) is called or the task
+    /// ends. Replaces any entry republished under the same target. Republishing of a mutable item stops once a newer
+    /// version supersedes it.
     pub async fn keep(&self, node: usize, request: Request) -> Result<Outcome, DhtError> {
         self.keep_via(Via::Node(node), request).await
     }
 
-    /// The same through one node or several. Of what goes through [`Via::Each`] every node keeps its own; what goes
-    /// through [`Via::Any`] is stored through another each time.
+    /// Like `keep`, through one or several local nodes. With [`Via::Each`], every node republishes its own entry; with
+    /// [`Via::Any`], a node is chosen each time.
     pub async fn keep_via(&self, via: Via, request: Request) -> Result<Outcome, DhtError> {
         let outcome = self.start(via, request, true, None)?;
         outcome.await.map_err(|_| DhtError::Stopped)?
     }
 
-    /// Who is closest to `target`.
+    /// Finds the nodes closest to `target`.
     pub async fn lookup(&self, node: usize, target: Id) -> Result<Outcome, DhtError> {
         self.run(node, Request::FindNode { target }).await
     }
 
-    /// Who has a torrent.
+    /// Finds the peers of a torrent.
     pub async fn get_peers(&self, node: usize, info_hash: Id) -> Result<Outcome, DhtError> {
         let no_seeds = false;
         let request = Request::GetPeers {
@@ -201,7 +202,7 @@ impl DhtHandle {
         self.run(node, request).await
     }
 
-    /// Makes it known that a client here has a torrent: at `port`, or at the one of the node's own datagrams.
+    /// Announces a peer for a torrent on this host, at `port` or else at the node's DHT port.
     pub async fn announce(
         &self,
         node: usize,
@@ -217,7 +218,7 @@ impl DhtHandle {
         self.run(node, request).await
     }
 
-    /// An item by its target. A mutable one is only found with the `salt` under which it was put.
+    /// Gets an item by its target. A mutable item is found only with the `salt` that it was stored with.
     pub async fn get(&self, node: usize, target: Id, salt: &[u8]) -> Result<Outcome, DhtError> {
         let request = Request::Get {
             target,
@@ -232,76 +233,76 @@ impl DhtHandle {
         self.run(node, Request::Put(item.0)).await
     }
 
-    /// Ids of torrents that the nodes around `target` know of.
+    /// Samples the info-hashes known to the nodes near `target`.
     pub async fn sample(&self, node: usize, target: Id) -> Result<Outcome, DhtError> {
         self.run(node, Request::Sample { target }).await
     }
 
-    /// What is kept, by node, kind and target.
+    /// Lists the republished entries, ordered by node, kind and target.
     pub async fn kept(&self) -> Result<Vec<KeptStatus>, DhtError> {
         self.ask(Command::Kept).await
     }
 
-    /// No longer keeps something; whether it did. Those that have it keep it until it expires there.
+    /// Stops republishing an entry and returns whether it was registered. Other nodes keep it until it expires.
     pub async fn forget(&self, node: usize, kind: KeptKind, target: Id) -> Result<bool, DhtError> {
         self.forget_via(Via::Node(node), kind, target).await
     }
 
-    /// No longer keeps what was kept through `via`; [`Via::Each`] is whatever is kept of it, by any.
+    /// Stops republishing an entry registered through `via`. [`Via::Each`] removes it however it was registered.
     pub async fn forget_via(&self, via: Via, kind: KeptKind, target: Id) -> Result<bool, DhtError> {
         self.ask(|reply| Command::Forget(via, kind, target, reply))
             .await
     }
 
-    /// How everything is.
+    /// Returns the status of all local nodes.
     pub async fn status(&self) -> Result<Status, DhtError> {
         self.ask(Command::Status).await
     }
 
-    /// The contacts in a node's tables, those of IPv4 first, bad ones included.
+    /// Returns the contacts in a node's routing tables, IPv4 first, including bad ones.
     pub async fn contacts(&self, node: usize) -> Result<Vec<NodeContact>, DhtError> {
         self.ask(|reply| Command::Contacts(node, reply)).await?
     }
 
-    /// Tells all nodes of others to begin with.
+    /// Gives all local nodes these bootstrap addresses.
     pub fn join(&self, addresses: Vec<SocketAddr>) -> Result<(), DhtError> {
         self.send(Command::Join(addresses))
     }
 
-    /// Saves the tables and ends the task. Lookups under way are given up.
+    /// Saves the routing tables and ends the task. Lookups in flight are cancelled.
     pub async fn shutdown(&self) {
         let (reply, stopped) = oneshot::channel();
         if self.commands.send(Command::Stop(reply)).await.is_ok() {
-            // It is dropped by a task that was aborted: that has ended, too.
+            // An error means that the task was aborted, so it has ended too.
             let _ = stopped.await;
         }
     }
 }
 
-/// A lookup under way.
+/// A lookup in flight.
 pub struct Lookup {
     found: mpsc::Receiver<Found>,
     outcome: oneshot::Receiver<Result<Outcome, DhtError>>,
 }
 
 impl Lookup {
-    /// What it finds next; `None` when it has ended.
+    /// Returns the next intermediate result, or `None` when the lookup has ended.
     pub async fn next(&mut self) -> Option<Found> {
         self.found.recv().await
     }
 
-    /// What it came to.
+    /// Waits for the final outcome.
     pub async fn finish(self) -> Result<Outcome, DhtError> {
         self.outcome.await.map_err(|_| DhtError::Stopped)?
     }
 }
 
-/// An item to store, known to be one that nodes take.
+/// An item to store, in a form that nodes accept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewItem(PutRequest);
 
 impl NewItem {
-    /// An immutable one: `value` is bencode.
+    /// Creates an immutable item from the bencoded `value`.
     pub fn immutable(value: Vec<u8>) -> Result<NewItem, ItemError> {
         let raw = Raw::parse(&value).map_err(|_| ItemError::NotCanonical)?;
         item::check_value(raw)?;
@@ -309,7 +310,8 @@ impl NewItem {
         Ok(NewItem(PutRequest { value, mutable }))
     }
 
-    /// A mutable one, signed by the key of `seed`. `cas`: store it only where the one that is there has this number.
+    /// Creates a mutable item, signed with the key derived from `seed`. With `cas`, it is stored only on nodes whose
+    /// current item has that sequence number.
     pub fn signed(
         seed: &[u8; 32],
         salt: &[u8],
@@ -330,29 +332,29 @@ impl NewItem {
         Ok(NewItem(PutRequest { value, mutable }))
     }
 
-    /// Any one, as somebody signed it; its signature is checked when it is put.
+    /// Wraps an existing request. Its signature is verified when it is stored.
     pub fn of(request: PutRequest) -> NewItem {
         NewItem(request)
     }
 
-    /// Bytes as bencode, which is the form of all values.
+    /// Encodes bytes as a bencode string, since all values are bencode.
     pub fn text(bytes: &[u8]) -> Vec<u8> {
         let mut value = Vec::with_capacity(bytes.len() + 4);
         write_bytes(&mut value, bytes);
         value
     }
 
-    /// What it is stored under.
+    /// Returns the target under which the item is stored.
     pub fn target(&self) -> Id {
         match (&self.0.mutable, Raw::parse(&self.0.value)) {
             (Some(signed), _) => item::mutable_target(&signed.key, &signed.salt),
             (None, Ok(value)) => item::immutable_target(value),
-            // It is refused when it is put.
+            // Storing this item will fail.
             (None, Err(_)) => Id::ZERO,
         }
     }
 
-    /// As a request.
+    /// Converts the item into a request.
     pub fn into_request(self) -> Request {
         Request::Put(self.0)
     }

@@ -1,74 +1,76 @@
-//! What a caller asked to keep in the DHT: it is stored again before those that hold it forget it.
+//! Entries that callers asked to keep in the DHT. Each is republished before it expires.
 
 use holdfast_kademlia::{Id, Nanos, Request};
 use rand::Rng;
 use std::{collections::BTreeMap, num::NonZeroU16, time::Duration};
 
-/// How often a peer is announced again: nodes keep one for half an hour (BEP 5 says nothing, libtorrent 30 minutes).
+/// Interval between announcements of a peer. Nodes keep a peer for half an hour (unspecified in BEP 5; libtorrent uses
+/// 30 minutes).
 pub const PEER_INTERVAL: Duration = Duration::from_secs(15 * 60);
-/// How often an item is put again: nodes keep one for two hours, and are to be told every hour (BEP 44, "Expiration").
+/// Interval at which an item is republished. Nodes keep an item for two hours, and expect it every hour (BEP 44,
+/// "Expiration").
 pub const ITEM_INTERVAL: Duration = Duration::from_secs(60 * 60);
-/// Most that is kept, of all local nodes together.
+/// Maximum number of republished entries, across all local nodes.
 pub const MAX_KEPT: usize = 10_000;
-/// When something is tried again that nobody took.
+/// Delay before retrying an entry that no node accepted.
 const RETRY: Duration = Duration::from_secs(60);
 
-/// What is kept.
+/// The kind of a republished entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeptKind {
-    /// That this node is a peer of a torrent.
+    /// An announcement of this node as a peer of a torrent.
     Peer,
     /// An item.
     Item,
 }
 
-/// Something that is kept, and how that goes.
+/// The status of a republished entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeptStatus {
-    /// Which local node keeps it; `None`: it is stored through any, another each time.
+    /// The local node that republishes it; `None` if a node is chosen each time.
     pub node: Option<usize>,
-    /// What it is.
+    /// The kind of entry.
     pub kind: KeptKind,
-    /// The torrent, or what the item is stored under.
+    /// The torrent's info-hash, or the item's target.
     pub target: Id,
-    /// The announced port of a peer; `None`: the port of the node's datagrams.
+    /// The announced port of a peer; `None` for the node's DHT port.
     pub port: Option<NonZeroU16>,
-    /// Nodes that took it the last time; `None`: it was not stored yet.
+    /// The number of nodes that accepted it last time; `None` if it has not been stored yet.
     pub stored: Option<u32>,
-    /// How long until it is stored again.
+    /// The time until it is republished.
     pub next: Duration,
 }
 
-/// How long after a node another one of this host asks for the same, nanoseconds: those that are asked are to notice
-/// nothing of it (BEP 45, "Mandatory").
+/// Delay between identical requests from different local nodes, in nanoseconds, so that the recipients see no burst
+/// (BEP 45, "Mandatory").
 pub(crate) const SPACING: Nanos = 2_000_000_000;
-/// The node in the name of what is stored through any.
+/// The node index in the key of an entry that is stored through any node.
 pub(crate) const ANY: u32 = u32::MAX;
 /// Identifies an entry: node, kind, target, and port (0: not given).
 pub(crate) type Key = (u32, KeptKind, Id, u16);
-/// Names it, and nothing that is kept under the same name later.
+/// Identifies one generation of an entry; it does not match a later entry with the same key.
 pub(crate) type Keep = (Key, u64);
 
 #[derive(Clone, Debug)]
 struct Entry {
-    /// Tells it from what was kept under the same name before.
+    /// Distinguishes this entry from earlier ones with the same key.
     number: u64,
     request: Request,
     at: Nanos,
     stored: Option<u32>,
 }
 
-/// Everything that is kept.
+/// All republished entries.
 #[derive(Debug, Default)]
 pub(crate) struct Kept {
     entries: BTreeMap<Key, Entry>,
-    /// When each is due, the soonest first.
+    /// The due time of each entry, earliest first.
     due: std::collections::BTreeSet<(Nanos, Key)>,
     next_number: u64,
 }
 
 impl Kept {
-    /// What a request would keep; `None` for one that stores nothing.
+    /// Returns the kind of entry for a request, or `None` if it stores nothing.
     pub fn kind(request: &Request) -> Option<KeptKind> {
         match request {
             Request::Announce { .. } => Some(KeptKind::Peer),
@@ -77,7 +79,7 @@ impl Kept {
         }
     }
 
-    /// The key of a request's entry; `None` if the request stores nothing.
+    /// Returns the key of a request's entry, or `None` if it stores nothing.
     pub fn key(keeper: u32, request: &Request) -> Option<Key> {
         let port = match request {
             Request::Announce { port, .. } => port.map_or(0, NonZeroU16::get),
@@ -87,8 +89,8 @@ impl Kept {
         Some((keeper, Kept::kind(request)?, target, port))
     }
 
-    /// Keeps what is being stored just now; `None`: there is no room. What compares the number that is there (`cas`) does so
-    /// once.
+    /// Registers an entry that is being stored now. Returns `None` if the limit is reached. Compare-and-swap (`cas`)
+    /// applies only to the first write.
     pub fn insert(
         &mut self,
         now: Nanos,
@@ -123,7 +125,7 @@ impl Kept {
         Some((key, number))
     }
 
-    /// No longer keeps something; whether it did.
+    /// Removes an entry. Returns whether it existed.
     pub fn remove(&mut self, key: Key) -> bool {
         let Some(entry) = self.entries.remove(&key) else {
             return false;
@@ -142,7 +144,7 @@ impl Kept {
         !all.is_empty()
     }
 
-    /// No longer keeps this very one; nothing happens when another has taken its place.
+    /// Removes this generation of an entry. Does nothing if it has been replaced.
     pub fn drop_one(&mut self, keep: Keep) {
         if self.is_kept(keep) {
             self.remove(keep.0);
@@ -154,12 +156,12 @@ impl Kept {
         entry.is_some_and(|entry| entry.number == number)
     }
 
-    /// When the first one is due.
+    /// Returns the earliest due time.
     pub fn due(&self) -> Nanos {
         self.due.first().map_or(Nanos::MAX, |(at, _)| *at)
     }
 
-    /// What is due, and to be stored again now.
+    /// Returns an entry that is due for republishing, and reschedules it.
     pub fn take_due(&mut self, now: Nanos, rng: &mut impl Rng) -> Option<(Keep, Request)> {
         let (at, key) = *self.due.first()?;
         if at > now {
@@ -170,7 +172,7 @@ impl Kept {
         Some(((key, entry.number), entry.request.clone()))
     }
 
-    /// How many nodes took it. What nobody took is tried again soon.
+    /// Records the number of nodes that accepted an entry. If none did, schedules an early retry.
     pub fn stored(&mut self, now: Nanos, keep: Keep, count: u32) {
         if !self.is_kept(keep) {
             return;
@@ -184,10 +186,10 @@ impl Kept {
         }
     }
 
-    /// The time, or the next one at which no other node of this host stores the same.
+    /// Returns the earliest time from `at` that is clear of other local nodes republishing the same entry.
     fn apart(&self, key: Key, mut at: Nanos) -> Nanos {
         const FIRST: Key = (0, KeptKind::Peer, Id::ZERO, 0);
-        // Each step passes one of the others.
+        // Each iteration moves past one conflicting entry.
         loop {
             let near = (at.saturating_sub(SPACING - 1), FIRST)..(at + SPACING, FIRST);
             let is_same = |other: &&(Nanos, Key)| {
@@ -227,7 +229,7 @@ impl Kept {
     }
 }
 
-/// The next time comes up to a tenth early, so that what was begun together does not stay together.
+/// Returns the republish interval, shortened by up to a tenth so that entries started together drift apart.
 fn interval(kind: KeptKind, rng: &mut impl Rng) -> Nanos {
     let interval = nanos(match kind {
         KeptKind::Peer => PEER_INTERVAL,

@@ -1,4 +1,4 @@
-//! Starts the node's part of the DHT.
+//! Starts the node's DHT service.
 
 use crate::{
     Dht, DhtHandle, DhtSection,

@@ -1,24 +1,25 @@
-//! Nodes of the BitTorrent DHT in production: [`holdfast_kademlia`]'s cores on a [`Host`](holdfast_host::Host)'s datagrams.
+//! Production BitTorrent DHT nodes: runs the cores of [`holdfast_kademlia`] on the datagram sockets of a
+//! [`Host`](holdfast_host::Host).
 //!
-//! One task drives any number of local nodes ([`Dht::start`]): a socket for each node and address family, one timer for
-//! whatever is due next, one buffer for what comes in and one for what goes out. Callers talk to it by a [`DhtHandle`],
-//! over a bounded queue. What a caller asks to keep in the DHT (a [`Request`](holdfast_kademlia::Request) that stores
-//! something, begun with [`DhtHandle::keep`]) is stored again before it would expire. Tables are saved, so that a node that
-//! starts again needs nobody's help to find its way back.
+//! One task drives any number of local nodes ([`Dht::start`]), with a socket per node and address family, one timer for
+//! the next deadline, one receive buffer and one send buffer. Callers use a [`DhtHandle`], which sends commands over a
+//! bounded queue. A storing [`Request`](holdfast_kademlia::Request) started with [`DhtHandle::keep`] is republished
+//! before it expires. Routing tables are saved, so a restarted node can rejoin without bootstrap nodes.
 //!
-//! A node in both families is two cores with one id (BEP 32); whatever is asked of it is asked in both, and answered
-//! once. A host with several addresses of a family is several nodes (BEP 45), with ids that are far from each other;
-//! what is done through which of them a [`Via`] says. Of BEP 45 this is
+//! A node in both address families is two cores with one ID (BEP 32); each request runs in both and has one combined
+//! outcome. A host with several addresses in a family runs several nodes (BEP 45) with widely spaced IDs, and a [`Via`]
+//! selects the nodes for a request. The sections of BEP 45 are implemented as follows:
 //!
-//! - "Mandatory": an id, drawn until it is far from the others, a socket, answers and tokens for each address; no two
-//!   ask for the same at once, neither in turns nor when what is kept is stored again;
-//! - "Recommended/Optional": which addresses is said by whoever runs it ([`Settings::nodes`]); none is found by itself;
-//! - "Determining Connectivity": what goes through any goes through one that others answer, while all keep their tables
-//!   up, and a link that is down costs no other address a contact;
-//! - "Shared Routing Table", "Shared Storage": one of each for each address, which the BEP has as the plain way;
-//! - "Multi addresses `announce_peer`": in turns, with tokens of its own each, beginning with whom the one before has
-//!   found;
-//! - "Other write operations": through one, another each time.
+//! - "Mandatory": each address has its own socket, responses, tokens and ID, regenerated until it is far from the
+//!   others; no two nodes send the same request at once, whether taking turns or republishing;
+//! - "Recommended/Optional": the operator configures the addresses ([`Settings::nodes`]); none is detected
+//!   automatically;
+//! - "Determining Connectivity": a request for any node uses one that gets responses; all nodes maintain their routing
+//!   tables, and a link that is down costs the other addresses no contacts;
+//! - "Shared Routing Table", "Shared Storage": each address has its own, which is the BEP's basic approach;
+//! - "Multi addresses `announce_peer`": the nodes announce in turn, each with its own tokens, starting from the
+//!   contacts that the previous one found;
+//! - "Other write operations": sent through one node, chosen each time.
 
 pub mod api;
 pub mod cluster;

@@ -11,17 +11,17 @@ use std::{
     net::{SocketAddr, SocketAddrV4, SocketAddrV6},
 };
 
-/// Most contacts of one family that are saved: twice as many of the longer form fit into a file.
+/// Maximum number of contacts saved per family. A file has room for twice as many IPv6 contacts.
 const SAVED_CONTACTS: usize = SAVED_LIMIT_BYTES / 128;
 
-/// A node in one family.
+/// A node's state in one address family.
 pub(crate) struct Half<A> {
     pub node: Node<A>,
     pub socket: Datagrams,
-    /// Where it is bound.
+    /// The bound address.
     pub address: A,
     pub ticket: Ticket,
-    /// The lookups that somebody waits for, and the numbers under which he does.
+    /// Maps the core's lookups to the numbers of the pending requests that wait for them.
     pub lookups: BTreeMap<LookupId, u64>,
 }
 
@@ -32,24 +32,24 @@ pub(crate) struct Local {
     pub takes_id: bool,
     pub v4: Option<Half<SocketAddrV4>>,
     pub v6: Option<Half<SocketAddrV6>>,
-    /// When it stands in the driver's list of those to wake.
+    /// The wake-up time currently scheduled in the driver.
     pub wakes_at: Nanos,
-    /// That is to be looked at again.
+    /// Whether the wake-up time must be recomputed.
     pub is_touched: bool,
 }
 
-/// What the driver has once for each family.
+/// The driver's outboxes, one per address family.
 #[derive(Default)]
 pub(crate) struct Outboxes {
     v4: Outbox<SocketAddrV4>,
     v6: Outbox<SocketAddrV6>,
 }
 
-/// A family, as types have it.
+/// An address family at the type level.
 pub(crate) trait Side: Endpoint {
     const FAMILY: Family;
 
-    /// The address, if it is of this family.
+    /// Returns the address if it belongs to this family.
     fn of(address: SocketAddr) -> Option<Self>;
     fn half(local: &mut Local) -> (Option<&mut Half<Self>>, Sibling<'_>);
     fn outbox(outboxes: &mut Outboxes) -> &mut Outbox<Self>;
@@ -83,7 +83,7 @@ impl Side for SocketAddrV6 {
         match address {
             SocketAddr::V4(_) => None,
             SocketAddr::V6(mut address) => {
-                // It is no part of who somebody is.
+                // The flow label is not part of a node's identity.
                 address.set_flowinfo(0);
                 Some(address)
             }
@@ -122,7 +122,7 @@ impl<A: Side> Half<A> {
 }
 
 impl Local {
-    /// When it wants to be woken.
+    /// Returns the node's next wake-up time.
     pub fn wake_at(&self) -> Nanos {
         let v4 = self
             .v4
@@ -135,7 +135,7 @@ impl Local {
         v4.min(v6)
     }
 
-    /// Whether somebody has answered it lately: that others can be reached from its address, and know it.
+    /// Returns whether the node has had a recent response, which shows that its address has connectivity.
     pub fn is_answered(&self, now: Nanos) -> bool {
         fn good<A: Side>(half: &Option<Half<A>>, now: Nanos) -> bool {
             half.as_ref()
@@ -153,7 +153,7 @@ impl Local {
         }
     }
 
-    /// What it knows, to begin with the next time.
+    /// Returns the ID and contacts to save for the next startup.
     pub fn saved(&self) -> Saved {
         Saved {
             id: self.id,

@@ -1,18 +1,18 @@
-/// A bug of the zoo, planted in the driver. Has an effect only where debug assertions are on.
+/// A planted bug in the driver. Has an effect only with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mutant {
-    /// A table is written over the one before, and not beside it: what a power cut leaves is neither.
+    /// A routing table is overwritten in place, so a power failure can lose both the old and the new version.
     TableInPlace,
-    /// A node that starts again takes a new id, whatever was saved.
+    /// A restarted node generates a new ID, ignoring the saved one.
     IdForgotten,
-    /// What is kept is stored once, and never again.
+    /// Entries are stored once and never republished.
     NeverRenewed,
-    /// Everything is timed by the wall clock: when it is set back, nothing is due until it is where it was.
+    /// Timers use the wall clock: after it is set back, none fires until it has caught up.
     ClockOfTheWall,
 }
 
 impl Mutant {
-    /// Whether this is the one that was planted.
+    /// Returns whether this is the planted bug.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
         holdfast_planted::ENABLED && planted == Some(self)
     }

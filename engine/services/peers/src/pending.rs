@@ -1,4 +1,4 @@
-//! Lookups that somebody waits for, and what they find.
+//! Pending lookups and their results.
 
 use crate::{
     KeptKind,
@@ -14,17 +14,17 @@ use std::{
 };
 use tokio::sync::{mpsc, oneshot};
 
-/// One of the two DHTs, which know nothing of each other (BEP 32).
+/// The address family of one of the two independent DHTs (BEP 32).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Family {
-    /// Of IPv4.
+    /// IPv4.
     V4,
-    /// Of IPv6.
+    /// IPv6.
     V6,
 }
 
 impl Family {
-    /// That of an address.
+    /// Returns the family of an address.
     pub fn of(ip: IpAddr) -> Family {
         match ip.is_ipv4() {
             true => Family::V4,
@@ -36,9 +36,9 @@ impl Family {
 /// A node of either family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeContact {
-    /// Its id.
+    /// The node ID.
     pub id: Id,
-    /// Where it is.
+    /// The node's address.
     pub address: SocketAddr,
 }
 
@@ -54,156 +54,156 @@ impl<A: krpc::Endpoint> From<krpc::Contact<A>> for NodeContact {
 /// One query of a lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hop {
-    /// Who was asked.
+    /// The queried node.
     pub node: NodeContact,
-    /// Which of the hops before named it; `None`: it stood in the own table.
+    /// The index of the earlier hop that returned this node; `None` if it came from the local routing table.
     pub named_by: Option<usize>,
-    /// On which of the lookup's disjoint paths.
+    /// The index of the disjoint lookup path.
     pub path: u8,
-    /// When, after the lookup's begin.
+    /// The time of the query, relative to the start of the lookup.
     pub asked_after: Duration,
-    /// When the answer came, after the lookup's begin; `None`: it did not.
+    /// The time of the response, relative to the start of the lookup; `None` if there was none.
     pub answered_after: Option<Duration>,
 }
 
-/// How a lookup went in one family.
+/// The result of a lookup in one address family.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// Which local node it was.
+    /// The index of the local node that ran the lookup.
     pub node: usize,
-    /// In which.
+    /// The address family.
     pub family: Family,
-    /// The closest nodes that answered, closest first, at most k.
+    /// Up to k closest nodes that responded, closest first.
     pub closest: Vec<NodeContact>,
-    /// Who was asked, in this order.
+    /// The queries, in the order sent.
     pub hops: Vec<Hop>,
-    /// Answers that came.
+    /// The number of responses.
     pub replies: u32,
-    /// How long it took, what was stored included.
+    /// The total duration, including the store phase.
     pub took: Duration,
-    /// How long it took to find the closest nodes.
+    /// The time taken to find the closest nodes.
     pub found_after: Duration,
-    /// Nodes on the way to the closest one.
+    /// The number of nodes on the path to the closest one.
     pub depth: u32,
-    /// The sum of the round trips on that way.
+    /// The sum of the round-trip times on that path.
     pub way: Duration,
-    /// Nodes that say they have stored what they were to.
+    /// The number of nodes that acknowledged the write.
     pub stored: u32,
-    /// The numbers of the errors of those that said no, and how many gave each (BEP 5, BEP 44); 0: no answer.
+    /// The error codes of rejected writes, each with its node count (BEP 5, BEP 44). Code 0 means no response.
     pub refusals: Vec<(i64, u32)>,
-    /// The lookup's budget of queries was spent before its end.
+    /// Whether the lookup exhausted its query budget before it finished.
     pub is_cut_short: bool,
 }
 
-/// An item that was found (BEP 44); hash or signature were checked.
+/// An item that was found (BEP 44). Its hash or signature has been verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundItem {
     /// The value, bencoded.
     pub value: Vec<u8>,
-    /// Of a mutable one: its sequence number and signature.
+    /// The sequence number and signature of a mutable item.
     pub version: Option<(i64, [u8; krpc::SIGNATURE_LEN])>,
 }
 
-/// Ids of torrents that a node knows of (BEP 51).
+/// A sample of the info-hashes known to a node (BEP 51).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundSamples {
-    /// Who.
+    /// The node that returned the sample.
     pub from: NodeContact,
-    /// Some of them.
+    /// The sampled info-hashes.
     pub ids: Vec<Id>,
-    /// How many it has in all, as it says.
+    /// The total number of info-hashes that the node reports.
     pub total: u64,
-    /// How long it gives the same ones.
+    /// The interval at which the node refreshes its sample.
     pub interval: Duration,
 }
 
-/// What a lookup tells on its way.
+/// An intermediate result of a lookup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// Peers that were not told before.
+    /// Peers not reported before.
     Peers(Vec<SocketAddr>),
-    /// An item, or one that is newer than what was told before.
+    /// The first item found, or a newer version of it.
     Item(FoundItem),
-    /// Ids of torrents.
+    /// A sample of info-hashes.
     Samples(FoundSamples),
 }
 
-/// What a lookup has found, in both families together.
+/// The combined result of a lookup in both address families.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// What was looked up: what was asked for, or what something was stored under.
+    /// The ID that was looked up or stored under.
     pub target: Id,
     /// Peers, sorted.
     pub peers: Vec<SocketAddr>,
-    /// The item, the newest of a mutable one.
+    /// The item; for a mutable item, the newest version.
     pub item: Option<FoundItem>,
-    /// Ids of torrents, node by node.
+    /// Samples of info-hashes, one per node.
     pub samples: Vec<FoundSamples>,
-    /// How it went, in each family that the node is in.
+    /// A report for each of the node's address families.
     pub reports: Vec<Report>,
 }
 
 impl Outcome {
-    /// Nodes that say they have stored what they were to.
+    /// Returns the number of nodes that acknowledged the write.
     pub fn stored(&self) -> u32 {
         self.reports.iter().map(|report| report.stored).sum()
     }
 
-    /// How many nodes gave this error.
+    /// Returns the number of nodes that responded with this error code.
     pub fn refused_with(&self, number: i64) -> u32 {
         refused_with(&self.reports, number)
     }
 }
 
-/// How many nodes gave an error in these lookups.
+/// Returns the number of nodes in these reports that responded with this error code.
 pub(crate) fn refused_with(reports: &[Report], number: i64) -> u32 {
     let all = reports.iter().flat_map(|report| &report.refusals);
     let same = all.filter(|(known, _)| *known == number);
     same.map(|(_, count)| count).sum()
 }
 
-/// A lookup under way.
+/// A lookup in flight.
 pub(crate) struct Pending {
     pub outcome: Outcome,
-    /// By whom, and by which names it goes there.
+    /// The local node that runs it, followed by its lookup IDs on that node.
     pub node: u32,
     pub under_way: Vec<(Family, LookupId)>,
     pub deadline: Nanos,
-    /// `None`: nobody waits for it, it renews what is kept.
+    /// `None` when republishing, since no caller is waiting.
     pub reply: Option<oneshot::Sender<Result<Outcome, DhtError>>>,
     pub stream: Option<mpsc::Sender<Found>>,
     pub keep: Option<Keep>,
-    /// What other nodes are to do after this one.
+    /// The turns of the local nodes after this one.
     pub rounds: Option<Box<Rounds>>,
 }
 
-/// The same through one node after another.
+/// A request that runs on several local nodes in turn.
 pub(crate) struct Rounds {
     pub request: Request,
-    /// Each keeps it.
+    /// Whether each node republishes it.
     pub is_kept: bool,
-    /// Whose turn it still is.
+    /// The nodes whose turn is still to come.
     pub left: Range<u32>,
-    /// Where the reports of this turn begin.
+    /// The index of this turn's first report.
     pub begun: usize,
-    /// Whom the one before has found.
+    /// The contacts that the previous node found.
     pub named: Vec<NodeContact>,
 }
 
 impl Pending {
-    /// The reports of the node whose turn it is.
+    /// Returns the reports of the current turn.
     pub fn reports(&self) -> &[Report] {
         let begun = self.rounds.as_ref().map_or(0, |rounds| rounds.begun);
         &self.outcome.reports[begun..]
     }
 
-    /// Whether another node is to do the same.
+    /// Returns whether another node has yet to run the request.
     pub fn has_more(&self) -> bool {
         let mut rounds = self.rounds.iter();
         rounds.any(|rounds| !rounds.left.is_empty())
     }
 
-    /// No other node does the same any more, if it was to keep this.
+    /// Cancels the remaining turns if the request would republish this entry.
     pub fn forget(&mut self, kind: KeptKind, target: Id) {
         if let Some(rounds) = &mut self.rounds
             && rounds.is_kept
@@ -214,7 +214,7 @@ impl Pending {
         }
     }
 
-    /// The turn of this node is over: what it has found is where the next one begins.
+    /// Ends this node's turn. The next node starts from the contacts that it found.
     pub fn end_turn(&mut self) {
         let named = self.reports().iter().flat_map(|report| &report.closest);
         let named: Vec<NodeContact> = named.copied().collect();
@@ -224,7 +224,7 @@ impl Pending {
         }
     }
 
-    /// Whom the node before has found in a family.
+    /// Returns the contacts that the previous node found in one address family.
     pub fn named<A: Side>(&self) -> Vec<krpc::Contact<A>> {
         let named = self.rounds.iter().flat_map(|rounds| &rounds.named);
         let of_family = |node: &NodeContact| {
@@ -237,20 +237,20 @@ impl Pending {
         named.filter_map(of_family).collect()
     }
 
-    /// Tells who waits for it that there will be nothing.
+    /// Sends an error to the waiting caller.
     pub fn refuse(self, error: DhtError) {
         if let Some(reply) = self.reply {
             let _ = reply.send(Err(error));
         }
     }
 
-    /// Whether somebody waited, and no longer does; what each of several nodes is to keep goes on without him.
+    /// Returns whether the caller has stopped waiting. A request that several nodes republish continues regardless.
     pub fn is_given_up(&self) -> bool {
         let is_kept = self.rounds.as_ref().is_some_and(|rounds| rounds.is_kept);
         !is_kept && self.reply.as_ref().is_some_and(oneshot::Sender::is_closed)
     }
 
-    /// Takes in peers, and tells those that are new.
+    /// Adds peers, and streams the new ones to the caller.
     pub fn peers(&mut self, peers: impl IntoIterator<Item = SocketAddr>) {
         let mut new = Vec::new();
         for peer in peers {
@@ -264,7 +264,7 @@ impl Pending {
         }
     }
 
-    /// Takes in an item, unless one that is as new is known.
+    /// Records an item, unless one at least as new is known.
     pub fn item(&mut self, item: FoundItem) {
         let sequence = |item: &FoundItem| item.version.map(|(sequence, _)| sequence);
         let known = self.outcome.item.as_ref();
@@ -275,14 +275,14 @@ impl Pending {
         self.outcome.item = Some(item);
     }
 
-    /// A reader that is too slow for its queue misses some of it, and finds everything in the outcome.
+    /// Streams a result. A slow reader misses results while its queue is full, but the outcome has all of them.
     fn tell(&self, found: impl FnOnce() -> Found) {
         if let Some(stream) = &self.stream {
             let _ = stream.try_send(found());
         }
     }
 
-    /// Takes in what a lookup says; whether that one has ended.
+    /// Applies a lookup's event. Returns whether that lookup has finished.
     pub fn take<A: krpc::Endpoint>(&mut self, family: Family, event: Event<A>) -> bool {
         match event {
             Event::Peers { peers, .. } => self.peers(peers),

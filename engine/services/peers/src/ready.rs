@@ -1,5 +1,5 @@
-//! Which of many sockets have something: each has a waker of its own, so that a turn costs what there is to do, and not
-//! what there might be.
+//! Socket readiness tracking. Each socket has its own waker, so the cost of a turn depends on the number of ready
+//! sockets, not on the total.
 
 use std::{
     sync::{
@@ -9,7 +9,7 @@ use std::{
     task::{Context, Wake, Waker},
 };
 
-/// The sockets that may have something.
+/// The set of sockets that may be readable.
 #[derive(Default)]
 pub struct Ready {
     shared: Mutex<Shared>,
@@ -17,7 +17,7 @@ pub struct Ready {
 
 #[derive(Default)]
 struct Shared {
-    /// Numbers of sockets, in the order in which they were woken, each once.
+    /// Socket numbers in wake-up order, without duplicates.
     queue: Vec<u32>,
     task: Option<Waker>,
 }
@@ -29,14 +29,14 @@ struct SocketWaker {
     ready: Arc<Ready>,
 }
 
-/// One socket's place in [`Ready`].
+/// One socket's registration in [`Ready`].
 pub struct Ticket {
     socket: Arc<SocketWaker>,
     waker: Waker,
 }
 
 impl Ready {
-    /// A place for socket `number`, which counts as woken.
+    /// Registers socket `number`, initially marked as ready.
     pub fn ticket(self: &Arc<Ready>, number: u32) -> Ticket {
         let socket = Arc::new(SocketWaker {
             number,
@@ -48,7 +48,7 @@ impl Ready {
         Ticket { socket, waker }
     }
 
-    /// From now on whatever is woken wakes this task. What was woken before stands in the queue.
+    /// Sets the task to wake when a socket becomes ready. Earlier wake-ups are already queued.
     pub fn register(&self, task: &Waker) {
         let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
         match &mut shared.task {
@@ -57,7 +57,7 @@ impl Ready {
         }
     }
 
-    /// Moves the numbers of those that were woken to `turn`.
+    /// Moves the numbers of the ready sockets to `turn`.
     pub fn take(&self, turn: &mut Vec<u32>) {
         let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
         turn.append(&mut shared.queue);
@@ -65,13 +65,13 @@ impl Ready {
 }
 
 impl Ticket {
-    /// The socket is looked at now: what wakes it from here on counts again.
+    /// Starts polling the socket. A later wake-up queues it again.
     pub fn begin(&self) -> Context<'_> {
         self.socket.is_queued.store(false, Ordering::Release);
         Context::from_waker(&self.waker)
     }
 
-    /// There may be more: it gets another turn.
+    /// Queues the socket for another turn, since it may have more data.
     pub fn again(&self) {
         self.waker.wake_by_ref();
     }

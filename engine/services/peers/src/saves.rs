@@ -1,4 +1,4 @@
-//! Tables on the disk: a file a node, replaced as a whole.
+//! Saved routing tables: one file per node, replaced atomically.
 
 use crate::Mutant;
 use holdfast_host::{Disk, OpenMode, read_file, write_all_at};
@@ -9,12 +9,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The file of local node `number`.
+/// Returns the path of the file for local node `number`.
 pub(crate) fn file(directory: &Path, number: usize) -> PathBuf {
     directory.join(format!("node-{number}.dht"))
 }
 
-/// Reads what was saved of `count` nodes; what is missing or torn is `None`, and said in the log when it is torn.
+/// Loads the saved state of `count` nodes. A missing or corrupt file yields `None`, and a corrupt one is logged.
 pub(crate) fn load(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -42,7 +42,7 @@ pub(crate) fn load(
     (0..count).map(|number| read(disk, number)).collect()
 }
 
-/// Replaces the files of all nodes, each in one step: after a power cut there is the old one or the new one.
+/// Atomically replaces each node's file: a power failure leaves either the old or the new version.
 pub(crate) fn save(
     disk: &mut dyn Disk,
     directory: &Path,
@@ -57,7 +57,7 @@ pub(crate) fn save(
         } else {
             path.with_extension("new")
         };
-        // What an earlier attempt left may be longer.
+        // A file left by an earlier attempt may be longer.
         match disk.remove(&new) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}

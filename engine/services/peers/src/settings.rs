@@ -8,13 +8,13 @@ use std::{
 };
 use thiserror::Error;
 
-/// Most nodes that one task drives.
+/// Maximum number of nodes that one task drives.
 pub const MAX_NODES: usize = 10_000;
-/// Most addresses to begin with.
+/// Maximum number of bootstrap addresses.
 pub const MAX_BOOTSTRAP: usize = holdfast_kademlia::MAX_SEEDS;
 
-/// Public nodes that are meant to be begun with; each is run by the authors of a client. They come and go, which is why
-/// they are data, and asked only by whoever puts them into [`Settings::bootstrap`].
+/// Public bootstrap nodes, each run by the authors of a client. Their availability varies, so they are contacted only
+/// if the caller adds them to [`Settings::bootstrap`].
 pub const PUBLIC_ROUTERS: [&str; 4] = [
     "dht.libtorrent.org:25401",
     "dht.transmissionbt.com:6881",
@@ -22,32 +22,32 @@ pub const PUBLIC_ROUTERS: [&str; 4] = [
     "router.utorrent.com:6881",
 ];
 
-/// What is run, and how.
+/// The local nodes to run, and their configuration.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The local nodes, from 1 to [`MAX_NODES`]. A host that has several addresses of a family has as many nodes (BEP
-    /// 45).
+    /// The local nodes, from 1 to [`MAX_NODES`]. A host with several addresses in a family runs one node per address
+    /// (BEP 45).
     pub nodes: Vec<LocalNode>,
-    /// How they all behave.
+    /// The protocol configuration shared by all nodes.
     pub config: Config,
-    /// Whom to begin with: `host:port`, IPv6 addresses in brackets. Empty: others come to these nodes, or what was saved
-    /// leads them back.
+    /// Bootstrap nodes as `host:port`, with IPv6 addresses in brackets. If empty, the nodes rely on incoming queries or
+    /// saved routing tables.
     pub bootstrap: Vec<String>,
-    /// Where tables are kept; `None`: nowhere.
+    /// The directory for saved routing tables; `None` disables saving.
     pub directory: Option<PathBuf>,
-    /// How often they are saved, beside at the end.
+    /// Interval between saves of the routing tables. They are also saved at shutdown.
     pub save_interval: Duration,
-    /// How long a lookup may take before it is given up. Each ends by itself in far less, unless more is asked than can be.
+    /// The lookup timeout. Lookups finish much sooner unless the node is overloaded.
     pub patience: Duration,
-    /// Whether what one local node sends to another goes straight there, and not through the network. It is right where
-    /// many nodes are run for their own sake, and wrong where they are to be as far apart as unrelated nodes.
+    /// Whether datagrams between local nodes bypass the network. Suitable for running many nodes in one process, but
+    /// not if they should see the same network conditions as unrelated nodes.
     pub is_direct: bool,
     /// A bug to plant; has an effect only where debug assertions are on.
     pub mutant: Option<Mutant>,
 }
 
 impl Default for Settings {
-    /// One node in IPv4 on any port, that knows nobody.
+    /// Returns settings for one IPv4 node on any port, with no bootstrap nodes.
     fn default() -> Self {
         Settings {
             nodes: vec![LocalNode::default()],
@@ -65,14 +65,14 @@ impl Default for Settings {
 /// One node of this process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LocalNode {
-    /// Where it listens in IPv4; port 0 picks a free one.
+    /// The IPv4 listen address; port 0 picks a free port.
     pub v4: Option<SocketAddrV4>,
-    /// Where it listens in IPv6.
+    /// The IPv6 listen address.
     pub v6: Option<SocketAddrV6>,
-    /// Its id; `None`: the one that was saved, or one at random.
+    /// The node ID; `None` uses the saved ID, or else a random one.
     pub id: Option<Id>,
-    /// The address by which others know it: one at random is then an id that this address may have (BEP 42), and a saved one
-    /// that it may not have is given up.
+    /// The external address. If set, a random ID is generated to be valid for it (BEP 42), and a saved ID that is not
+    /// valid for it is discarded.
     pub external: Option<IpAddr>,
 }
 
@@ -87,34 +87,34 @@ impl Default for LocalNode {
     }
 }
 
-/// What cannot work.
+/// An error in the settings.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SettingsError {
-    /// There are none, or too many.
+    /// There are no nodes, or too many.
     #[error("the number of nodes must be between 1 and {MAX_NODES}, got {0}")]
     Nodes(usize),
-    /// A node is in neither family.
+    /// A node has no address in either family.
     #[error("node {0} has no address to listen on")]
     NoAddress(usize),
-    /// Two nodes would look like one that is here and there (BEP 45).
+    /// Two nodes have the same ID, and would look like one node with a changing address (BEP 45).
     #[error("nodes {0} and {1} are configured with the same ID")]
     SameId(usize, usize),
-    /// Too many to begin with.
+    /// There are too many bootstrap addresses.
     #[error("at most {MAX_BOOTSTRAP} bootstrap addresses are allowed, got {0}")]
     Bootstrap(usize),
-    /// One to begin with is not written as it should be.
+    /// A bootstrap address is malformed.
     #[error("invalid bootstrap address `{0}`: expected `host:port`")]
     BootstrapAddress(String),
-    /// A time is too short to be meant.
+    /// A duration is too short.
     #[error("{0} must be at least one second")]
     TooShort(&'static str),
-    /// A number is out of its range.
+    /// A number is out of range.
     #[error("{0} must be between {1} and {2}")]
     Range(&'static str, usize, usize),
 }
 
 impl Settings {
-    /// Refuses what cannot work.
+    /// Validates the settings.
     pub fn validate(&self) -> Result<(), SettingsError> {
         if !(1..=MAX_NODES).contains(&self.nodes.len()) {
             return Err(SettingsError::Nodes(self.nodes.len()));
@@ -159,7 +159,7 @@ impl Settings {
     }
 }
 
-/// Host and port of an address as it is configured.
+/// Splits a configured address into host and port.
 pub(crate) fn split_address(address: &str) -> Result<(&str, u16), SettingsError> {
     let malformed = || SettingsError::BootstrapAddress(address.to_owned());
     let (host, port) = address.rsplit_once(':').ok_or_else(malformed)?;

@@ -23,21 +23,21 @@ use std::{
 use thiserror::Error;
 use tokio::sync::mpsc;
 
-/// How long after names could not be resolved they are tried again, at first and at most.
+/// Initial and maximum backoff after a failed name resolution.
 const RESOLVE_AGAIN: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
 
-/// Why no node is started.
+/// An error from starting the nodes.
 #[derive(Debug, Error)]
 pub enum StartError {
-    /// What is asked for cannot work.
+    /// The settings are invalid.
     #[error(transparent)]
     Settings(#[from] SettingsError),
-    /// An address cannot be listened on.
+    /// An address cannot be bound.
     #[error("cannot listen for the DHT on {address}: {error}")]
     Bind {
         /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The underlying error.
         error: io::Error,
     },
 }
@@ -46,11 +46,11 @@ pub enum StartError {
 pub struct Dht;
 
 impl Dht {
-    /// Binds the sockets, reads what was saved, and starts the task. Joining goes on behind: a node that knows nobody yet
-    /// takes lookups, and finds nothing.
+    /// Binds the sockets, loads the saved state, and starts the task. Bootstrapping continues in the background; until
+    /// a node has contacts, it accepts lookups but finds nothing.
     ///
     /// # Errors
-    /// When an address cannot be bound; then nothing is. A table that cannot be read is only told in the log.
+    /// If an address cannot be bound, in which case no socket stays bound. An unreadable routing table is only logged.
     pub fn start(host: &Host, settings: Settings) -> BoxFuture<'_, Result<DhtHandle, StartError>> {
         Box::pin(Dht::start_here(host, settings))
     }
@@ -108,22 +108,22 @@ impl Dht {
     }
 }
 
-/// The ids of this host's nodes: each its own, and far from the others, so that no slice of the id space goes with the
-/// host when it fails (BEP 45, "Mandatory").
+/// The IDs of this host's nodes. They are distinct and far apart, so that a host failure does not take out a contiguous
+/// part of the ID space (BEP 45, "Mandatory").
 struct Ids {
     taken: BTreeSet<Id>,
-    /// Two share fewer first bits than this, if chance allows.
+    /// Where possible, any two IDs share fewer leading bits than this.
     nearest: u32,
 }
 
 impl Ids {
-    /// How often an id is drawn again that is near another. One that is tied to an address has a choice of eight (BEP
-    /// 42).
+    /// Maximum number of retries for an ID that is too close to another. An ID tied to an address has only eight
+    /// possible prefixes (BEP 42).
     const TRIES: usize = 64;
-    /// Bits that two may share, beyond those that as many ids in equal distances share.
+    /// The leading bits that two IDs may share, beyond those that evenly spaced IDs would share.
     const SLACK: u32 = 3;
 
-    /// Of these nodes; those that are told their ids are known.
+    /// Creates the set for these nodes, starting with their configured IDs.
     fn of(nodes: &[LocalNode]) -> Ids {
         Ids {
             taken: nodes.iter().filter_map(|node| node.id).collect(),
@@ -139,10 +139,10 @@ impl Ids {
         self.taken.insert(id);
     }
 
-    /// An id that is not near the others.
+    /// Generates an ID that is not close to the others.
     fn draw(&self, mut draw: impl FnMut() -> Id) -> Id {
         let is_near = |id: Id| {
-            // Who shares most bits with it is the next one above or below.
+            // The ID with the longest common prefix is the next one above or below.
             let below = self.taken.range(..=id).next_back();
             let above = self.taken.range(id..).next();
             let mut both = below.into_iter().chain(above);
@@ -159,7 +159,7 @@ impl Ids {
     }
 }
 
-/// What one node is started with.
+/// The context for starting one node.
 struct Start<'a> {
     host: &'a Host,
     config: &'a Arc<Config>,
@@ -175,7 +175,7 @@ impl Start<'_> {
         let fits = |id: Id| node.external.is_none_or(|ip| secure_id::is_valid(id, ip));
         let saved_id = saved.as_ref().map(|saved| saved.id).filter(|id| fits(*id));
         let forgets = planted!(self.mutant, IdForgotten);
-        // The files of two nodes may be copies of one.
+        // Two nodes' files may be copies of each other, with the same ID.
         let saved_id = saved_id.filter(|id| !forgets && !self.ids.has(*id));
         let id = match node.id.or(saved_id) {
             Some(id) => id,
@@ -223,7 +223,7 @@ impl Start<'_> {
         let now = self.host.now().as_nanos();
         let mut node = Node::new(id, self.config.clone(), now, self.rng);
         node.listens_at(local.port());
-        // They answered once, who knows when: they are asked before they are believed to live.
+        // Saved contacts last responded at an unknown time, so mark them questionable until they respond again.
         let answered = now.saturating_sub(QUESTIONABLE_AFTER + 1);
         for contact in saved {
             node.adopt(answered, *contact);
@@ -238,7 +238,7 @@ impl Start<'_> {
     }
 }
 
-/// Finds the addresses of those to begin with, and tells the task; again and again until every name had an answer.
+/// Resolves the bootstrap addresses and sends them to the task, retrying until every name has resolved.
 async fn resolve(host: Host, addresses: Vec<String>, commands: mpsc::WeakSender<Command>) {
     let mut left = addresses;
     let mut pause = RESOLVE_AGAIN.0;

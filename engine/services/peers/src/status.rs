@@ -2,72 +2,72 @@ use crate::Family;
 use holdfast_kademlia::{Health, Id};
 use std::net::SocketAddr;
 
-/// What went in and out since the start, all local nodes together.
+/// Traffic counters since startup, across all local nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// Datagrams that came.
+    /// Datagrams received.
     pub received: u64,
-    /// Their bytes, headers aside.
+    /// Bytes received, excluding headers.
     pub received_bytes: u64,
-    /// Datagrams that were sent.
+    /// Datagrams sent.
     pub sent: u64,
-    /// Their bytes, headers aside.
+    /// Bytes sent, excluding headers.
     pub sent_bytes: u64,
-    /// Datagrams that the host did not take, for want of room or of a way.
+    /// Datagrams that the host failed to send, for lack of buffer space or a route.
     pub unsent: u64,
-    /// Receives that failed.
+    /// Failed socket reads.
     pub receive_errors: u64,
-    /// Datagrams between local nodes that did not go through the network; they are in no other number.
+    /// Datagrams delivered directly between local nodes. Not included in the other counters.
     pub direct: u64,
-    /// Lookups that were begun for callers, and to store again what is kept.
+    /// Lookups started for callers or for republishing.
     pub lookups: u64,
-    /// Of them, those that were given up when their time was over.
+    /// Lookups that timed out.
     pub timed_out: u64,
-    /// Tables that were saved.
+    /// Successful saves of the routing tables.
     pub saves: u64,
-    /// Attempts to save them that failed.
+    /// Failed saves of the routing tables.
     pub failed_saves: u64,
 }
 
-/// How everything is.
+/// The status of the DHT service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// The local nodes.
     pub nodes: Vec<NodeStatus>,
-    /// What went in and out.
+    /// Traffic counters.
     pub traffic: Traffic,
-    /// Lookups that callers wait for.
+    /// The number of pending lookups.
     pub lookups: usize,
-    /// How much is kept.
+    /// The number of republished entries.
     pub kept: usize,
 }
 
-/// How a local node is.
+/// The status of a local node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// Its id.
+    /// The node ID.
     pub id: Id,
-    /// In each family that it is in.
+    /// The status in each of the node's address families.
     pub families: Vec<FamilyStatus>,
 }
 
-/// How a local node is in one family.
+/// The status of a local node in one address family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FamilyStatus {
-    /// Which.
+    /// The address family.
     pub family: Family,
-    /// Where it listens.
+    /// The listen address.
     pub address: SocketAddr,
-    /// Its table.
+    /// Routing table statistics.
     pub table: Health,
-    /// Lookups under way, those for its own table included.
+    /// Lookups in flight, including routing table maintenance.
     pub lookups: usize,
-    /// Queries under way.
+    /// Queries in flight.
     pub queries: usize,
-    /// Items that it stores for others.
+    /// Items stored for other nodes.
     pub items: usize,
-    /// Torrents of which it stores peers.
+    /// Torrents with stored peers.
     pub torrents: usize,
-    /// Bytes that its core takes, what it stores for others included.
+    /// The core's memory use in bytes, including data stored for other nodes.
     pub bytes: usize,
 }

@@ -1,4 +1,4 @@
-//! The time by which nodes live: the host's monotonic clock.
+//! The nodes' time source: the host's monotonic clock.
 
 use crate::Mutant;
 use holdfast_host::{Host, Moment, Sleep};
@@ -14,9 +14,9 @@ pub(crate) struct Time {
 
 /// The planted bug [`Mutant::ClockOfTheWall`].
 struct Wall {
-    /// What both clocks read in the beginning, monotonic and wall.
+    /// The initial readings of the monotonic clock and the wall clock.
     began: (Nanos, u64),
-    /// The latest reading: whoever writes such a clock has heard that it must not run backwards.
+    /// The latest reading, which keeps even this buggy clock from running backwards.
     latest: Cell<Nanos>,
 }
 
@@ -47,7 +47,7 @@ impl Time {
         wall.latest.get()
     }
 
-    /// Completes when it is `at`.
+    /// Returns a future that completes at time `at`.
     pub fn sleep_until(&self, at: Nanos) -> Sleep {
         match self.wall {
             None => self.host.clock.sleep_until(Moment::from_nanos(at)),

@@ -1,14 +1,14 @@
-/// Through which local nodes something is done. A host with several addresses runs a node at each (BEP 45): to
-/// everybody else they are unknown peers to one another.
+/// Selects the local nodes that run a request. A host with several addresses runs one node per address (BEP 45), and
+/// other hosts see them as unrelated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Via {
-    /// This one, by its place in [`Settings::nodes`](crate::Settings::nodes).
+    /// The node with this index in [`Settings::nodes`](crate::Settings::nodes).
     Node(usize),
-    /// One of those that others answer, by lot each time: what is stored is the same through whichever (BEP 45, "Other
-    /// write operations").
+    /// A node that gets responses, chosen at random each time. The stored data is the same through any node (BEP 45,
+    /// "Other write operations").
     Any,
-    /// Each of them, one some time after another, so that no node is asked for the same by all at once. Each begins
-    /// with whom the one before has found, and gets tokens of its own (BEP 45, "Multi addresses announce_peer"). What
-    /// they find is told as one outcome. At most 256 nodes do so.
+    /// Every node in turn, with a delay in between so that no remote node gets the same request from all of them at
+    /// once. Each starts from the contacts that the previous one found, and obtains its own tokens (BEP 45, "Multi
+    /// addresses announce_peer"). The results are combined into one outcome. Limited to 256 nodes.
     Each,
 }

@@ -1,4 +1,4 @@
-//! The node's blobs: a store on its disk, and announcements in the DHT of what is in it.
+//! The node's blobs: a store on disk, and DHT announcements of its contents.
 
 use holdfast_blobs::{BlobId, BlobInfo, Blobs, StoreError, StoreLimits};
 use holdfast_cluster::Mutant;
@@ -8,42 +8,42 @@ use holdfast_peers::{DhtError, DhtHandle, KeptKind, Via};
 use holdfast_planted::planted;
 use std::{num::NonZeroU16, path::PathBuf, time::Duration};
 
-/// When a blob is announced again that the DHT had no room for.
+/// Delay before retrying an announcement that the DHT rejected as overloaded.
 const AGAIN: Duration = Duration::from_secs(10);
 
-/// What the blobs of a node are started with.
+/// The dependencies and settings of a node's blob service.
 #[doc(hidden)]
 pub struct BlobsParts {
-    /// Where they are kept.
+    /// The directory of the store.
     pub directory: PathBuf,
-    /// How much is kept.
+    /// The store's size limits.
     pub limits: StoreLimits,
-    /// Where they are announced; `None`: nowhere.
+    /// The DHT to announce blobs in; `None` disables announcements.
     pub dht: Option<DhtHandle>,
-    /// Where they are given.
+    /// The port on which blobs are served.
     pub port: u16,
     /// A bug to plant in the store.
     pub store_mutant: Option<holdfast_blobs::Mutant>,
-    /// A bug to plant in what announces them.
+    /// A bug to plant in the announcer.
     pub mutant: Option<Mutant>,
 }
 
-/// Blobs that are announced. Clones share them.
+/// A blob store whose contents are announced in the DHT. Clones share the store.
 ///
-/// What is in the store is announced, and nothing else: whoever changes the store looks afterwards whether what he then
-/// tells the DHT is still so, for somebody else may have changed it back meanwhile.
+/// Invariant: exactly the stored blobs are announced. After updating the DHT, a task checks the store again, because
+/// another task may have reverted the change in the meantime.
 #[derive(Clone)]
 pub struct NodeBlobs {
     host: Host,
     blobs: Blobs,
     dht: Option<DhtHandle>,
-    /// Where they are given.
+    /// The port on which blobs are served.
     port: Option<NonZeroU16>,
     mutant: Option<Mutant>,
 }
 
 impl NodeBlobs {
-    /// Opens the store, and announces what is in it; without a DHT nothing is announced.
+    /// Opens the store and announces its blobs, if there is a DHT.
     #[doc(hidden)]
     pub async fn start(host: &Host, parts: BlobsParts) -> Result<NodeBlobs, StoreError> {
         let BlobsParts {
@@ -66,7 +66,7 @@ impl NodeBlobs {
             all.clear();
         }
         let announcer = this.clone();
-        // One after the other: a start is no reason to flood the DHT.
+        // Announce sequentially, to avoid flooding the DHT at startup.
         drop(host.spawn("blobs-announce", async move {
             for info in all {
                 announcer.keep(info.id).await;
@@ -75,12 +75,12 @@ impl NodeBlobs {
         Ok(this)
     }
 
-    /// The store.
+    /// Returns the store.
     pub fn blobs(&self) -> &Blobs {
         &self.blobs
     }
 
-    /// One to be given; see [`Blobs::find`]. One that is damaged is announced no more.
+    /// Looks up a blob to serve; see [`Blobs::find`]. Stops announcing the blob if it is corrupt.
     pub async fn find(&self, id: BlobId) -> Result<BlobInfo, StoreError> {
         let found = self.blobs.find(id).await;
         if matches!(found, Err(StoreError::Damaged(_)))
@@ -91,7 +91,7 @@ impl NodeBlobs {
         found
     }
 
-    /// Removes one, and announces it no more; whether it was there.
+    /// Removes a blob and stops announcing it. Returns whether it existed.
     pub async fn remove(&self, id: BlobId) -> Result<bool, StoreError> {
         let removed = self.blobs.remove(id).await;
         if !self.blobs.contains(id) {
@@ -100,7 +100,7 @@ impl NodeBlobs {
         removed
     }
 
-    /// Announces one, again and again as long as the node runs; nobody waits for it.
+    /// Announces a blob in the background, and repeats the announcement as long as the node runs.
     pub fn announce(&self, id: BlobId) {
         let this = self.clone();
         drop(self.host.spawn("blob-announce", async move {
@@ -124,7 +124,7 @@ impl NodeBlobs {
                 dht.keep_via(Via::Each, request()).await
             };
             match kept {
-                // One that took too long is kept, and begun again when it is due.
+                // An announcement that timed out stays registered and is retried when it is next due.
                 Ok(_) | Err(DhtError::Stopped | DhtError::TimedOut) => break,
                 Err(DhtError::Overloaded) => self.host.sleep(AGAIN).await,
                 Err(error) => {
@@ -133,20 +133,20 @@ impl NodeBlobs {
                 }
             }
         }
-        // It may have been removed meanwhile.
+        // The blob may have been removed in the meantime.
         if !self.blobs.contains(id) {
             self.withdraw(id).await;
         }
     }
 
-    /// Announces one no more. Those that were told remember it for a while.
+    /// Stops announcing a blob. Other DHT nodes keep the announcement until it expires.
     async fn withdraw(&self, id: BlobId) {
         let Some(dht) = &self.dht else {
             return;
         };
-        // What is not kept need not be forgotten.
+        // It is not an error if the announcement is not registered.
         let _ = dht.forget_via(Via::Each, KeptKind::Peer, id.key()).await;
-        // It may have been stored again meanwhile, and announced before it was withdrawn.
+        // The blob may have been stored and announced again just before the withdrawal.
         if self.blobs.contains(id) {
             self.announce(id);
         }

@@ -1,4 +1,4 @@
-//! Content-addressed blobs: storing them, and giving them to whoever knows their names.
+//! Handlers that store content-addressed blobs and serve them to any client that knows the ID.
 
 use crate::{
     NodeBlobs,
@@ -18,16 +18,16 @@ use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
-/// Most blobs in one answer.
+/// Maximum number of blobs in one response.
 const MAX_LISTED: usize = 1_000;
-/// How much is written to the disk, and read from it, at once.
+/// Chunk size for disk reads and writes.
 const PIECE_BYTES: usize = 256 << 10;
-/// Most pieces that wait for a slow client.
+/// Maximum number of chunks buffered for a slow client.
 const PIECES: usize = 2;
-/// How much of a body must come in the time that `limits.body_timeout` allows.
+/// Minimum number of body bytes that must arrive per `limits.body_timeout`.
 const PACE_BYTES: u64 = 1 << 20;
 
-/// Where a page of blobs begins.
+/// The cursor of a page of blobs.
 #[derive(Debug, Serialize, Deserialize)]
 struct BlobPosition {
     after: [u8; 32],
@@ -72,7 +72,7 @@ pub(crate) async fn put_blob(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
         .map_err(too_large)?
     {
         received += piece.len() as u64;
-        // Who sends a byte now and then would hold a place for as long as he likes.
+        // Enforce a minimum rate: a client that trickles bytes could otherwise hold an upload slot indefinitely.
         let allowed = timeout.saturating_mul(1 + (received / PACE_BYTES) as u32);
         if call.backend.host.now().since(began) > allowed {
             let detail = "the request body is arriving too slowly";
@@ -115,13 +115,13 @@ pub(crate) async fn get_blob(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
     let headers = response.headers_mut();
     headers.insert(header::ETAG, tag.to_value());
     headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
-    // Its name is its content: it never changes.
+    // A blob is content-addressed, so it never changes.
     let forever = HeaderValue::from_static("public, max-age=31536000, immutable");
     headers.insert(header::CACHE_CONTROL, forever);
     Ok(response)
 }
 
-/// The blob, or the part of it that is asked for.
+/// Builds the response with the whole blob or the requested range.
 fn blob_part(
     call: &Call<'_>,
     node: &NodeBlobs,
@@ -130,10 +130,10 @@ fn blob_part(
 ) -> Result<Response<ReplyBody>, Problem> {
     let range = range(&call.head.headers, tag, info.bytes)?;
     let (start, end) = range.unwrap_or((0, info.bytes));
-    // For HEAD nothing is ever sent through it: the length is told by the header.
+    // For HEAD nothing is sent on this channel; the header carries the length.
     let (pieces, body) = mpsc::channel(PIECES);
     if call.head.method != Method::HEAD {
-        // Who reads one takes as much of the node as who listens.
+        // A download uses as many resources as a listener, so it counts toward the same limit.
         let listener = call.backend.listeners.admit()?;
         send_blob(
             call.backend,
@@ -155,13 +155,13 @@ fn blob_part(
     headers.insert(header::CONTENT_LENGTH, HeaderValue::from(end - start));
     let binary = HeaderValue::from_static("application/octet-stream");
     headers.insert(header::CONTENT_TYPE, binary);
-    // What anybody may have stored is nobody's page.
+    // Blobs are untrusted content, which browsers must not render as a page.
     let nosniff = HeaderValue::from_static("nosniff");
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, nosniff);
     Ok(response)
 }
 
-/// Sends a part of a blob to its end, or until the client takes nothing for too long.
+/// Streams a range of a blob, stopping early if a write to the client times out.
 fn send_blob(
     backend: &Backend,
     node: NodeBlobs,
@@ -235,10 +235,10 @@ fn to_problem(error: StoreError) -> Problem {
     Problem::new(kind, detail)
 }
 
-/// The part that is asked for, first byte and the one after the last; `None`: all of it. Several ranges at once, and
-/// units other than bytes, are not understood, and then all is given (RFC 9110, section 14.2).
+/// Returns the requested range as start and exclusive end, or `None` for the whole blob. Multiple ranges and units
+/// other than bytes are not supported and select the whole blob (RFC 9110, section 14.2).
 fn range(headers: &HeaderMap, tag: &EntityTag, bytes: u64) -> Result<Option<(u64, u64)>, Problem> {
-    // A part only of what the client has the rest of (section 13.1.5).
+    // Serve a range only if the client's partial copy is of this blob (section 13.1.5).
     if let Some(condition) = headers.get(header::IF_RANGE)
         && *condition != tag.to_value()
     {

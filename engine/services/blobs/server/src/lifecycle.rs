@@ -1,4 +1,4 @@
-//! Metrics of the blobs, and their part of a backup.
+//! Blob metrics and backup support.
 
 use crate::NodeBlobs;
 use holdfast_api::lifecycle::{HealthCheck, Lifecycle};

@@ -1,4 +1,4 @@
-//! The table's part for blobs.
+//! The route table for blobs.
 
 use crate::{
     handlers,
@@ -80,7 +80,7 @@ const GET: Operation = Operation {
     head: Head::AsGet,
     id: "blobsGet",
     summary: "Read a blob, or part of it with `Range` (206)",
-    // It was announced to everybody.
+    // No authentication: blobs are announced publicly.
     access: Access::Open,
     effect: Effect::Read,
     types: None,

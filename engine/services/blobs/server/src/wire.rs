@@ -1,4 +1,4 @@
-//! The JSON of blobs.
+//! JSON types of the blob API.
 
 use holdfast_blobs::BlobInfo;
 use schemars::JsonSchema;

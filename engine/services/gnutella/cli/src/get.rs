@@ -69,7 +69,7 @@ impl Get {
             }
             _ => {}
         }
-        // A wrong path shows before the download, not after it.
+        // Report an invalid path before the download starts.
         named.as_deref().map(|file| self.draft(file)).transpose()?;
         let request = DownloadRequest {
             hash: hash.to_string(),
@@ -198,7 +198,7 @@ fn received(status: &DownloadStatus) -> u64 {
     status.sources.iter().map(|source| source.bytes).sum()
 }
 
-/// Copies a finished download from the node, and checks its hash. Returns its length.
+/// Copies a finished download from the node and verifies its hash. Returns its length.
 async fn copy(node: &Node, hash: Sha1, draft: &mut Draft) -> Result<u64, Failure> {
     let client = &node.client;
     let mut opened = client

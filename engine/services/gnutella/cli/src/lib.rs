@@ -21,7 +21,7 @@ use std::{
     time::Duration,
 };
 
-/// The longest time that one request may take. Some wait a second for news.
+/// Timeout for one request. Some requests long-poll for a second.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Subcommand)]
@@ -50,14 +50,14 @@ impl Gnutella {
     }
 }
 
-/// The node that a command asks, and the way it prints.
+/// The node that a command connects to, and the output format.
 struct Node {
     client: Client,
     connection: Connection,
 }
 
 impl Node {
-    /// Prints a value as a line of JSON, or as `text` writes it.
+    /// Prints a value as a line of JSON, or formatted by `text`.
     fn print<T: Serialize>(&self, value: &T, text: impl FnOnce(&T) -> String) -> io::Result<()> {
         if self.connection.json {
             return print_json(value);
@@ -87,12 +87,12 @@ impl Node {
     }
 }
 
-/// Writes a number with its noun: `1 file`, `2 files`.
+/// Formats a count with its noun: `1 file`, `2 files`.
 fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-/// The name of a state or a role, as JSON has it.
+/// Returns the name of a state or role as it appears in JSON.
 fn word(state: impl std::fmt::Debug) -> String {
     format!("{state:?}").to_lowercase()
 }

@@ -1,4 +1,4 @@
-//! The operation that gives the bytes of a finished download.
+//! The endpoint that serves the file of a finished download.
 
 use super::{READS, hash_of, service};
 use crate::{Sha1, download::read_part};
@@ -12,7 +12,7 @@ use std::{path::PathBuf, time::Duration};
 use tokio::sync::mpsc;
 
 const PIECE_BYTES: u64 = 256 << 10;
-/// The longest time that a client may take no bytes.
+/// Timeout for writing one chunk to the client.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) const PATHS: &[Path] = &[Path {
@@ -40,7 +40,7 @@ pub(super) const PATHS: &[Path] = &[Path {
     }],
 }];
 
-/// The path at which a node gives the file of a finished download.
+/// Returns the URL path of a finished download's file.
 pub fn file_path(hash: Sha1) -> String {
     format!("/v1/gnutella/downloads/{hash}/file")
 }

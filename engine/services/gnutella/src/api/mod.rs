@@ -1,4 +1,4 @@
-//! The operations for clients. They act on the node that is asked.
+//! The client API. Each operation acts on the node that receives the request.
 
 mod file;
 mod requests;
@@ -46,7 +46,7 @@ const READS: Scope = Scope::new("gnutella:read");
 const WRITES: Scope = Scope::new("gnutella:write");
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor]];
 const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::QuotaReached, P::Internal]];
-/// The longest time that a request waits for a scan, a search or a download.
+/// Maximum time that a request waits for a scan, search or download.
 const WAIT: Duration = Duration::from_secs(1);
 const FILES_PAGE: usize = 1_000;
 const DOWNLOADS_PAGE: usize = 200;
@@ -116,7 +116,7 @@ operations! {
     Shares: Nothing => Page<ShareStatus>, at "/v1/gnutella/shares", by on_node(shares),
         get::<Self>("gnutellaShares", "List shares");
 
-    // It shows files of the server to untrusted peers.
+    // Requires the admin scope, because it exposes server files to untrusted peers.
     SharePath: PathRequest => ShareStatus, at "/v1/gnutella/shares", by on_node(share_path),
         post::<Self>("gnutellaSharePath", Scope::ADMIN, "Share or rescan a directory or file on the node");
 
@@ -152,7 +152,7 @@ async fn peers(node: &Gnutella, _: Nothing) -> Result<PeersStatus, Error> {
     Ok(node.peers())
 }
 
-/// Gives a node that has just got a peer a moment to open the link and to exchange tables.
+/// Waits briefly for a newly added peer to connect and exchange routing tables.
 async fn settle(node: &Gnutella) {
     let is_settled = |status: PeersStatus| {
         let is_ready =

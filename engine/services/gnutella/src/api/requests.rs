@@ -1,4 +1,4 @@
-//! The requests of the operations.
+//! Request types of the API.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -22,11 +22,11 @@ use hyper::{body::Incoming, client::conn::http1};
 use std::{fmt::Display, sync::Arc, time::Duration};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
-/// The longest time that a source may send nothing.
+/// Timeout for a source that sends no data.
 const SILENCE: Duration = Duration::from_secs(20);
-/// The lowest rate that a source must keep up, in bytes a second.
+/// Minimum transfer rate of a source, in bytes per second.
 const MIN_RATE: u64 = 1024;
-/// The shortest, the usual and the longest rest of a busy source, in seconds.
+/// Minimum, default and maximum retry delay for a busy source, in seconds.
 const BUSY_SECONDS: (u64, u64, u64) = (1, 10, 60);
 const MAX_BUFFER_BYTES: usize = 128 << 10;
 
@@ -39,7 +39,7 @@ struct Connection {
     _driver: Owned,
 }
 
-/// The body of an answer, which holds the bytes of the file from `at` to `end`.
+/// A response body that holds the bytes of the file from `at` to `end`.
 struct Flow {
     body: Incoming,
     buffered: Bytes,
@@ -47,14 +47,15 @@ struct Flow {
     end: u64,
 }
 
-/// The client of one source. It keeps its connection between pieces, and the body of an answer that has more than was asked for.
+/// The HTTP client for one source. Between chunks it keeps the connection, and any response body with more data than
+/// was requested.
 pub(super) struct Fetcher {
     shared: Arc<Shared>,
     hash: Sha1,
     source: Source,
     connection: Option<Connection>,
     flow: Option<Flow>,
-    /// The source does not know the file by its hash.
+    /// Whether to request the file by name, because the source cannot look it up by hash.
     asks_by_name: bool,
 }
 
@@ -157,7 +158,7 @@ impl Fetcher {
         Ok(response)
     }
 
-    /// Checks the head of an answer, and finds the part of the file that its body holds.
+    /// Validates a response head and determines which range of the file the body holds.
     fn accept(&self, response: Response<Incoming>, start: u64, size: u64) -> Result<Flow, Fault> {
         let (head, body) = response.into_parts();
         let number = |name| text(&head.headers, name)?.parse::<u64>().ok();
@@ -208,7 +209,7 @@ fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name)?.to_str().ok()
 }
 
-/// Reads `bytes 0-9/100` as a span and a total. Old servents write `bytes=`.
+/// Parses `bytes 0-9/100` into a range and a total. Old servents send `bytes=`.
 fn content_range(text: &str) -> (Option<(u64, u64)>, Option<u64>) {
     let text = text
         .trim_start_matches("bytes")
@@ -223,7 +224,7 @@ fn content_range(text: &str) -> (Option<(u64, u64)>, Option<u64>) {
     (span, total.parse().ok())
 }
 
-/// Calls a source, or asks it to call back if it cannot be reached.
+/// Connects to a source, falling back to a push request if it is unreachable.
 async fn reach(shared: &Shared, source: &Source) -> Result<Stream, Fault> {
     let mut direct = "source is firewalled".to_owned();
     if source.is_reachable {
@@ -252,7 +253,7 @@ async fn connect(shared: &Shared, source: &Source) -> Result<Connection, Fault> 
         .max_buf_size(MAX_BUFFER_BYTES)
         .allow_obsolete_multiline_headers_in_responses(true);
     let (sender, connection) = builder.handshake(io).await.map_err(failed)?;
-    // The sender and the body report the errors.
+    // Errors are reported through the sender and the body.
     let driver = shared
         .host
         .spawn("gnutella-fetch", async move { drop(connection.await) });

@@ -1,4 +1,4 @@
-//! The task of one download. It carries out the plan, and is the only writer of its file.
+//! The task of one download. It executes the plan and is the only writer of its file.
 
 use super::{
     fetch::Fetcher,
@@ -20,16 +20,16 @@ use sha1::Digest;
 use std::{collections::BTreeMap, future::poll_fn, io, sync::Arc, task::Poll, time::Duration};
 use tokio::sync::mpsc;
 
-/// The time between two saves of the record.
+/// Interval between saves of the record.
 const SAVE_EVERY: Duration = Duration::from_secs(2);
-/// The first and the longest pause between two searches for sources.
+/// Initial and maximum backoff between searches for sources.
 const SEARCH_PAUSE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(120));
-/// The pause before the next search when the node has no peer.
+/// Delay before the next search when the node has no peers.
 const PEER_PAUSE: Duration = Duration::from_millis(500);
-/// The most complete files with a wrong hash, or with pieces that the disk has lost.
+/// Maximum number of failed verifications, whether from a wrong hash or from chunks lost on disk.
 const MAX_CHECKS: u32 = 100;
 
-/// The outcome of an order.
+/// The result of a chunk request.
 struct Fetched {
     order: Order,
     fetcher: Box<Fetcher>,
@@ -37,7 +37,7 @@ struct Fetched {
     took: Duration,
 }
 
-/// The reason why a job ends without its file.
+/// The reason why a job ended without completing its file.
 enum Halt {
     Cancelled,
     Failed(String),
@@ -63,7 +63,7 @@ pub(super) struct Job {
     has_searched: bool,
     progressed_at: Moment,
     saved_at: Moment,
-    /// The size of the last aim, whose pieces the record keeps.
+    /// The file size most recently targeted. The record keeps the chunks for this size.
     size: Option<u64>,
 }
 
@@ -163,7 +163,7 @@ impl Job {
         while checks < MAX_CHECKS {
             let now = host.now();
             self.choose(now);
-            // Only a download that has a source takes one of the turns.
+            // A download takes a concurrency slot only while it has a source.
             if self.fetching.is_empty() && !self.plan.has_work(now) {
                 turn = None;
             } else if turn.is_none() {
@@ -211,14 +211,14 @@ impl Job {
         )))
     }
 
-    /// Chooses the aim among the sources whose file fits the quota, and reserves room for it.
+    /// Chooses the target size among the sources whose file fits the quota, and reserves space for it.
     fn choose(&mut self, now: Moment) {
         let shared = self.shared.clone();
         shared
             .downloads
             .reserve(self.hash, shared.section.download_bytes, |room| {
                 self.plan.limit(room);
-                // A complete file is checked before anything else is tried.
+                // Verify a complete file before trying another target.
                 if !self.plan.is_complete() && self.plan.choose(now) {
                     self.fetching.clear();
                     self.idle.clear();
@@ -282,7 +282,7 @@ impl Job {
         }));
     }
 
-    /// Waits for a piece, a new source or a moment, and takes in what came.
+    /// Waits for a chunk, a new source or the deadline, and handles the event.
     async fn wait(&mut self, until: Moment) -> Result<(), Halt> {
         let (fetching, offers) = (&mut self.fetching, &mut self.offers);
         let next = poll_fn(|cx| {
@@ -349,7 +349,7 @@ impl Job {
         Ok(())
     }
 
-    /// Reads the complete file back. Returns its final name if it has the right hash.
+    /// Reads back and verifies the complete file. Returns its final name if the hash matches.
     async fn check(&mut self) -> Result<Option<String>, Halt> {
         let (shared, hash) = (self.shared.clone(), self.hash);
         self.fetching.clear();
@@ -400,7 +400,7 @@ impl Job {
             .host
             .blocking(move |disk| store.finish(disk, hash, size, &name))
             .await;
-        // After a failed sync, a read may show bytes that the disk does not have.
+        // After a failed fsync, reads may return data that is not on disk.
         let all = Vec::from_iter(self.plan.pieces.keys().copied());
         Ok(Some(finished.inspect_err(|_| self.plan.lost(&all))?))
     }

@@ -23,10 +23,10 @@ use std::{
 use store::{Record, Store};
 use tokio::sync::{Notify, Semaphore, mpsc};
 
-/// The most downloads that a node keeps, and that fetch at once.
+/// Maximum number of downloads that a node keeps, and that run concurrently.
 const MAX_DOWNLOADS: usize = 1_000;
 const MAX_RUNNING: usize = 8;
-/// The most new sources that wait for a download's task.
+/// Maximum number of new sources queued for a download's task.
 const MAX_OFFERS: usize = 64;
 
 struct Running {
@@ -39,7 +39,7 @@ struct Entry {
     state: DownloadState,
     name: String,
     bytes: u64,
-    /// Its part of the quota.
+    /// The bytes of the quota reserved for this download.
     reserved: u64,
     sources: Vec<SourceStatus>,
     error: Option<String>,
@@ -77,7 +77,7 @@ pub(crate) struct Downloads {
     turns: Semaphore,
     /// Held while a download is added or removed.
     editing: tokio::sync::Mutex<()>,
-    /// Held while a file gets its final name.
+    /// Held while a file is renamed to its final name.
     naming: tokio::sync::Mutex<()>,
 }
 
@@ -104,13 +104,13 @@ impl Downloads {
         })
     }
 
-    /// Gives a source to the download that wants its file, if there is one.
+    /// Offers a source to the running download of its file, if any.
     pub fn offer(&self, hash: Sha1, source: &Source) {
         if let Some(running) = lock(&self.all)
             .get(&hash)
             .and_then(|entry| entry.running.as_ref())
         {
-            // A full queue holds as many sources as a download can use.
+            // If the queue is full, the download already has as many sources as it can use.
             let _ = running.offers.try_send(source.clone());
         }
     }
@@ -120,7 +120,7 @@ impl Downloads {
         self.changed.notify_waiters();
     }
 
-    /// Tells `take` the room that the other downloads leave, and reserves the bytes that it returns.
+    /// Calls `take` with the quota left by the other downloads, and reserves the number of bytes that it returns.
     fn reserve(&self, hash: Sha1, quota: u64, take: impl FnOnce(u64) -> u64) {
         let mut all = lock(&self.all);
         let others = all.iter().filter(|(other, _)| **other != hash);
@@ -131,7 +131,7 @@ impl Downloads {
             .and_modify(|entry| entry.reserved = reserved);
     }
 
-    /// Asks all tasks to save their state and end.
+    /// Signals all tasks to save their state and exit.
     pub fn cancel_all(&self) {
         let all = lock(&self.all);
         all.values()
@@ -170,7 +170,7 @@ impl Downloads {
     }
 }
 
-/// Starts the tasks of the queued downloads that have none.
+/// Starts a task for each queued download that has none.
 pub(crate) fn resume(shared: &Arc<Shared>) {
     let mut starting = Vec::new();
     for (hash, entry) in lock(&shared.downloads.all).iter_mut() {
@@ -196,7 +196,7 @@ fn unknown(hash: Sha1) -> Error {
     Error::NotFound(format!("download {hash} not found on this node"))
 }
 
-/// Forgets the downloads whose files somebody has deleted, so that they free their quota and can be fetched again.
+/// Drops the downloads whose files were deleted externally, which frees their quota and lets them be fetched again.
 async fn forget_deleted(shared: &Shared) -> Result<(), Error> {
     let downloads = &shared.downloads;
     let file = |(hash, entry): (&Sha1, &Entry)| Some((*hash, entry.record.file.clone()?));
@@ -271,7 +271,8 @@ async fn remove(shared: Arc<Shared>, hash: Sha1) -> Result<(), Error> {
 }
 
 impl Gnutella {
-    /// Starts a download, or tries a failed one again. Without `name`, the file gets the name that most sources give it.
+    /// Starts a download, or retries a failed one. Without `name`, the file gets the most common name among its
+    /// sources.
     pub async fn download(&self, hash: Sha1, name: Option<&str>) -> Result<DownloadStatus, Error> {
         let name = name.and_then(file_name);
         self.to_its_end(|shared| add(shared, hash, name)).await?;
@@ -298,7 +299,7 @@ impl Gnutella {
         .await
     }
 
-    /// Lists at most `limit` downloads, in the order of their hashes.
+    /// Lists at most `limit` downloads, ordered by hash.
     pub fn downloads(&self, after: Option<Sha1>, limit: usize) -> Vec<DownloadStatus> {
         let downloads = &self.shared().downloads;
         let all = lock(&downloads.all);

@@ -1,50 +1,50 @@
-//! Decides which piece of a file comes from which source. It does no I/O.
+//! Decides which chunk of a file to fetch from which source. Performs no I/O.
 //!
-//! A hash covers only the whole file, so a wrong piece shows at the end. The plan first takes pieces from several sources. If
-//! the hash is then wrong, it completes the file from one source at a time, keeping the pieces which that source gave. Each
-//! further wrong hash convicts one source. Where sources disagree on the size, the smallest goes first, so that a false size
-//! never costs more than the true file.
+//! The hash covers only the whole file, so a corrupt chunk is detected only at the end. The plan first fetches from
+//! several sources. If the hash does not match, it completes the file from one source at a time, keeping that source's
+//! chunks. Each further mismatch identifies one bad source. If sources disagree on the size, the smallest is tried
+//! first, so a false size never costs more than the real file.
 
 use crate::{SourceState, SourceStatus, search::Source};
 use holdfast_host::Moment;
 use std::{collections::BTreeMap, time::Duration};
 
-/// The most sources that a download knows, and that it uses at once.
+/// Maximum number of sources that a download tracks, and that it uses concurrently.
 const MAX_SOURCES: usize = 64;
 const PARALLEL: usize = 4;
-/// The most checksums that are kept as evidence of what one source sent.
+/// Maximum number of checksums kept as evidence of the data that one source sent.
 const MAX_EVIDENCE: usize = 4096;
-/// A source that fails this often in a row is given up until a search finds it again.
+/// After this many consecutive failures, a source is dropped until a search finds it again.
 const MAX_FAILURES: u32 = 5;
-/// A lone source that needs this long for a piece makes way for a faster one.
+/// A sole source that takes this long for one chunk is replaced by a faster one.
 const SLOW: Duration = Duration::from_secs(10);
-/// A source that has failed cannot interrupt the work on another size for this long.
+/// For this long after a size is chosen, a source that has failed cannot switch the download to another size.
 const SETTLED: Duration = Duration::from_secs(60);
 
 pub(super) type SourceId = u64;
 
-/// A piece on the disk.
+/// A chunk on disk.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Piece {
-    /// `None` for a piece from before a restart.
+    /// `None` for a chunk from before a restart.
     pub source: Option<SourceId>,
-    /// The size of the file according to its source.
+    /// The file size reported by the chunk's source.
     pub size: u64,
     pub checksum: u32,
 }
 
-/// The reason why a source did not give a piece.
+/// The reason why a source did not deliver a chunk.
 #[derive(Clone, Debug)]
 pub(super) enum Fault {
     Busy(Duration),
-    /// It does not have the file.
+    /// The source does not have the file.
     Gone(String),
-    /// Its file has another size than its hit said.
+    /// The file's size differs from the size in the query hit.
     Size(u64),
     Failed(String),
 }
 
-/// A piece to fetch.
+/// A request for one chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Order {
     pub source: SourceId,
@@ -60,7 +60,7 @@ struct Known {
     rests_until: Moment,
     failures: u32,
     fetching: Option<u64>,
-    /// The time that its last piece took.
+    /// The time that its last chunk took to fetch.
     pace: Duration,
     bytes: u64,
     evidence: BTreeMap<u64, u32>,
@@ -76,7 +76,7 @@ impl Known {
     }
 }
 
-/// The size that is being fetched, and the only source if there must be just one.
+/// The download's target: the file size and, if restricted to one source, that source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Aim {
     pub size: u64,
@@ -90,11 +90,11 @@ pub(super) struct Plan {
     pub pieces: BTreeMap<u64, Piece>,
     pub aim: Option<Aim>,
     aimed_at: Moment,
-    /// The pieces before this one serve the aim.
+    /// All chunks before this index are present and valid for the target.
     cursor: u64,
-    /// The bytes that serve the aim.
+    /// The downloaded bytes that are valid for the target.
     pub bytes: u64,
-    /// Pieces of several sources gave a wrong hash.
+    /// Whether chunks from several sources have produced a hash mismatch.
     is_wary: bool,
 }
 
@@ -115,7 +115,7 @@ impl Plan {
         plan
     }
 
-    /// Returns the first byte of a piece, and the one after its last.
+    /// Returns a chunk's start offset and exclusive end offset.
     pub fn span(&self, piece: u64, size: u64) -> (u64, u64) {
         let start = piece.saturating_mul(self.piece_bytes).min(size);
         (start, start.saturating_add(self.piece_bytes).min(size))
@@ -125,7 +125,7 @@ impl Plan {
         &self.sources[&id].source
     }
 
-    /// Adds a source of a hit. A source that was given up gets another try, unless it lied.
+    /// Adds a source from a query hit. A dropped source is retried, unless it sent false data.
     pub fn offer(&mut self, source: Source) {
         let is_twin = |known: &Known| known.source.is_same_host(&source);
         if self
@@ -191,7 +191,7 @@ impl Plan {
         }
     }
 
-    /// Gives up the sources whose file is larger than `room`.
+    /// Drops the sources whose file is larger than `room`.
     pub fn limit(&mut self, room: u64) {
         for known in self
             .sources
@@ -207,7 +207,7 @@ impl Plan {
         }
     }
 
-    /// Chooses the size and the sources. Returns true if that cancels the orders under way.
+    /// Chooses the size and the sources. Returns true if that cancels the requests in flight.
     pub fn choose(&mut self, now: Moment) -> bool {
         let ready = || self.sources.iter().filter(|(_, known)| known.is_ready(now));
         let working = self
@@ -248,7 +248,7 @@ impl Plan {
         is_new
     }
 
-    /// Whether there is a file to check, or a source to ask now.
+    /// Returns whether there is a file to verify or a source that is ready.
     pub fn has_work(&self, now: Moment) -> bool {
         self.is_complete() || self.sources.values().any(|known| known.is_ready(now))
     }
@@ -257,7 +257,8 @@ impl Plan {
         self.aim.is_some_and(|aim| self.bytes == aim.size)
     }
 
-    /// Returns the next piece to fetch. Near the end, idle sources also fetch the pieces that slower ones are busy with.
+    /// Returns the next chunk to fetch. Near the end, idle sources also fetch chunks that are in flight from slower
+    /// ones.
     pub fn order(&mut self, now: Moment) -> Option<Order> {
         let aim = self.aim?;
         let busy = Vec::from_iter(self.sources.values().filter_map(|known| known.fetching));
@@ -288,7 +289,7 @@ impl Plan {
         })
     }
 
-    /// Notes that a piece arrived. Returns true if it is needed, and must be written.
+    /// Records a received chunk. Returns true if it is needed and must be written.
     pub fn arrived(&mut self, order: Order, checksum: u32, took: Duration) -> bool {
         let (start, end) = self.span(order.piece, order.size);
         let known = self
@@ -352,7 +353,7 @@ impl Plan {
             (state, now.saturating_add(rest), Some(note));
     }
 
-    /// Forgets pieces that the disk has lost.
+    /// Marks chunks that were lost on disk as missing.
     pub fn lost(&mut self, pieces: &[u64]) {
         for piece in pieces {
             self.pieces.remove(piece);
@@ -360,7 +361,7 @@ impl Plan {
         self.aim_at(self.aim);
     }
 
-    /// Draws the conclusions from a complete file with a wrong hash.
+    /// Updates the plan after a complete file fails hash verification.
     pub fn refuted(&mut self) {
         let aim = self.aim.expect("a complete file has an aim");
         let mut givers = self
@@ -386,7 +387,7 @@ impl Plan {
         self.aim_at(None);
     }
 
-    /// Convicts the sources whose pieces differ from those of the verified file.
+    /// Bans the sources whose chunks differ from those of the verified file.
     pub fn confirmed(&mut self) {
         for known in self.sources.values_mut() {
             known.fetching = None;
@@ -401,7 +402,7 @@ impl Plan {
         }
     }
 
-    /// The bytes that the file takes on the disk, now or when the aim is reached.
+    /// Returns the file's size on disk, now or once complete, whichever is larger.
     pub fn extent(&self) -> u64 {
         let written = self
             .pieces
@@ -410,7 +411,7 @@ impl Plan {
         written.max(self.aim.map(|aim| aim.size)).unwrap_or(0)
     }
 
-    /// The next moment at which a resting source can be asked again.
+    /// Returns the earliest time at which a source's backoff ends.
     pub fn wake_at(&self, now: Moment) -> Option<Moment> {
         let resting = self
             .sources
@@ -419,7 +420,7 @@ impl Plan {
         resting.map(|known| known.rests_until).min()
     }
 
-    /// The sources that are worth a try after a restart.
+    /// Returns the sources worth retrying after a restart.
     pub fn usable(&self) -> impl Iterator<Item = &Source> {
         self.sources
             .values()
@@ -427,7 +428,7 @@ impl Plan {
             .map(|known| &known.source)
     }
 
-    /// The name that most usable sources give the file.
+    /// Returns the most common file name among the usable sources.
     pub fn name(&self) -> Option<&str> {
         let names = Vec::from_iter(self.usable().map(|source| source.name.as_str()));
         names

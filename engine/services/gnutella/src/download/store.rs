@@ -1,11 +1,11 @@
-//! The files of downloads.
+//! On-disk storage of downloads.
 //!
 //! ```text
 //! records/HASH      the name, the sources and the checksums of the pieces
 //! partial/HASH      the pieces, each at its place
 //! downloads/NAME    a verified file
 //! ```
-//! Pieces are not synced as they arrive. Their checksums show which ones a power cut took.
+//! Chunks are not synced as they arrive. Their checksums reveal which ones were lost in a power failure.
 
 use crate::{Mutant, search::Source, stored};
 use holdfast_gnutella::Sha1;
@@ -28,7 +28,7 @@ pub(super) struct Record {
     pub name: Option<String>,
     pub size: Option<u64>,
     pub piece_bytes: u64,
-    /// The numbers and checksums of the pieces.
+    /// The indexes and checksums of the chunks.
     pub pieces: Vec<(u64, u32)>,
     pub sources: Vec<Source>,
     /// The final name. It is set once the bytes are verified and synced.
@@ -81,7 +81,7 @@ impl Store {
         self.folder.join(FINISHED).join(name)
     }
 
-    /// Makes the folders, also those that somebody has deleted to make room.
+    /// Creates the directories, including any that were deleted externally to free space.
     fn make_folders(&self, disk: &mut dyn Disk) -> io::Result<()> {
         [RECORDS, PARTIAL, FINISHED]
             .iter()
@@ -108,7 +108,7 @@ impl Store {
         Ok(gone)
     }
 
-    /// Reads all records, completes renames that a crash cut short, and removes what belongs to no download.
+    /// Reads all records, completes renames interrupted by a crash, and removes orphaned files.
     pub fn open(&self, disk: &mut dyn Disk) -> io::Result<Vec<(Sha1, Record)>> {
         self.make_folders(disk)?;
         let mut all = Vec::new();
@@ -149,14 +149,14 @@ impl Store {
         })
     }
 
-    /// Frees the room behind the pieces that are kept.
+    /// Truncates the partial file to free the space after the retained chunks.
     pub fn cut(&self, disk: &mut dyn Disk, hash: Sha1, length: u64) -> io::Result<()> {
         with_file(disk, &self.partial(hash), OpenMode::Create, |disk, file| {
             disk.set_len(file, length)
         })
     }
 
-    /// Syncs a verified file and gives it a free name, which it returns. Only one call may run at a time.
+    /// Syncs a verified file, renames it to an unused name, and returns that name. Calls must not run concurrently.
     pub fn finish(
         &self,
         disk: &mut dyn Disk,

@@ -1,4 +1,4 @@
-//! The task of one link: it feeds the core what it reads, and writes what the core queued.
+//! The task of one link: it passes received bytes to the core, and writes the bytes that the core queued.
 
 use crate::{
     metrics::add,
@@ -20,14 +20,14 @@ use tokio::{
     sync::Notify,
 };
 
-/// The most bytes that wait for a slow peer.
+/// Maximum number of bytes queued for a slow peer.
 const MAX_UNSENT_BYTES: usize = 2 << 20;
 const READ_BYTES: usize = 8 << 10;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The time that a closed link has to write its last bytes, and to see the peer close.
+/// Time allowed for a closed link to flush its last bytes and for the peer to close.
 pub(super) const LINGER: Duration = Duration::from_secs(2);
 
-/// The bytes that wait to be written on a link.
+/// The send queue of a link.
 #[derive(Default)]
 pub(super) struct Queue {
     unsent: Mutex<Vec<u8>>,
@@ -36,7 +36,7 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// Adds bytes. Returns false if too many wait.
+    /// Appends bytes. Returns false if the queue is full.
     pub fn push(&self, bytes: &[u8]) -> bool {
         let mut unsent = lock(&self.unsent);
         let fits = unsent.len() + bytes.len() <= MAX_UNSENT_BYTES;
@@ -52,7 +52,7 @@ impl Queue {
         self.changed.notify_waiters();
     }
 
-    /// Waits for bytes. Returns none when the link is closed and all are taken.
+    /// Waits for bytes. Returns an empty vector once the link is closed and the queue is drained.
     async fn take(&self) -> Vec<u8> {
         until(&self.changed, || {
             let is_closed = self.closed.is_raised();
@@ -116,7 +116,7 @@ async fn call(
     Ok(stream)
 }
 
-/// Reads until the stream ends, and returns the reason. The core takes each piece before the next is read.
+/// Reads until the stream ends, and returns the reason. The core processes each chunk before the next is read.
 async fn read(
     shared: &Shared,
     id: LinkId,
@@ -139,7 +139,7 @@ async fn read(
     }
 }
 
-/// Writes until that fails, and returns the reason. After the last bytes it shuts its side down and waits.
+/// Writes until an error occurs, and returns it. After the last bytes, shuts down the write side and waits.
 async fn write(shared: &Shared, queue: &Queue, mut writer: impl AsyncWrite + Unpin) -> String {
     loop {
         let bytes = queue.take().await;

@@ -1,4 +1,5 @@
-//! The driver of the protocol core. Tasks take turns with it under one lock, and each turn carries out its actions.
+//! The driver of the protocol core. Tasks call the core under one lock, and each call (a turn) executes the resulting
+//! actions.
 
 mod link;
 mod peers;
@@ -26,15 +27,16 @@ use std::{
 };
 use tokio::sync::Notify;
 
-/// The most closes and failed calls that are kept for people.
+/// Maximum number of disconnects and failed connection attempts kept for status output.
 const MAX_ENDED: usize = 20;
-/// The least time between two repeated searches of all downloads. They take at most half of the searches that a node may make.
+/// Minimum interval between repeated searches, across all downloads. This limits them to half of the node's search rate
+/// limit.
 const REPEAT_PAUSE: Nanos = 4 * SECOND;
-/// The least time between two log lines about unknown peers.
+/// Minimum interval between log lines about unknown peers.
 const LOG_PAUSE: Nanos = 60 * SECOND;
-/// A node with configured peers and no link raises an alarm after so long.
+/// A node with configured peers raises an alarm after this long without a link.
 const LONELY: Nanos = 60 * SECOND;
-/// The most tasks of links beyond the open ones: handshakes, and links that linger.
+/// Maximum number of link tasks beyond those of open links: handshakes and lingering links.
 const MAX_SPARE_TASKS: usize = 256;
 
 /// Whether a download has searched for its sources before.
@@ -47,12 +49,12 @@ pub(crate) enum Attempt {
 pub(crate) struct Overlay {
     shared: Weak<Shared>,
     core: Mutex<Core>,
-    /// Tells of an earlier time to wake, and of the end of a link's task.
+    /// Notified when the wake-up time moves earlier, or a link's task ends.
     changed: Notify,
-    /// The peers that users added, and the hosts on the disk. Each lock is held while its file is written.
+    /// The peers that users added, and the saved hosts. Each lock is held while its file is written.
     added: tokio::sync::Mutex<BTreeSet<String>>,
     saved_hosts: tokio::sync::Mutex<Vec<SocketAddrV4>>,
-    /// The generator and the outbox that each turn borrows. It is locked after `core`.
+    /// The RNG and the outbox that each turn borrows. Locked after `core`.
     tools: Mutex<(ChaCha8Rng, Outbox)>,
 }
 
@@ -65,18 +67,18 @@ struct Core {
     /// The running searches for the sources of downloads.
     hash_searches: BTreeMap<Sha1, SearchId>,
     ended: VecDeque<(Nanos, EndedLink)>,
-    /// The configuration gives no address that others can call.
+    /// Whether the node must learn its own address, because the configuration gives no reachable one.
     learns_address: bool,
     has_left: bool,
-    /// The last moment at which a link ended, or else that of the start.
+    /// The time at which a link last closed, initially the startup time.
     linked_at: Nanos,
-    /// The next moment at which the end of an unknown peer's link is logged.
+    /// The earliest time at which another disconnect of an unknown peer is logged.
     log_at: Nanos,
     search_again_at: Nanos,
 }
 
 impl Core {
-    /// Takes the most public of the addresses from which links leave this machine as its own.
+    /// Adopts the most public local address of any link as this node's address.
     fn learn_address(&mut self, stream: &Stream) {
         let own = self.servent.address();
         if let SocketAddr::V4(local) = stream.local_addr()
@@ -94,7 +96,7 @@ impl Core {
             .any(|(_, addresses)| addresses.contains(&address))
     }
 
-    /// Gives a named peer new addresses.
+    /// Updates the addresses of a configured or added peer.
     fn point(&mut self, turn: &mut Turn<'_>, peer: &str, addresses: Vec<SocketAddrV4>) {
         let Some((_, known)) = self.named.get_mut(peer).filter(|_| !self.has_left) else {
             return;
@@ -109,7 +111,7 @@ impl Core {
         }
     }
 
-    /// Keeps a close or a failed call for people. Repeats are counted, and logged once.
+    /// Records a disconnect or failed connection attempt for status output. Repeats are counted and logged only once.
     fn note_end(&mut self, now: Nanos, address: String, reason: String) {
         let same = self
             .ended
@@ -152,7 +154,7 @@ impl Core {
         shared.spawn("gnutella-link", link::run(shared.clone(), id, queue, begin));
     }
 
-    /// Carries out the actions of a turn. Returns the links that it closed because their peers do not read.
+    /// Executes the actions of a turn. Returns the links that it closed because their peers are not reading.
     fn act(&mut self, shared: &Arc<Shared>, out: &Outbox) -> Vec<LinkId> {
         let mut stalled = Vec::new();
         for action in &out.actions {
@@ -301,7 +303,7 @@ impl Overlay {
         self.shared.upgrade().expect("the caller holds the service")
     }
 
-    /// Calls the core, and carries out what it asks for.
+    /// Calls the core and executes the resulting actions.
     fn turn<T>(&self, call: impl FnOnce(&mut Core, &mut Turn<'_>) -> T) -> T {
         let (shared, mut core) = (self.shared(), lock(&self.core));
         let (rng, out) = &mut *lock(&self.tools);
@@ -342,12 +344,12 @@ impl Overlay {
         self.changed.notify_waiters();
     }
 
-    /// The number of sockets that links have open.
+    /// Returns the number of sockets that links have open.
     pub fn sockets(&self) -> usize {
         lock(&self.core).tasks
     }
 
-    /// Describes a node that has been without a link for long, although it has peers to call.
+    /// Returns a warning if the node has configured peers but has had no link for a long time.
     pub fn warning(&self, now: Nanos) -> Option<String> {
         let core = lock(&self.core);
         let is_lonely = !core.named.is_empty()
@@ -367,7 +369,7 @@ impl Overlay {
         }));
     }
 
-    /// Begins a user's search, for words or for a hash.
+    /// Starts a user's search by keywords or by hash.
     pub fn search(&self, text: &str) -> Result<SearchId, Error> {
         let wanted = match text.parse::<Magnet>() {
             Ok(magnet) => Wanted::file(magnet.hash),
@@ -394,7 +396,7 @@ impl Overlay {
         })
     }
 
-    /// Begins a search for the sources of a download. Returns false if one still runs, or none can begin now.
+    /// Starts a search for a download's sources. Returns false if one is still running or none can start now.
     pub fn search_hash(&self, hash: Sha1, attempt: Attempt) -> bool {
         self.turn(|core, turn| {
             if core.hash_searches.contains_key(&hash)
@@ -421,7 +423,7 @@ impl Overlay {
         });
     }
 
-    /// Asks a source to call back. Returns false if there is no route to it.
+    /// Sends a push request to a source. Returns false if there is no route to it.
     pub fn push(&self, source: &Source) -> bool {
         self.turn(|core, turn| core.servent.push(turn, Guid(source.servent), source.index))
     }
@@ -455,7 +457,7 @@ impl Overlay {
     }
 }
 
-/// Gives the core a connection that began with `read`.
+/// Hands an incoming connection to the core, with the bytes already received in `read`.
 pub(crate) fn accept(shared: &Arc<Shared>, stream: Stream, address: SocketAddrV4, read: Vec<u8>) {
     crate::metrics::add(&shared.counters.received_bytes, read.len() as u64);
     shared.overlay.turn(|core, turn| {
@@ -470,7 +472,7 @@ pub(crate) fn accept(shared: &Arc<Shared>, stream: Stream, address: SocketAddrV4
     });
 }
 
-/// Starts the core's timer, and the tasks that tend its peers.
+/// Starts the core's timer and the tasks that maintain its peers.
 pub(crate) fn start(shared: &Arc<Shared>) {
     let added = shared
         .overlay
@@ -490,7 +492,7 @@ pub(crate) fn start(shared: &Arc<Shared>) {
                 core.servent.wake(turn);
                 core.servent.wake_at()
             });
-            // The core may want a day of sleep or an endless one; a timer takes less.
+            // The core's wake-up time may be arbitrarily far off, so cap the sleep to what a timer supports.
             let latest = own
                 .host
                 .now()
@@ -506,7 +508,7 @@ pub(crate) fn start(shared: &Arc<Shared>) {
     });
 }
 
-/// Saves the known hosts, says Bye, and waits until the links have closed.
+/// Saves the known hosts, sends Bye, and waits until the links have closed.
 pub(crate) async fn leave(shared: &Shared) {
     let overlay = &shared.overlay;
     peers::save_hosts(shared).await;

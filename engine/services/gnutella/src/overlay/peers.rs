@@ -1,4 +1,4 @@
-//! The hosts that the node calls: configured ones, added ones, and those that it remembers.
+//! The hosts that the node connects to: configured, added and cached ones.
 
 use crate::{
     EndedLink, Error, Gnutella, LinkStatus, PeersStatus, Role,
@@ -20,12 +20,12 @@ use std::{
 const HOSTS: &str = "hosts";
 const PEERS: &str = "peers";
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The time after which a name is resolved again: when it gave addresses, and when it did not.
+/// Interval before a name is resolved again, after success and after failure.
 const RESOLVE_EVERY: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(5));
 const MAX_ADDRESSES_OF_NAME: usize = 8;
 const SAVE_EVERY: Duration = Duration::from_secs(60);
 
-/// The hosts of the last run.
+/// The hosts saved by the previous run.
 pub(crate) struct Remembered {
     pub(super) hosts: Vec<SocketAddrV4>,
     pub(super) added: BTreeSet<String>,
@@ -40,7 +40,7 @@ impl Remembered {
     }
 }
 
-/// Adds a peer, and starts the task that resolves its name again and again.
+/// Adds a peer and starts the task that periodically resolves its name.
 pub(super) fn follow(shared: &Arc<Shared>, peer: String) {
     let mut core = lock(&shared.overlay.core);
     if core.named.contains_key(&peer) {
@@ -139,7 +139,7 @@ async fn save_added(
 }
 
 impl Gnutella {
-    /// Stays connected to a `host:port`, also after a restart.
+    /// Adds a persistent peer at `host:port`, which is kept across restarts.
     pub async fn add_peer(&self, peer: &str) -> Result<(), Error> {
         split_peer(peer).map_err(Error::Invalid)?;
         let peer = peer.to_owned();
@@ -161,7 +161,7 @@ impl Gnutella {
         .await
     }
 
-    /// Forgets a peer that was added, and closes the link to it. With `discover`, the two may meet again.
+    /// Removes an added peer and closes the link to it. With `discover`, the two may reconnect.
     pub async fn remove_peer(&self, peer: &str) -> Result<(), Error> {
         let peer = peer.to_owned();
         self.to_its_end(|shared| async move {
@@ -196,7 +196,7 @@ impl Gnutella {
         .await
     }
 
-    /// Returns the open links, and recent closes and failed calls.
+    /// Returns the open links, recent disconnects and failed connection attempts.
     pub fn peers(&self) -> PeersStatus {
         let shared = self.shared();
         let core = lock(&shared.overlay.core);

@@ -1,4 +1,4 @@
-//! The files that the node offers at one moment.
+//! A snapshot of the files that the node offers.
 
 use super::Origin;
 use holdfast_gnutella::{Library, Sha1, SharedFile};
@@ -11,7 +11,7 @@ pub(crate) struct Item {
     pub origin: Arc<Origin>,
 }
 
-/// The offered files, in the order of their indexes in hits.
+/// The offered files, ordered by their index in query hits.
 #[derive(Default)]
 pub(crate) struct Catalog {
     pub items: Vec<Item>,
@@ -39,7 +39,7 @@ impl Catalog {
         self.items.get(*self.by_hash.get(&hash.0)?)
     }
 
-    /// Finds a file by index and name. The name alone decides when a scan has moved the file to another index.
+    /// Finds a file by index and name. Falls back to the name alone if a scan has changed the file's index.
     pub fn by_name(&self, index: usize, name: &str) -> Option<&Item> {
         let at_index = self.items.get(index).filter(|item| item.file.name == name);
         at_index.or_else(|| self.items.get(*self.by_name.get(name)?))

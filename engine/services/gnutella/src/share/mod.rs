@@ -1,4 +1,4 @@
-//! The folders, files and blobs that the node shares.
+//! The directories, files and blobs that the node shares.
 
 mod catalog;
 mod origin;
@@ -30,10 +30,10 @@ use walk::{MARK, Skipped, check_root};
 const SHARES: &str = "shares";
 const MAX_SHARES: usize = 1_000;
 
-/// Something that a user shares.
+/// A path or blob that a user shares.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Share {
-    /// A file, or a folder with everything below it.
+    /// A file, or a directory with everything below it.
     Path(PathBuf),
     /// A blob under a name.
     Blob {
@@ -61,7 +61,7 @@ struct Scanned {
     /// The reason why the share itself cannot be read.
     fault: Option<String>,
     unhashed_bytes: u64,
-    /// The number of the last request that its scan has completed.
+    /// The number of the last scan request completed for this share.
     round: u64,
 }
 
@@ -69,13 +69,13 @@ struct Scanned {
 struct State {
     all: BTreeMap<Share, Scanned>,
     catalog: Arc<Catalog>,
-    /// The catalog has all that the scans found.
+    /// Whether the catalog reflects all scan results.
     is_published: bool,
-    /// An upload met a changed file.
+    /// Whether an upload found a changed file.
     is_stale: bool,
-    /// The reason why the list of added shares was lost, until a user edits it.
+    /// The error from loading the list of added shares. Cleared when a user edits the list.
     lost: Option<String>,
-    /// The numbers of the last scan that was asked for, and of the last that is complete.
+    /// The numbers of the last scan requested and the last scan completed.
     asked: u64,
     done: u64,
 }
@@ -137,7 +137,7 @@ impl Shares {
         lock(&self.state).catalog.clone()
     }
 
-    /// Returns the faults of shares that need a person.
+    /// Returns the problems with shares that need an operator's attention.
     pub fn warnings(&self) -> Vec<String> {
         let state = lock(&self.state);
         let unreadable = state.all.iter().filter_map(|(share, scanned)| {
@@ -149,14 +149,14 @@ impl Shares {
         state.lost.clone().into_iter().chain(unreadable).collect()
     }
 
-    /// Asks for a scan soon, because a file is no longer as it was hashed.
+    /// Requests a scan soon, because a file has changed since it was hashed.
     pub fn note_stale(&self) {
         lock(&self.state).is_stale = true;
         self.changed.notify_waiters();
     }
 }
 
-/// Returns a warning for each of the configured folders that cannot be shared.
+/// Returns a warning for each configured directory that cannot be shared.
 pub fn check_folders(
     disk: &mut dyn Disk,
     folders: &[PathBuf],
@@ -172,7 +172,7 @@ pub fn check_folders(
     folders.iter().filter_map(fault).collect()
 }
 
-/// Offers the files of the last scans to searches and uploads.
+/// Publishes the latest scan results for searches and uploads.
 async fn publish(shared: &Shared) {
     let _turn = shared.shares.publishing.lock().await;
     let lists = {
@@ -257,7 +257,7 @@ async fn check(shared: &Shared, share: &Share) -> Result<(), String> {
     }
 }
 
-/// Whether two shares have the same path, or the same blob under any name.
+/// Returns whether two shares have the same path, or the same blob under any name.
 fn is_same(one: &Share, other: &Share) -> bool {
     match (one, other) {
         (Share::Blob { id: one, .. }, Share::Blob { id: other, .. }) => one == other,
@@ -266,7 +266,8 @@ fn is_same(one: &Share, other: &Share) -> bool {
 }
 
 impl Gnutella {
-    /// Adds a share for good, and starts a scan. [`scanned`](Self::scanned) waits for its end. A blob loses an earlier name.
+    /// Adds a persistent share and starts a scan, which [`scanned`](Self::scanned) waits for. Sharing a blob again
+    /// replaces its name.
     pub async fn share(&self, share: Share) -> Result<(), Error> {
         let share = match share {
             Share::Path(path) => Share::Path(path.components().collect()),
@@ -312,7 +313,7 @@ impl Gnutella {
         .await
     }
 
-    /// Waits until the scans that were asked for so far are complete.
+    /// Waits until all scans requested so far are complete.
     pub async fn scanned(&self) {
         let shares = &self.shared().shares;
         let asked = lock(&shares.state).asked;

@@ -1,4 +1,4 @@
-//! The bytes behind a shared file.
+//! The file or blob that backs a shared file.
 
 use crate::{Mutant, service::Shared};
 use bytes::Bytes;
@@ -46,12 +46,12 @@ impl Origin {
         }
     }
 
-    /// Whether a change of the bytes would show. Only then may the hash be cached.
+    /// Returns whether a change to the contents is detectable. Only then may the hash be cached.
     pub fn shows_changes(&self) -> bool {
         !matches!(self, Origin::File { modified: None, .. })
     }
 
-    /// Reads a part. Fails when the file is no longer this version.
+    /// Reads a range. Fails if the file is no longer at this version.
     pub async fn read(&self, shared: &Shared, at: u64, length: usize) -> io::Result<Bytes> {
         match self.clone() {
             Origin::Blob { id, .. } => blobs(shared)?.read(&id, at, length).await,
@@ -71,7 +71,7 @@ impl Origin {
     }
 }
 
-/// A hash that is being made. It can be put aside between two slices.
+/// A hash computation in progress. It can be suspended between slices.
 pub(super) struct Hashing {
     pub origin: Arc<Origin>,
     hasher: sha1::Sha1,
@@ -125,7 +125,7 @@ fn read_version(
             false => Err(io::Error::other("the file has changed")),
         }
     };
-    // The first check keeps links and pipes from being opened. The second sees a write during the read.
+    // The first check avoids opening symbolic links and pipes. The second detects a write during the read.
     check(disk)?;
     let file = disk.open(path, OpenMode::Read)?;
     let mut bytes = vec![0; length];

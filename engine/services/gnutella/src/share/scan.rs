@@ -1,7 +1,7 @@
 //! The task that scans the shares and hashes new files.
 //!
-//! A scan first lists all shares and offers the files whose hashes it knows. It then hashes the share with the least work, the
-//! smallest file first. A user's request interrupts it between two slices, so nothing waits for a large file.
+//! A scan first lists all shares and publishes the files with known hashes. It then hashes the share with the least
+//! work, smallest file first. A user's request interrupts it between slices, so nothing waits for a large file.
 
 use super::{
     Item, Origin, Scanned, Share,
@@ -19,11 +19,11 @@ use holdfast_host::Moment;
 use std::{cmp::Reverse, collections::BTreeMap, io, sync::Arc, time::Duration};
 
 const HASHES: &str = "hashes";
-/// A long scan offers its files and saves its hashes this often.
+/// Interval at which a long scan publishes its files and saves its hashes.
 const CHECKPOINT: Duration = Duration::from_secs(10);
-/// The shortest pause after a scan, unless a user asks for one.
+/// Minimum delay between scans, unless a user requests one.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
-/// The pause is also at least this many times as long as the scan.
+/// The delay is also at least this multiple of the scan's duration.
 const PAUSE_FACTOR: u32 = 10;
 
 type Hashes = BTreeMap<Arc<Origin>, [u8; 20]>;
@@ -40,7 +40,7 @@ struct Scanner {
 struct Work {
     share: Share,
     items: Vec<Item>,
-    /// The largest file is first.
+    /// Sorted by size, largest first.
     unhashed: Vec<(String, Arc<Origin>)>,
     unhashed_bytes: u64,
     skipped: Skipped,
@@ -55,7 +55,7 @@ fn item(name: String, origin: Arc<Origin>, sha1: Sha1) -> Item {
     Item { file, origin }
 }
 
-/// Scans all shares at the start, on request, after a change was noticed, and periodically.
+/// Scans all shares at startup, on request, after a change is detected, and periodically.
 pub(crate) async fn run(shared: Arc<Shared>) {
     let (host, shares) = (&shared.host, &shared.shares);
     let path = shared.folder.join(HASHES);
@@ -131,7 +131,7 @@ impl Scanner {
         let mut works = Vec::new();
         for share in all {
             let work = self.list(share).await;
-            // Files without a time of change are hashed in every scan, and stay on offer meanwhile.
+            // Files without a modification time are rehashed in every scan, and stay published meanwhile.
             let is_new = self.update(&work.share, |scanned| scanned.items.is_empty()) == Some(true);
             if is_new || work.unhashed.is_empty() {
                 self.store(&work);
@@ -182,7 +182,7 @@ impl Scanner {
         }
     }
 
-    /// Hashes the new files of a share, and offers them. Returns false if a later request interrupts it.
+    /// Hashes and publishes the new files of a share. Returns false if a later request interrupts it.
     async fn hash(&mut self, work: &mut Work, round: u64) -> bool {
         let shared = self.shared.clone();
         let (mut checkpoint, mut offered) = (shared.host.now(), work.items.len());
@@ -246,7 +246,7 @@ impl Scanner {
         }
     }
 
-    /// Offers the files that are hashed so far, and saves their hashes. Returns the time and their number.
+    /// Publishes the files hashed so far and saves their hashes. Returns the current time and the file count.
     async fn offer(&mut self, work: &Work) -> (Moment, usize) {
         self.store(work);
         publish(&self.shared).await;
@@ -286,7 +286,7 @@ impl Scanner {
 
     fn forget_unused(&mut self) {
         let state = lock(&self.shared.shares.state);
-        // A share without files may be a disk that is not mounted yet. Its hashes stay.
+        // An empty share may be a disk that is not mounted yet, so keep its hashes.
         let absent = state.all.iter().filter_map(|(share, scanned)| match share {
             Share::Path(root) if scanned.items.is_empty() => Some(root.clone()),
             _ => None,

@@ -1,4 +1,4 @@
-//! Finds the files of a shared folder, in bounded slices.
+//! Finds the files of a shared directory, in bounded batches.
 
 use super::Origin;
 use crate::download::FINISHED;
@@ -10,16 +10,16 @@ use std::{
     sync::Arc,
 };
 
-/// The name of a file that marks the service's own folder, by whichever path a walk reaches it.
+/// The name of the file that marks the service's own directory, so that a walk recognizes it under any path.
 pub(crate) const MARK: &str = ".holdfast-gnutella";
-/// The paths that one blocking job looks at.
+/// The number of paths that one blocking job visits.
 const SLICE: usize = 512;
-/// The most paths that wait to be looked at.
+/// Maximum number of paths waiting to be visited.
 const MAX_PENDING: usize = 4 * MAX_FILES;
-/// The most reasons that are kept of skipped files.
+/// Maximum number of reasons kept for skipped files.
 const MAX_REASONS: usize = 10;
 
-/// The files that a scan left out.
+/// The files that a scan skipped.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Skipped {
     pub count: u64,
@@ -85,7 +85,7 @@ fn name_of(path: &Path) -> String {
         .into_owned()
 }
 
-/// A walk through a folder and those below it.
+/// A recursive directory walk.
 pub(super) struct Walk {
     pending: Vec<PathBuf>,
     signs: Arc<[String]>,

@@ -24,9 +24,9 @@ use std::{
     time::Duration,
 };
 
-/// How long a blob may take when nothing else is said.
+/// Default timeout for a blob transfer.
 const TIMEOUT: Duration = Duration::from_secs(600);
-/// How long `blob put` waits for the announcement, and its first and longest pause between two checks.
+/// Timeout for `blob put` to see the announcement, and its initial and maximum polling interval.
 const ANNOUNCED_WITHIN: Duration = Duration::from_secs(30);
 const LOOK: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
 
@@ -77,7 +77,7 @@ pub struct Which {
     id: BlobId,
 }
 
-/// What came of fetching a blob.
+/// The result of fetching a blob.
 #[derive(Serialize)]
 struct Got {
     id: String,
@@ -128,7 +128,7 @@ impl Put {
         let bytes = info.bytes;
         let id = info.id.to_string();
         let stored = match client.put_blob_file(FileContent { path, bytes }).await {
-            // A full store may have this one.
+            // A full store may already have this blob.
             Err(ClientError::Refused(problem))
                 if problem.kind == ProblemKind::QuotaReached && client.has_blob(info.id).await =>
             {
@@ -152,7 +152,7 @@ async fn announced(host: &Host, client: &Client, id: BlobId) -> Result<(), Failu
     while host.now() < until {
         let kept = match client.dht_kept().await {
             Ok(reply) => reply.kept,
-            // It is in no DHT, and gives its blobs to those who know it.
+            // The DHT is disabled on the node, so clients fetch its blobs by address.
             Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::NotFound => {
                 return Ok(());
             }
@@ -165,13 +165,13 @@ async fn announced(host: &Host, client: &Client, id: BlobId) -> Result<(), Failu
             None => {}
         }
         host.sleep(pause).await;
-        // A node may keep thousands of items, and lists them all.
+        // Back off: each poll lists all republished entries, possibly thousands.
         pause = (pause * 2).min(LOOK.1);
     }
     Err(not_announced())
 }
 
-/// Whether the file is `-`, standard input or output.
+/// Returns whether the path is `-`, meaning standard input or output.
 fn is_standard(file: &Path) -> bool {
     file == Path::new("-")
 }
@@ -241,14 +241,14 @@ impl Get {
     }
 }
 
-/// Bytes as they are: a coding would be undone before they are counted.
+/// Returns an HTTP configuration without content encoding, which would be decoded before the bytes are counted.
 fn http_config(timeout: Duration) -> ClientConfig {
     let mut config = ClientConfig {
         accept: "application/octet-stream".to_owned(),
         accept_encoding: String::new(),
         ..ClientConfig::default()
     };
-    // There may be another who has it: one that is gone is not waited for long.
+    // Use short timeouts, since another provider may have the blob.
     let silence = (timeout / 4).clamp(Duration::from_millis(500), Duration::from_secs(5));
     config.timeouts.connect = silence;
     config.timeouts.head = silence;

@@ -56,14 +56,14 @@ pub struct Publish {
     replace: bool,
 }
 
-/// What was made.
+/// The generated key and its file.
 #[derive(Serialize)]
 struct Made {
     key: String,
     file: PathBuf,
 }
 
-/// What was found by a key.
+/// The member list found for a key.
 #[derive(Serialize)]
 struct Found {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -147,7 +147,7 @@ fn print(reply: &DhtClusterReply, is_json: bool) -> io::Result<()> {
     out.flush()
 }
 
-/// Number, address for peers and address for clients, tabs between them.
+/// Writes each member's ID, peer address and client address, separated by tabs.
 fn write_members(out: &mut impl Write, members: &[DhtMember]) -> io::Result<()> {
     let address = |address: &Option<String>| address.clone().unwrap_or_else(|| "-".to_owned());
     for member in members {

@@ -25,7 +25,7 @@ pub struct Crawl {
     ipv6: bool,
 }
 
-/// Contacts of an answer (BEP 5).
+/// The number of contacts in a response (BEP 5).
 const K: usize = 8;
 
 impl Crawl {

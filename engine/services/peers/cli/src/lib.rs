@@ -145,7 +145,7 @@ pub enum Kind {
     Item,
 }
 
-/// Carries out one command.
+/// Runs one command.
 pub async fn run(host: Host, dht: Dht, connection: Connection) -> ExitCode {
     finish(carry_out(&host, dht, &connection).await)
 }
@@ -200,13 +200,13 @@ async fn carry_out(host: &Host, dht: Dht, connection: &Connection) -> Result<(),
     Ok(())
 }
 
-/// The link by which others find a mutable item (BEP 46).
+/// Returns the magnet link of a mutable item (BEP 46).
 fn link_to(signed: &DhtSigned) -> Option<Magnet> {
     let key = signed.key.0.as_ref().try_into().ok()?;
     Magnet::new(key, &signed.salt.0).ok()
 }
 
-/// Tells what came of storing something; that nobody took it is a failure.
+/// Prints the result of a store request. Fails if no node accepted it, or if more nodes reported a conflict.
 fn stored(reply: &DhtStoredReply, is_json: bool) -> Result<(), Failure> {
     if is_json {
         print_json(reply)?;
@@ -275,7 +275,7 @@ impl Put {
     }
 }
 
-/// The sequence number after that of the item that is there, and what to compare with.
+/// Returns the next sequence number for an item, and the current one for compare-and-swap.
 async fn next(client: &Client, target: Id, salt: &[u8]) -> Result<(i64, Option<i64>), Failure> {
     match client.dht_get(target, salt).await {
         Ok(found) => {

@@ -1,4 +1,4 @@
-//! Answers of the DHT, for people or as JSON.
+//! Prints DHT responses as text or JSON.
 
 use holdfast_cli::{print_json, readable};
 use holdfast_client::wire::dht::{
@@ -70,7 +70,7 @@ pub fn nodes(reply: &DhtNodesReply, is_json: bool) -> io::Result<()> {
     out.flush()
 }
 
-/// Each hop: who was asked, whom it was named by, and how long the answer took.
+/// Prints each hop: the queried node, the hop that returned it, and the response time.
 pub fn lookup(reply: &DhtLookupReply, is_json: bool) -> io::Result<()> {
     if is_json {
         return print_json(reply);
@@ -126,7 +126,7 @@ pub fn item(reply: &DhtItemReply, is_json: bool, is_raw: bool) -> io::Result<()>
     }
     let mut out = io::stdout().lock();
     if is_raw {
-        // A string is what it says; anything else is its bencode.
+        // Write a string as its bytes, and any other value as bencode.
         let bytes = match Decoder::new(&reply.value.0).value() {
             Ok(Bencode::Bytes(bytes)) => bytes,
             _ => &reply.value.0[..],

@@ -1,4 +1,4 @@
-//! Parses the names of torrents and items: ids and magnet links.
+//! Parses torrent and item identifiers: IDs and magnet links.
 
 use data_encoding::BASE32_NOPAD;
 use holdfast_kademlia::{Id, item::mutable_target, magnet::Magnet};
@@ -40,7 +40,7 @@ fn from_base32(text: &str) -> Option<Id> {
     Id::from_slice(&bytes.ok()?)
 }
 
-/// An item to look up, named by its id or by a magnet link of BEP 46.
+/// An item to look up, identified by its ID or by a BEP 46 magnet link.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Item {
     Id(Id),
@@ -48,7 +48,7 @@ pub enum Item {
 }
 
 impl Item {
-    /// Returns the item's id and salt. `salt` stands in place of the link's.
+    /// Returns the item's ID and salt. `salt` overrides the salt in the link.
     pub fn name(self, salt: Option<String>) -> (Id, Vec<u8>) {
         let salt = salt.map(String::into_bytes);
         match self {

@@ -1,4 +1,4 @@
-//! The operations for clients: look up, store and announce in the DHT.
+//! The client API: DHT lookups, stores and announcements.
 
 mod table;
 pub mod types;
@@ -23,12 +23,12 @@ use types::{
 /// The state behind the service's operations: the DHT node, if it is enabled.
 pub struct DhtApi(Option<DhtHandle>);
 
-/// The state behind the service's operations.
+/// Returns the state behind the service's operations.
 fn dht<'a>(call: &Call<'a>) -> &'a DhtApi {
     call.parts.get().expect("the node brings what it has")
 }
 
-/// What a failed call means: whether something may have been stored.
+/// The kind of request, which determines whether a failed call may have stored something.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Asked {
     ToFind,
@@ -36,7 +36,7 @@ enum Asked {
 }
 
 impl DhtApi {
-    /// Answers through this node of the DHT.
+    /// Creates an API served by this DHT node.
     pub fn new(dht: Option<DhtHandle>) -> DhtApi {
         DhtApi(dht)
     }
@@ -61,7 +61,7 @@ impl DhtApi {
     pub(super) async fn dht_nodes(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         Query::parse(call.head.uri.query())?.finish()?;
         let dht = self.dht()?;
-        // One that several nodes of this host know is told once.
+        // List a contact once, even if several local nodes know it.
         let mut nodes = BTreeSet::new();
         let mut contacts = Vec::new();
         for node in 0..dht.nodes() {
@@ -199,14 +199,14 @@ impl DhtApi {
         Ok(response)
     }
 
-    /// Looks for something, through whichever address others answer.
+    /// Runs a lookup through any local node that gets responses.
     async fn dht_find(&self, request: Request) -> Result<Outcome, Problem> {
         let found = self.dht()?.run_via(Via::Any, request).await;
         found.map_err(unfound)
     }
 
-    /// Stores something: who is a peer of a torrent is so at each address of this host, and an item is the same from
-    /// whichever (BEP 45).
+    /// Stores an announcement or item. An announcement is sent from every address of this host; an item is the same
+    /// from any address, so one is enough (BEP 45).
     async fn dht_store(
         &self,
         request: Request,
@@ -282,7 +282,7 @@ fn stored_reply(outcome: &Outcome) -> DhtStoredReply {
     }
 }
 
-/// A bencoded string that is text.
+/// Decodes a bencoded string, if it is valid UTF-8.
 fn text(value: &[u8]) -> Option<String> {
     match Decoder::new(value).value() {
         Ok(Bencode::Bytes(bytes)) => String::from_utf8(bytes.to_vec()).ok(),
@@ -294,7 +294,7 @@ fn unfound(error: DhtError) -> Problem {
     problem(error, Asked::ToFind)
 }
 
-/// Converts the error of a store into a problem.
+/// Converts the error of a store request into a problem.
 pub fn unstored(error: DhtError) -> Problem {
     problem(error, Asked::ToStore)
 }

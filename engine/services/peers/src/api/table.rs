@@ -1,4 +1,4 @@
-//! The DHT's part of the table.
+//! The route table for the DHT.
 
 use super::dht;
 use super::types::{
@@ -100,7 +100,7 @@ const SALT: Parameter = Parameter::query(
 pub const NONE: &[P] = &[P::NotFound, P::Overloaded, P::Unavailable];
 /// Problem kinds of a lookup.
 pub const SEARCHED: &[P] = &[P::ReadTimeout, P::Internal];
-/// Problem kinds of a store.
+/// Problem kinds of a store request.
 pub const STORED: &[P] = &[P::QuotaReached, P::OutcomeUnknown, P::Internal];
 
 const fn read(

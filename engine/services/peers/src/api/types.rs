@@ -1,5 +1,5 @@
-//! Requests and replies. Ids are 40 hexadecimal digits, times are numbers of microseconds or seconds, as their
-//! names say.
+//! Request and response types. IDs are 40 hexadecimal digits. Times are in microseconds or seconds, as the field names
+//! indicate.
 
 use crate::{
     Family, FamilyStatus, Hop, KeptKind, KeptStatus, NodeContact, Report, Traffic,
@@ -351,7 +351,7 @@ impl From<&Report> for DhtReport {
 }
 
 impl DhtFamily {
-    /// Of a node with this id.
+    /// Converts the status of the node with this ID.
     pub fn new(id: Id, status: &FamilyStatus) -> Self {
         let table = &status.table;
         DhtFamily {
@@ -397,7 +397,7 @@ impl From<&KeptStatus> for DhtKept {
     }
 }
 
-/// As it stands in paths and JSON.
+/// Returns the name of a kind as used in paths and JSON.
 pub fn kind(kind: KeptKind) -> &'static str {
     match kind {
         KeptKind::Peer => "peer",

@@ -1,4 +1,4 @@
-//! The key of a cluster, and the name that its item has in the DHT.
+//! A cluster's key, and the name of its item in the DHT.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use holdfast_kademlia::{
@@ -8,12 +8,11 @@ use holdfast_kademlia::{
 use serde::{Deserialize, Deserializer, de};
 use std::{fmt, str::FromStr};
 
-/// Whom to believe about where a cluster's members are: an ed25519 public key (BEP 44). Written as 64 hexadecimal
-/// digits.
+/// The ed25519 public key trusted to sign a cluster's member addresses (BEP 44). Formatted as 64 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct ClusterKey(pub [u8; 32]);
 
-/// What is no key, or no seed of one.
+/// The error for an invalid key or seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid cluster key: expected 64 hexadecimal digits")]
 pub struct MalformedClusterKey;
@@ -44,31 +43,31 @@ impl<'de> Deserialize<'de> for ClusterKey {
     }
 }
 
-/// The secret of a cluster's key, of which its file keeps the seed (RFC 8032, section 5.1.5). Never shown.
+/// A cluster's secret key, stored in its file as a seed (RFC 8032, section 5.1.5). Never printed.
 pub struct ClusterSecret {
     key: SecretKey,
 }
 
 impl ClusterSecret {
-    /// The one of a file with 64 hexadecimal digits, white space around them aside.
+    /// Parses a key file: 64 hexadecimal digits, ignoring surrounding whitespace.
     pub fn parse(text: &[u8]) -> Result<ClusterSecret, MalformedClusterKey> {
         let seed = digits(text.trim_ascii())?;
         Ok(ClusterSecret::from_seed(&seed))
     }
 
-    /// The one of 32 random bytes.
+    /// Derives the secret key from 32 random bytes.
     pub fn from_seed(seed: &[u8; 32]) -> ClusterSecret {
         ClusterSecret {
             key: SecretKey::from_seed(seed),
         }
     }
 
-    /// What others know it by.
+    /// Returns the public key.
     pub fn public(&self) -> ClusterKey {
         ClusterKey(*self.key.public())
     }
 
-    /// The key that signs.
+    /// Returns the signing key.
     pub fn secret(&self) -> &SecretKey {
         &self.key
     }
@@ -80,7 +79,7 @@ impl fmt::Debug for ClusterSecret {
     }
 }
 
-/// Digits of a seed, as its file has them.
+/// Formats a seed as hexadecimal digits for its key file.
 pub fn seed_digits(seed: &[u8; 32]) -> String {
     HEXLOWER_PERMISSIVE.encode(seed)
 }
@@ -92,18 +91,18 @@ fn digits(text: &[u8]) -> Result<[u8; 32], MalformedClusterKey> {
         .ok_or(MalformedClusterKey)
 }
 
-/// The name of a cluster's item: its key, and a salt made of the cluster's identity. One key may serve many clusters,
-/// and none takes the item of another for its own.
+/// The name of a cluster's item: its key, and a salt derived from the cluster's identity. Many clusters can share one
+/// key without mistaking each other's items.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ItemName {
-    /// Whose signature it has.
+    /// The public key that verifies the item.
     pub key: ClusterKey,
-    /// Its salt, which is text.
+    /// The salt, as text.
     pub salt: String,
 }
 
 impl ItemName {
-    /// The name of the item of the cluster with this identity.
+    /// Returns the item name for the cluster with this identity.
     pub fn new(key: ClusterKey, cluster: u64) -> ItemName {
         ItemName {
             key,
@@ -111,7 +110,7 @@ impl ItemName {
         }
     }
 
-    /// What it is stored under.
+    /// Returns the DHT target under which the item is stored.
     pub fn target(&self) -> Id {
         mutable_target(&self.key.0, self.salt.as_bytes())
     }

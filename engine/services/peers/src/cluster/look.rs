@@ -1,4 +1,4 @@
-//! Looking the item up.
+//! Lookup of the cluster's item.
 
 use super::{ItemName, RosterError, SignedRoster};
 use crate::{DhtError, DhtHandle, Via};
@@ -6,38 +6,37 @@ use holdfast_host::{Disk, read_file};
 use holdfast_kademlia::Request;
 use std::{io, path::Path};
 
-/// Longest file with a signed list: an item, and what bencode puts around it.
+/// Maximum size of a file with a signed list: an item plus its bencode framing.
 const MAX_FILE_BYTES: u64 = 2 << 10;
 
-/// Why nothing was found.
+/// An error from looking up the item.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LookError {
-    /// The DHT did not answer.
+    /// The DHT request failed.
     #[error(transparent)]
     Dht(#[from] DhtError),
-    /// None of the nodes that answered has the item.
+    /// None of the responding nodes has the item.
     #[error("the cluster's item was not found on any of the {replies} nodes that responded")]
     Missing {
-        /// How many did.
+        /// The number of nodes that responded.
         replies: u32,
     },
-    /// Whoever has the key signed something that is no list of members.
+    /// The item is validly signed, but is not a valid member list.
     #[error(transparent)]
     Unusable(#[from] Unusable),
 }
 
-/// An item with a right signature that cannot be used.
+/// An item that has a valid signature but cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the cluster's item (sequence {sequence}) is unusable: {error}")]
 pub struct Unusable {
     /// Its sequence number.
     pub sequence: i64,
-    /// What is wrong.
+    /// The reason why it cannot be used.
     pub error: RosterError,
 }
 
-/// The newest item that the DHT has. What is signed by another key is nobody's item, and is passed over where it comes
-/// in.
+/// Returns the newest item in the DHT. Items signed with another key are discarded on receipt.
 pub async fn look(dht: &DhtHandle, name: &ItemName) -> Result<SignedRoster, LookError> {
     let request = Request::Get {
         target: name.target(),
@@ -56,8 +55,8 @@ pub async fn look(dht: &DhtHandle, name: &ItemName) -> Result<SignedRoster, Look
     signed.map_err(|error| Unusable { sequence, error }.into())
 }
 
-/// The last one that was found, as the data folder has it. One that is damaged, or of another key, is told in the log,
-/// and is none.
+/// Loads the list cached in the data directory. If it is corrupt or signed with another key, logs a warning and returns
+/// `None`.
 pub fn load(disk: &mut dyn Disk, file: &Path, name: &ItemName) -> Option<SignedRoster> {
     let fault = match read_file(disk, file, MAX_FILE_BYTES) {
         Ok(bytes) => match SignedRoster::from_file(&bytes, name) {

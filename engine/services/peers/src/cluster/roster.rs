@@ -1,11 +1,11 @@
-//! What a cluster's item says: who its members are, and where each may be found.
+//! The contents of a cluster's item: its members and their addresses.
 //!
 //! ```text
 //! value  = d 1:m list-of-members 1:v i1e e        bencode, canonical, at most 1,000 bytes (BEP 44)
 //! member = l number peer-address client-address e  addresses `host:port`; an empty one is not known
 //! ```
-//! All of it is in one item. A second page under another salt would change at another time than the first, and a reader
-//! could not tell a list that is in pieces from one that is short; and a group that replicates a log has few members.
+//! The whole list is one item. A second page under another salt could not be updated atomically with the first, and a
+//! reader could not distinguish a partial list from a short one. A group that replicates a log has few members anyway.
 
 use super::key::{ClusterSecret, ItemName};
 use holdfast_kademlia::{
@@ -14,71 +14,71 @@ use holdfast_kademlia::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The form of the value.
+/// The version of the value's format.
 const VERSION: i64 = 1;
-/// Most members of a list. What 1,000 bytes hold is 17 with addresses of IPv4 as long as can be.
+/// Maximum number of members in a list. With IPv4 addresses of maximum length, 17 fit in 1,000 bytes.
 pub const MAX_MEMBERS: usize = 32;
-/// Longest address, `host:port`: that of the longest name (RFC 1035, section 2.3.4) and a port.
+/// Maximum length of `host:port`: the longest domain name (RFC 1035, section 2.3.4) plus a port.
 const MAX_ADDRESS_BYTES: usize = 259;
 
-/// Where a member may be found.
+/// A member's addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Addresses {
-    /// Where it listens for its peers, `host:port`, when that is known.
+    /// The peer address as `host:port`, if known.
     pub peer: Option<String>,
-    /// Where it listens for clients, `host:port`, when that is known.
+    /// The client address as `host:port`, if known.
     pub client: Option<String>,
 }
 
-/// The members of a cluster, all of them, and where they may be found.
+/// The complete list of a cluster's members and their addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Roster {
     members: BTreeMap<u64, Addresses>,
 }
 
-/// Why a value is no list of members, or a list no value.
+/// An error from decoding or encoding a member list.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RosterError {
-    /// It is not of the form above.
+    /// The value does not have the expected format.
     #[error("the value is not a valid member list")]
     Malformed,
-    /// It is of another version of this program.
+    /// The value has an unsupported format version.
     #[error("unsupported member list version {0}; this program supports version {VERSION}")]
     OtherVersion(i64),
-    /// There are none, or more than [`MAX_MEMBERS`].
+    /// The list is empty, or has more than [`MAX_MEMBERS`] members.
     #[error("the list has {0} members; expected between 1 and {MAX_MEMBERS}")]
     Count(usize),
-    /// A number that names nobody, or names two.
+    /// A node ID is invalid, duplicated or out of order.
     #[error(
         "invalid node ID {0} in the member list: IDs must be at least 1 and in ascending order"
     )]
     Number(i64),
-    /// An address that is none.
+    /// An address is invalid.
     #[error("member {member} has an invalid address: expected `host:port`")]
     Address {
-        /// Whose.
+        /// The member with the invalid address.
         member: u64,
     },
-    /// Two members have the same address for their peers.
+    /// Two members have the same peer address.
     #[error("member {member} has the same peer address as another member")]
     SharedAddress {
-        /// The second of them.
+        /// The second of the two members.
         member: u64,
     },
-    /// It does not fit into an item.
+    /// The list does not fit in an item.
     #[error(
         "the list of {members} members is {bytes} bytes, but the limit is {VALUE_LIMIT_BYTES}: use shorter addresses"
     )]
     TooLong {
-        /// How many there are.
+        /// The number of members.
         members: usize,
-        /// What it takes.
+        /// The encoded size in bytes.
         bytes: usize,
     },
 }
 
 impl Roster {
-    /// Of these members.
+    /// Validates the members and creates a list of them.
     pub fn new(members: BTreeMap<u64, Addresses>) -> Result<Roster, RosterError> {
         if !(1..=MAX_MEMBERS).contains(&members.len()) {
             return Err(RosterError::Count(members.len()));
@@ -99,20 +99,20 @@ impl Roster {
         Ok(Roster { members })
     }
 
-    /// The members by their numbers.
+    /// Returns the members by node ID.
     pub fn members(&self) -> &BTreeMap<u64, Addresses> {
         &self.members
     }
 
-    /// Whether it lists exactly these.
+    /// Returns whether the list has exactly these members.
     pub fn lists<'a>(&self, members: impl IntoIterator<Item = &'a u64>) -> bool {
         self.members.keys().eq(members)
     }
 
-    /// The same with other addresses of one member, who is listed.
+    /// Returns a copy with new addresses for one listed member.
     pub fn with(&self, member: u64, addresses: Addresses) -> Result<Roster, RosterError> {
         let mut members = self.members.clone();
-        // Who was at that address before is not there any more; where he is now he says himself.
+        // A member that had this address has moved, and will publish its new address itself.
         for known in members.values_mut() {
             known
                 .peer
@@ -122,7 +122,7 @@ impl Roster {
         Roster::new(members)
     }
 
-    /// As a value.
+    /// Encodes the list as an item value.
     pub fn encode(&self) -> Result<Vec<u8>, RosterError> {
         let mut value = Vec::new();
         write_dictionary(&mut value, |value| {
@@ -148,7 +148,7 @@ impl Roster {
         }
     }
 
-    /// Reads a value; keys that are not known are passed over, so that a later program may say more.
+    /// Decodes an item value. Unknown keys are ignored for forward compatibility.
     pub fn decode(value: &[u8]) -> Result<Roster, RosterError> {
         let (mut members, mut version) = (None, None);
         read_dictionary(value, |key, found| {
@@ -223,7 +223,7 @@ fn read_member(entry: Value<'_>) -> Option<(i64, Addresses)> {
     Some((number.to_i64()?, Addresses { peer, client }))
 }
 
-/// Whether a text is `host:port`, an IPv6 address in brackets.
+/// Returns whether the text is a valid `host:port`, with an IPv6 address in brackets.
 pub fn is_address(text: &str) -> bool {
     let Some((name, port)) = text.rsplit_once(':') else {
         return false;
@@ -241,7 +241,7 @@ pub fn is_address(text: &str) -> bool {
     is_name && !name.is_empty() && is_port && text.len() <= MAX_ADDRESS_BYTES
 }
 
-/// A list of members with the signature that makes it a cluster's item; the signature was checked.
+/// A member list with the verified signature that makes it a cluster's item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SignedRoster {
     roster: Roster,
@@ -251,7 +251,7 @@ pub struct SignedRoster {
 }
 
 impl SignedRoster {
-    /// Signs one.
+    /// Signs a list.
     pub fn sign(
         secret: &ClusterSecret,
         name: &ItemName,
@@ -270,7 +270,7 @@ impl SignedRoster {
         })
     }
 
-    /// Reads one whose signature was checked by whoever found it.
+    /// Decodes an item whose signature the caller has verified.
     pub fn of_checked(
         value: Vec<u8>,
         sequence: i64,
@@ -285,17 +285,17 @@ impl SignedRoster {
         })
     }
 
-    /// What it says.
+    /// Returns the member list.
     pub fn roster(&self) -> &Roster {
         &self.roster
     }
 
-    /// Which one of the cluster's it is; the highest counts.
+    /// Returns the sequence number. The item with the highest one is current.
     pub fn sequence(&self) -> i64 {
         self.sequence
     }
 
-    /// Whether this key's holder has signed it, as an item of this name.
+    /// Returns whether the signature is valid for this key and salt.
     pub fn is_signed_for(&self, name: &ItemName) -> bool {
         let Ok(value) = Raw::parse(&self.value) else {
             return false;
@@ -310,17 +310,17 @@ impl SignedRoster {
         item.verify().is_ok()
     }
 
-    /// The item's value.
+    /// Returns the item's value.
     pub fn value(&self) -> &[u8] {
         &self.value
     }
 
-    /// Its signature.
+    /// Returns the item's signature.
     pub fn signature(&self) -> &[u8; 64] {
         &self.signature
     }
 
-    /// As a file keeps it: what the DHT says of an item, in bencode.
+    /// Encodes the item's DHT fields as bencode, for storage in a file.
     pub fn to_file(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         write_dictionary(&mut bytes, |file| {
@@ -331,7 +331,7 @@ impl SignedRoster {
         bytes
     }
 
-    /// Reads such a file. The signature stands for a checksum, too.
+    /// Decodes a file written by `to_file`. The signature also serves as a checksum.
     pub fn from_file(bytes: &[u8], name: &ItemName) -> Option<SignedRoster> {
         let (mut sequence, mut signature, mut value) = (None, None, None);
         read_dictionary(bytes, |key, found| {
@@ -348,13 +348,13 @@ impl SignedRoster {
     }
 }
 
-/// Why a list is not signed.
+/// An error from signing a list.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SignError {
-    /// It is no value of an item.
+    /// The list cannot be encoded as an item value.
     #[error(transparent)]
     Roster(#[from] RosterError),
-    /// It would be refused everywhere.
+    /// The item is invalid, so every node would reject it.
     #[error(transparent)]
     Item(#[from] ItemError),
 }

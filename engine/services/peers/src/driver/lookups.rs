@@ -1,4 +1,4 @@
-//! What callers ask of nodes, from its begin to its end.
+//! The lifecycle of callers' requests, from start to completion.
 
 use super::{Driver, SWEEP_INTERVAL, turns::MOST_TURNS};
 use crate::{
@@ -15,11 +15,11 @@ use holdfast_planted::planted;
 use rand_chacha::ChaCha8Rng;
 use std::net::{IpAddr, SocketAddr, SocketAddrV4, SocketAddrV6};
 
-/// Most lookups that callers wait for.
+/// Maximum number of pending lookups.
 const MAX_PENDING: usize = 65_536;
 
 impl Driver {
-    /// Begins what a caller asks for.
+    /// Starts a caller's request.
     pub(super) fn start(&mut self, now: Nanos, start: Start) {
         let Start {
             via,
@@ -39,7 +39,7 @@ impl Driver {
         };
         let keeper = match via {
             Via::Any => ANY,
-            // What is no node's is refused.
+            // An out-of-range node index is rejected below.
             _ => node as u32,
         };
         let key = match self.admit(now, (node, keeper), &request, keep) {
@@ -63,7 +63,7 @@ impl Driver {
             },
         };
         if let Err((pending, error)) = self.begin(now, pending, &request) {
-            // What was refused is not kept.
+            // A rejected request is not republished.
             if let Some(key) = key {
                 self.kept.drop_one(key);
             }
@@ -71,7 +71,7 @@ impl Driver {
         }
     }
 
-    /// Refuses what cannot be begun, and keeps what is to be kept.
+    /// Validates a request and, if `keep` is set, registers it for republishing.
     fn admit(
         &mut self,
         now: Nanos,
@@ -93,13 +93,13 @@ impl Driver {
         }
     }
 
-    /// From now on `keeper` keeps something, if there is room.
+    /// Registers a request for republishing by `keeper`, unless the limit is reached.
     pub(super) fn keep_by(&mut self, now: Nanos, keeper: u32, request: &Request) -> Option<Keep> {
         let key = Kept::key(keeper, request)?;
         self.kept.insert(now, key, request, &mut self.rng)
     }
 
-    /// Stores again what is kept.
+    /// Republishes an entry.
     pub(super) fn renew(&mut self, now: Nanos, key: Keep, request: Request) {
         if planted!(self.mutant, NeverRenewed) {
             return;
@@ -122,7 +122,8 @@ impl Driver {
         }
     }
 
-    /// Begins a lookup in each family that the node is in. One that can be begun in neither is given back.
+    /// Starts a lookup in each of the node's address families. Returns the request with the error if it starts in
+    /// neither.
     pub(super) fn begin(
         &mut self,
         now: Nanos,
@@ -147,7 +148,7 @@ impl Driver {
         self.traffic.lookups += 1;
         self.pending.insert(number, pending);
         self.sweep_at = self.sweep_at.min(now + SWEEP_INTERVAL);
-        // Only now: it may have ended already.
+        // Flush only after registering the lookup, since it may have finished already.
         self.flush::<SocketAddrV4>(now, node);
         self.flush::<SocketAddrV6>(now, node);
         Ok(())
@@ -174,7 +175,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Ends the lookups for which nobody waits any more.
+    /// Cancels the lookups whose callers have stopped waiting.
     pub(super) fn sweep(&mut self, now: Nanos) {
         let all = self.pending.iter();
         let left: Vec<u64> = all
@@ -218,7 +219,7 @@ impl Driver {
         }
     }
 
-    /// Tells who waits for it what a lookup says.
+    /// Delivers a lookup's event to the waiting request.
     pub(super) fn event<A: Side>(&mut self, now: Nanos, number: u32, event: Event<A>) {
         let lookup = match &event {
             Event::Peers { lookup, .. }
@@ -247,7 +248,7 @@ impl Driver {
         }
     }
 
-    /// Takes a new id that matches the learned external address (BEP 42), unless the id or address was configured. A
+    /// Switches to an ID that matches the learned external address (BEP 42), unless the ID or address was configured. A
     /// node in both families uses its IPv4 address.
     fn seen_at<A: Side>(&mut self, now: Nanos, number: u32, ip: IpAddr) {
         let local = &self.locals[number as usize];
@@ -285,7 +286,7 @@ impl Driver {
     }
 }
 
-/// What the node itself stores of what is looked for: nobody else may be as close to it.
+/// Adds results from the node's own store, since it may be the closest node to the target.
 fn own<A: Side>(
     half: &Half<A>,
     now: Nanos,
@@ -304,7 +305,7 @@ fn own<A: Side>(
             pending.peers(peers.into_iter().map(Into::<SocketAddr>::into));
         }
         Request::Get { target, salt, .. } => {
-            // Checked as if another had told it: whoever does not know the salt finds it nowhere.
+            // Verify it like a remote response, so that a caller without the salt cannot find it here either.
             let item = half.node.items().get(now, *target, None);
             let found = item.map(|item| Found::verify(&item, *target, salt));
             if let Some(Ok(found)) = found {

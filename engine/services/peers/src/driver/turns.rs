@@ -1,4 +1,4 @@
-//! A host with several addresses (BEP 45): through which of its nodes something is done, and the turns that they take.
+//! Hosts with several addresses (BEP 45): choosing a local node for a request, and running a request on each in turn.
 
 use super::Driver;
 use crate::{
@@ -9,13 +9,13 @@ use crate::{
 use holdfast_kademlia::{Nanos, Request};
 use rand::Rng;
 
-/// Most nodes that do the same one after another: as many as the authors of BEP 45 have run.
+/// Maximum number of nodes that run a request in turn: as many as the authors of BEP 45 have run.
 pub(super) const MOST_TURNS: usize = 256;
-/// How many nodes are looked at for one that others answer.
+/// Maximum number of nodes checked to find one that gets responses.
 const LOOKED_AT: u32 = 256;
 
 impl Driver {
-    /// A node by lot, and if others have not answered it lately, the next one that they have (BEP 45, "Determining
+    /// Picks a random node or, if it has had no recent responses, the next one that has (BEP 45, "Determining
     /// Connectivity").
     pub(super) fn any_node(&mut self, now: Nanos) -> u32 {
         let count = self.locals.len() as u32;
@@ -28,7 +28,7 @@ impl Driver {
         answered.unwrap_or(lot)
     }
 
-    /// The turns of all nodes but the first, if there are others.
+    /// Returns the turns of all nodes after the first, if there are any.
     pub(super) fn rounds(&self, request: &Request, is_kept: bool) -> Option<Box<Rounds>> {
         let left = 1..self.locals.len() as u32;
         (!left.is_empty()).then(|| {
@@ -42,8 +42,8 @@ impl Driver {
         })
     }
 
-    /// A node has done what there was to do, or has failed to. It is the next one's turn, some time later; after the
-    /// last one's the outcome is told, or the error where all have failed.
+    /// Ends a node's turn, successful or not, and schedules the next after a delay. After the last turn, reports the
+    /// outcome, or the error if all nodes failed.
     pub(super) fn next_turn(&mut self, now: Nanos, mut pending: Pending, error: Option<DhtError>) {
         if !pending.has_more() {
             let outcome = match error {
@@ -62,7 +62,7 @@ impl Driver {
         self.spaced.insert((at, number), pending);
     }
 
-    /// Gives those their turn that have waited for it.
+    /// Starts the turns that are due.
     pub(super) fn take_turns(&mut self, now: Nanos) {
         while let Some(entry) = self.spaced.first_entry()
             && entry.key().0 <= now
@@ -79,12 +79,12 @@ impl Driver {
             let node = rounds.left.next()?;
             Some((rounds, node))
         }) else {
-            // It is to be kept no longer.
+            // Republishing was cancelled in the meantime.
             return self.next_turn(now, pending, None);
         };
         let request = rounds.request.clone();
         pending.node = node;
-        // Where there is no room to keep it, it is stored this once.
+        // If the republish limit is reached, the entry is stored only this once.
         pending.keep = match rounds.is_kept {
             true => self.keep_by(now, node, &request),
             false => None,
