@@ -21,18 +21,18 @@ pub(crate) const CLIENT_PORT: u16 = 7480;
 /// The port for peers.
 pub(crate) const PEER_PORT: u16 = 7481;
 
-/// The host name of a node.
+/// Returns the host name of a node.
 pub(crate) fn name(node: u32) -> String {
     format!("node-{}", node + 1)
 }
 
-/// The client addresses of all nodes.
+/// Returns the client addresses of all nodes.
 pub(crate) fn endpoints(nodes: u32) -> Vec<String> {
     let endpoint = |node| format!("{}:{CLIENT_PORT}", name(node));
     (0..nodes).map(endpoint).collect()
 }
 
-/// Makes a seed the same run in builds with and without search and the column store.
+/// Disables search and the column store, so that a seed gives the same run in builds with and without them.
 pub(crate) fn disable_heavy_services(_config: &mut NodeConfig) {
     #[cfg(feature = "search")]
     {
@@ -44,7 +44,7 @@ pub(crate) fn disable_heavy_services(_config: &mut NodeConfig) {
     }
 }
 
-/// The configuration of one of `nodes` nodes, with the replica's settings from `chosen`.
+/// Returns the configuration for one of `nodes` nodes, with the replica settings from `chosen`.
 pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     let mut config = NodeConfig::default();
     config.node.id = u64::from(node) + 1;
@@ -53,7 +53,7 @@ pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     config.node.peer_listen = SocketAddr::new(World::ip(node), PEER_PORT);
     config.node.insecure = true;
     disable_heavy_services(&mut config);
-    // Only their own scenarios need them.
+    // These services are enabled only by their own scenarios.
     (config.crawl.enabled, config.invoices.enabled) = (false, false);
     config.payouts.enabled = false;
     config.experiments.enabled = false;
@@ -74,7 +74,7 @@ pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     config
 }
 
-/// The faults that may befall whole nodes: one to five of them, for so long.
+/// Returns the fault menu for a cluster of one to five full nodes, with the given durations.
 pub(crate) fn menu(scenario: &str, horizon_ns: u64, liveness_ns: u64) -> Menu {
     let mut menu = Menu::new(scenario);
     menu.node_counts = vec![1, 3, 3, 5];
@@ -83,7 +83,7 @@ pub(crate) fn menu(scenario: &str, horizon_ns: u64, liveness_ns: u64) -> Menu {
     menu
 }
 
-/// Cuts nodes off only from each other, so that clients, and with them a simulated web, stay in reach.
+/// Isolates nodes only from each other, so that clients, including a simulated web, remain reachable.
 pub(crate) fn spare_clients(plan: &mut FaultPlan) {
     for fault in &mut plan.faults {
         if let FaultKind::Isolate { targets } = &fault.kind {
@@ -93,12 +93,12 @@ pub(crate) fn spare_clients(plan: &mut FaultPlan) {
     }
 }
 
-/// An onlooker that does nothing. With it the world knows who leads, so that faults can strike leaders.
+/// A no-op observer. Installing it lets the simulator track the leader, so that faults can target it.
 pub(crate) struct Nobody;
 
 impl Onlooker for Nobody {}
 
-/// Starts a node on each machine of the plan. `adapt` changes the configuration of the node with this number.
+/// Starts a node on each machine of the plan. `adapt` adjusts each node's configuration, given its number.
 pub(crate) fn start(
     world: &World,
     hooks: &TestHooks,
@@ -124,7 +124,7 @@ pub(crate) fn start(
     }
 }
 
-/// Starts such nodes with a bug in a service, if there is one to plant.
+/// Starts the nodes with an optional planted bug in a service.
 pub(crate) fn start_with<M: Any + Send + Sync>(world: &World, mutant: Option<M>, drain: Duration) {
     let hooks = TestHooks {
         planted: Planted::default().with(mutant),
@@ -133,7 +133,7 @@ pub(crate) fn start_with<M: Any + Send + Sync>(world: &World, mutant: Option<M>,
     start(world, &hooks, drain, |_, _| {});
 }
 
-/// The process of a node, from its start until the node fails. The world knows when it leads.
+/// Runs a node's process until the node fails, reporting its leadership to the simulator.
 pub(crate) async fn live(
     world: World,
     host: Host,
@@ -156,7 +156,7 @@ pub(crate) async fn live(
     }
 }
 
-/// The process of a node that is [tended](Node::tend), as in production, until it fails.
+/// Runs a node's process with [background maintenance](Node::tend), as in production, until it fails.
 pub(crate) async fn live_tended(
     world: World,
     host: Host,
@@ -175,16 +175,16 @@ pub(crate) async fn live_tended(
     }
 }
 
-/// Judges the start and end of a node's process: a failure is a fault unless its disk has failed.
+/// Checks the start and exit of a node's process: a failure is a violation unless its disk has failed.
 pub(crate) struct Life<'a> {
     world: &'a World,
     node: u32,
-    /// The disk's error count when the process began.
+    /// The disk's error count when the process started.
     errors: u64,
 }
 
 impl<'a> Life<'a> {
-    /// The process begins now.
+    /// Records the start of the process.
     pub(crate) fn begin(world: &'a World, node: u32) -> Life<'a> {
         let errors = world.disk(node, |disk| disk.counts().errors);
         Life {
@@ -194,7 +194,7 @@ impl<'a> Life<'a> {
         }
     }
 
-    /// Whether the disk has failed since the process began.
+    /// Whether the disk has failed since the process started.
     fn is_faulty(&self) -> bool {
         let errors = self.world.disk(self.node, |disk| disk.counts().errors);
         errors > self.errors
@@ -209,7 +209,7 @@ impl<'a> Life<'a> {
         self.world.fail("recovery", message, Some(self.node));
     }
 
-    /// Waits until the node fails, and returns why, or until it is told to stop.
+    /// Waits until the node fails or `stop` is notified. Returns the reason for a failure.
     pub(crate) async fn last(&self, running: &Node, stop: &Notify) -> First<String, ()> {
         first(running.failed(), stop.notified()).await
     }

@@ -1,7 +1,7 @@
-//! What is simulated: one module a scenario, each with its topology, its workload, what may befall it, and the
-//! properties that must hold all the same; and the zoo of planted bugs by which the simulator is measured.
+//! The simulated scenarios, one per module, each with its topology, workload, faults and properties, and the catalog of
+//! planted bugs used to evaluate the simulator.
 //!
-//! The binary `seeds` runs scenarios seed by seed. It is not meant to be called by hand: `cargo xtask simulate` is.
+//! The `seeds` binary runs scenarios seed by seed. Use `cargo xtask simulate` instead of calling it directly.
 
 pub mod clocks;
 mod cluster;
@@ -42,23 +42,23 @@ use holdfast_worker::{RunOptions, info, machine};
 pub use holdfast_worker::{BLACK_BOX, Outcome, Source};
 pub use zoo::{MUTANTS, Planted, Switch, find as find_mutant, mutants};
 
-/// One run to make.
+/// The parameters of one run.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// Where.
+    /// The lane to run in.
     pub lane: Lane,
-    /// What.
+    /// The seed or plan to run.
     pub source: Source,
     /// A bug to plant.
     pub mutant: Option<&'static Planted>,
-    /// Whether only the properties of [`BLACK_BOX`] count.
+    /// Whether only the properties in [`BLACK_BOX`] are checked.
     pub black_box: bool,
-    /// Whether to record what the report's page shows.
+    /// Whether to record the timeline for the report page.
     pub timeline: bool,
 }
 
 impl Run {
-    /// The run without its planted bug.
+    /// Returns the run's options, excluding the planted bug.
     fn options(&self) -> RunOptions {
         let mut options = RunOptions::new(self.lane, self.source.clone());
         options.black_box = self.black_box;
@@ -67,27 +67,27 @@ impl Run {
     }
 }
 
-/// A scenario: something to simulate in one lane or in both.
+/// A scenario to simulate in one or both lanes.
 pub trait Scenario: Sync {
-    /// Its name, its lanes, its marks.
+    /// Returns the scenario's name, lanes and marks.
     fn info(&self) -> ScenarioInfo;
 
-    /// The planted bugs that it declares itself. Others are in [`MUTANTS`].
+    /// Returns the planted bugs that the scenario declares itself. The others are in [`MUTANTS`].
     fn planted(&self) -> &'static [Planted] {
         &[]
     }
 
-    /// The menu that its plans are drawn from, if the search may vary them.
+    /// Returns the menu from which its plans are generated, if the search may vary them.
     fn menu(&self, _lane: Lane) -> Option<Menu> {
         None
     }
 
-    /// How many clients there are for a plan's calls to name.
+    /// Returns the number of clients that a plan's calls can refer to.
     fn planned_clients(&self, _lane: Lane, _plan: &FaultPlan) -> u32 {
         0
     }
 
-    /// Makes a run. In the full lane a process makes one run only.
+    /// Executes a run. In the full lane, a process executes only one run.
     fn run(&self, run: &Run) -> Outcome;
 }
 
@@ -127,7 +127,7 @@ const ALL: &[&dyn Scenario] = &[
     &together::Together,
 ];
 
-/// The scenario of that name.
+/// Returns the scenario with this name.
 pub fn find(name: &str) -> Option<&'static dyn Scenario> {
     SCENARIOS.iter().copied().find(|s| s.info().name == name)
 }

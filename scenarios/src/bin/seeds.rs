@@ -35,7 +35,7 @@ impl Catalog for All {
     }
 
     fn run(&self, scenario: &str, options: RunOptions, mutant: Option<&str>) -> Outcome {
-        // A scenario's own numbers mean other bugs in another scenario.
+        // Scenario-specific bug numbers are not unique across scenarios.
         let mutant = mutant
             .and_then(find_mutant)
             .filter(|bug| bug.scenario == scenario || !matches!(bug.switch, Switch::OfScenario(_)));

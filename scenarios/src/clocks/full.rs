@@ -1,6 +1,6 @@
-//! Whole nodes, and people who write the same few keys at the same time, some with contexts of long ago.
+//! Full nodes, with clients that concurrently write the same few keys, some using stale contexts.
 //!
-//! A value may be gone only if somebody who had read it has written or deleted since, and must be gone then.
+//! A value must disappear if and only if a client that read it has since written or deleted the key.
 
 use super::{NAME, NUMBERS_BEGIN_ANEW};
 use crate::{
@@ -22,7 +22,7 @@ use holdfast_sim::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// The last three are the world's own.
+/// The last three marks are set by the simulator.
 pub(super) const MARKS: &[&str] = &[
     "old-context-used",
     "siblings-told",
@@ -36,15 +36,15 @@ pub(super) const MARKS: &[&str] = &[
 const SECOND: u64 = 1_000_000_000;
 const PEOPLE: u32 = 6;
 const KEYS: u64 = 4;
-/// Contexts of one key that a person remembers.
+/// The number of contexts a client keeps per key.
 const REMEMBERED: usize = 4;
-/// The longest time of one attempt.
+/// The timeout for one attempt.
 const ATTEMPT: Duration = Duration::from_secs(2);
 const DRAIN: Duration = Duration::from_millis(500);
-/// The entities of [`Domain::Workload`] that draw what people do.
+/// The first [`Domain::Workload`] entity of the clients' RNG streams.
 const PERSON: u64 = 1 << 36;
 
-/// Plays a seed or a plan.
+/// Runs a seed or a plan.
 pub(super) fn run(run: &Run) -> Outcome {
     let plan = full_plan(run, |seed| {
         FaultPlan::draw(seed, &menu(NAME, 30 * SECOND, 40 * SECOND))
@@ -52,7 +52,7 @@ pub(super) fn run(run: &Run) -> Outcome {
     let planted = run.mutant.map(|planted| planted.switch);
     let is_planted = planted == Some(Switch::OfScenario(NUMBERS_BEGIN_ANEW));
     let mutant = is_planted.then_some(Mutant::NumbersBeginAnew);
-    // Beside them, the judge.
+    // One extra client for the checker.
     let settings = Settings::new(plan, PEOPLE + 1);
     in_full_lane(NAME, run, settings, MARKS, move |world| {
         simulate(world, mutant)
@@ -90,15 +90,15 @@ pub(crate) async fn work(world: World) -> u64 {
     judge.await.unwrap_or(0)
 }
 
-/// A write, or a deletion.
+/// A write or a delete.
 struct Write {
     key: u64,
-    /// Every write has another value.
+    /// Unique for each write.
     value: Option<u64>,
-    /// The values that its author had read.
+    /// The values that the writer had read.
     seen: BTreeSet<u64>,
     called: Duration,
-    /// `None`: its author was never told whether it was carried out.
+    /// `None` if the outcome is unknown.
     returned: Option<Duration>,
 }
 
@@ -109,7 +109,7 @@ struct Read {
     returned: Duration,
 }
 
-/// The requests of all people, and the replies.
+/// The requests and responses of all clients.
 #[derive(Default)]
 struct History {
     writes: Vec<Write>,
@@ -117,7 +117,7 @@ struct History {
 }
 
 impl History {
-    /// Finds a read that nothing explains.
+    /// Checks that every read is consistent with the writes.
     fn check(&self) -> Result<(), Violation> {
         self.reads.iter().try_for_each(|read| self.explains(read))
     }
@@ -184,13 +184,13 @@ struct Person {
     client: Client,
     number: u64,
     written: u64,
-    /// By key, the newest last.
+    /// Indexed by key, newest last.
     contexts: Vec<Vec<Context>>,
     history: History,
 }
 
 impl Person {
-    /// Reads and writes until the last fault is over.
+    /// Reads and writes until the last fault has ended.
     async fn work(world: World, host: Host, number: u32) -> History {
         let mut config = ClientConfig::single_attempt(endpoints(world.plan().nodes));
         (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
@@ -245,7 +245,7 @@ impl Person {
         known.push(Context { token, seen });
     }
 
-    /// The newest context, an older one, or none.
+    /// Picks the newest context, an older one, or none.
     fn context(&mut self, key: u64) -> Option<Context> {
         let known = &self.contexts[key as usize];
         let last = known.len().checked_sub(1)?;
@@ -319,7 +319,7 @@ impl Person {
     }
 }
 
-/// The values of a key, and the context of the next write.
+/// Returns the values of a key and the context for the next write.
 async fn get(client: &Client, key: u64) -> Result<(Vec<u64>, String), ClientError> {
     let request = GetRequest {
         key: format!("key-{key}"),
@@ -331,7 +331,7 @@ async fn get(client: &Client, key: u64) -> Result<(Vec<u64>, String), ClientErro
     Ok((values.expect("people write numbers"), reply.context))
 }
 
-/// Reads all keys at all nodes when the last fault is over, and compares all reads with what was written.
+/// Reads all keys on all nodes after the last fault, and checks all reads against the writes.
 async fn judge(world: &World, host: &Host, mut history: History) {
     for node in 0..world.plan().nodes {
         let client = Client::new(

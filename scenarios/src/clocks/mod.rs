@@ -1,9 +1,10 @@
-//! `clocks`: servers that take writes alone, copy from each other, crash, lose their disks, leave and come.
+//! `clocks`: servers that accept writes independently, replicate from each other, crash, lose their disks, leave and
+//! join.
 //!
-//! Beside each copy stands a model: for each key, the writes that the copy knows, and those that were replaced. A read must
-//! give exactly the known writes that were not replaced.
+//! Each replica has a model that tracks, per key, the writes known to the replica and those that were replaced. A read
+//! must return exactly the known writes that were not replaced.
 //!
-//! [`full`] has whole nodes, and people who write the same keys.
+//! [`full`] runs full nodes with clients that write the same keys.
 
 pub(crate) mod full;
 
@@ -33,16 +34,16 @@ use std::collections::BTreeSet;
 pub struct Clocks;
 
 const NAME: &str = "clocks";
-/// The number of a planted bug of the service. Those of the copies are lower.
+/// The number of a planted bug in the service. Bugs in the replicas have lower numbers.
 const NUMBERS_BEGIN_ANEW: u8 = 100;
-/// Calls and faults of a run, one a simulated millisecond.
+/// The number of calls and faults in a run, one per simulated millisecond.
 const STEPS: u64 = 5_000;
 const STEP_NS: u64 = 1_000_000;
 const KEYS: usize = 12;
-/// Writes of one key: as many as a model has bits.
+/// The maximum number of writes per key: one for each bit of a model.
 const WRITES: u8 = 128;
 const MOST_SERVERS: usize = 6;
-/// Contexts of one key that clients remember.
+/// The number of contexts that clients keep per key.
 const REMEMBERED: usize = 4;
 
 const MARKS: &[&str] = &[
@@ -139,7 +140,7 @@ impl Scenario for Clocks {
     }
 }
 
-/// The expected state of one key in a copy, with a bit for each write.
+/// The expected state of one key in a replica, with one bit per write.
 #[derive(Clone, Copy, Default)]
 struct Model {
     known: u128,
@@ -152,7 +153,7 @@ impl Model {
         self.replaced |= other.replaced;
     }
 
-    /// Whoever has seen these writes replaces them.
+    /// Marks the writes in `seen` as known and replaced.
     fn replace(&mut self, seen: u128) {
         self.add(Model {
             known: seen,
@@ -169,7 +170,7 @@ struct Copy {
 
 struct Node {
     live: Copy,
-    /// The copy as it was synced last.
+    /// The state as of the last sync.
     disk: Copy,
 }
 
@@ -220,7 +221,7 @@ impl World {
         world
     }
 
-    /// A server without data.
+    /// Creates an empty server.
     fn new_node(&mut self) -> Node {
         let empty = Copy {
             server: Server::new(&mut self.names, self.mutant),
@@ -311,7 +312,7 @@ impl World {
         Ok(())
     }
 
-    /// Draws the context of a write: nothing, or one or two earlier reads.
+    /// Generates a write context from up to two earlier reads.
     fn context(&mut self, key: usize) -> Seen {
         let mut context = Seen::default();
         for _ in 0..self.draws.range(0, 3) {
@@ -366,7 +367,7 @@ impl World {
         self.draw(to, || format!("copies from server {}", from + 1));
     }
 
-    /// The process ends and starts again with what was synced.
+    /// Kills the process and restarts it from its synced state.
     fn kill(&mut self, at: usize) {
         self.nodes[at].live = self.nodes[at].disk.clone();
         self.nodes[at].live.server.rename(&mut self.names);
@@ -394,7 +395,7 @@ impl World {
         }
     }
 
-    /// When all have copied from all, they are the same, and the clocks of keys without values are gone.
+    /// Checks that after a full exchange all replicas converge and the clocks of keys without values are removed.
     fn end(&mut self) -> Result<(), Violation> {
         let mut all = self.new_node().live;
         for node in &self.nodes {
@@ -413,7 +414,7 @@ impl World {
             let server = &self.nodes[at].live.server;
             let is_kept = |key: &usize| {
                 let (values, clock) = server.get(key);
-                // Clients may have seen writes that no server has any more.
+                // Clients may have seen writes that all servers have since lost.
                 values.is_empty() && !clock.is_empty() && clock <= *server.reflects()
             };
             if let Some(key) = (0..KEYS).find(is_kept) {

@@ -1,4 +1,4 @@
-//! One replica of the tables, on a disk whose machine loses power at any operation.
+//! One replica of the tables, on a disk that can lose power during any operation.
 
 use super::{
     NAME,
@@ -44,9 +44,9 @@ pub(super) const MARKS: &[&str] = &[
 const STEP_NS: u64 = 100_000_000;
 const NOW: UnixTime = UnixTime::from_nanos(0);
 
-/// The reason why a step did not end.
+/// The reason a step did not complete.
 pub(super) enum Stop {
-    /// The storage has failed, which ends the process.
+    /// A storage failure, which terminates the process.
     Failed(String),
     Broken(&'static str, String),
 }
@@ -57,7 +57,7 @@ impl<E: std::error::Error> From<E> for Stop {
     }
 }
 
-/// Plays a seed.
+/// Runs a seed.
 pub(super) fn run(run: &Run) -> Outcome {
     let (began, seed) = (cpu_ns(), run.source.seed());
     let mut world = World::new(
@@ -84,11 +84,11 @@ pub(super) fn run(run: &Run) -> Outcome {
     )
 }
 
-/// The things that end with the process.
+/// The state that is lost when the process exits.
 pub(super) struct Process {
     pub tables: Tables,
     pub writers: Vec<Writer>,
-    /// Versions that queries have opened, and will read later.
+    /// Versions that queries have opened and will read later.
     readers: Vec<(Table, u64)>,
     planned: Option<Merge>,
     merged: Option<Merged>,
@@ -98,13 +98,13 @@ pub(super) struct World {
     pub machine: Machine,
     pub options: StoreOptions,
     pub log: Vec<DiskCommand>,
-    /// The last command that is on the disk for certain.
+    /// The last command known to be durable.
     persisted: u64,
-    /// Each version, and the time at which it was made.
+    /// Each version and its creation time.
     pub history: Vec<State>,
     pub times: Vec<u64>,
     history_ns: u64,
-    /// The transactions that were committed, with their versions.
+    /// The committed transactions, with their versions.
     pub committed: Vec<(Command, u64)>,
     pub next_id: i64,
 }
@@ -282,7 +282,7 @@ impl World {
         Ok(postcard::from_bytes(&outcomes[0]).expect("outcomes decode"))
     }
 
-    /// Takes a merge one step further.
+    /// Advances a merge by one step.
     fn merge(&mut self, process: &mut Process) -> Result<(), Stop> {
         if let Some(merged) = process.merged.take() {
             process
@@ -310,7 +310,7 @@ impl World {
         Ok(())
     }
 
-    /// Takes over the files of another replica, which has cut them otherwise.
+    /// Installs the files of another replica, which uses different file sizes.
     fn copy(&mut self, process: &mut Process) -> Result<(), Stop> {
         let mut disk = SimDisk::new(0, 1, &DiskProfile::default());
         let mut other = Tables::open(
@@ -342,7 +342,7 @@ impl World {
         Ok(())
     }
 
-    /// Opens a version, or asks one that was opened earlier.
+    /// Opens a version, or queries one that was opened earlier.
     fn read(&mut self, process: &mut Process) -> Result<(), Stop> {
         if process.readers.len() < 3 {
             let version = self

@@ -1,4 +1,4 @@
-//! People insert batches under idempotency keys, delete them, and count them at other nodes.
+//! Clients insert batches with idempotency keys, delete them, and count them on other nodes.
 
 use super::NAME;
 use crate::{
@@ -28,7 +28,7 @@ use http::{HeaderName, Method};
 use serde::Deserialize;
 use std::{collections::BTreeMap, time::Duration};
 
-/// The last four are the world's own.
+/// The last four marks are set by the simulator.
 pub(super) const MARKS: &[&str] = &[
     "earlier-version-read",
     "sent-again",
@@ -40,9 +40,9 @@ pub(super) const MARKS: &[&str] = &[
 
 const SECOND: u64 = 1_000_000_000;
 const PEOPLE: u32 = 3;
-/// The longest time that one request may take.
+/// The timeout for one request.
 const ATTEMPT: Duration = Duration::from_secs(4);
-/// The entities of [`Domain::Workload`] that draw what people do.
+/// The first [`Domain::Workload`] entity of the clients' RNG streams.
 const SOMEBODY: u64 = 1 << 36;
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS t (person int, batch int, n int) ORDER BY n WITH (history = '100000 days')";
 
@@ -69,9 +69,9 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     work(world).await
 }
 
-/// Changes the configuration of a node for these clients.
+/// Adjusts a node's configuration for this workload.
 pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
-    // Each node cuts other files.
+    // Each node splits its data into files of a different size.
     (config.columns.enabled, config.columns.part_bytes) = (true, 8192 << node);
 }
 
@@ -103,11 +103,11 @@ struct Person {
     host: Host,
     number: u32,
     draws: Draws,
-    /// One for each node.
+    /// One per node.
     clients: Vec<Client>,
-    /// Its own batches. Nobody else changes them, and each change is sent until it is answered.
+    /// This client's batches. No other client changes them, and each change is retried until it gets a response.
     batches: Batches,
-    /// Those that it had in earlier versions.
+    /// This client's batches at earlier versions.
     earlier: Vec<(u64, Batches)>,
     operations: u64,
 }
@@ -142,7 +142,7 @@ impl Person {
         }
     }
 
-    /// Sends statements to one node after another until one answers. `None`: the run has failed.
+    /// Sends statements to random nodes until one responds. Returns `None` if the run has failed.
     async fn send(&mut self, sql: String) -> Option<Bytes> {
         self.operations += 1;
         let mut call = Call::new(Method::POST, SQL_PATH, Effect::Command);

@@ -1,7 +1,8 @@
-//! `columns`: a batch is there once, whole or not at all; the answer as of a version never changes; zone maps change no answer.
+//! `columns`: a batch is inserted atomically and at most once; results as of a version never change; zone maps do not
+//! affect results.
 //!
-//! In the fast lane, one replica is written by transactions that overlap, and merged, saved, copied and crashed in any order. In the
-//! full lane, whole nodes are used over HTTP.
+//! The fast lane runs overlapping transactions on one replica, interleaved with merges, saves, copies and crashes. The
+//! full lane uses full nodes over HTTP.
 
 mod fast;
 pub(crate) mod full;

@@ -1,4 +1,4 @@
-//! The table as a list of rows, and questions that both it and SQL can answer.
+//! The model: the table as a list of rows, and queries that can be evaluated both on it and in SQL.
 
 use holdfast_columns::{
     columnar::{DiskFiles, Schema},
@@ -12,7 +12,7 @@ use holdfast_sim::draw::Draws;
 use std::{collections::BTreeMap, path::Path};
 
 pub(super) const FOLDER: &str = "tables";
-/// The columns. The last one comes and goes.
+/// The columns. The last one is repeatedly added and dropped.
 pub(super) const COLUMNS: [(&str, Type); 5] = [
     ("id", Type::Int64),
     ("n", Type::Int64),
@@ -41,15 +41,15 @@ pub(super) fn add_column(
 /// A version of the table.
 #[derive(Clone, Debug, Default)]
 pub(super) struct State {
-    /// By their ids.
+    /// Keyed by id.
     pub rows: BTreeMap<i128, Row>,
     pub width: usize,
-    /// The version that changed the columns last.
+    /// The version of the last schema change.
     pub altered: u64,
 }
 
 impl State {
-    /// Adds the last column, with this value, or drops it.
+    /// Drops the last column if it exists, or adds it with the value `missing`.
     pub fn alter(&mut self, missing: &Value) {
         self.width = if self.width == COLUMNS.len() {
             self.width - 1
@@ -94,7 +94,7 @@ pub(super) struct Question {
 }
 
 impl Question {
-    /// One that holds for all rows.
+    /// Returns a condition that matches all rows.
     pub fn all() -> Question {
         Question {
             column: 0,
@@ -143,7 +143,7 @@ impl sql::Catalog for Only<'_> {
     }
 }
 
-/// Returns the rows of a query on one table, and the number of row groups that it has skipped.
+/// Runs a query on one table. Returns the rows and the number of skipped row groups.
 pub(super) fn ask(disk: &mut dyn Disk, table: &Table, sql: &str) -> sql::Result<(Vec<Row>, u64)> {
     let (statements, environment) = (parse(sql, Dialect::Postgres)?, Environment::default());
     let [(Statement::Query(select), _)] = &statements[..] else {

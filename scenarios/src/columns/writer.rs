@@ -1,4 +1,4 @@
-//! Transactions, and what each must do to the list of rows.
+//! Transactions and their expected effects on the model.
 
 use super::{
     fast::{Process, Stop, World},
@@ -9,7 +9,7 @@ use holdfast_columns::{
     sql::{Batch, ErrorKind, Name, Value},
 };
 
-/// A step, as the list of rows takes it.
+/// The effect of a step on the model.
 enum Effect {
     Insert(Vec<Row>),
     Delete(Vec<i128>),
@@ -18,13 +18,13 @@ enum Effect {
 
 pub(super) struct Writer {
     draft: Draft,
-    /// The version that it has begun with, and that state with its own changes.
+    /// The version at which the transaction began, and that state with its own changes applied.
     base: u64,
     own: State,
     effects: Vec<Effect>,
 }
 
-/// Returns false if a row that is to be deleted is gone.
+/// Applies an effect. Returns false if a row to be deleted no longer exists.
 fn carry_out(state: &mut State, effect: &Effect) -> bool {
     match effect {
         Effect::Insert(rows) => state
@@ -37,7 +37,7 @@ fn carry_out(state: &mut State, effect: &Effect) -> bool {
 }
 
 impl World {
-    /// Begins a transaction, takes a step in one, or commits one.
+    /// Runs one step of a new or open transaction, and sometimes commits it.
     pub(super) fn write(&mut self, process: &mut Process) -> Result<(), Stop> {
         let at = self.machine.draws.range(0, 3) as usize;
         let mut writer = match at < process.writers.len() {
@@ -202,7 +202,7 @@ impl World {
             Command::Commit(transaction),
             fits && !is_doomed && !is_expired,
         );
-        // The list takes it first: the command is in the log even if the process ends while it is applied.
+        // Update the model first: the command is in the log even if the process crashes while applying it.
         if succeeds {
             self.history.push(state);
             self.times.push(self.machine.now);
@@ -226,7 +226,7 @@ impl World {
         Ok(())
     }
 
-    /// Sends a transaction again that was committed.
+    /// Resends a committed transaction.
     pub(super) fn repeat(&mut self, process: &mut Process) -> Result<(), Stop> {
         if self.committed.is_empty() {
             return Ok(());

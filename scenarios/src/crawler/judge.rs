@@ -11,24 +11,24 @@ use std::{
     time::Duration,
 };
 
-/// A property that does not hold, and how that shows.
+/// A violated property and a description of the violation.
 pub(super) type Broken = (&'static str, String);
 
-/// A request that was given up can arrive so much later, and clocks drift.
+/// The tolerance for clock drift and for the late arrival of an abandoned request.
 const EARLY: Duration = Duration::from_millis(25);
-/// The time after the last fault in which leaders settle and leases run out.
+/// The time allowed after the last fault for leadership to stabilize and leases to expire.
 const SETTLING: Duration = Duration::from_secs(15);
-/// The time for which a revisit may wait for its host's turn, a `Retry-After` included.
+/// The maximum delay of a revisit due to its host's rate limit, including a `Retry-After`.
 const LATE: Duration = Duration::from_secs(16);
-/// The months of the calendar that a job may read: those near the start, and a hundred more.
+/// The maximum number of calendar months a job may read: those near the start, plus 100.
 const MONTHS: usize = 111;
 
-/// The time from which no fault has any effect.
+/// Returns the time after which faults have no more effect.
 pub(super) fn calm(world: &World) -> Duration {
     world.horizon() + SETTLING
 }
 
-/// Checks that no host was asked too soon, or for a forbidden URL.
+/// Checks that no request was sent too soon or for a disallowed URL.
 pub(super) fn requests(world: &World, web: &Web) -> Result<(), Broken> {
     let (mut last, all): (BTreeMap<usize, &Asked>, _) = (BTreeMap::new(), web.requests().clone());
     for asked in &all {
@@ -51,7 +51,7 @@ pub(super) fn requests(world: &World, web: &Web) -> Result<(), Broken> {
                 }
             }
         };
-        // A crash may lose what an answer has just said.
+        // A crash may lose a delay that was just learned from a response.
         let owed = match before.status {
             429 if before.at > calm(world) => RETRY_AFTER,
             _ if is_robots && before.path == "/robots.txt" => DELAY,
@@ -124,7 +124,8 @@ pub(super) fn judge(world: &World, web: &Web, seen: &Seen) -> Result<(), Broken>
     Ok(())
 }
 
-/// Checks that a job has read exactly the pages in `wanted`, and has asked again only for those that were not recorded at a fault.
+/// Checks that a job read exactly the pages in `wanted`, and refetched only those not yet recorded when a fault
+/// occurred.
 fn recorded(
     world: &World,
     pages: &[(Duration, CrawledPage)],

@@ -1,8 +1,8 @@
 //! `crawler`: a cluster crawls a web of up to a thousand hosts while its nodes fail.
 //!
-//! One job crawls the whole web, and is paused and resumed meanwhile. Another revisits a few pages on some of the same hosts. A third
-//! runs after the last fault, when nothing excuses a repeated request. No fault strikes the web, so a leader that is cut off from its
-//! peers can go on asking it.
+//! One job crawls the whole web while being paused and resumed. Another revisits a few pages on some of the same hosts.
+//! A third runs after the last fault, when no request may be repeated. Faults do not affect the web, so a leader that
+//! is partitioned from its peers can still send it requests.
 
 mod judge;
 mod people;
@@ -32,12 +32,12 @@ pub struct Crawler;
 
 const NAME: &str = "crawler";
 const SECOND: u64 = 1_000_000_000;
-/// The entities of [`Domain::Workload`] that draw the clock's step, the web, and what people do.
+/// The [`Domain::Workload`] entities of the RNG streams for the clock step, the web and the clients.
 const CLOCK: u64 = 1 << 46;
 const WEB: u64 = 1 << 47;
 const PEOPLE: u64 = 1 << 48;
 
-/// The last four are the world's own.
+/// The last four marks are set by the simulator.
 const MARKS: &[&str] = &[
     "a-thousand-hosts",
     "another-node-took-over",
@@ -103,7 +103,7 @@ impl Scenario for Crawler {
 
     fn run(&self, run: &Run) -> Outcome {
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-        // The web, and the machine of those who have the jobs.
+        // Two client machines: the web, and the owner of the jobs.
         let settings = Settings::new(full_plan(run, plan), 2);
         in_full_lane(NAME, run, settings, MARKS, move |world| {
             simulate(world, mutant)
@@ -132,7 +132,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     work(world).await
 }
 
-/// Changes the configuration of a node for these clients.
+/// Adjusts a node's configuration for this workload.
 pub(crate) fn adapt(_: u32, config: &mut NodeConfig) {
     config.crawl.enabled = true;
 }

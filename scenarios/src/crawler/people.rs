@@ -18,12 +18,12 @@ use holdfast_sim::{
 };
 use std::time::Duration;
 
-/// The shortest time between two visits of a page.
+/// The minimum interval between two visits to a page.
 pub(super) const REVISIT: Duration = Duration::from_secs(1);
-/// The time for which revisits are watched after the last fault.
+/// The duration for which revisits are observed after the last fault.
 const WATCHED: Duration = Duration::from_secs(55);
 
-/// The pages of the jobs that end, each with the time at which it was first seen recorded.
+/// The pages of the finite jobs, each with the time at which it was first observed as recorded.
 #[derive(Default)]
 pub(super) struct Seen {
     pub whole: Vec<(Duration, CrawledPage)>,
@@ -93,7 +93,7 @@ impl Person<'_> {
         })
     }
 
-    /// Reads a job's pages until it ends. At each look, it is paused for a moment with this chance.
+    /// Polls a job's pages until it finishes. Each poll briefly pauses the job with probability `pausing`.
     async fn watch(
         &mut self,
         job: JobRequest,

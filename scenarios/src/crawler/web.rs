@@ -1,4 +1,4 @@
-//! The simulated web. Its hosts form a tree, and so do the pages of each, so that a link that is lost is the only way to its page.
+//! The simulated web. Its hosts form a tree, as do the pages of each host, so losing a link makes its page unreachable.
 
 use super::WEB;
 use holdfast_host::{BoxFuture, Host};
@@ -16,16 +16,16 @@ use std::{
     time::Duration,
 };
 
-/// The delay of all jobs, and the longest crawl delay that they keep.
+/// The request delay of all jobs, and the maximum crawl delay that they honor.
 pub(super) const DELAY: Duration = Duration::from_millis(200);
 pub(super) const MAX_DELAY: Duration = Duration::from_secs(2);
-/// The wait that a host asks for with 429.
+/// The `Retry-After` delay that a host sends with status 429.
 pub(super) const RETRY_AFTER: Duration = Duration::from_secs(4);
-/// The first hosts also have the pages of the other two jobs.
+/// The number of leading hosts that also serve the pages of the other two jobs.
 pub(super) const SHARED: usize = 3;
-/// The pages under `/calm/` on each of them.
+/// The number of pages under `/calm/` on each shared host.
 pub(super) const CALM_PAGES: usize = 8;
-/// The hosts that each one links to.
+/// The number of hosts that each host links to.
 const CHILDREN: usize = 4;
 /// The host with an endless calendar.
 const CALENDAR: usize = 4;
@@ -33,9 +33,9 @@ const CALENDAR: usize = 4;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Robots {
     Missing,
-    /// It forbids `/private`, and asks for this delay in seconds.
+    /// Disallows `/private`, and sets this crawl delay in seconds.
     File(u64),
-    /// It answers 500, which forbids everything.
+    /// Returns status 500, which disallows everything.
     Broken,
 }
 
@@ -44,7 +44,7 @@ pub(super) struct Site {
     pages: usize,
 }
 
-/// A request as its host has seen it.
+/// An entry in a host's request log.
 #[derive(Clone)]
 pub(super) struct Asked {
     pub at: Duration,
@@ -68,7 +68,7 @@ pub(super) fn url(site: usize, path: &str) -> String {
 }
 
 impl Site {
-    /// The least time between two requests, once robots.txt is known.
+    /// Returns the minimum interval between requests once robots.txt is known.
     pub fn delay(&self) -> Duration {
         match self.robots {
             Robots::File(seconds) => Duration::from_secs(seconds).clamp(DELAY, MAX_DELAY),
@@ -111,7 +111,7 @@ impl Web {
         self.requests.lock().expect("no panic under this lock")
     }
 
-    /// The pages that the job for the whole web must read, without the calendar.
+    /// Returns the pages that the whole-web job must read, excluding the calendar.
     pub fn reachable(&self) -> BTreeSet<String> {
         let open = self
             .sites
@@ -123,7 +123,7 @@ impl Web {
         pages.collect()
     }
 
-    /// Starts the machine of all hosts.
+    /// Starts the machine that serves all hosts.
     pub fn serve(self: &Arc<Self>) {
         let (web, number) = (self.clone(), self.world.next_number());
         for site in 0..self.sites.len() {
@@ -160,7 +160,7 @@ impl Web {
         }));
     }
 
-    /// The links of a page, if there is one.
+    /// Returns the links of a page, or `None` if it does not exist.
     fn links(&self, number: usize, path: &str) -> Option<Vec<String>> {
         let site = &self.sites[number];
         let below = |page: usize, pages: usize| {
@@ -311,7 +311,7 @@ impl Handler for Serving {
                 path: path.clone(),
                 status,
             });
-            // Slow answers are under way when their job is paused.
+            // Slow responses are still in flight when their job is paused.
             let takes = if path.starts_with("/calm/") {
                 150
             } else {

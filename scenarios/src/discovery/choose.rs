@@ -1,5 +1,4 @@
-//! What a seed means: what befalls the machines and for how long, who is a member and what it was told, and what blobs
-//! there are.
+//! Derives a run's parameters from its seed: faults and their durations, members and their configuration, and blobs.
 
 use holdfast_blobs::{BlobId, FetchSettings, StoreLimits};
 use holdfast_node::{
@@ -21,35 +20,35 @@ use std::{
 const SECOND: u64 = 1_000_000_000;
 const MINUTE: u64 = 60 * SECOND;
 
-/// Where nodes listen for clients, and dishonest providers for their victims.
+/// The client port of nodes and dishonest providers.
 pub(super) const CLIENT_PORT: u16 = 7480;
-/// Where a member that stays listens for its peers. One that moves takes the next ports in turns.
+/// The peer port of a member with a fixed address. A member that moves cycles through consecutive ports.
 const PEER_PORT: u16 = 7481;
-/// Where a member that moves may be.
+/// The number of ports that a moving member cycles through.
 const PLACES: u32 = 4;
-/// Where everybody is in the DHT.
+/// The DHT port of all machines.
 pub(super) const DHT_PORT: u16 = 6881;
-/// A member's data.
+/// A member's data directory.
 const DATA: &str = "/data";
-/// The secret of the cluster's key.
+/// The file that holds the cluster's secret key.
 pub(super) const KEY_FILE: &str = "/secret/cluster.key";
-/// Where a neighbour keeps its table.
+/// The directory for a neighbour's routing table.
 const TABLES: &str = "/dht";
-/// Where a neighbour keeps what it fetches.
+/// The directory for a neighbour's downloads.
 pub(super) const DOWNLOADS: &str = "/downloads";
-/// Blobs that there are.
+/// The number of blobs.
 pub(super) const BLOBS: usize = 12;
-/// How many times as long disks take at most.
+/// The maximum disk slowdown factor.
 const SLOWEST_DISK: u32 = 40;
-/// Time after the last fault until tables know others again; see the scenario `kademlia`.
+/// The time that routing tables need to recover after the last fault; see the `kademlia` scenario.
 const TABLES_SETTLED: Duration = Duration::from_secs(36 * 60);
-/// After that, until what is kept in the DHT is there again: longer than the pause between two announcements.
+/// The additional time until DHT records are restored. Longer than the announce interval.
 const ANNOUNCED: Duration = Duration::from_secs(17 * 60);
-/// What a round of discovery may take beyond its interval, a second one after others had come between included.
+/// The time a discovery round may take beyond its interval, including one retry after a conflicting update.
 const ROUND: Duration = Duration::from_secs(4 * 60);
-/// What the judge needs besides.
+/// The additional time that the checker needs.
 const JUDGEMENT: Duration = Duration::from_secs(12 * 60);
-/// After so long items that nobody stored again are gone everywhere, as far as clocks are right.
+/// The time after which items that were not republished have expired everywhere, assuming accurate clocks.
 pub(super) const ITEMS_EXPIRED: Duration = Duration::from_secs(126 * 60);
 
 /// Entities of [`Domain::Scenario`].
@@ -57,56 +56,56 @@ const SHAPE: u64 = 1;
 const MEMBERS: u64 = 2;
 const CONTENT: u64 = 1 << 32;
 
-/// What a member was told, and does.
+/// A member's configuration and behaviour.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Kind {
-    /// It was told where the members are; others look for them.
+    /// Whether it is configured with the member addresses instead of discovering them.
     pub is_told: bool,
-    /// It has the secret of the cluster's key.
+    /// Whether it has the cluster's secret key.
     pub writes: bool,
-    /// It listens for its peers somewhere else after each start.
+    /// Whether its peer address changes on each start.
     pub moves: bool,
 }
 
-/// All that a seed decides beside the plan.
+/// All seed-derived parameters other than the fault plan.
 #[derive(Clone, Debug)]
 pub(super) struct Chosen {
-    /// The members: the first machines. The others are neighbours in the DHT, and fetch blobs.
+    /// The members, which run on the first machines. The other machines are DHT neighbours that fetch blobs.
     pub members: Vec<Kind>,
-    /// How often the cluster's item is looked up.
+    /// The interval between lookups of the cluster's item.
     pub interval: Duration,
-    /// How long after the others the members begin that were told the members.
+    /// The start delay of the members that are configured with the member addresses.
     pub late: Duration,
-    /// How long a node that looks for its members does so before it gives up.
+    /// The timeout for a node to discover the members.
     pub discovery_timeout: Duration,
     election_timeout: Duration,
     save_interval: Duration,
-    /// What a member stores.
+    /// The limits of a member's blob store.
     pub limits: StoreLimits,
-    /// The lengths of all blobs, before those that come out alike are lengthened. The second is too long.
+    /// The lengths of all blobs, before duplicates are extended. The second exceeds the size limit.
     pub lengths: Vec<u64>,
     piece_bytes: u64,
-    /// The mean pause of a person.
+    /// The mean interval between a client's requests.
     pub pause: Duration,
     /// Dishonest providers that claim to have blobs.
     pub dishonest_providers: u32,
-    /// Whether one of them stores old lists again.
+    /// Whether one of them replays old member lists.
     pub replays: bool,
-    /// Whether somebody close to the item gives lists that the cluster's key has not signed.
+    /// Whether a node close to the item serves member lists not signed by the cluster's key.
     pub forges: bool,
-    /// The probability that a blob is damaged while its node is down.
+    /// The probability that a blob is corrupted while its node is down.
     pub damage: f64,
-    /// Whether people's blobs meet power cuts more often than others do.
+    /// Whether additional power cuts are injected during blob uploads.
     pub cuts_puts: bool,
-    /// Whether all members are away for so long that the DHT forgets them.
+    /// Whether all members stay down long enough for their DHT records to expire.
     pub is_forgotten: bool,
 }
 
-/// What befalls the machines in a seed.
+/// Returns the fault plan for a seed.
 pub(super) fn plan(seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::draw(seed, &menu());
     let mut shape = Draws::new(seed, Domain::Scenario, SHAPE);
-    // The recipes are made for elections that take less than a second; here they take many.
+    // The recipes assume sub-second elections; here elections take many seconds.
     let slowness = shape.magnitude(2, 12);
     plan.horizon_ns *= slowness;
     for fault in &mut plan.faults {
@@ -133,7 +132,7 @@ fn menu() -> Menu {
     menu
 }
 
-/// Draws the rest.
+/// Generates the remaining parameters.
 pub(super) fn choose(plan: &FaultPlan) -> Chosen {
     let mut draws = Draws::new(plan.seed, Domain::Scenario, MEMBERS);
     let count = if plan.nodes > 10 && draws.chance(0.5) {
@@ -160,7 +159,7 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
             0 => blob_bytes,
             1 => blob_bytes + 1,
             2 => draws.range(0, 3),
-            // A piece of the node's, and one byte beside it.
+            // The node's chunk size, plus or minus at most one byte.
             3 => ((256 << 10) + draws.range(0, 3) - 1).min(blob_bytes),
             _ => draws.magnitude(1, blob_bytes),
         })
@@ -197,32 +196,32 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
     }
 }
 
-/// The secret of the cluster's key.
+/// The seed of the cluster's secret key.
 pub(super) const CLUSTER_SEED: [u8; 32] = [0x7a; 32];
 
-/// What the cluster's item is called.
+/// Returns the name of the cluster's item.
 pub(super) fn item_name() -> ItemName {
     let key = ClusterSecret::from_seed(&CLUSTER_SEED).public();
     ItemName::new(key, NodeConfig::default().cluster.identity())
 }
 
-/// Where a member's blobs are.
+/// Returns a member's blob directory.
 pub(super) fn blobs_directory() -> PathBuf {
     PathBuf::from(DATA).join("blobs")
 }
 
 impl Chosen {
-    /// How long after the last fault everything must be well.
+    /// Returns the time allowed for recovery after the last fault.
     pub(super) fn settling(&self) -> Duration {
         TABLES_SETTLED + ANNOUNCED.max(2 * self.interval + ROUND)
     }
 
-    /// How many members there are.
+    /// Returns the number of members.
     pub(super) fn count(&self) -> u32 {
         self.members.len() as u32
     }
 
-    /// What a blob is.
+    /// Generates the content of a blob.
     pub(super) fn content(&self, seed: u64, blob: usize) -> Vec<u8> {
         let mut draws = Draws::new(seed, Domain::Scenario, CONTENT + blob as u64);
         let length = self.lengths[blob] as usize;
@@ -234,12 +233,12 @@ impl Chosen {
         bytes
     }
 
-    /// Whether no member may take it.
+    /// Whether every member must reject the blob as too large.
     pub(super) fn is_too_large(&self, blob: usize) -> bool {
         self.lengths[blob] > self.limits.blob_bytes
     }
 
-    /// Where a member listens for its peers after a start, the first is 1.
+    /// Returns a member's peer address for the given start, counted from 1.
     pub(super) fn peer_address(&self, member: u32, start: u32) -> SocketAddr {
         let place = match self.members[member as usize].moves {
             true => (start.max(1) - 1) % PLACES,
@@ -248,17 +247,17 @@ impl Chosen {
         SocketAddr::new(World::ip(member), PEER_PORT + place as u16)
     }
 
-    /// Where a member listens for clients.
+    /// Returns a member's client address.
     pub(super) fn client_address(member: u32) -> SocketAddr {
         SocketAddr::new(World::ip(member), CLIENT_PORT)
     }
 
-    /// Where everybody was told that a member listens for its peers.
+    /// Returns a member's peer address as given in the static configuration.
     pub(super) fn told_address(member: u32) -> String {
         format!("{}:{PEER_PORT}", super::name(member))
     }
 
-    /// Whom those begin with who are in the DHT: some neighbours.
+    /// Returns the DHT bootstrap nodes: a few neighbours.
     fn bootstrap(&self) -> Vec<String> {
         let known = self.count()..self.count() + 3;
         known
@@ -266,7 +265,7 @@ impl Chosen {
             .collect()
     }
 
-    /// What a member is started with.
+    /// Returns a member's configuration for the given start.
     pub(super) fn config(&self, member: u32, start: u32) -> NodeConfig {
         let kind = self.members[member as usize];
         let mut config = NodeConfig::default();
@@ -305,7 +304,7 @@ impl Chosen {
         config
     }
 
-    /// What somebody is in the DHT with who is no member; `directory`: where its table is kept.
+    /// Returns the DHT settings of a non-member. `is_kept` selects whether its routing table is persisted.
     pub(super) fn dht(&self, machine: u32, is_kept: bool) -> Settings {
         Settings {
             nodes: vec![LocalNode {
@@ -319,7 +318,7 @@ impl Chosen {
         }
     }
 
-    /// How blobs are fetched.
+    /// Returns the settings for fetching blobs.
     pub(super) fn fetching(
         &self,
         timeout: Duration,
@@ -335,7 +334,7 @@ impl Chosen {
     }
 }
 
-/// Where a machine is in the DHT.
+/// Returns a machine's DHT address.
 pub(super) fn dht_address(machine: u32) -> SocketAddrV4 {
     match World::ip(machine) {
         std::net::IpAddr::V4(ip) => SocketAddrV4::new(ip, DHT_PORT),
@@ -343,27 +342,27 @@ pub(super) fn dht_address(machine: u32) -> SocketAddrV4 {
     }
 }
 
-/// All blobs of a seed, and their names.
+/// A blob and its id.
 #[derive(Clone, Debug)]
 pub(super) struct Blob {
-    /// Its name.
+    /// The blob's id.
     pub id: BlobId,
-    /// What it is.
+    /// The blob's content.
     pub content: bytes::Bytes,
 }
 
 impl Blob {
-    /// Its length. A blob that would equal another one is longer than [chosen](Chosen::lengths).
+    /// Returns the length. A blob that would duplicate another is longer than [chosen](Chosen::lengths).
     pub(super) fn bytes(&self) -> u64 {
         self.content.len() as u64
     }
 
-    /// All of them.
+    /// Generates all blobs of a seed.
     pub(super) fn all(plan: &FaultPlan, chosen: &Chosen) -> Vec<Blob> {
         let mut blobs: Vec<Blob> = Vec::new();
         for blob in 0..BLOBS {
             let mut content = chosen.content(plan.seed, blob);
-            // Short ones may come out alike, and would be one blob under two numbers.
+            // Short blobs may be identical, which would give one blob two indexes.
             while blobs.iter().any(|one| one.content == content) {
                 content.push(blob as u8);
             }

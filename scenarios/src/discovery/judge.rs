@@ -1,5 +1,5 @@
-//! Long after the last fault: everybody runs, the members know where the others are and serve together, the DHT has their
-//! list, and every blob that a member must have is found and given.
+//! Checks, long after the last fault, that all nodes are running, the members know each other's addresses and serve
+//! requests, the DHT has the member list, and every blob that a member must have can be found and fetched.
 
 use super::{
     choose::{BLOBS, CLIENT_PORT, Chosen, ITEMS_EXPIRED},
@@ -24,18 +24,18 @@ use std::{
     time::Duration,
 };
 
-/// How long a blob may take, those who hang included.
+/// The timeout for fetching a blob, including time lost to providers that hang.
 const TIMEOUT: Duration = Duration::from_secs(180);
-/// How long the cluster may take to answer, an election included.
+/// The timeout for a response from the cluster, including an election.
 const ANSWER: Duration = Duration::from_secs(180);
-/// Neighbours that look the item up.
+/// The number of neighbours that look up the item.
 const LOOKING: usize = 4;
-/// How often somebody may look in vain who is among nodes that lose datagrams.
+/// The maximum number of lookup attempts, since datagrams can be lost.
 const LOOKS: usize = 3;
-/// Pauses between requests: nodes answer five queries a second of one source for ever.
+/// The interval between requests. Nodes allow a sustained five queries per second from each source.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Looks at everything; how much was asked.
+/// Runs all checks. Returns the number of requests.
 pub(super) async fn judge(
     stage: Stage,
     host: Host,
@@ -96,7 +96,7 @@ impl Judge {
         }
     }
 
-    /// Every member knows where each is; the number of the list that they know.
+    /// Checks that every member knows every member's address. Returns the sequence number of their list.
     fn members_know(&self, when: &str) -> Option<i64> {
         let mut numbers = BTreeSet::new();
         for (handle, member) in self.stage.members() {
@@ -114,7 +114,7 @@ impl Judge {
                 let start = self.stage.start_of(other);
                 let peer = match kind.writes {
                     true => self.stage.chosen.peer_address(other, start).to_string(),
-                    // Where it is it does not say.
+                    // This member does not publish its address.
                     false => Chosen::told_address(other),
                 };
                 let client = kind.writes.then(|| provider(other).to_string());
@@ -135,7 +135,7 @@ impl Judge {
         numbers.last().copied()
     }
 
-    /// Some neighbours by lot.
+    /// Returns up to `count` random neighbours.
     fn some(&mut self, count: usize) -> Vec<NodeHandle> {
         let mut handles = self.stage.neighbours();
         self.person.draws.shuffle(&mut handles);
@@ -143,7 +143,7 @@ impl Judge {
         handles
     }
 
-    /// Whoever asks the DHT finds the list that the members know.
+    /// Checks that a DHT lookup finds the list that the members have.
     async fn others_find(&mut self, sequence: Option<i64>, when: &str) {
         let item = self.stage.item.clone();
         for handle in self.some(LOOKING) {
@@ -173,7 +173,7 @@ impl Judge {
         }
     }
 
-    /// What is written at one member is read at each, so each is reached by the others.
+    /// Checks that a write on one member can be read on all, which shows that all are reachable.
     async fn cluster_serves(&mut self, when: &str) {
         self.writes += 1;
         let value = format!("write {}", self.writes);
@@ -210,7 +210,7 @@ impl Judge {
         }
     }
 
-    /// A member announces what it has, and nothing else.
+    /// Checks that each member announces exactly the blobs that it has.
     async fn announcements(&mut self, when: &str) {
         for (handle, member) in self.stage.members() {
             let Some(listed) = self.person.list(handle.node).await else {
@@ -239,7 +239,7 @@ impl Judge {
                     format!("long {when}, the node announces {untrue} but does not have it");
                 self.fail("announces-what-it-has", message, Some(handle.node));
             }
-            // It is the same by the store's own account.
+            // The store itself must report the same number.
             if member.blobs.blobs().list(None, usize::MAX).len() != listed.len() {
                 let message = format!(
                     "the node lists {} blobs, but its store has a different number",
@@ -250,7 +250,7 @@ impl Judge {
         }
     }
 
-    /// A blob that a member must have is found by a neighbour, and given.
+    /// Checks that a neighbour can find and fetch every blob that a member must have.
     async fn blobs_are_found(&mut self, when: &str) {
         for blob in 0..BLOBS {
             let holders = self.stage.ledger().holders(blob);
@@ -301,7 +301,7 @@ impl Judge {
         }
     }
 
-    /// What was given up takes no room: a blob is taken when there is room for it, and then nothing else is there.
+    /// Checks that abandoned uploads use no quota: a blob that fits is accepted, and no orphaned files remain.
     async fn quotas(&mut self) {
         for member in 0..self.stage.chosen.count() {
             let mut has_begun = false;
@@ -332,7 +332,7 @@ impl Judge {
                     self.fail("quota-honest", message, Some(member));
                 }
             }
-            // The last put has begun a draft, and with that removed what was given up before.
+            // The last put created a temporary file, which removed those of earlier abandoned uploads.
             let drafts = Taken::by(&self.stage, member).drafts;
             if has_begun && drafts.len() > 1 {
                 let message = format!("orphaned temporary files remain: {drafts:?}");
@@ -341,7 +341,7 @@ impl Judge {
         }
     }
 
-    /// All members are without power until nobody knows their list any more, and are back then.
+    /// Powers off all members until their list has expired from the DHT, then restarts them.
     async fn forget(&mut self) {
         let world = self.stage.world.clone();
         for member in 0..self.stage.chosen.count() {
@@ -358,7 +358,7 @@ impl Judge {
             if let Ok(outcome) = handle.dht.run(0, request).await {
                 match outcome.item {
                     None => world.mark("list-forgotten"),
-                    // Somebody has stored an old one again.
+                    // An old list was replayed.
                     Some(_) => world.mark("list-kept-by-a-stranger"),
                 }
             }

@@ -1,37 +1,37 @@
-//! Which blobs a member must have, for all that people were told.
+//! Tracks which blobs each member must have, based on the responses to clients.
 
 use std::{collections::BTreeMap, time::Duration};
 
-/// How long what nobody answered may still be on its way: streams give up after a minute.
+/// The time an unanswered request may remain in flight. Streams time out after a minute.
 const LINGERS: Duration = Duration::from_secs(180);
 
-/// What is known of one blob at one member.
+/// The known state of one blob on one member.
 #[derive(Clone, Debug, Default)]
 struct Holding {
-    /// A put was acknowledged, and nothing since may have removed it.
+    /// Whether a put was acknowledged and nothing since can have removed the blob.
     is_certain: bool,
-    /// Somebody has asked for it to be stored.
+    /// Whether a put was ever sent.
     was_put: bool,
-    /// Removals under way.
+    /// The number of deletes in flight.
     removals: u32,
-    /// Removals that were ever begun.
+    /// The number of deletes ever started.
     begun: u64,
-    /// Until when one that was not answered may still be carried out.
+    /// The time until which an unanswered delete may still take effect.
     lingering: Duration,
 }
 
-/// What people were told.
+/// The expected state of all blobs, derived from the responses to clients.
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     held: BTreeMap<(u32, usize), Holding>,
 }
 
-/// A put, or a look, that is under way: what was known when it began.
+/// An in-flight put or read, with the known state at its start.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Begun {
     member: u32,
     blob: usize,
-    /// Removals that had begun.
+    /// The number of deletes started before it.
     removals: u64,
     is_certain: bool,
 }
@@ -41,7 +41,7 @@ impl Ledger {
         self.held.entry((member, blob)).or_default()
     }
 
-    /// Somebody begins to look.
+    /// Records the start of a read.
     pub(super) fn looks(&mut self, member: u32, blob: usize) -> Begun {
         let held = self.held(member, blob);
         Begun {
@@ -52,26 +52,26 @@ impl Ledger {
         }
     }
 
-    /// Somebody begins to store.
+    /// Records the start of a put.
     pub(super) fn puts(&mut self, member: u32, blob: usize) -> Begun {
         self.held(member, blob).was_put = true;
         self.looks(member, blob)
     }
 
-    /// It was acknowledged.
+    /// Records that a put was acknowledged.
     pub(super) fn stored(&mut self, begun: Begun, now: Duration) {
         let held = self.held(begun.member, begun.blob);
         let is_disputed = held.removals > 0 || held.begun != begun.removals || now < held.lingering;
         held.is_certain |= !is_disputed;
     }
 
-    /// Whether it must have been there all the time since somebody began to look.
+    /// Whether the blob must have existed continuously since the read started.
     pub(super) fn must_be_there(&mut self, begun: Begun) -> bool {
         let held = self.held(begun.member, begun.blob);
         begun.is_certain && held.is_certain && held.begun == begun.removals
     }
 
-    /// Somebody begins to remove it.
+    /// Records the start of a delete.
     pub(super) fn removes(&mut self, member: u32, blob: usize) {
         let held = self.held(member, blob);
         held.is_certain = false;
@@ -79,7 +79,7 @@ impl Ledger {
         held.begun += 1;
     }
 
-    /// A removal has ended, or nobody waits for it any more.
+    /// Records that a delete completed or was abandoned.
     pub(super) fn removed(&mut self, member: u32, blob: usize, is_answered: bool, now: Duration) {
         let held = self.held(member, blob);
         held.removals -= 1;
@@ -88,26 +88,27 @@ impl Ledger {
         }
     }
 
-    /// Its bytes have changed on the disk: it is not given any more, and nobody knows when that is noticed.
+    /// Records that a blob was corrupted on disk. It stops being served at an unknown time, when the corruption is
+    /// detected.
     pub(super) fn damaged(&mut self, member: u32, blob: usize) {
         let held = self.held(member, blob);
         held.is_certain = false;
         held.begun += 1;
     }
 
-    /// Whether it must be there.
+    /// Whether the member must have the blob.
     pub(super) fn is_certain(&self, member: u32, blob: usize) -> bool {
         let held = self.held.get(&(member, blob));
         held.is_some_and(|held| held.is_certain)
     }
 
-    /// Whether it may be there.
+    /// Whether the member may have the blob.
     pub(super) fn was_put(&self, member: u32, blob: usize) -> bool {
         let held = self.held.get(&(member, blob));
         held.is_some_and(|held| held.was_put)
     }
 
-    /// The members that must have a blob.
+    /// Returns the members that must have a blob.
     pub(super) fn holders(&self, blob: usize) -> Vec<u32> {
         let held = self.held.iter();
         held.filter(|((_, of), held)| *of == blob && held.is_certain)

@@ -1,4 +1,4 @@
-//! A member's process, from its start to its end, and what must hold of it alone.
+//! The lifecycle of a member's process, and its local invariants.
 
 use super::{
     choose::{CLUSTER_SEED, KEY_FILE, blobs_directory},
@@ -15,9 +15,9 @@ use holdfast_node::{
 use std::{collections::BTreeSet, io, path::Path, sync::Arc, time::Duration};
 use tokio::sync::Notify;
 
-/// How often a member is looked at.
+/// The interval between checks of a member.
 const LOOK: Duration = Duration::from_secs(3);
-/// How long a node that is shut down lets requests under way finish.
+/// The time allowed for in-flight requests to finish during shutdown.
 const DRAIN: Duration = Duration::from_secs(2);
 
 /// Runs a member.
@@ -33,7 +33,7 @@ pub(super) async fn live(
     stage.damage(node, start);
     let life = Life::begin(world, node);
     if host.blocking(write_key).await.is_err() {
-        // The disk has failed; a supervisor tries again.
+        // The disk has failed; a supervisor restarts the process.
         return;
     }
     let chosen = stage.chosen.clone();
@@ -92,7 +92,7 @@ pub(super) async fn live(
     life.end(started, told, DRAIN).await;
 }
 
-/// The operator has put the secret there before the first start, and it stays.
+/// Durably writes the secret key, as if the operator had installed it before the first start.
 fn write_key(disk: &mut dyn Disk) -> io::Result<()> {
     let path = Path::new(KEY_FILE);
     let folder = path.parent().expect("it lies in a folder");
@@ -105,7 +105,7 @@ fn write_key(disk: &mut dyn Disk) -> io::Result<()> {
     disk.sync_dir(folder)
 }
 
-/// What must hold at any time.
+/// Checks the invariants that must always hold.
 fn inspect(stage: &Stage, node: u32, member: &MemberHandle) {
     stage.check_known(node, &member.discovery.state());
     let taken = Taken::by(stage, node);
@@ -126,19 +126,19 @@ fn inspect(stage: &Stage, node: u32, member: &MemberHandle) {
     }
 }
 
-/// What a member's blobs take, as its disk has it.
+/// The disk usage of a member's blobs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Taken {
-    /// Files of blobs.
+    /// The number of blob files.
     pub blobs: usize,
-    /// The files that have no name yet.
+    /// The temporary files of incomplete uploads.
     pub drafts: BTreeSet<String>,
-    /// The bytes of both.
+    /// The total size of both, in bytes.
     pub bytes: u64,
 }
 
 impl Taken {
-    /// What is there now.
+    /// Measures the current usage.
     pub(super) fn by(stage: &Stage, node: u32) -> Taken {
         let directory = blobs_directory().display().to_string();
         let files = stage.world.disk(node, |disk| disk.files());

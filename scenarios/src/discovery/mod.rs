@@ -1,13 +1,13 @@
-//! `discovery`: a cluster whose members find each other through the DHT, and give blobs that are found there, while
-//! everything on the fault menu befalls them and the nodes of the DHT around them.
+//! `discovery`: a cluster whose members discover each other and announce blobs through the DHT, while all faults on the
+//! menu are injected into them and the other DHT nodes.
 //!
-//! The first machines are members: whole nodes, of which some are told nothing but the cluster's key, and some listen
-//! somewhere else after each start. The others are neighbours: nodes of the DHT, at which somebody fetches blobs to the
-//! disk. People store, read and delete blobs through the interface. Untrusted peers falsely claim to have blobs, store old
-//! lists of members again, and give lists that the cluster's key has not signed.
+//! The first machines are members: full nodes, some of which are configured with only the cluster's key, and some of
+//! which change their address on each start. The others are neighbours: DHT nodes that also download blobs to disk.
+//! Clients store, read and delete blobs through the API. Untrusted peers falsely claim to have blobs, replay old member
+//! lists, and serve lists not signed by the cluster's key.
 //!
-//! [`choose`] draws what a seed means, [`stage`] is what everybody knows together, [`ledger`] which blobs a member must
-//! have. When all is over, [`judge`] looks.
+//! [`choose`] derives the parameters from the seed, [`stage`] holds the shared state, and [`ledger`] tracks which blobs
+//! a member must have. [`judge`] runs the final checks.
 
 mod choose;
 mod judge;
@@ -37,7 +37,7 @@ pub struct Discovery;
 const NAME: &str = "discovery";
 const DEFAULT_SEEDS: u64 = 60;
 
-/// What must have happened in some seed. The last three are the world's own.
+/// The marks that some seed must reach. The last three are set by the simulator.
 pub const MARKS: &[&str] = &[
     "blob-deleted",
     "blob-fetched",
@@ -70,9 +70,9 @@ pub const MARKS: &[&str] = &[
     "wall-clock-went-back",
 ];
 
-/// People who store and read blobs.
+/// The number of clients that store and read blobs.
 const PEOPLE: u32 = 3;
-/// Simulated time after the plan's end after which a run is stopped.
+/// The simulated time allowed after the end of the plan before a run is stopped.
 const LAST: Duration = Duration::from_secs(30 * 60);
 
 impl Scenario for Discovery {
@@ -120,7 +120,7 @@ fn run_plan(plan: FaultPlan, run: &Run) -> Outcome {
     })
 }
 
-/// Plays a seed; how much was asked.
+/// Runs a seed. Returns the number of requests.
 async fn simulate(stage: Stage, mutants: Mutants) -> u64 {
     let world = stage.world.clone();
     let nodes = world.plan().nodes;

@@ -1,5 +1,5 @@
-//! A neighbour's process: a node of the DHT, and somebody at its machine who fetches blobs to its disk, for which power
-//! fails as for everybody.
+//! A neighbour's process: a DHT node, and a client that downloads blobs to the same machine's disk, which is also
+//! subject to power loss.
 
 use super::{
     choose::DOWNLOADS,
@@ -20,7 +20,7 @@ use std::{
 };
 use tokio::sync::Notify;
 
-/// How long a blob may take while faults fly.
+/// The timeout for fetching a blob while faults are being injected.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Entities of [`Domain::Workload`].
 const NEIGHBOUR: u64 = 1 << 51;
@@ -67,7 +67,7 @@ pub(super) async fn live(
     }
 }
 
-/// As `engine dht blob get` makes one.
+/// Creates an HTTP client as `engine dht blob get` does.
 pub(super) fn client(host: &Host) -> Client {
     let mut config = ClientConfig {
         accept_encoding: String::new(),
@@ -80,7 +80,7 @@ pub(super) fn client(host: &Host) -> Client {
     Client::new(host, config, &Roots::Bundled).expect("the settings make a client")
 }
 
-/// Says what fetching has met.
+/// Records the marks for the result of a fetch.
 pub(super) fn tell_fetched(stage: &Stage, fetched: &Result<Fetched, FetchError>) {
     let world = &stage.world;
     let failed = match fetched {
@@ -118,7 +118,7 @@ impl Downloader {
         self.stage.world.fail(property, message, Some(self.node));
     }
 
-    /// Fetches as long as faults fly, and is there as long as the process runs.
+    /// Fetches blobs while faults are being injected, then idles until the process exits.
     async fn run(mut self) {
         let errors = self.stage.disk_errors(self.node);
         if let Err(error) = self.check_downloads().await
@@ -134,14 +134,14 @@ impl Downloader {
             let pause = Duration::from_nanos(self.draws.exponential(pause));
             self.host.sleep(pause).await;
             if self.stage.world.now() >= self.stage.world.horizon() {
-                // What is to be seen afterwards the judge sees.
+                // The checker covers the time after the last fault.
                 return std::future::pending().await;
             }
             self.fetch_some().await;
         }
     }
 
-    /// What has the name of a blob is that blob, also after a power cut.
+    /// Checks that each file named after a blob has that blob's content, even after a power cut.
     async fn check_downloads(&self) -> io::Result<()> {
         let most = self.stage.chosen.limits.blob_bytes;
         let wrong = self.host.blocking(move |disk| {
@@ -197,7 +197,7 @@ impl Downloader {
         }
     }
 
-    /// What was fetched is what was asked for; sometimes it is thrown away, and fetched again later.
+    /// Verifies a fetched blob, and sometimes deletes it so that it is fetched again later.
     async fn check_fetched(&mut self, blob: usize, target: PathBuf) {
         let goes = self.draws.chance(0.6);
         let most = self.stage.chosen.limits.blob_bytes;

@@ -1,5 +1,5 @@
-//! Untrusted peers: those who say that they have blobs and give something else, who store old lists of members again, and who
-//! answer for the cluster's item what its key has never signed.
+//! Untrusted peers that announce blobs but serve wrong data, replay old member lists, or serve values for the cluster's
+//! item that its key never signed.
 
 use super::{
     choose::{CLIENT_PORT, dht_address},
@@ -28,21 +28,21 @@ use std::{
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// How often an untrusted peer checks whether there is something to lie about.
+/// The maximum interval between an untrusted peer's attempts to replay an old list.
 const PAUSE: Duration = Duration::from_secs(20);
-/// How often somebody asks who wants to be known.
+/// The interval between the queries with which the forger makes itself known.
 const KNOCK: Duration = Duration::from_secs(15);
-/// Longest request that is read.
+/// The maximum request size.
 const MAX_REQUEST: usize = 8 << 10;
-/// How long a hanging peer stays silent.
+/// The time for which a hanging peer stays silent.
 const HANGS: Duration = Duration::from_secs(40);
-/// Ways to lie, most of them the first one.
+/// The number of misbehaviour variants. Half of them flip a bit.
 const MANNERS: u64 = 10;
 /// Entities of [`Domain::Workload`].
 const OUTSIDER: u64 = 1 << 54;
 const FORGER: u64 = 1 << 55;
 
-/// Says that it has every blob, and lies about each; the first one stores old lists again, in some seeds.
+/// Announces every blob and serves wrong responses for it. In some seeds, the first such peer also replays old lists.
 pub(super) async fn lie(stage: Stage, host: Host, number: u32, machine: u32) {
     let seed = stage.world.plan().seed;
     let entity = OUTSIDER + (u64::from(number) << 40);
@@ -61,7 +61,7 @@ pub(super) async fn lie(stage: Stage, host: Host, number: u32, machine: u32) {
                 port: NonZeroU16::new(CLIENT_PORT),
                 is_seed: true,
             };
-            // What nobody took is told again by itself.
+            // An announcement that no node accepted is retried automatically.
             let _ = keeper.keep(0, request).await;
         }
     }));
@@ -120,18 +120,18 @@ pub(super) async fn lie(stage: Stage, host: Host, number: u32, machine: u32) {
     }
 }
 
-/// Somebody who answers one connection.
+/// The handler for one connection to a dishonest provider.
 struct Teller {
     stage: Stage,
     host: Host,
     draws: Draws,
-    /// The same lie to every request; `None`: another each time.
+    /// The misbehaviour used for every request, or `None` to pick one each time.
     manner: Option<u64>,
 }
 
 impl Teller {
     async fn answer(mut self, mut stream: Stream) {
-        // Whoever asks has gone when this fails.
+        // An error means that the client has disconnected.
         let _ = self.converse(&mut stream).await;
     }
 
@@ -167,12 +167,12 @@ impl Teller {
             let (mut told, mut status) = (all, "206 Partial Content");
             let other = self.draws.range(0, MANNERS);
             match self.manner.unwrap_or(other) {
-                // One bit is another.
+                // Flip one bit.
                 0..5 => {
                     let at = self.draws.range(0, piece.len() as u64) as usize;
                     piece[at] ^= 1 << self.draws.range(0, 8);
                 }
-                // There is more, or less, than there is.
+                // Report a wrong total length.
                 5 => told = all + 1,
                 6 => told = u64::MAX / 2,
                 7 => status = "200 OK",
@@ -180,7 +180,7 @@ impl Teller {
                     self.host.sleep(HANGS).await;
                     return Ok(());
                 }
-                // Nothing after the first piece.
+                // Close the connection after the first chunk.
                 _ if first > 0 => return Ok(()),
                 _ => {}
             }
@@ -194,7 +194,7 @@ impl Teller {
     }
 }
 
-/// Which blob, and which part of it, a request asks for.
+/// Parses the blob id and byte range from a request.
 fn asked_for(request: &str) -> Option<(&str, u64, u64)> {
     let id = request.strip_prefix("get /v1/blobs/")?.split(' ').next()?;
     let range = request.split("range: bytes=").nth(1)?;
@@ -202,14 +202,14 @@ fn asked_for(request: &str) -> Option<(&str, u64, u64)> {
     Some((id, first.parse().ok()?, last.parse().ok()?))
 }
 
-/// Sits beside the cluster's item in the DHT, and gives lists that its key has not signed.
+/// Joins the DHT next to the cluster's item, and serves lists not signed by the cluster's key.
 pub(super) async fn forge(stage: Stage, host: Host, machine: u32) {
     let mut draws = Draws::new(stage.world.plan().seed, Domain::Workload, FORGER);
     let Ok(socket) = host.network.bind(dht_address(machine).into()).await else {
         return;
     };
     let target = stage.item.target();
-    // Closer than any that is drawn.
+    // Closer to the target than any random id.
     let id = target.with_flipped(8 * Id::LEN as u32 - 1);
     let forged = Forged::new(&stage, machine);
     let mut buffer = vec![0; 4 << 10];
@@ -226,7 +226,7 @@ pub(super) async fn forge(stage: Stage, host: Host, machine: u32) {
                 };
                 let query = Query::new(id, call);
                 Message::query(b"kn", query).encode_padded(320, &mut bytes);
-                // What is lost is asked again.
+                // A lost query is sent again in the next round.
                 let _ = socket.try_send_to(&bytes, dht_address(node).into());
             }
         }
@@ -261,7 +261,7 @@ pub(super) async fn forge(stage: Stage, host: Host, machine: u32) {
                     reply.item.value = Raw::parse(&forged.value).ok();
                     reply.item.sequence = Some(number);
                     reply.item.signature = Some(&own);
-                    // Under the cluster's key, or under the one that has signed it.
+                    // Use either the cluster's key or the key that made the signature.
                     reply.item.key = Some(match draws.chance(0.5) {
                         true => &stage.item.key.0,
                         false => forged.secret.public(),
@@ -276,7 +276,7 @@ pub(super) async fn forge(stage: Stage, host: Host, machine: u32) {
     }
 }
 
-/// A list that leads everybody to an untrusted peer.
+/// A member list whose addresses all point to an untrusted peer.
 struct Forged {
     secret: SecretKey,
     salt: Vec<u8>,

@@ -1,4 +1,4 @@
-//! People: those who store, read and delete blobs at members through the interface, and one who operates the machines.
+//! Clients that store, read and delete blobs on members through the API, and an operator that stops machines.
 
 use super::{
     choose::{BLOBS, CLIENT_PORT, Chosen},
@@ -18,32 +18,33 @@ use tokio::{
 };
 use url::Url;
 
-/// The longest time of one attempt.
+/// The timeout for one attempt.
 const ATTEMPT: Duration = Duration::from_secs(20);
-/// How long after the last fault people go on.
+/// The time for which clients continue after the last fault.
 const AFTERWARDS: Duration = Duration::from_secs(60);
-/// How long after the last operation of a disk its machine is off.
+/// The downtime of a machine after a power cut during a put.
 const AFTER_A_CUT: Duration = Duration::from_secs(10);
-/// Disk operations in which a put may meet a power cut: a start of the draft, some pieces, and what gives it its name.
+/// The number of disk operations of a put during which power may be cut: creating the temporary file, writing some
+/// chunks, and renaming it.
 const PUT_OPERATIONS: u64 = 16;
-/// Largest answer beside a blob.
+/// The maximum size of a response other than a blob.
 const MAX_ANSWER: u64 = 1 << 20;
 /// Entities of [`Domain::Workload`].
 const PERSON: u64 = 1 << 52;
 const OPERATOR: u64 = 1 << 53;
 
-/// Somebody who asks.
+/// A client.
 pub(super) struct Person {
     stage: Stage,
     host: Host,
     client: Client,
-    /// What this person leaves to chance.
+    /// The client's RNG.
     pub draws: Draws,
-    /// How much was asked.
+    /// The number of requests sent.
     pub asked: u64,
 }
 
-/// Asks until some time after the last fault; how often.
+/// Sends requests until shortly after the last fault. Returns their number.
 pub(super) async fn ask(stage: Stage, host: Host, number: u32) -> u64 {
     let mut person = Person::new(&stage, &host, number);
     let pause = stage.chosen.pause.as_nanos() as u64;
@@ -103,7 +104,7 @@ impl Person {
         }
     }
 
-    /// One attempt. `None` when there is no answer that says anything about the blob.
+    /// Makes one attempt. Returns `None` if there is no conclusive response.
     async fn attempt(
         &mut self,
         method: Method,
@@ -133,7 +134,7 @@ impl Person {
         (!is_passing).then_some(response)
     }
 
-    /// Stores a blob; the status, when there is an answer.
+    /// Stores a blob. Returns the status if there is a response.
     pub(super) async fn put(&mut self, member: u32, blob: usize) -> Option<StatusCode> {
         let was_certain = self.stage.ledger().is_certain(member, blob);
         let begun = self.stage.ledger().puts(member, blob);
@@ -169,7 +170,7 @@ impl Person {
         Some(status)
     }
 
-    /// The same, and power fails at some time meanwhile.
+    /// Stores a blob, and cuts the member's power at a random point during the put.
     async fn put_and_cut(&mut self, member: u32, blob: usize) {
         let world = self.stage.world.clone();
         world.crash_at_disk_op(member, self.draws.range(0, PUT_OPERATIONS));
@@ -185,7 +186,7 @@ impl Person {
         }
     }
 
-    /// Stores a blob in two parts with a pause between them, or gives it up after the first; a large one, mostly.
+    /// Uploads a blob, usually a large one, in two parts with a delay between them, or abandons it after the first.
     async fn put_slowly(&mut self, member: u32, blob: usize) {
         let blob = if self.draws.chance(0.7) { 0 } else { blob };
         let begun = self.stage.ledger().puts(member, blob);
@@ -314,7 +315,7 @@ impl Person {
         }
     }
 
-    /// The blobs that a member has, all pages; checked against what was put.
+    /// Lists all pages of a member's blobs, and checks them against the puts.
     pub(super) async fn list(&mut self, member: u32) -> Option<Vec<BlobReply>> {
         let begun: Vec<_> = (0..BLOBS)
             .map(|blob| self.stage.ledger().looks(member, blob))
@@ -377,7 +378,7 @@ impl Person {
     }
 }
 
-/// Stops machines in order, which are started again as a supervisor would.
+/// Stops machines gracefully. They are then restarted, as by a supervisor.
 pub(super) async fn operate(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) {
     let world = &stage.world;
     let plan = world.plan();
@@ -393,7 +394,7 @@ pub(super) async fn operate(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) {
             return;
         }
         host.sleep(pause).await;
-        // Members, who may move, rather than others.
+        // Prefer members, since they may change address.
         let among = match draws.chance(0.6) {
             true => stage.chosen.count(),
             false => plan.nodes,
@@ -403,7 +404,7 @@ pub(super) async fn operate(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) {
     }
 }
 
-/// Where a member gives its blobs.
+/// Returns the address at which a member serves its blobs.
 pub(super) fn provider(member: u32) -> std::net::SocketAddr {
     Chosen::client_address(member)
 }

@@ -1,5 +1,5 @@
-//! What everybody in one run knows together: the way to each process, which addresses members ever had, what each was
-//! seen to know, and what people were told of blobs.
+//! The shared state of a run: process handles, all addresses that members have had, each member's observed list, and
+//! the expected state of the blobs.
 
 use super::{
     choose::{Blob, Chosen, blobs_directory, item_name},
@@ -27,7 +27,7 @@ use std::{
 /// Entities of [`Domain::Scenario`].
 const DAMAGE: u64 = 1 << 33;
 
-/// Shared by everybody in one run; clones are handles on the same.
+/// The shared state of a run. Clones refer to the same state.
 #[derive(Clone)]
 pub(super) struct Stage {
     pub(super) world: World,
@@ -42,40 +42,40 @@ pub(super) struct Stage {
 struct Seen {
     handles: BTreeMap<u32, NodeHandle>,
     starts: BTreeMap<u32, u32>,
-    /// Where members ever were, or were told to be, by their numbers in the cluster.
+    /// All actual and configured addresses of each member, by member id.
     addresses: BTreeMap<u64, BTreeSet<String>>,
-    /// What members were last seen to know.
+    /// The last observed state of each member.
     known: BTreeMap<u32, Known>,
     leaders: BTreeSet<(u32, Term)>,
-    /// Lists that were seen, by their numbers, for who stores old ones again.
+    /// The observed lists by sequence number, for the peer that replays old ones.
     lists: BTreeMap<i64, FoundItem>,
 }
 
-/// What a member was last seen to know.
+/// The last observed state of a member.
 #[derive(Clone, Copy, Debug, Default)]
 struct Known {
-    /// The number of its list.
+    /// The sequence number of its list.
     sequence: Option<i64>,
-    /// Which of its processes was seen.
+    /// The start number of the observed process.
     start: u32,
-    /// Errors that its disk had had when it was seen without this list.
+    /// The disk's error count at the last observation without this list.
     errors_before: u64,
-    /// Errors that its disk had had when it was seen last.
+    /// The disk's error count at the last observation.
     errors: u64,
 }
 
-/// The way to a process.
+/// A handle to a process.
 #[derive(Clone)]
 pub(super) struct NodeHandle {
     pub node: u32,
-    /// Which of the machine's processes.
+    /// The start number of the process on its machine.
     pub start: u32,
     pub dht: DhtHandle,
-    /// What a member has besides.
+    /// The additional handles of a member.
     pub member: Option<MemberHandle>,
 }
 
-/// The way to what only a member has.
+/// Handles to the services that only members run.
 #[derive(Clone)]
 pub(super) struct MemberHandle {
     pub discovery: DiscoveryHandle,
@@ -106,17 +106,17 @@ impl Stage {
         lock(&self.seen)
     }
 
-    /// What people were told of blobs.
+    /// Locks and returns the expected state of the blobs.
     pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {
         lock(&self.ledger)
     }
 
-    /// The blob of that name.
+    /// Returns the index of the blob with this id.
     pub(super) fn blob_of(&self, id: BlobId) -> Option<usize> {
         self.blobs.iter().position(|blob| blob.id == id)
     }
 
-    /// A process begins; which of its machine's.
+    /// Records the start of a process. Returns its start number on the machine.
     pub(super) fn process_began(&self, node: u32) -> u32 {
         let mut seen = self.seen();
         let start = seen.starts.entry(node).or_default();
@@ -130,29 +130,29 @@ impl Stage {
         start
     }
 
-    /// Which of a machine's processes runs or ran last.
+    /// Returns the start number of a machine's latest process.
     pub(super) fn start_of(&self, node: u32) -> u32 {
         self.seen().starts.get(&node).copied().unwrap_or(0)
     }
 
-    /// A member is, or was, where this says.
+    /// Records an address of a member.
     pub(super) fn is_at(&self, member: u32, address: String) {
         let number = u64::from(member) + 1;
         let mut seen = self.seen();
         seen.addresses.entry(number).or_default().insert(address);
     }
 
-    /// A process can be asked.
+    /// Registers the handle of a process that is ready.
     pub(super) fn add_handle(&self, handle: NodeHandle) {
         self.seen().handles.insert(handle.node, handle);
     }
 
-    /// A process ends in order.
+    /// Unregisters a process that is shutting down.
     pub(super) fn remove_handle(&self, node: u32) {
         self.seen().handles.remove(&node);
     }
 
-    /// The way to a machine's process, when it runs.
+    /// Returns the handle of a machine's process, if it is running.
     pub(super) fn handle(&self, node: u32) -> Option<NodeHandle> {
         let seen = self.seen();
         let handle = seen.handles.get(&node).cloned()?;
@@ -161,13 +161,13 @@ impl Stage {
         (is_last && self.world.is_running(node)).then_some(handle)
     }
 
-    /// All neighbours that can be asked.
+    /// Returns all running neighbours.
     pub(super) fn neighbours(&self) -> Vec<NodeHandle> {
         let nodes = self.chosen.count()..self.world.plan().nodes;
         nodes.filter_map(|node| self.handle(node)).collect()
     }
 
-    /// All members that can be asked.
+    /// Returns all running members.
     pub(super) fn members(&self) -> Vec<(NodeHandle, MemberHandle)> {
         let nodes = 0..self.chosen.count();
         let handles = nodes.filter_map(|node| self.handle(node));
@@ -176,7 +176,7 @@ impl Stage {
             .collect()
     }
 
-    /// In some seeds disks of members lose bits while their machines are down.
+    /// In some seeds, corrupts a blob on a member's disk while its machine is down.
     pub(super) fn damage(&self, node: u32, start: u32) {
         let entity = DAMAGE + (u64::from(node) << 34) + u64::from(start);
         let mut draws = Draws::new(self.world.plan().seed, Domain::Scenario, entity);
@@ -200,12 +200,12 @@ impl Stage {
         }
     }
 
-    /// Errors that a machine's disk has had.
+    /// Returns the error count of a machine's disk.
     pub(super) fn disk_errors(&self, node: u32) -> u64 {
         self.world.disk(node, |disk| disk.counts().errors)
     }
 
-    /// What must hold of what a member knows of the others, at any time.
+    /// Checks the invariants of a node's member list.
     pub(super) fn check_known(&self, node: u32, state: &DiscoveryState) {
         let errors = self.disk_errors(node);
         let fail = |property: &str, message: String| {
@@ -245,7 +245,7 @@ impl Stage {
             },
         );
         drop(seen);
-        // What it could not save it need not know after a start.
+        // A list that could not be saved may be lost on restart.
         let must_know = before.start == start || before.errors_before == errors;
         if must_know && sequence < before.sequence {
             let message = format!(
@@ -256,7 +256,7 @@ impl Stage {
         }
     }
 
-    /// What is wrong with a list, if not all members are in it, or one is where it never was.
+    /// Describes the problem if a list has the wrong members, or an address that its member never had.
     pub(super) fn unknown_member(&self, roster: &Roster) -> Option<String> {
         let numbers = roster.members().keys().copied();
         if !numbers.eq(1..=u64::from(self.chosen.count())) {
@@ -274,7 +274,7 @@ impl Stage {
         })
     }
 
-    /// Checks an item that somebody found in the DHT, and remembers it.
+    /// Checks and records an item found in the DHT.
     pub(super) fn check_found(&self, node: u32, found: &FoundItem) -> Option<SignedRoster> {
         let fail = |message: String| {
             self.world.fail("item-found", message, Some(node));
@@ -299,7 +299,7 @@ impl Stage {
         Some(signed)
     }
 
-    /// The oldest list that somebody found, when there is a newer one.
+    /// Returns the oldest list found so far, if a newer one exists.
     pub(super) fn old_list(&self) -> Option<FoundItem> {
         let seen = self.seen();
         let is_superseded = seen.lists.len() > 1;
@@ -307,7 +307,7 @@ impl Stage {
         oldest.filter(|_| is_superseded)
     }
 
-    /// Who looks on at a member.
+    /// Returns the observer for a member.
     pub(super) fn observer(&self, node: u32) -> Arc<dyn Observer<Kv>> {
         harness::observer(&self.world, node, self.clone())
     }

@@ -1,7 +1,8 @@
-//! Whole nodes, people who edit a document over WebSocket as clients of Yjs do, and programs that change it by requests, while
-//! everything on the fault menu befalls the nodes.
+//! Full nodes under all faults on the menu, with editors that change a document over WebSocket as Yjs clients do, and
+//! programs that change it through API requests.
 //!
-//! In the end all people and all nodes have the same document. What was acknowledged to a program is in it, once.
+//! At the end, all editors and nodes must have the same document, and it must contain each acknowledged change of a
+//! program exactly once.
 
 use super::NAME;
 use crate::{
@@ -30,7 +31,7 @@ use serde_json::{Map, Value};
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use tokio_tungstenite::{client_async, tungstenite::Message};
 
-/// The last three are the world's own.
+/// The last three marks are set by the simulator.
 pub(super) const MARKS: &[&str] = &[
     "came-again",
     "change-acknowledged",
@@ -47,34 +48,34 @@ pub(super) const MARKS: &[&str] = &[
 const SECOND: u64 = 1_000_000_000;
 const PEOPLE: u32 = 6;
 const PROGRAMS: u32 = 2;
-/// How long everybody may take to become equal after the last fault: longer than it takes to leave a node that says nothing.
+/// The time allowed for convergence after the last fault. Longer than the timeout for a silent node.
 const SETTLING: Duration = Duration::from_secs(45);
-/// How long one attempt to connect, or one request, may take.
+/// The timeout for one connection attempt or request.
 const ATTEMPT: Duration = Duration::from_secs(2);
-/// A node that says nothing for so long is left, as clients of Yjs do.
+/// The idle timeout after which an editor disconnects from a node, as Yjs clients do.
 const SILENCE: Duration = Duration::from_secs(30);
 const DRAIN: Duration = Duration::from_millis(500);
 const NOTES: &str = "notes";
-/// The number of a planted bug of the service. Those of documents themselves are lower.
+/// The number of a planted bug in the service. Bugs in the CRDT itself have lower numbers.
 pub(super) const MERGED_NOT_TOLD: u8 = 100;
-/// The entities of [`Domain::Workload`] that draw what people and programs do.
+/// The first [`Domain::Workload`] entity of the RNG streams for editors and programs.
 const PERSON: u64 = 1 << 36;
-/// The ones that draw what people paste.
+/// The first entity of the RNG streams for pastes.
 const PASTES: u64 = 1 << 37;
-/// The share of seeds in which people paste, and the share of their edits that are pastes there.
+/// The fraction of seeds with pastes, and the fraction of edits that are pastes in those seeds.
 const PASTING: (f64, f64) = (0.3, 0.8);
-/// The length of what is pasted. Nodes put the updates of a document into one when they have 64 KiB, and a node that is cut off
-/// must miss several of those.
+/// The length range of a paste. Nodes merge a document's updates once they reach 64 KiB, and a partitioned node must
+/// miss several such merges.
 const PASTED: (u64, u64) = (20_000, 60_000);
-/// The bytes a second that a link needs for that.
+/// The link bandwidth required for pastes, in bytes per second.
 const WIDE_LINK: u64 = 20_000_000;
 
-/// Plays a seed or a plan.
+/// Runs a seed or a plan.
 pub(super) fn run(run: &Run) -> Outcome {
     let plan = full_plan(run, |seed| {
         FaultPlan::draw(seed, &menu(NAME, 30 * SECOND, 60 * SECOND))
     });
-    // Beside them, the judge.
+    // One extra client for the checker.
     let settings = Settings::new(plan, PEOPLE + PROGRAMS + 1);
     let planted = run.mutant.map(|planted| planted.switch);
     let is_planted = planted == Some(Switch::OfScenario(MERGED_NOT_TOLD));
@@ -124,16 +125,16 @@ pub(crate) async fn work(world: World) -> u64 {
     count
 }
 
-/// Somebody who edits, with a copy that outlives connections.
+/// An editor, whose copy of the document outlives its connections.
 struct Person {
     world: World,
     number: u32,
     draws: Draws,
-    /// Draws pastes, if there are any.
+    /// The RNG for pastes, if this seed has any.
     pastes: Option<Draws>,
     document: Document,
     edits: u64,
-    /// The node that it edits at, and how often it has said so.
+    /// The node that it is connected to, and the number of awareness updates it has sent.
     node: u32,
     calls: u8,
 }
@@ -156,7 +157,7 @@ impl Person {
         }
     }
 
-    /// Edits until the last fault is over, and then listens for a while.
+    /// Edits until the last fault has ended, then only receives updates for a while.
     async fn edit(mut self, host: Host) -> (Document, u64) {
         let end = self.world.horizon() + SETTLING;
         while self.world.now() < end {
@@ -217,7 +218,7 @@ impl Person {
         }
     }
 
-    /// The message that says who is here: one person, how often it has said so, and its node as JSON.
+    /// Returns an awareness message with one entry: this editor's id, its clock, and its node as JSON.
     fn here(&mut self) -> Bytes {
         self.calls += 1;
         let node = self.node.to_string();
@@ -231,7 +232,7 @@ impl Person {
         )
     }
 
-    /// Notes whether somebody is told of who edits at another node.
+    /// Records a mark if an awareness message includes an editor on another node.
     fn see(&self, mut people: Reader<'_>) -> Result<(), Malformed> {
         for _ in 0..people.number()? {
             let (_, _, node) = (people.number()?, people.number()?, people.text()?);
@@ -242,7 +243,7 @@ impl Person {
         Ok(())
     }
 
-    /// Takes in a message of y-websocket; the answer.
+    /// Handles a y-websocket message. Returns the response, if any.
     fn hear(&mut self, said: &[u8]) -> Option<Bytes> {
         let mut reader = Reader(said);
         match reader.number().expect("the node writes it") {
@@ -279,7 +280,7 @@ impl Person {
             self.world.mark("long-text-pasted");
             let long = "x".repeat(pastes.range(PASTED.0, PASTED.1) as usize);
             let mut edit = self.document.edit(u64::from(self.number) + 1);
-            // It takes the place of what was there, so that the document stays short.
+            // The paste replaces the existing text, so that the document stays short.
             let all = edit.delete(&text, 0, length as u32);
             all.and_then(|()| edit.write(&text, 0, &long))
                 .expect("it is within its length");
@@ -299,7 +300,7 @@ impl Person {
     }
 }
 
-/// Draws what somebody pastes, in some seeds with wide links.
+/// Returns an editor's RNG for pastes. Only some seeds with high-bandwidth links have pastes.
 fn pastes(plan: &FaultPlan, number: u32) -> Option<Draws> {
     let is_wide = plan
         .network
@@ -316,7 +317,7 @@ fn message(kind: &[u8], body: &[u8]) -> Bytes {
     out.into()
 }
 
-/// Puts numbers into an array by requests; whether each was acknowledged.
+/// Inserts numbers into an array through API requests. Returns whether each was acknowledged.
 async fn change(world: World, host: Host, number: u32) -> BTreeMap<u64, bool> {
     let entity = PERSON + u64::from(PEOPLE + number);
     let mut draws = Draws::new(world.plan().seed, Domain::Workload, entity);
@@ -352,7 +353,7 @@ async fn change(world: World, host: Host, number: u32) -> BTreeMap<u64, bool> {
     asked
 }
 
-/// Looks at what people and nodes have when all is over.
+/// Checks the final documents of all editors and nodes.
 async fn judge(
     world: &World,
     host: &Host,

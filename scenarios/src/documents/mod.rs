@@ -1,9 +1,10 @@
-//! `documents`: copies of a document that are edited apart, hear of each other late, twice and in any order, and crash.
+//! `documents`: replicas of a document that are edited independently, receive updates late, duplicated and reordered,
+//! and crash.
 //!
-//! [`full`] has whole nodes, and people who edit over WebSocket.
+//! [`full`] runs full nodes with clients that edit over WebSocket.
 //!
-//! In the end all have every edit. Then they are equal, to the last byte of their encoding, and the array has exactly the numbers that were put in
-//! and not taken out.
+//! At the end, every replica has every edit. Their encodings must then be byte-identical, and the array must contain
+//! exactly the numbers that were inserted and not deleted.
 
 pub(crate) mod full;
 

@@ -1,4 +1,4 @@
-//! Everything that clients have asked and were told. Times are true ones.
+//! The record of all client requests and responses. Times are true simulation times.
 
 use bytes::Bytes;
 use holdfast_etcd::messages::*;
@@ -22,11 +22,11 @@ impl Shared {
 
 #[derive(Default)]
 pub struct Book {
-    /// The highest revision that anybody was told.
+    /// The highest revision that any client has observed.
     pub newest: i64,
-    /// The revisions after [`EMPTY`], as the first scribe got them.
+    /// The revisions after [`EMPTY`], as first received by a recorder.
     pub revisions: Vec<Revision>,
-    /// The revision at which the store has come to rest.
+    /// The final revision, once the store has quiesced.
     pub last: Option<i64>,
     /// The highest compaction that was sent, and the highest that was acknowledged.
     pub compacting: i64,
@@ -36,18 +36,18 @@ pub struct Book {
     pub watches: Vec<Watch>,
     pub leases: BTreeMap<i64, Lease>,
     pub turns: Vec<Turn>,
-    /// Answers to the question who leads the election.
+    /// The responses to queries for the election's leader.
     pub leaders: Vec<(i64, KeyValue)>,
-    /// Hashes by their revision and that of the compaction, each with the first node that told it.
+    /// Hashes by revision and compaction revision, each with the first node that reported it.
     pub hashes: BTreeMap<(i64, i64), (u32, u32)>,
-    /// Authentication may be on, so clients log in.
+    /// Whether authentication may be enabled, so that clients must log in.
     pub has_users: bool,
-    /// The number of values that were made up.
+    /// The number of values generated.
     pub values: u64,
 }
 
 impl Book {
-    /// The last revision that the scribes have.
+    /// Returns the last recorded revision.
     pub fn recorded(&self) -> i64 {
         EMPTY + self.revisions.len() as i64
     }
@@ -58,10 +58,10 @@ pub struct Revision {
     pub seen_at: Duration,
 }
 
-/// A request on keys. A range, put or deletion stands as a transaction of one step.
+/// A key-value request. A range, put or delete is represented as a single-step transaction.
 pub struct Asked {
     pub txn: TxnRequest,
-    /// The newest revision when it was sent.
+    /// The highest observed revision when the request was sent.
     pub after: i64,
     /// Reads before this revision must fail.
     pub compacted: i64,
@@ -77,28 +77,28 @@ pub struct Answered {
 /// One watcher on one stream.
 pub struct Watch {
     pub node: u32,
-    /// It names its first revision, also if the node has chosen that.
+    /// Always has a start revision, even if the node chose it.
     pub request: WatchCreateRequest,
     pub told: Vec<Told>,
 }
 
 pub enum Told {
-    /// One answer, and the highest compaction that had been sent by then.
+    /// The events of one response, and the highest compaction sent by then.
     Events(Vec<Event>, i64),
     Progress(i64),
 }
 
 #[derive(Default)]
 pub struct Lease {
-    /// The end of the time that its grant and renewals have promised.
+    /// The time until which its grant and renewals guarantee the lease.
     pub promised: Duration,
-    /// Its owner has let go of it, or of its key.
+    /// The time at which its owner released the lease or its key.
     pub released_at: Option<Duration>,
-    /// A node has said that it is gone.
+    /// The time at which a node reported the lease as gone.
     pub missed_at: Option<Duration>,
 }
 
-/// A client was told that it holds the lock or leads the election.
+/// A response that granted a client the lock or the leadership of the election.
 pub struct Turn {
     pub queue: &'static str,
     pub key: Bytes,

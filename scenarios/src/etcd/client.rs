@@ -9,20 +9,20 @@ use holdfast_http::grpc::{Channel, Status};
 use holdfast_sim::{draw::Draws, full::World};
 use std::{net::SocketAddr, time::Duration};
 
-/// The longest time that a call may take during the faults, and after them.
+/// The call timeouts during and after the faults.
 const ATTEMPT: Duration = Duration::from_millis(800);
 const LATE_ATTEMPT: Duration = Duration::from_secs(5);
-/// The time after the last fault within which all must be well.
+/// The time allowed for recovery after the last fault.
 const SETTLING: Duration = Duration::from_secs(60);
 pub const ROOT: &str = "root";
 
-/// A function that returns `None` has got no answer, or has failed the run.
+/// A client. Methods return `None` if there was no response or the run has failed.
 pub struct Client {
     pub world: World,
     pub host: Host,
     pub book: Shared,
     pub draws: Draws,
-    /// The name with which it logs in, which is also its password.
+    /// The user name for logging in, which is also the password.
     user: Option<&'static str>,
     channels: Vec<Option<Channel>>,
 }
@@ -31,7 +31,7 @@ fn error_of(status: Status) -> Error {
     Error::new(Code::of(status.code), status.message)
 }
 
-/// Whether a request that ends so may have been carried out.
+/// Whether a request that failed with this error may still have been applied.
 pub fn is_open(error: &Error) -> bool {
     matches!(error.code, Code::Unavailable | Code::DeadlineExceeded)
 }
@@ -45,7 +45,7 @@ pub fn revision_of(header: &Option<ResponseHeader>) -> i64 {
     header.as_ref().map_or(0, |header| header.revision)
 }
 
-/// A transaction of one step.
+/// Wraps a single step in a transaction.
 pub fn only(step: impl Into<RequestOp>) -> TxnRequest {
     TxnRequest {
         success: vec![step.into()],
@@ -75,7 +75,7 @@ impl Client {
         }
     }
 
-    /// Goes on as another user, or as none.
+    /// Switches to another user, or to none.
     pub fn become_user(&mut self, user: Option<&'static str>) {
         self.user = user;
         self.channels.fill(None);
@@ -89,7 +89,7 @@ impl Client {
         self.draws.range(0, self.channels.len() as u64) as u32
     }
 
-    /// A number from `low` up to and including `high`.
+    /// Returns a random number from `low` to `high`, inclusive.
     pub fn between(&mut self, low: i64, high: i64) -> i64 {
         low + self.draws.range(0, (high - low).max(0) as u64 + 1) as i64
     }
@@ -99,7 +99,7 @@ impl Client {
         self.world.sleep(time).await;
     }
 
-    /// Whether clients still begin something new.
+    /// Whether clients should still start new operations.
     pub fn is_busy(&self) -> bool {
         self.world.now() < self.world.horizon() + Duration::from_secs(1) && !self.has_failed()
     }
@@ -117,7 +117,7 @@ impl Client {
         crate::person::check(&self.world, holds, property, message)
     }
 
-    /// Fails the run if the cluster has had time enough to recover.
+    /// Fails the run if the time allowed for recovery has passed.
     pub fn may_wait(&self, property: &'static str, message: impl FnOnce() -> String) -> Option<()> {
         let is_early = self.world.now() < self.world.horizon() + SETTLING;
         (!self.has_failed()).then_some(())?;
@@ -126,19 +126,19 @@ impl Client {
         })
     }
 
-    /// Fails the run unless an error comes from a fault or is among the `expected` ones.
+    /// Fails the run unless the error is due to a fault or is in `expected`.
     pub fn tolerate(&self, error: &Error, expected: &[Error]) {
         let is_fine = is_open(error) || wants_login(error) || expected.contains(error);
         self.check(is_fine, "refusal", || format!("{error:?}"));
     }
 
-    /// Notes that a revision exists.
+    /// Records that a revision was observed.
     pub fn saw(&self, revision: i64) {
         let mut book = self.book.open();
         book.newest = book.newest.max(revision);
     }
 
-    /// A value that nobody else writes.
+    /// Returns a unique value.
     pub fn value(&mut self) -> Bytes {
         let width = self.draws.magnitude(1, 200) as usize;
         let mut book = self.book.open();
@@ -153,7 +153,7 @@ impl Client {
         }
     }
 
-    /// The connection to a node. A new one logs in if there are users.
+    /// Returns the connection to a node. A new connection logs in if there are users.
     pub async fn channel(&mut self, node: u32) -> Result<Channel, Error> {
         if let Some(channel) = &self.channels[node as usize] {
             return Ok(channel.clone());
@@ -185,7 +185,7 @@ impl Client {
         Ok(channel)
     }
 
-    /// Makes one call at a node.
+    /// Makes one call to a node.
     pub async fn call<Q: Message, A: Message + Default>(
         &mut self,
         node: u32,
@@ -211,7 +211,7 @@ impl Client {
         answer
     }
 
-    /// Makes one call at any node. An error must be among the `expected` ones, or come from a fault.
+    /// Makes one call to a random node. An error must be in `expected` or due to a fault.
     pub async fn try_any<Q: Message, A: Message + Default>(
         &mut self,
         call: Call<Q, A>,
@@ -223,7 +223,7 @@ impl Client {
         answer.inspect_err(|error| self.tolerate(error, expected))
     }
 
-    /// Sends a transaction. One that has a single step and no comparison goes as that step.
+    /// Sends a transaction. A single step without comparisons is sent as a plain request.
     pub async fn send(&mut self, node: u32, txn: &TxnRequest) -> Result<TxnResponse, Error> {
         let ([], [step]) = (&txn.compare[..], &txn.success[..]) else {
             return self.call(node, Call::TXN, txn).await;
@@ -249,7 +249,7 @@ impl Client {
         })
     }
 
-    /// Sends a transaction and writes it into the book. Returns the revision of its answer.
+    /// Sends and records a transaction. Returns the revision of its response.
     pub async fn transact(&mut self, node: u32, txn: TxnRequest) -> Result<i64, Error> {
         self.channel(node).await?;
         let asked = {

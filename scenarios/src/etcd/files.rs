@@ -1,6 +1,6 @@
 //! `etcd-files`: the same clients and checks, with nodes whose memory holds only a few versions.
 //!
-//! Each node has its own bound, and some have none. So their files differ, and their answers and hashes must not.
+//! Each node has its own memory limit, or none. Their files therefore differ, but their responses and hashes must not.
 
 use super::{Setup, play};
 use crate::{
@@ -28,7 +28,7 @@ const OWN_MARKS: [&str; 4] = [
     "started-from-files",
 ];
 
-/// Those, and then the marks of `etcd`.
+/// This scenario's own marks, followed by those of `etcd`.
 const MARKS: &[&str] = &{
     let (mut all, mut at) = ([""; OWN_MARKS.len() + super::MARKS.len()], 0);
     while at < all.len() {
@@ -111,11 +111,11 @@ fn equip(world: &World, hooks: &mut TestHooks) {
     }));
 }
 
-/// Marks what happens to the files of one node.
+/// Records marks for the file activity of one node.
 struct Files {
     world: World,
     next: Arc<dyn Observer<Kv>>,
-    /// Their number at the last look.
+    /// The number of files at the last check.
     files: AtomicU64,
 }
 

@@ -1,4 +1,4 @@
-//! Switches authentication on, and then asks all nodes for keys within and beyond the rights of a guest.
+//! Enables authentication, then sends all nodes requests for keys inside and outside a guest's permissions.
 
 use super::{
     book::EMPTY,
@@ -15,7 +15,7 @@ const GUEST: &str = "guest";
 const READABLE: Range<i64> = 1..5;
 const WRITABLE: Range<i64> = 3..6;
 
-/// Repeats a call until it has been carried out. Returns the revision of its answer, if it has one.
+/// Retries a call until it has been applied. Returns the revision of its response, if there is one.
 async fn insist<Q: Message>(client: &mut Client, call: Call<Q, Done>, request: Q) -> Option<i64> {
     let repeated = [Error::USER_EXISTS, Error::ROLE_EXISTS];
     while client.is_busy() {
@@ -28,7 +28,7 @@ async fn insist<Q: Message>(client: &mut Client, call: Call<Q, Done>, request: Q
     None
 }
 
-/// Makes the users. Returns a revision after which authentication is on.
+/// Creates the users. Returns a revision after which authentication is enabled.
 async fn lock_up(client: &mut Client) -> Option<i64> {
     for name in [ROOT, GUEST] {
         let user = AuthUserAddRequest {
@@ -61,9 +61,9 @@ async fn lock_up(client: &mut Client) -> Option<i64> {
 
 struct Guest {
     client: Client,
-    /// A node that has a later revision knows that authentication is on.
+    /// A node at a later revision has authentication enabled.
     open_until: i64,
-    /// Without a login it may do nothing.
+    /// Whether the guest is logged in. If not, it has no permissions.
     is_known: bool,
 }
 
@@ -77,7 +77,7 @@ impl Guest {
         self.is_known && rights.start <= keys.start && keys.end <= rights.end
     }
 
-    /// A request, and whether the guest may make it.
+    /// Generates a request, and returns whether the guest is authorized to make it.
     fn request(&mut self) -> (TxnRequest, bool) {
         let keys = self.some_keys();
         let (may_read, may_write) = (self.may(&READABLE, &keys), self.may(&WRITABLE, &keys));
@@ -122,7 +122,7 @@ impl Guest {
             }
             return;
         }
-        // It stays out of the book, so a change that it makes has no cause.
+        // The request is not recorded, so any change it makes is detected as unexplained.
         match client.send(node, &txn).await {
             Ok(answer) => {
                 let is_early = revision_of(&answer.header) <= self.open_until;

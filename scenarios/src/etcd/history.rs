@@ -1,7 +1,8 @@
-//! Holds the book against the history of revisions.
+//! Checks the recorded requests and responses against the history of revisions.
 //!
-//! The revisions are the order in which requests took effect. So they are linearizable if each revision has one cause, each answer is
-//! that of the [model](super::model) at its revision, and none lies before a revision that was known when its request was sent.
+//! Revisions give the order in which requests took effect. The requests are therefore linearizable if each revision has
+//! one cause, each response matches the [model](super::model) at its revision, and no response precedes a revision that
+//! was observed before its request was sent.
 
 use super::{
     book::{Answered, Book, EMPTY, Told, Watch},
@@ -13,14 +14,14 @@ use holdfast_etcd::messages::*;
 use holdfast_sim::full::World;
 use std::{collections::BTreeSet, time::Duration};
 
-/// A broken property, and how it broke.
+/// The result of a check. An error has the violated property and a description.
 type Verdict = Result<(), (&'static str, String)>;
 
 fn ensure(holds: bool, property: &'static str, message: impl FnOnce() -> String) -> Verdict {
     holds.then_some(()).ok_or_else(|| (property, message()))
 }
 
-/// Events in a few words.
+/// Formats events briefly.
 fn words(events: &[Event]) -> String {
     let word = |event: &Event| {
         let (pair, is_put) = (pair_of(event), event.kind == EventType::PUT);
@@ -33,7 +34,7 @@ fn words(events: &[Event]) -> String {
     format!("[{}]", Vec::from_iter(events.iter().map(word)).join(", "))
 }
 
-/// The key that has waited longest for a lock or in an election.
+/// Returns the key that has waited longest for a lock or in an election.
 fn first_in<'a>(keys: &'a Keys, queue: &str) -> Option<&'a KeyValue> {
     let waiting = keys
         .values()
@@ -86,7 +87,7 @@ impl History<'_> {
             .map_or(&[], |all| all)
     }
 
-    /// Every answer is right, and every revision has exactly one cause.
+    /// Checks that every response is correct and every revision has exactly one cause.
     fn check_causes(&self) -> Verdict {
         let mut claimed = BTreeSet::new();
         for answered in &self.book.answered {
@@ -148,7 +149,8 @@ impl History<'_> {
         })
     }
 
-    /// A revision comes from a request that got no answer. Values are unique, so each request has put its own at most once.
+    /// Checks that an unanswered request explains a revision. Values are unique, so each request can put its value at
+    /// most once.
     fn check_unanswered(&self, revision: i64, spent: &mut BTreeSet<usize>) -> Verdict {
         let told = self.events_at(revision);
         let cause = self.book.unanswered.iter().position(|asked| {
@@ -166,7 +168,7 @@ impl History<'_> {
         })
     }
 
-    /// Whether a revision is one put of a contender for the lock or the election.
+    /// Whether a revision is a single put by a contender for the lock or the election.
     fn is_queueing(&self, revision: i64) -> bool {
         let [event] = self.events_at(revision) else {
             return false;
@@ -183,7 +185,7 @@ impl History<'_> {
             && *pair == successor(event.prev_kv.as_ref(), &put, revision)
     }
 
-    /// A revision deletes all keys of one lease, and not before its time.
+    /// Checks that a revision deletes all keys of one lease, and not prematurely.
     fn check_revocation(&self, revision: i64) -> Verdict {
         let told = self.events_at(revision);
         let id = told[0].prev_kv.as_ref().map_or(0, |old| old.lease);
@@ -203,7 +205,7 @@ impl History<'_> {
         )
     }
 
-    /// A lease that was gone at `at` had run out or was released.
+    /// Checks that a lease that was gone at `at` had expired or been released.
     fn check_end(&self, id: i64, at: Duration) -> Verdict {
         let lease = &self.book.leases[&id];
         if lease.released_at.is_some_and(|released| released <= at) {
@@ -218,7 +220,7 @@ impl History<'_> {
         })
     }
 
-    /// The events of these revisions that a watcher has asked for.
+    /// Returns the events in these revisions that match a watch request.
     fn due(&self, request: &WatchCreateRequest, first: i64, last: i64) -> Vec<Event> {
         let is_wanted = |event: &&Event| {
             let filter = match event.kind {
@@ -236,7 +238,7 @@ impl History<'_> {
         all.filter(is_wanted).map(shown).collect()
     }
 
-    /// Each answer has exactly the events from the answer before it up to the end of a revision.
+    /// Checks that each response has exactly the events since the previous one, up to a revision boundary.
     fn check_watch(&self, watch: &Watch) -> Verdict {
         let (request, node) = (&watch.request, watch.node + 1);
         let mut next = request.start_revision;
@@ -250,7 +252,7 @@ impl History<'_> {
             };
             let mut due = self.due(request, next, last);
             for (due, event) in due.iter_mut().zip(events) {
-                // The pair before a compacted revision may be gone.
+                // The previous pair may be gone if the revision was compacted.
                 if event.prev_kv.is_none() && pair_of(event).mod_revision <= compacting {
                     due.prev_kv = None;
                 }
@@ -266,7 +268,7 @@ impl History<'_> {
         Ok(())
     }
 
-    /// Only the oldest key of a queue gets its turn, and nodes name it as the leader.
+    /// Checks that only the oldest key of a queue becomes the holder and is reported as the leader.
     fn check_turns(&self) -> Verdict {
         for turn in &self.book.turns {
             let first = (self.states.at(turn.revision)).and_then(|keys| first_in(keys, turn.queue));

@@ -1,4 +1,4 @@
-//! Clients that look after the cluster: they compact, compare hashes, and see that it comes to rest.
+//! Maintenance clients that compact, compare hashes, and check that the cluster quiesces.
 
 use super::{
     book::EMPTY,
@@ -7,7 +7,7 @@ use super::{
 use bytes::Bytes;
 use holdfast_etcd::{Call, Error, messages::*};
 
-/// Compacts revisions that the scribes have, most often at a deletion.
+/// Compacts up to revisions that are already recorded, usually at a delete.
 pub async fn compact(mut client: Client) {
     while client.is_busy() {
         client.pause(3_000).await;
@@ -33,7 +33,7 @@ pub async fn compact(mut client: Client) {
     }
 }
 
-/// Asks a node for its hash up to a revision, and compares it with those of others. Returns the revision of its compaction.
+/// Compares a node's hash up to a revision with those of other nodes. Returns its compaction revision.
 async fn compare_hash(client: &mut Client, node: u32, revision: i64) -> Option<i64> {
     let expected = [Error::COMPACTED, Error::FUTURE_REVISION];
     let told = (client.call(node, Call::HASH_KV, &HashKvRequest { revision })).await;
@@ -59,7 +59,7 @@ async fn compare_hash(client: &mut Client, node: u32, revision: i64) -> Option<i
     Some(told.compact_revision)
 }
 
-/// Compares the hashes of all nodes now and then.
+/// Periodically compares the hashes of all nodes.
 pub async fn inspect(mut client: Client) {
     while client.is_busy() {
         client.pause(1_500).await;
@@ -78,7 +78,7 @@ fn everything() -> RangeRequest {
     }
 }
 
-/// The revision of a node, if it has no lease. Then it must have no key of one.
+/// Returns a node's revision if it has no leases and no keys attached to a lease.
 async fn at_rest(client: &mut Client, node: u32) -> Result<i64, String> {
     let failed = |error: Error| format!("node {}: {error}", node + 1);
     let leases = client.call(node, Call::LEASE_LEASES, &Empty {}).await;
@@ -92,7 +92,7 @@ async fn at_rest(client: &mut Client, node: u32) -> Result<i64, String> {
     }
 }
 
-/// The revision at which all nodes rest with the same keys and hashes.
+/// Returns the revision at which all nodes have quiesced with the same keys and hashes.
 async fn agreed(client: &mut Client) -> Result<i64, String> {
     let mut all = Vec::new();
     for node in 0..client.world.plan().nodes {
@@ -112,12 +112,12 @@ async fn agreed(client: &mut Client) -> Result<i64, String> {
     }
 }
 
-/// Waits until all leases have run out and all nodes agree, and tells the watchers the last revision.
+/// Waits until all leases have expired and all nodes agree, then publishes the final revision to the watchers.
 pub async fn conclude(mut client: Client) -> Option<()> {
     let mut before = None;
     loop {
         let now = agreed(&mut client).await;
-        // Requests that nobody waits for may still be under way.
+        // Abandoned requests may still be in flight.
         if now.is_ok() && now.as_ref().ok() == before.as_ref() {
             client.book.open().last = before;
             return Some(());

@@ -12,7 +12,7 @@ use std::time::Duration;
 pub const LOCK: &str = "lock";
 pub const ELECTION: &str = "election";
 
-/// Notes that a lease lasts `ttl` seconds from `sent`. Returns the end of that time.
+/// Records that a lease lasts `ttl` seconds from `sent`. Returns its guaranteed deadline.
 fn promise(client: &Client, id: i64, sent: Duration, ttl: i64) -> Duration {
     let mut book = client.book.open();
     let lease = book.leases.get_mut(&id).expect("it was asked for");
@@ -33,7 +33,7 @@ fn release(client: &Client, id: i64) {
     note(client, id, |lease| &mut lease.released_at);
 }
 
-/// Gets a new lease. Returns its id and the end of its time.
+/// Acquires a new lease. Returns its id and deadline.
 async fn grant(client: &mut Client) -> Option<(i64, Duration)> {
     let id = {
         let mut book = client.book.open();
@@ -56,11 +56,11 @@ async fn grant(client: &mut Client) -> Option<(i64, Duration)> {
 async fn revoke(client: &mut Client, id: i64) {
     release(client, id);
     let (request, gone) = (LeaseId { id }, [Error::LEASE_NOT_FOUND]);
-    // If this fails, the lease runs out.
+    // If this fails, the lease expires.
     let _ = client.try_any(Call::LEASE_REVOKE, &request, &gone).await;
 }
 
-/// Renews a lease, with a few attempts. Returns the end of its time.
+/// Renews a lease, with a few attempts. Returns its new deadline.
 async fn renew(client: &mut Client, id: i64) -> Option<Duration> {
     for _ in 0..3 {
         let (request, sent) = (LeaseId { id }, client.world.now());
@@ -76,7 +76,7 @@ async fn renew(client: &mut Client, id: i64) -> Option<Duration> {
     None
 }
 
-/// Gives a lease two keys: its own, and one that writers may take from it.
+/// Attaches two keys to a lease: its own, and one that writers may overwrite.
 async fn attach(client: &mut Client, lease: i64) {
     let keys = [
         key(client.between(0, KEYS - 1)),
@@ -98,7 +98,7 @@ async fn attach(client: &mut Client, lease: i64) {
     }
 }
 
-/// Takes one lease after the other, and renews each a few times: early, or just when it runs out.
+/// Acquires leases one after another, and renews each a few times, either early or right at its deadline.
 pub async fn rent(mut client: Client) {
     while client.is_busy() {
         client.pause(300).await;
@@ -127,7 +127,7 @@ pub async fn rent(mut client: Client) {
     }
 }
 
-/// Waits for a turn, for a while. A node takes the key of a waiter away when its call ends.
+/// Waits in a queue, with a timeout. A node deletes a waiter's key when its call is abandoned.
 async fn queue<Q: holdfast_etcd::Message, A: holdfast_etcd::Message + Default>(
     client: &mut Client,
     lease: i64,
@@ -205,7 +205,8 @@ async fn campaign(client: &mut Client, lease: i64) -> Option<()> {
     Some(())
 }
 
-/// Queues again and again. All contenders change between the lock and the election at the same times, so that the queues are long.
+/// Queues repeatedly. All contenders switch between the lock and the election at the same times, to keep the queues
+/// long.
 pub async fn contend(mut client: Client) {
     while client.is_busy() {
         client.pause(500).await;

@@ -1,7 +1,8 @@
-//! `etcd`: clients of etcd's interface speak gRPC with all nodes.
+//! `etcd`: clients use the etcd API over gRPC on all nodes.
 //!
-//! Every answer names a revision. Scribes watch all keys and write down each revision, and nothing is compacted before they have it.
-//! In the end the [history] must follow from the requests, and every answer and every event must follow from the history.
+//! Every response carries a revision. Recorders watch all keys and record each revision, and no revision is compacted
+//! before it is recorded. At the end, the [history] must follow from the requests, and every response and event must
+//! follow from the history.
 
 mod book;
 mod client;
@@ -50,12 +51,12 @@ const WRITERS: u32 = 3;
 const TENANTS: u32 = 3;
 const CONTENDERS: u32 = 4;
 const WATCHERS: u32 = 2;
-/// The entities of [`Domain::Workload`] that draw further faults, the nodes' settings, and what clients do.
+/// The [`Domain::Workload`] entities of the RNG streams for extra faults, node settings and clients.
 const FAULTS: u64 = 1 << 35;
 const SETTINGS: u64 = FAULTS + 1;
 const SOMEBODY: u64 = 1 << 36;
 
-/// The last three are the world's own.
+/// The last three marks are set by the simulator.
 const MARKS: &[&str] = &[
     "compacted-read-refused",
     "guest-refused",
@@ -175,7 +176,7 @@ impl Scenario for Etcd {
     }
 }
 
-/// The things in which the nodes of the two scenarios differ.
+/// The node setup that differs between the two scenarios.
 #[derive(Clone, Copy)]
 struct Setup {
     mutant: Option<E>,
@@ -185,7 +186,7 @@ struct Setup {
 
 fn play(name: &'static str, marks: &'static [&'static str], run: &Run, setup: Setup) -> Outcome {
     let plan = full_plan(run, |seed| draw_plan(name, seed));
-    // Beside them a scribe for each node, the compactor, the inspector, the guest and the judge.
+    // Plus one recorder per node, the compactor, the inspector, the guest and the checker.
     let clients = WRITERS + TENANTS + CONTENDERS + WATCHERS + plan.nodes + 4;
     let settings = Settings::new(plan, clients);
     in_full_lane(name, run, settings, marks, move |world| {
@@ -193,7 +194,8 @@ fn play(name: &'static str, marks: &'static [&'static str], run: &Run, setup: Se
     })
 }
 
-/// The usual faults, and more often two that matter to leases: the leader is cut off, and its wall clock jumps.
+/// Returns a plan with the usual faults, and often two more that affect leases: a partitioned leader and a step of its
+/// wall clock.
 fn draw_plan(name: &str, seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::draw(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
     let mut draws = Draws::new(seed, Domain::Workload, FAULTS);
@@ -213,7 +215,7 @@ fn draw_plan(name: &str, seed: u64) -> FaultPlan {
     plan
 }
 
-/// Marks the snapshots that nodes are sent.
+/// Records a mark when a node installs a snapshot.
 struct Snapshots(World);
 
 impl Onlooker for Snapshots {
@@ -224,7 +226,7 @@ impl Onlooker for Snapshots {
     }
 }
 
-/// Changes the configuration of a node for these clients.
+/// Adjusts a node's configuration for this workload.
 pub(crate) fn adapt(config: &mut NodeConfig, draws: &mut Draws) {
     config.etcd.stream_bytes = draws.magnitude(64, 8 << 10);
     config.etcd.request_bytes = 2 << 10;
@@ -249,7 +251,7 @@ fn start_nodes(world: &World, setup: Setup, draws: &mut Draws) {
     }
 }
 
-/// The process of a node, which is tended until it fails.
+/// Runs a node's process, with background maintenance, until it fails.
 async fn live(world: World, host: Host, node: u32, config: NodeConfig, setup: Setup) {
     let mut hooks = TestHooks {
         planted: holdfast_node::http::Planted::default().with(setup.mutant),
@@ -291,7 +293,7 @@ async fn simulate(world: World, setup: Setup) -> u64 {
     work(world, guest).await
 }
 
-/// Asks for a client with few rights, and so for etcd's users.
+/// Enables a client with limited permissions, and therefore etcd authentication.
 pub(crate) struct Guest;
 
 /// Runs the clients and their checks. Returns the number of operations.

@@ -1,4 +1,4 @@
-//! The meaning of requests on keys, on plain maps. It shares no code with the store.
+//! A reference model of key-value requests on plain maps. It shares no code with the store.
 
 use super::book::{Asked, EMPTY};
 use bytes::Bytes;
@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 pub type Keys = BTreeMap<Bytes, KeyValue>;
 
-/// Whether `key` is in the range that etcd's pair of a key and an end names.
+/// Whether `key` is in the etcd key range given by `start` and `end`.
 pub fn covers(start: &[u8], end: &[u8], key: &[u8]) -> bool {
     match end {
         [] => key == start,
@@ -24,7 +24,7 @@ pub fn pair_of(event: &Event) -> &KeyValue {
 pub struct States(Vec<Keys>);
 
 impl States {
-    /// Plays the events of all revisions.
+    /// Replays the events of all revisions.
     pub fn of<'a>(revisions: impl Iterator<Item = &'a [Event]>) -> States {
         let (mut keys, mut all) = (Keys::new(), vec![Keys::new()]);
         for events in revisions {
@@ -44,7 +44,8 @@ impl States {
         self.0.get(usize::try_from(revision - EMPTY).ok()?)
     }
 
-    /// The answer, without headers, and the events of a request that comes after revision `base`. `None` if it must fail.
+    /// Returns the response (without headers) and the events of a request applied after revision `base`, or `None` if
+    /// it must fail.
     pub fn play(&self, asked: &Asked, base: i64) -> Option<(TxnResponse, Vec<Event>)> {
         let mut play = Play {
             states: self,
@@ -57,7 +58,7 @@ impl States {
     }
 }
 
-/// A deletion as a watcher with `prev_kv` gets it.
+/// Returns a delete event as a watcher with `prev_kv` receives it.
 pub fn deletion(old: &KeyValue, revision: i64) -> Event {
     Event {
         kind: EventType::DELETE,
@@ -70,7 +71,7 @@ pub fn deletion(old: &KeyValue, revision: i64) -> Event {
     }
 }
 
-/// The pair that a put makes.
+/// Returns the pair that results from a put.
 pub fn successor(old: Option<&KeyValue>, put: &PutRequest, revision: i64) -> KeyValue {
     KeyValue {
         key: put.key.clone(),
@@ -82,7 +83,7 @@ pub fn successor(old: Option<&KeyValue>, put: &PutRequest, revision: i64) -> Key
     }
 }
 
-/// Takes the headers out of an answer, and tells whether it reports a change.
+/// Removes the headers from a response, and returns whether it reports a change.
 pub fn strip(answer: &mut TxnResponse) -> bool {
     answer.header = None;
     let mut has_changed = false;
@@ -111,7 +112,7 @@ struct Play<'a> {
 
 impl Play<'_> {
     fn txn(&mut self, txn: &TxnRequest) -> Option<TxnResponse> {
-        // Nested comparisons too see the keys as they were before the first step.
+        // Nested comparisons also see the keys as they were before the first step.
         let before = self.states.at(self.base)?;
         let succeeded = txn.compare.iter().all(|compare| holds(compare, before));
         let mut responses = Vec::new();

@@ -1,4 +1,4 @@
-//! Clients that watch: a scribe at each node, and others that take many watchers from node to node.
+//! Watch clients: a recorder for each node, and others that move many watchers from node to node.
 
 use super::{
     book::{EMPTY, Revision, Told, Watch},
@@ -11,19 +11,19 @@ use holdfast_etcd::{Message, Method, messages::*};
 use holdfast_http::grpc::{Replies, Requests};
 use std::{collections::BTreeMap, time::Duration};
 
-/// The id in a notification of progress for all watchers of a stream.
+/// The watch id of a progress notification for all watchers of a stream.
 const ALL: i64 = -1;
-/// The time for which a scribe waits before it asks whether its node is still there.
+/// The idle time after which a recorder checks that its node is still alive.
 const QUIET: Duration = Duration::from_millis(700);
 
-/// One stream. It writes all that it is told into the book.
+/// A watch stream that records every response it receives.
 pub struct Stream {
     node: u32,
     requests: Requests,
     replies: Replies,
-    /// The watchers by their ids, each with the revision from which it would resume.
+    /// The watchers by id, each with the revision from which it would resume.
     pub wanted: BTreeMap<i64, WatchCreateRequest>,
-    /// The places in the book of those that the node has begun.
+    /// The index in the recorded watches of each watcher that the node has created.
     places: BTreeMap<i64, usize>,
     fragments: BTreeMap<i64, Vec<Event>>,
 }
@@ -35,7 +35,7 @@ impl Stream {
         wanted: &[WatchCreateRequest],
     ) -> Option<Stream> {
         let channel = client.channel(node).await.ok()?;
-        // The stream keeps the connection, and the next one logs in anew.
+        // The stream takes over the connection; the next connection logs in again.
         client.hang_up(node);
         let opened = client
             .host
@@ -64,7 +64,7 @@ impl Stream {
     }
 
     fn send(&mut self, request: &WatchRequest) {
-        // The replies tell of a broken stream.
+        // A broken stream is detected when reading responses.
         let _ = self.requests.send(&request.encode_to_vec());
     }
 
@@ -75,14 +75,14 @@ impl Stream {
         });
     }
 
-    /// Whether all watchers have everything up to a revision.
+    /// Whether all watchers have received all events up to a revision.
     fn has_reached(&self, revision: i64) -> bool {
         self.wanted
             .values()
             .all(|one| one.start_revision > revision)
     }
 
-    /// The next answer. The outer `None` is the end of the stream, the inner one silence.
+    /// Returns the next response. The outer `None` means end of stream, the inner one a timeout.
     pub async fn next(&mut self, client: &Client, time: Duration) -> Option<Option<WatchResponse>> {
         let Ok(reply) = client.host.timeout(time, self.replies.message()).await else {
             return Some(None);
@@ -142,7 +142,8 @@ impl Stream {
         Some(())
     }
 
-    /// A watcher ends only if a compaction has overtaken it, or if users have come. Then the whole stream is of no more use.
+    /// Checks that a watcher was cancelled only by a compaction or because authentication was enabled. The latter makes
+    /// the whole stream unusable.
     fn note_cancellation(&mut self, client: &Client, answer: &WatchResponse) -> Option<()> {
         let (compacting, has_users) = {
             let book = client.book.open();
@@ -169,7 +170,7 @@ impl Stream {
     }
 }
 
-/// Whether a client that has everything up to `reached` is done.
+/// Whether a client is done. `reached` returns whether it has all events up to a revision.
 fn is_done(client: &Client, reached: impl Fn(i64) -> bool) -> bool {
     let last = client.book.open().last;
     let complaint = || "a watcher has not reached the last revision".to_owned();
@@ -177,7 +178,7 @@ fn is_done(client: &Client, reached: impl Fn(i64) -> bool) -> bool {
         || last.is_some_and(|last| reached(last) || client.may_wait("watch", complaint).is_none())
 }
 
-/// Adds the revisions that are new to the book.
+/// Records the revisions that are not yet recorded.
 fn write_down(client: &Client, events: &[Event]) -> Option<()> {
     let seen_at = client.world.now();
     for events in events.chunk_by(|a, b| pair_of(a).mod_revision == pair_of(b).mod_revision) {
@@ -200,7 +201,7 @@ fn write_down(client: &Client, events: &[Event]) -> Option<()> {
     Some(())
 }
 
-/// Watches all keys at one node, until the book has the last revision.
+/// Watches all keys on one node until the final revision is recorded.
 pub async fn record(mut client: Client, node: u32) {
     loop {
         client.pause(200).await;
@@ -231,7 +232,7 @@ pub async fn record(mut client: Client, node: u32) {
     }
 }
 
-/// A watcher from now, from the past, from around the last compaction, or from the future.
+/// Generates a watcher that starts now, in the past, near the last compaction, or in the future.
 fn some_watcher(client: &mut Client) -> WatchCreateRequest {
     let (key, range_end) = some_keys(client);
     let (compacted, newest) = {
@@ -258,7 +259,7 @@ fn some_watcher(client: &mut Client) -> WatchCreateRequest {
     }
 }
 
-/// Reads a stream for a while, quickly or slowly, and asks for its progress now and then.
+/// Reads a stream for a while, quickly or slowly, and occasionally requests a progress notification.
 async fn stay(client: &mut Client, stream: &mut Stream) -> Option<()> {
     let until =
         client.world.now() + client.attempt() + Duration::from_millis(client.draws.range(0, 1_000));
@@ -278,7 +279,7 @@ async fn stay(client: &mut Client, stream: &mut Stream) -> Option<()> {
     Some(())
 }
 
-/// Resumes its watchers at one node after the other, and replaces some. In the end all must reach the last revision.
+/// Resumes watchers on one node after another, replacing some. All must eventually reach the final revision.
 pub async fn roam(mut client: Client) {
     let mut wanted: Vec<WatchCreateRequest> = Vec::new();
     while !is_done(&client, |last| {
@@ -292,7 +293,7 @@ pub async fn roam(mut client: Client) {
             }
             wanted.resize_with(5, || some_watcher(&mut client));
         } else if let Some(last) = client.book.open().last {
-            // A watcher from a revision that never comes holds back the progress of its stream.
+            // A watcher that starts at a revision that is never reached blocks its stream's progress notifications.
             wanted.retain(|one| one.start_revision <= last);
         }
         let node = client.any_node();

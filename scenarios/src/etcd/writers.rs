@@ -1,10 +1,10 @@
-//! Clients that read and write a few keys, alone and in nested transactions.
+//! Clients that read and write a few keys, with single requests and nested transactions.
 
 use super::client::{Client, only};
 use bytes::Bytes;
 use holdfast_etcd::{Error, messages::*};
 
-/// The start of the keys that everybody writes.
+/// The prefix of the keys that all clients write.
 pub const PREFIX: &str = "k/";
 pub const KEYS: i64 = 8;
 
@@ -12,7 +12,7 @@ pub fn key(number: i64) -> Bytes {
     format!("{PREFIX}{number}").into()
 }
 
-/// One key, some keys, or all from one on.
+/// Generates a key range: a single key, a bounded range, or an open-ended range.
 pub fn some_keys(client: &mut Client) -> (Bytes, Bytes) {
     let first = client.between(0, KEYS - 1);
     let end = match client.draws.range(0, 4) {
@@ -32,7 +32,7 @@ pub fn put(client: &mut Client, key: Bytes) -> PutRequest {
     }
 }
 
-/// A read of the present, or of a revision around the last compaction or the newest one.
+/// Generates a read of the current state, or of a revision near the last compaction or the latest revision.
 fn range(client: &mut Client) -> RangeRequest {
     let (key, range_end) = some_keys(client);
     let (compacted, newest) = {
@@ -69,7 +69,7 @@ fn compare(client: &mut Client) -> Compare {
     compare
 }
 
-/// A transaction that changes only keys of `free`, each at most once.
+/// Generates a transaction that changes only keys in `free`, each at most once.
 fn txn(client: &mut Client, free: &mut Vec<i64>, depth: u32) -> TxnRequest {
     let mut branch = |client: &mut Client| {
         let steps = 0..client.between(1, 3);
@@ -119,7 +119,7 @@ fn request(client: &mut Client) -> TxnRequest {
     }
 }
 
-/// The past revisions that a transaction reads in any branch.
+/// Collects the reads of past revisions in all branches of a transaction.
 fn past_reads(txn: &TxnRequest, found: &mut Vec<RangeRequest>) {
     for step in txn.success.iter().chain(&txn.failure) {
         let range = step.request_range.as_deref();
@@ -130,7 +130,7 @@ fn past_reads(txn: &TxnRequest, found: &mut Vec<RangeRequest>) {
     }
 }
 
-/// Sends one request, and checks the reason of a rejection.
+/// Sends one request, and checks that any error is justified.
 async fn ask(client: &mut Client, node: u32) -> Option<()> {
     let (txn, mut reads) = (request(client), Vec::new());
     past_reads(&txn, &mut reads);

@@ -1,4 +1,5 @@
-//! Two experiments share a layer, and programs ask their flags while the flag file is applied again. A third has a guardrail that breaks.
+//! Two experiments share a layer, and clients evaluate their flags while the flag file is reapplied. A third experiment
+//! violates its guardrail.
 
 use crate::person::Person;
 use holdfast_experiment::{
@@ -14,13 +15,13 @@ use std::{
 
 const LAYERED: [&str; 2] = ["left", "right"];
 const USERS: u64 = 160;
-/// More than the time that a node keeps exposures before it stores them, and than its flags may be behind.
+/// Longer than a node buffers exposures before storing them, and longer than its flags may be stale.
 const QUIET: Duration = Duration::from_secs(8);
 
-/// The variant that each user got in each experiment.
+/// The variant assigned to each user in each experiment.
 type Told = BTreeMap<(String, String), String>;
 
-/// Applies the flag file as its authors keep it, without the rules of the experiments.
+/// Applies the flag file as its authors maintain it, without the experiments' rules.
 async fn apply(person: &mut Person, edition: u64) -> Option<()> {
     let flag = json!({"state": "ENABLED", "variants": {"none": 0, "control": 1, "new": 2}, "defaultVariant": "none"});
     let file = json!({"metadata": {"edition": edition}, "flags": {"left": flag, "right": flag, "risky": flag}});
@@ -31,7 +32,7 @@ async fn apply(person: &mut Person, edition: u64) -> Option<()> {
         .map(drop)
 }
 
-/// Asks a flag for a user. Each user has one node, so that no other makes up for an exposure that this one loses.
+/// Evaluates a flag for a user. Each user is pinned to one node, so that other nodes cannot mask a lost exposure.
 async fn evaluate(person: &mut Person, flag: &str, user: u64) -> Option<String> {
     let (node, body) = (
         user as usize % person.clients.len(),
@@ -130,7 +131,8 @@ async fn start_risky(person: &mut Person) -> Option<()> {
         .map(drop)
 }
 
-/// If the guardrail is broken by the clock of every node, the experiment must stop, and its flag must give the control to all.
+/// Checks that if every node reports the guardrail as violated, the experiment stops and its flag serves the control to
+/// all users.
 async fn judge_risky(person: &mut Person) -> Option<()> {
     for node in 0..person.clients.len() {
         if person.report(node, "risky").await?.metrics[0].comparisons[0].status != Status::Broken {
@@ -183,7 +185,7 @@ pub(super) async fn run(person: &mut Person) -> Option<()> {
         person.pause(200).await;
     }
     start_risky(person).await?;
-    // A node that has lost exposures in a crash notes them when their units come again.
+    // A node that lost exposures in a crash records them when their units return.
     for user in 0..USERS {
         visit(person, &mut told, user).await?;
     }

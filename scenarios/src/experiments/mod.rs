@@ -1,7 +1,9 @@
-//! `experiments`: no unit changes its variant, the report is that of the true events, and tests keep their promise of false alarms.
+//! `experiments`: no unit changes variant, reports match the actual events, and tests stay within their false positive
+//! rate.
 //!
-//! In the fast lane, each seed is a thousand experiments without an effect for one method, looked at daily. In the full lane, whole nodes
-//! give variants out by [flags](flagged), and get [events](replay) late, twice, and after failures.
+//! In the fast lane, each seed runs 1,000 experiments with no effect for one method, evaluated daily. In the full lane,
+//! full nodes assign variants through [flags](flagged), and receive [events](replay) late, duplicated, and after
+//! failures.
 
 mod flagged;
 mod replay;
@@ -33,12 +35,12 @@ pub struct Experiments;
 
 const NAME: &str = "experiments";
 const SECOND: u64 = 1_000_000_000;
-/// The experiments of a seed in the fast lane, and the days that each is looked at.
+/// The number of experiments per seed in the fast lane, and the number of days on which each is evaluated.
 const TRIALS: u32 = 1_000;
 const DAYS: u64 = 14;
 
 const FAST_MARKS: &[&str] = &["false-alarm"];
-/// The last four are the world's own.
+/// The last four marks are set by the simulator.
 const MARKS: &[&str] = &[
     "flag-file-applied-meanwhile",
     "guardrail-stopped",
@@ -143,7 +145,7 @@ fn count_alarms(seed: u64, mutant: Option<Mutant>) -> Outcome {
     );
     let alarms = case.false_alarms(seed, TRIALS, mutant);
     trace.record(0, 0, 0, alarms.into(), 0);
-    // Chance takes a test that keeps its promise beyond six standard deviations less than once in a million seeds.
+    // A correct test exceeds six standard deviations by chance in fewer than one in a million seeds.
     let expected = case.promise * f64::from(TRIALS);
     let broken = (f64::from(alarms) > expected + 6.0 * expected.sqrt()).then(|| Violation {
         property: "false-alarms",
@@ -174,7 +176,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         planted: api::Planted::default().with(mutant),
         ..TestHooks::default()
     };
-    // Each node cuts other files, and so reads the rows in another order.
+    // Each node uses a different file size, and so reads the rows in a different order.
     cluster::start(
         &world,
         &hooks,
@@ -196,7 +198,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     analyst.await + product.await.unwrap_or(0)
 }
 
-/// Starts the analyst, who needs no flags. Completes with the number of requests.
+/// Starts the analyst client, which needs no flags. Resolves to the number of requests.
 pub(crate) fn analyse(world: World) -> impl Future<Output = u64> {
     let analyst = world.clone().client("analyst", move |host| async move {
         let mut person = Person::new(world, host, 0);
@@ -214,7 +216,7 @@ impl Person {
         serde_json::from_slice(&answer).ok()
     }
 
-    /// Keeps a plan and starts it. Returns the experiment.
+    /// Saves a plan and starts it. Returns the experiment.
     async fn start(&mut self, plan: Value) -> Option<Value> {
         self.post("", json!({"plan": plan}).to_string()).await?;
         self.post(&format!("/{}/start", plan["id"].as_str()?), String::new())

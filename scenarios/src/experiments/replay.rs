@@ -1,4 +1,5 @@
-//! An analyst sends the rows of an experiment in any order, and some of them twice. Every node must report the true ones.
+//! An analyst sends the rows of an experiment in random order, some of them twice. Every node must report the correct
+//! results.
 
 use super::Person;
 use holdfast_experiment::{Report, events::format_time};
@@ -9,7 +10,7 @@ const DAY: i64 = 86_400;
 const WINDOW: i64 = 3 * DAY;
 const VARIANTS: [&str; 2] = ["control", "new"];
 
-/// The truth about a unit. Times are seconds since the start.
+/// The ground truth for a unit. Times are in seconds since the start.
 struct Unit {
     /// The times and variants of its exposures, the earliest first.
     exposures: Vec<(i64, usize)>,
@@ -63,7 +64,8 @@ impl Unit {
     }
 }
 
-/// Returns the requests that bring all rows, in a random order. The purchases of a unit without ids are in one file, which has their order.
+/// Returns the requests that upload all rows, in random order. A unit's purchases without ids stay in one file, which
+/// preserves their order.
 fn requests(units: &[Unit], start: i64, draws: &mut Draws) -> Vec<(&'static str, String)> {
     let time = |seconds: i64| format_time((start + seconds) * 1_000_000);
     let (mut exposures, mut events) = (vec![String::new(); 6], vec![String::new(); 12]);
@@ -148,7 +150,7 @@ fn judge(person: &Person, units: &[Unit], report: &Report) -> Option<()> {
 }
 
 pub(super) async fn run(person: &mut Person) -> Option<()> {
-    // So long ago that all but the longest window are over by any node's clock.
+    // Far enough in the past that all but the longest window have closed by any node's clock.
     let start = (person.host.unix_time().as_nanos() / 1_000_000_000).cast_signed() - 1_500 * DAY;
     let metrics = json!([
         {"name": "buyers", "kind": "proportion", "event": "purchase"},
@@ -168,7 +170,7 @@ pub(super) async fn run(person: &mut Person) -> Option<()> {
     for node in 0..person.clients.len() {
         let mut report = person.report(node, "replay").await?;
         judge(person, &units, &report)?;
-        // The last metric's query names the time of the node.
+        // The last metric's query contains the node's current time.
         report.metrics.pop();
         let first = first.get_or_insert_with(|| report.metrics.clone());
         person.check(*first == report.metrics, "same-report", || {

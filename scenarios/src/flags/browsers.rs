@@ -1,5 +1,5 @@
-//! Browsers that listen for changes of the flags, as OpenFeature's provider for the web does. They lose their streams and come
-//! back, and say what they heard last.
+//! Browsers that listen for flag changes, as OpenFeature's web provider does. They lose their streams and reconnect
+//! with the id of the last event.
 
 use super::{SOMEBODY, client};
 use crate::cluster::{CLIENT_PORT, name};
@@ -19,9 +19,9 @@ use std::time::Duration;
 
 /// The time after the last fault during which browsers still listen.
 const SETTLING: Duration = Duration::from_secs(20);
-/// The longest time for which a stream may say nothing.
+/// The idle timeout of a stream.
 const SILENCE: Duration = Duration::from_secs(10);
-/// The mean time after which a browser leaves its stream, while faults happen.
+/// The mean time until a browser closes its stream while faults are being injected.
 const STAY_NS: u64 = 2_000_000_000;
 
 struct Browser {
@@ -30,13 +30,13 @@ struct Browser {
     draws: Draws,
     /// The version of the flags that it shows.
     shown: u64,
-    /// Where it listens, as the node said that gave it the flags.
+    /// The path of the event stream, as returned with the flags.
     stream: String,
     /// The id of the last event.
     last: Option<String>,
 }
 
-/// Gets the flags, and listens at one node after the other. Returns the version that it shows in the end.
+/// Fetches the flags, and listens on one node after another. Returns the final version shown.
 pub(super) async fn listen(world: World, host: Host, number: u32) -> u64 {
     let entity = SOMEBODY + 100 + u64::from(number);
     let mut browser = Browser {
@@ -89,7 +89,7 @@ impl Browser {
         client.open(&call).await.map_err(|_| ())
     }
 
-    /// Takes in events until the stream ends, or the browser leaves it.
+    /// Processes events until the stream ends or the browser closes it.
     async fn hear(&mut self, mut stream: Opened, until: Duration) {
         let (mut text, mut came_back) = (String::new(), self.last.is_some());
         while self.world.now() < until {
@@ -103,7 +103,7 @@ impl Browser {
                 let field = |name| event.lines().find_map(|line| line.strip_prefix(name));
                 if let Some(id) = field("id: ") {
                     self.last = Some(id.to_owned());
-                    // Others are not for the page.
+                    // Named events are not delivered to the page.
                     if field("event: ").is_none() {
                         self.shown = id.parse().expect("versions are numbers");
                         if std::mem::take(&mut came_back) {
@@ -117,7 +117,7 @@ impl Browser {
     }
 }
 
-/// Every browser shows the newest version.
+/// Checks that every browser shows the newest version.
 pub(super) fn judge(world: &World, shown: &[u64], newest: u64) {
     if let Some(browser) = shown.iter().position(|version| *version != newest) {
         let message = format!(

@@ -1,7 +1,8 @@
-//! `flags`: editors raise percentages and switch a flag off and on, and programs ask all nodes who gets what.
+//! `flags`: editors raise rollout percentages and toggle a flag, while programs evaluate it on all nodes.
 //!
-//! Every answer must be the one that its version of the flag file gives, and a change that was acknowledged some time ago must be
-//! in it. No editor may undo what another one has done. Browsers [listen](browsers) for changes, and miss none for good.
+//! Every response must match its version of the flag file, and must include every change acknowledged long enough
+//! before. No editor may overwrite another's change. Browsers [listen](browsers) for changes, and must eventually see
+//! all of them.
 
 mod browsers;
 
@@ -40,15 +41,15 @@ const EDITORS: u32 = 2;
 const PROGRAMS: u32 = 6;
 const BROWSERS: u32 = 4;
 const USERS: u64 = 30;
-/// The longest time that one request may take.
+/// The timeout for one request.
 const ATTEMPT: Duration = Duration::from_secs(3);
-/// Clocks that run fast or slow make the bound a little longer.
+/// The tolerance added to the staleness bound for clock drift.
 const SLACK: Duration = Duration::from_millis(50);
 const DRAIN: Duration = Duration::from_millis(500);
-/// The entities of [`Domain::Workload`] that draw what editors and programs do.
+/// The first [`Domain::Workload`] entity of the RNG streams for editors and programs.
 const SOMEBODY: u64 = 1 << 36;
 
-/// The last three are the world's own.
+/// The last three marks are set by the simulator.
 const MARKS: &[&str] = &[
     "change-missed-and-told",
     "flag-off",
@@ -120,7 +121,7 @@ impl Scenario for Flags {
             FaultPlan::draw(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND))
         });
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-        // Beside them, the judge.
+        // One extra client for the checker.
         let settings = Settings::new(plan, EDITORS + PROGRAMS + BROWSERS + 1);
         in_full_lane(NAME, run, settings, MARKS, move |world| {
             simulate(world, mutant)
@@ -128,18 +129,18 @@ impl Scenario for Flags {
     }
 }
 
-/// A flag file that was applied, and when that was acknowledged.
+/// An applied flag file and the time of its acknowledgement.
 struct Applied {
     version: u64,
     at: Duration,
 }
 
-/// An answer of a node.
+/// A node's response.
 struct Told {
     asked_at: Duration,
     node: u32,
     user: String,
-    /// The program had seen this version.
+    /// The version that the program had already seen.
     seen: u64,
     version: u64,
     variant: Option<String>,
@@ -214,7 +215,7 @@ fn show(version: Option<u64>) -> ShowRequest {
     }
 }
 
-/// A flag that so many of a hundred users get. `edits` counts the changes.
+/// Returns a flag file that enables the flag for `share` percent of users. `edits` counts the changes.
 fn file(share: u64, is_on: bool, edits: u64) -> String {
     json!({
         "metadata": {"edits": edits, "share": share},
@@ -228,8 +229,8 @@ fn file(share: u64, is_on: bool, edits: u64) -> String {
     .to_string()
 }
 
-/// Raises the percentage, or switches the flag, until the last fault is over. Returns what was acknowledged, and how often it
-/// tried.
+/// Raises the percentage or toggles the flag until the last fault has ended. Returns the acknowledged edits and the
+/// number of attempts.
 async fn edit(world: World, host: Host, number: u32) -> (Vec<Applied>, u64) {
     let entity = SOMEBODY + u64::from(number);
     let mut draws = Draws::new(world.plan().seed, Domain::Workload, entity);
@@ -247,7 +248,7 @@ async fn edit(world: World, host: Host, number: u32) -> (Vec<Applied>, u64) {
             Err(_) => continue,
         };
         let known: Value = known.expect("an editor has written it");
-        // Others come between.
+        // Give other editors time to interleave.
         host.sleep(Duration::from_millis(draws.range(0, 300))).await;
         let number = |name: &str| known["metadata"][name].as_u64().unwrap_or(0);
         let was_on = known["flags"][FLAG]["state"] != "DISABLED";
@@ -284,14 +285,14 @@ async fn edit(world: World, host: Host, number: u32) -> (Vec<Applied>, u64) {
     (applied, tries)
 }
 
-/// Asks nodes until the last fault is over, and a while longer.
+/// Evaluates the flag on random nodes until shortly after the last fault.
 async fn ask(world: World, host: Host, number: u32) -> Vec<Told> {
     let entity = SOMEBODY + u64::from(EDITORS + number);
     let mut draws = Draws::new(world.plan().seed, Domain::Workload, entity);
     let clients: Vec<Client> = (0..world.plan().nodes)
         .map(|node| client(&host, vec![format!("{}:{CLIENT_PORT}", name(node))]))
         .collect();
-    // Half of them do not say what they have seen.
+    // Half of the programs do not send the version they have seen.
     let remembers = number.is_multiple_of(2);
     let (mut told, mut seen) = (Vec::new(), 0);
     while world.now() < world.horizon() + 2 * FRESH {
@@ -300,7 +301,7 @@ async fn ask(world: World, host: Host, number: u32) -> Vec<Told> {
         let user = format!("user-{}", draws.range(0, USERS));
         let asked_at = world.now();
         let client = &clients[node as usize];
-        // OpenFeature's protocol knows of no version that was seen.
+        // OpenFeature's protocol cannot send a minimum version.
         let answer = match !remembers && draws.chance(0.5) {
             true => ask_by_ofrep(client, &user).await,
             false => ask_by_rest(client, &user, seen).await,
@@ -328,7 +329,7 @@ async fn ask(world: World, host: Host, number: u32) -> Vec<Told> {
     told
 }
 
-/// Asks for the flag. Returns its version and the variant.
+/// Evaluates the flag. Returns its version and the variant.
 async fn ask_by_rest(
     client: &Client,
     user: &str,
@@ -358,7 +359,7 @@ async fn ask_by_ofrep(client: &Client, user: &str) -> Result<(u64, Option<String
     ))
 }
 
-/// Compares all answers with the flag files. Returns the newest version if all is well.
+/// Checks all responses against the flag files. Returns the newest version if the checks pass.
 async fn judge(
     world: &World,
     host: &Host,

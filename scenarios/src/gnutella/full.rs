@@ -1,6 +1,7 @@
-//! The full lane: nodes fetch each other's files while they crash and are cut off, among sources that lie.
+//! The full lane: nodes download each other's files under crashes and partitions, with some malicious sources.
 //!
-//! A finished download has the right bytes, also after a power cut, and every node gets every file in the end.
+//! A completed download must have the correct content, even after a power cut, and every node must eventually get every
+//! file.
 
 use super::{NAME, sources};
 use crate::{
@@ -26,7 +27,7 @@ use std::{
     time::Duration,
 };
 
-/// The last three are the world's own.
+/// The last three marks are set by the simulator.
 pub(super) const MARKS: &[&str] = &[
     "changed-file-refused",
     "fetched-by-push",
@@ -42,7 +43,7 @@ pub(super) const MARKS: &[&str] = &[
 pub(super) const PORT: u16 = 6346;
 const SECOND: u64 = 1_000_000_000;
 const ULTRAPEERS: u32 = 2;
-/// The last file is only at a source that ignores `Range`.
+/// The last file is available only from a source that ignores `Range`.
 const FILES: usize = 5;
 const PIECE_BYTES: u64 = 4 << 10;
 const PAUSE: Duration = Duration::from_millis(500);
@@ -64,7 +65,7 @@ impl File {
     }
 }
 
-/// The things that all processes of a run share.
+/// The state shared by all processes of a run.
 pub(super) struct Stage {
     pub world: World,
     pub files: Vec<File>,
@@ -112,7 +113,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     });
     for node in 0..plan.nodes {
         let stage = stage.clone();
-        // A process whose disk fails ends, and is started again.
+        // A process exits when its disk fails, and is restarted.
         world.machine(&cluster::name(node), move |host| {
             let stage = stage.clone();
             async move { drop(stage.live(&host, node).await) }
@@ -142,7 +143,7 @@ impl Stage {
         self.done.lock().expect("no panic under this lock")
     }
 
-    /// Most files are at two nodes.
+    /// Whether a node starts with a file. Most files are on two nodes.
     fn is_held(&self, node: u32, file: usize) -> bool {
         let nodes = self.world.plan().nodes as usize;
         file < FILES - 1
@@ -153,7 +154,8 @@ impl Stage {
         (0..FILES).filter(move |file| !self.is_held(node, *file))
     }
 
-    /// Writes these files into the shared folder, and starts a leaf unless `configure` says otherwise.
+    /// Writes these files to the shared directory and starts the service, as a leaf unless `configure` changes the
+    /// role.
     pub async fn start(
         &self,
         host: &Host,
@@ -220,7 +222,7 @@ impl Stage {
         let mut rng = host.rng("downloads");
         loop {
             for file in self.wanted(node) {
-                // While faults happen, there is always something to fetch.
+                // Keep downloads running while faults are being injected.
                 let is_again = self.world.now() + 5 * PAUSE < self.world.horizon()
                     && rand::Rng::random_bool(&mut rng, 0.05);
                 if is_again && self.done().remove(&(node, file)).is_some() {
@@ -237,7 +239,7 @@ impl Stage {
         }
     }
 
-    /// Asks for a file, and checks it if it is done.
+    /// Requests a file, and verifies it if the download is complete.
     async fn fetch(
         &self,
         host: &Host,

@@ -1,4 +1,4 @@
-//! `gnutella`: searches find what is there within their budgets, and downloads end with the right bytes.
+//! `gnutella`: searches find available files within their budgets, and downloads complete with the correct content.
 //!
 //! The fast lane (`holdfast_gnutella_scenario`) runs hundreds of servents, and takes only the seed of a fault plan. The full lane
 //! ([`full`]) runs the service, with its files and transfers.
@@ -48,7 +48,7 @@ const OF_SERVICE: [Service; 4] = [
     Service::ChangedFileServed,
 ];
 
-/// The switch of a bug in the service. They follow those of the servent.
+/// Returns the switch number of a bug in the service. These numbers follow those of the servent.
 const fn in_service(bug: Service) -> u8 {
     MUTANTS.len() as u8 + bug as u8
 }

@@ -1,4 +1,4 @@
-//! Sources that misbehave. Each runs the real service for its hits, and names an HTTP server of its own in them.
+//! Misbehaving sources. Each runs the real service to generate query hits, which point to its own HTTP server.
 
 use super::full::{File, PORT, Stage};
 use holdfast_host::{Host, Stream, write_durably};
@@ -10,13 +10,13 @@ const FRONT_PORT: u16 = 8080;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Manner {
-    /// It has all files, and sends wrong bytes, too few, or none.
+    /// Has all files, and sends corrupt, truncated or no data.
     Dishonest,
-    /// It has one file, and sends all of it whatever range is asked for.
+    /// Has one file, and always sends all of it, ignoring the requested range.
     Simple,
 }
 
-/// Starts the three clients of a run. Only the simple source has the file `rare`, apart from the dishonest one.
+/// Starts the three clients of a run. The simple source is the only honest one with the file `rare`.
 pub(super) fn start(stage: &Arc<Stage>, rare: usize) {
     for (name, manner, files) in [
         ("liar", Manner::Dishonest, 0..=rare),
@@ -97,7 +97,7 @@ async fn answer(
     stream.shutdown().await
 }
 
-/// Changes a shared file, and asks for it by its old hash.
+/// Modifies a shared file, and requests it by its old hash.
 async fn edit(stage: &Stage, host: &Host) -> io::Result<()> {
     let mut draws = Draws::new(stage.world.plan().seed, Domain::Workload, 1);
     let [old, new] = [100, 200].map(|length| File::new("notes.txt".to_owned(), length, &mut draws));

@@ -1,4 +1,4 @@
-//! The last part of some runs: the cluster gets other members, and all groups must follow.
+//! The final phase of some runs: the cluster's membership changes, and all groups must follow.
 
 use super::{ATTEMPT, NAMES};
 use crate::cluster::{PEER_PORT, endpoints, name};
@@ -14,16 +14,16 @@ use holdfast_sim::{
 };
 use std::{path::Path, time::Duration};
 
-/// The share of runs with this part, and of those in which a majority is lost.
+/// The fraction of runs with this phase, and the fraction of those that lose a majority.
 const SHARE: f64 = 0.5;
 const LOST: f64 = 0.5;
-/// The entity of [`Domain::Workload`] that draws it.
+/// The [`Domain::Workload`] entity of this phase's RNG stream.
 const ENTITY: u64 = 1 << 37;
-/// The longest time that a change of the members may take.
+/// The timeout for a membership change.
 const CHANGING: Duration = Duration::from_secs(60);
 const LOOK: Duration = Duration::from_millis(500);
 
-/// Changes the members of the cluster, in some runs. Returns whether it has, and all groups have the new ones.
+/// Changes the cluster's membership in some runs. Returns whether it did and all groups have the new members.
 pub(super) async fn change_members(world: &World, host: &Host) -> bool {
     let plan = world.plan();
     let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
@@ -42,7 +42,7 @@ pub(super) async fn change_members(world: &World, host: &Host) -> bool {
     changed.is_ok()
 }
 
-/// One member leaves, and comes back with an empty disk.
+/// Removes one member, and adds it back with an empty disk.
 async fn replace(world: &World, host: &Host, one: u32, others: &[u32]) -> Result<(), String> {
     let client = client(host, others);
     let removed = client.remove_member(u64::from(one) + 1).await;
@@ -55,7 +55,7 @@ async fn replace(world: &World, host: &Host, one: u32, others: &[u32]) -> Result
     Ok(())
 }
 
-/// All but one member are lost for good, and new ones take their places.
+/// Permanently loses all but one member, and replaces them with new ones.
 async fn recover(world: &World, host: &Host, one: u32, others: &[u32]) -> Result<(), String> {
     (0..world.plan().nodes).for_each(|node| world.kill(node));
     let seed = world.plan().seed | 1;
@@ -107,7 +107,7 @@ async fn add(client: &Client, node: u32) -> Result<(), String> {
         .map_err(|error| format!("cannot add a member: {error}"))
 }
 
-/// Waits until the change is over for all groups, as `engine cluster` does.
+/// Waits until all groups have completed the change, as `engine cluster` does.
 async fn settle(world: &World, host: &Host, client: &Client) -> Result<(), String> {
     let deadline = world.now() + CHANGING;
     let mut last = "no leader".to_owned();

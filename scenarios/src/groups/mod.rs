@@ -1,8 +1,8 @@
-//! `groups`: nodes with several Raft groups, of which each rests while nothing is asked of it.
+//! `groups`: nodes with several Raft groups, each of which quiesces when idle.
 //!
-//! Programs write keys of their own into each group, at any node, with pauses so long that all groups come to rest. In the end
-//! every acknowledged key is in the right group at all nodes, in no other group, and all replicas of a group are equal. That
-//! must still be so after the cluster got other members.
+//! Programs write their own keys to each group on random nodes, with gaps long enough for all groups to quiesce. At the
+//! end, every acknowledged key must be in the right group on all nodes and in no other group, and all replicas of a
+//! group must be equal. This must still hold after a membership change.
 
 mod ending;
 
@@ -45,15 +45,15 @@ const NAME: &str = "groups";
 const SECOND: u64 = 1_000_000_000;
 const NAMES: [&str; 3] = ["red", "green", "blue"];
 const PROGRAMS: u32 = 4;
-/// The longest time that one request may take.
+/// The timeout for one request.
 const ATTEMPT: Duration = Duration::from_secs(3);
-/// The longest time after the last fault until all replicas are equal.
+/// The time allowed for all replicas to converge after the last fault.
 const SETTLING: Duration = Duration::from_secs(30);
 const DRAIN: Duration = Duration::from_millis(500);
-/// The entities of [`Domain::Workload`] that draw what programs do.
+/// The first [`Domain::Workload`] entity of the programs' RNG streams.
 const PROGRAM: u64 = 1 << 36;
 
-/// The last three are the world's own.
+/// The last three marks are set by the simulator.
 const MARKS: &[&str] = &[
     "group-rested",
     "group-woke",
@@ -101,7 +101,7 @@ impl Scenario for Groups {
             FaultPlan::draw(seed, &cluster::menu(NAME, 40 * SECOND, 60 * SECOND))
         });
         let mutant = run.mutant.and_then(|planted| planted.replica());
-        // Beside them, the judge.
+        // One extra client for the checker.
         let settings = Settings::new(plan, PROGRAMS + 1);
         in_full_lane(NAME, run, settings, MARKS, move |world| {
             simulate(world, mutant)
@@ -112,7 +112,7 @@ impl Scenario for Groups {
 /// Replicas by node and group.
 type Replicas = BTreeMap<(u32, usize), ReplicaHandle<Kv>>;
 
-/// The replicas of the processes that run.
+/// The replicas of the running processes.
 #[derive(Clone, Default)]
 struct Handles(Arc<Mutex<Replicas>>);
 
@@ -175,7 +175,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     count
 }
 
-/// The keys that were written to each group, and whether that was acknowledged.
+/// The keys written to each group, and whether each was acknowledged.
 type Written = [BTreeMap<String, bool>; NAMES.len()];
 
 async fn live(
@@ -216,7 +216,7 @@ async fn live(
     }
 }
 
-/// Writes keys until the last fault is over.
+/// Writes keys until the last fault has ended.
 async fn write(world: World, host: Host, number: u32, handles: Handles) -> Written {
     let mut draws = Draws::new(
         world.plan().seed,
@@ -224,7 +224,7 @@ async fn write(world: World, host: Host, number: u32, handles: Handles) -> Writt
         PROGRAM + u64::from(number),
     );
     let mut written = Written::default();
-    // Some leave pauses in which all groups come to rest.
+    // Some programs wait long enough for all groups to quiesce.
     let mean = draws.magnitude(20, 15_000);
     let mut count = 0;
     while world.now() < world.horizon() {
@@ -257,7 +257,7 @@ async fn write(world: World, host: Host, number: u32, handles: Handles) -> Writt
     written
 }
 
-/// Looks at what all nodes have of a group when all is over.
+/// Checks the final state of a group on all nodes.
 async fn judge(
     world: &World,
     host: &Host,
@@ -272,7 +272,7 @@ async fn judge(
             let Some(replica) = handles.of(world, node, group) else {
                 continue;
             };
-            // It wakes the group, if that rests.
+            // The read wakes the group if it has quiesced.
             let read = host.timeout(ATTEMPT, replica.read(Consistency::Linearizable));
             if let Ok(Ok(store)) = read.await {
                 seen.push((node, store));

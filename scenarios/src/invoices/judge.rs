@@ -1,4 +1,4 @@
-//! Compares invoices, the ledger, the users' notes and the outside world once nothing is under way.
+//! Compares the invoices, the ledger, the users' records and the external services once nothing is in flight.
 
 use super::{
     outside::{Outside, Seen},
@@ -21,12 +21,12 @@ use std::{
     time::Duration,
 };
 
-/// A broken property, and how it broke.
+/// A violated property and a description of the violation.
 type Broken = (&'static str, String);
 
 /// The time that the cluster has to finish its tasks after the last fault.
 const TIMEOUT: Duration = Duration::from_secs(240);
-/// Longer than the scheduler's pause, and than the provider takes to repeat an event.
+/// Longer than the scheduler's poll interval and the provider's delay before it repeats an event.
 const QUIET: Duration = Duration::from_secs(3);
 
 fn unanswered(error: ClientError) -> Broken {
@@ -44,7 +44,7 @@ fn holds(
     is_true.then_some(()).ok_or_else(|| (property, message()))
 }
 
-/// Everything that the cluster has.
+/// The complete state read from the cluster.
 #[derive(PartialEq)]
 struct Books {
     summaries: Vec<Summary>,
@@ -52,7 +52,7 @@ struct Books {
     documents: BTreeMap<String, Document>,
     /// The proofs of invoices by their ids.
     proofs: BTreeMap<String, Proof>,
-    /// Debits less credits, by account.
+    /// Debits minus credits, by account.
     balances: BTreeMap<String, i64>,
 }
 
@@ -63,7 +63,7 @@ pub(super) async fn judge(
     outside: &Outside,
 ) -> Result<(), Broken> {
     let client = user::client(world, host, Duration::from_secs(60));
-    // The very first invoice may have had the wrong clock, which makes the right one look wrong.
+    // The first invoice may have been dated by a wrong clock, which makes the correct clock look wrong.
     client
         .ask::<Resume>(&Default::default())
         .await
@@ -75,7 +75,7 @@ pub(super) async fn judge(
         host.sleep(QUIET).await;
         if is_idle(&client).await.map_err(unanswered)? {
             let books = read(&client).await.map_err(unanswered)?;
-            // A new leader's clock may make something due at any time.
+            // A new leader's clock may make a task due at any time.
             if is_idle(&client).await.map_err(unanswered)?
                 && summaries(&client).await.map_err(unanswered)? == books.summaries
             {
@@ -93,7 +93,7 @@ pub(super) async fn judge(
     messages(world, &books, &seen)
 }
 
-/// Returns true if no task is under way. Those that wait are tried at once, as an operator would have it.
+/// Returns whether no task is pending. Waiting tasks are retried immediately, as an operator would do.
 async fn is_idle(client: &Client) -> Result<bool, ClientError> {
     let mut is_idle = true;
     for state in [
@@ -176,7 +176,7 @@ async fn read(client: &Client) -> Result<Books, ClientError> {
     })
 }
 
-/// Numbers have no gaps and no doubles, and what was told to be final has not changed.
+/// Checks that numbers have no gaps or duplicates, and that documents reported as final have not changed.
 fn numbers(books: &Books, notes: &[Notes]) -> Result<(), Broken> {
     let mut series: BTreeMap<&str, Vec<u32>> = BTreeMap::new();
     for (form, count) in books
@@ -213,7 +213,7 @@ fn numbers(books: &Books, notes: &[Notes]) -> Result<(), Broken> {
     Ok(())
 }
 
-/// No invoice is dated by a clock that was far off.
+/// Checks that no invoice was dated by a badly skewed clock.
 fn dates(books: &Books) -> Result<(), Broken> {
     let dates = || books.summaries.iter().map(|it| it.issue_date);
     let (first, last) = (dates().min(), dates().max());
@@ -230,7 +230,7 @@ fn is_of_invoices(account: &&String) -> bool {
     account.split(':').count() > 2 && !is_of_payouts
 }
 
-/// The ledger's balances are those that follow from documents and payments, without a look at the entries.
+/// Checks that the ledger's balances follow from the documents and payments, independently of the entries.
 fn ledger(books: &Books) -> Result<(), Broken> {
     let mut expected: BTreeMap<String, i64> = BTreeMap::new();
     for it in &books.summaries {
@@ -309,7 +309,7 @@ fn ledger(books: &Books) -> Result<(), Broken> {
     Ok(())
 }
 
-/// Each payment by hand is there, and no transfer counts twice.
+/// Checks that each manual payment is recorded, and that no transfer is counted twice.
 fn payments(world: &World, books: &Books, notes: &[Notes]) -> Result<(), Broken> {
     let of = |invoice: &str| {
         books
@@ -343,7 +343,7 @@ fn payments(world: &World, books: &Books, notes: &[Notes]) -> Result<(), Broken>
     Ok(())
 }
 
-/// The periods of a subscription follow each other without a gap or an overlap.
+/// Checks that the periods of a subscription have no gaps or overlaps.
 fn periods(world: &World, books: &Books) -> Result<(), Broken> {
     let mut last = BTreeMap::new();
     for it in books.summaries.iter().rev() {
@@ -368,7 +368,7 @@ fn periods(world: &World, books: &Books) -> Result<(), Broken> {
     Ok(())
 }
 
-/// The provider has charged each invoice at most once, and exactly its charges are recorded.
+/// Checks that the provider charged each invoice at most once, and that exactly those charges are recorded.
 fn charges(books: &Books, seen: &Seen) -> Result<(), Broken> {
     for (id, proof) in &books.proofs {
         let own = seen.intents.iter().filter(|one| {
@@ -399,7 +399,8 @@ fn charges(books: &Books, seen: &Seen) -> Result<(), Broken> {
     Ok(())
 }
 
-/// Each event has reached the webhook, in order and with the state behind it. Each mail that counts as sent has reached the server.
+/// Checks that each event reached the webhook in order and with the resulting state, and that each mail marked as sent
+/// reached the server.
 fn messages(world: &World, books: &Books, seen: &Seen) -> Result<(), Broken> {
     let (mut ids, mut heard) = (BTreeSet::new(), BTreeMap::<String, Vec<u32>>::new());
     for (id, event) in &seen.hooks {
@@ -420,7 +421,7 @@ fn messages(world: &World, books: &Books, seen: &Seen) -> Result<(), Broken> {
         })?;
         heard.entry(it.id).or_default().push(it.version);
     }
-    // Those of other workloads may be older than the webhook.
+    // Invoices of other workloads may predate the webhook.
     let is_own = |it: &&Summary| it.customer.starts_with("customer-");
     for it in books.summaries.iter().filter(is_own) {
         let heard = heard
@@ -428,7 +429,7 @@ fn messages(world: &World, books: &Books, seen: &Seen) -> Result<(), Broken> {
             .unwrap_or_default()
             .into_iter()
             .enumerate();
-        // A late copy of a request may have made a deleted draft again, which then has a first event twice.
+        // A late duplicate request may have recreated a deleted draft, which then emits its first event twice.
         let heard: Vec<u32> = heard
             .filter(|(at, version)| *at == 0 || *version != 1)
             .map(|(_, version)| version)

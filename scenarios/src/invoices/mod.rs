@@ -1,9 +1,9 @@
-//! `invoices`: users make, send, credit and cancel invoices while nodes fail, and money comes by hand, from the bank and from a
-//! payment provider.
+//! `invoices`: users create, send, credit and cancel invoices while nodes fail. Payments are entered manually, or come
+//! from the bank or a payment provider.
 //!
-//! Users repeat their requests, the bank repeats its statements, and the provider its events. The provider, the mail server and the
-//! receiver of webhooks fail before and after they act. In some runs the clocks jump weeks ahead, so that invoices become overdue and
-//! subscriptions renew. In others one clock is most of a year ahead for some seconds.
+//! Users repeat their requests, the bank its statements, and the provider its events. The provider, the mail server and
+//! the webhook receiver fail both before and after processing a request. In some runs the clocks jump weeks ahead, so
+//! that invoices become overdue and subscriptions renew. In others, one clock is almost a year ahead for a few seconds.
 
 mod judge;
 mod outside;
@@ -34,15 +34,15 @@ pub struct Invoices;
 const NAME: &str = "invoices";
 const SECOND: u64 = 1_000_000_000;
 const DAY: u64 = 86_400 * SECOND;
-/// The error of a clock that is set wrong for some seconds.
+/// The offset of a clock that is wrong for a few seconds.
 const WRONG: i64 = 300 * DAY as i64;
 const USERS: u32 = 4;
-/// The entities of [`Domain::Workload`] that draw the clocks' jumps, the failures outside, and what users do.
+/// The [`Domain::Workload`] entities of the RNG streams for clock jumps, external failures and users.
 const CLOCK: u64 = 1 << 49;
 const OUTSIDE: u64 = 1 << 50;
 const USER: u64 = 1 << 51;
 
-/// The last four are the world's own.
+/// The last four marks are set by the simulator.
 const MARKS: &[&str] = &[
     "bank-line-matched",
     "charge-answer-lost",
@@ -61,7 +61,7 @@ const MARKS: &[&str] = &[
     "wall-clock-went-back",
 ];
 
-/// The number of [`CheckMutant::Disabled`], behind those of [`Mutant`].
+/// The number of [`CheckMutant::Disabled`], which follows those of [`Mutant`].
 const UNCHECKED: u8 = Mutant::ALL.len() as u8;
 
 const BUGS: &[Planted] = zoo! {
@@ -131,7 +131,7 @@ impl Scenario for Invoices {
     fn run(&self, run: &Run) -> Outcome {
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
         let check_mutant = own_bug(run, &[CheckMutant::Disabled], |_| UNCHECKED);
-        // Beside the users, the outside world and the judge.
+        // Two extra clients: the external services and the checker.
         let settings = Settings::new(full_plan(run, plan), USERS + 2);
         in_full_lane(NAME, run, settings, MARKS, move |world| {
             simulate(world, mutant, check_mutant)
@@ -180,13 +180,13 @@ async fn simulate(world: World, mutant: Option<Mutant>, check_mutant: Option<Che
     work(world).await
 }
 
-/// Changes the configuration of a node for these clients.
+/// Adjusts a node's configuration for this workload.
 pub(crate) fn adapt(_: u32, config: &mut NodeConfig) {
     config.ledger.enabled = true;
     let invoices = &mut config.invoices;
     (invoices.enabled, invoices.smtp, invoices.smtp_plain) =
         (true, Some(outside::MAIL.to_owned()), true);
-    // So that a seed is the same run in builds with and without PDF.
+    // A seed must give the same run in builds with and without PDF support.
     invoices.attachment = Format::Cii;
     invoices.stripe_url = outside::WEB.to_owned();
     invoices.stripe_key = Some(Secret(SECRET.to_owned()));

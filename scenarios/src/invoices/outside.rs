@@ -1,4 +1,5 @@
-//! The world beyond the cluster: a payment provider that forgets idempotency keys, a receiver of webhooks, and a mail server.
+//! Simulated external services: a payment provider that forgets idempotency keys, a webhook receiver, and a mail
+//! server.
 
 use super::OUTSIDE;
 use crate::cluster::endpoints;
@@ -27,21 +28,21 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
 pub(super) const WEB: &str = "http://outside:80";
 pub(super) const MAIL: &str = "smtp://outside:25";
-/// The provider's key, and the secret of its events.
+/// The provider's API key, which is also the signing secret of its events.
 pub(super) const SECRET: &str = "secret";
 
-/// Everything that has happened outside.
+/// The recorded state of the external services.
 #[derive(Default)]
 pub(super) struct Seen {
-    /// The provider's payment intents. The id of each is `pi_` and its place.
+    /// The provider's payment intents. The id of each is `pi_` followed by its index.
     pub intents: Vec<Value>,
     /// The webhooks that were accepted, with their ids.
     pub hooks: Vec<(String, Value)>,
     /// The ids of the mail that was accepted.
     pub mail: Vec<String>,
-    /// The invoices for which the provider makes payment intents, and fails every other request.
+    /// The invoices for which the provider creates payment intents but fails all other requests.
     pub stalled: BTreeSet<String>,
-    /// The amounts that were open when such an outage ended, by invoice.
+    /// The outstanding amount of each invoice when such an outage ended.
     pub owed: BTreeMap<String, i64>,
 }
 
@@ -51,7 +52,7 @@ pub(super) fn invoice_of(intent: &Value) -> &str {
     name.expect("an invoice").trim_start_matches("id:")
 }
 
-/// The machine outside.
+/// The machine that runs the external services.
 pub(super) struct Outside {
     world: World,
     draws: Mutex<Draws>,
@@ -69,7 +70,7 @@ impl Outside {
             seen: Mutex::default(),
         });
         let own = outside.clone();
-        // It serves until the world ends.
+        // Serves until the simulation ends.
         drop(world.client("outside", move |host| async move {
             let listen = |port| host.network.listen((Ipv4Addr::UNSPECIFIED, port).into());
             let (web, mut mail) = (
@@ -110,7 +111,7 @@ impl Outside {
             .chance(chance)
     }
 
-    /// Decides whether something fails. Nothing does after the last fault.
+    /// Decides whether to inject a failure. None is injected after the last fault.
     fn fails(&self, chance: f64) -> bool {
         self.world.now() < self.world.horizon() && self.chance(chance)
     }

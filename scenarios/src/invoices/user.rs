@@ -1,4 +1,4 @@
-//! The people who use the service. Each has a customer of their own, and all share the series of numbers.
+//! The users of the service. Each has a separate customer, and all share the number series.
 
 use super::{
     USER,
@@ -20,11 +20,11 @@ use http::Method;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// The things that a user was told, and that must stay true.
+/// The results that were returned to a user and must remain true.
 #[derive(Default)]
 pub(super) struct Notes {
     pub requests: u64,
-    /// The invoices and credit notes that were told to be final, as they were first told.
+    /// The invoices and credit notes reported as final, as first reported.
     pub issued: BTreeMap<String, Summary>,
     /// The payments that were acknowledged: the invoice, the payment's id, and its amount.
     pub payments: Vec<(String, String, i64)>,
@@ -42,7 +42,7 @@ struct User {
     draws: Draws,
     customer: String,
     notes: Notes,
-    /// The ids of the invoices that it has asked for.
+    /// The ids of the invoices that this user tried to create.
     invoices: Vec<String>,
     /// The rows of its bank statement so far.
     statement: Vec<String>,
@@ -55,7 +55,7 @@ pub(super) fn client(world: &World, host: &Host, timeout: Duration) -> Client {
     Client::new(host, config)
 }
 
-/// Works until the last fault is over.
+/// Sends requests until the last fault has ended.
 pub(super) async fn work(world: World, host: Host, outside: Arc<Outside>, number: u32) -> Notes {
     let mut user = User {
         client: client(&world, &host, Duration::from_secs(3)),
@@ -108,7 +108,7 @@ impl User {
             .await
     }
 
-    /// Asks, and sometimes asks again with another idempotency key, as a job does that has lost its notes.
+    /// Sends a request, and sometimes repeats it with a new idempotency key, like a job that has lost its state.
     async fn ask<T: Typed>(&mut self, request: Value) -> Result<T::Reply, ClientError> {
         let first = self.once::<T>(&request).await;
         match first.is_err() || self.draws.chance(0.3) {
@@ -226,7 +226,8 @@ impl User {
         self.prove(&json!({"invoice": id})).await
     }
 
-    /// Collects an invoice while the provider is stalled, and records a payment of all or a part of it before the card can be charged.
+    /// Collects an invoice while the provider is stalled, and records a full or partial payment before the card can be
+    /// charged.
     async fn pay_during_charge(&mut self, invoice: &str, id: String) -> Result<(), ClientError> {
         let collected = self.once::<Collect>(&json!({"invoice": invoice})).await?;
         let open = collected.summary.open.max(1);
@@ -256,7 +257,7 @@ impl User {
         Ok(())
     }
 
-    /// Checks that no proof shows a contradiction, at any moment.
+    /// Checks that an invoice's proof shows no inconsistency. This must hold at all times.
     async fn prove(&mut self, named: &Value) -> Result<(), ClientError> {
         let proof = self.once::<Prove>(named).await?;
         if let Some(fault) = proof.faults.first() {
@@ -303,7 +304,7 @@ impl User {
         Ok(())
     }
 
-    /// Begins the customer's subscription, which may have begun, and changes it.
+    /// Starts the customer's subscription, which may already exist, and changes or cancels it.
     async fn subscribe(&mut self) -> Result<(), ClientError> {
         let (id, lines) = (
             self.customer.clone(),

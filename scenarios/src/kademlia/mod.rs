@@ -1,8 +1,8 @@
-//! `kademlia`: a few hundred to two thousand nodes of the DHT that look things up and store them, while nodes die, come
-//! and go, cannot be reached, or lie.
+//! `kademlia`: a few hundred to 2,000 DHT nodes that look up and store records, while nodes crash, join and leave,
+//! become unreachable, or are Byzantine.
 //!
-//! The fast lane of overlays (`holdfast_sim::overlay`) runs many cores; what befalls them is drawn from the seed alone: of
-//! a fault plan only the seed is taken. The full lane ([`full`]) runs some dozens of nodes as they are in production.
+//! The fast lane for overlays (`holdfast_sim::overlay`) runs many cores. It derives its faults from the seed alone, and
+//! ignores the rest of a fault plan. The full lane ([`full`]) runs a few dozen production nodes.
 
 mod full;
 

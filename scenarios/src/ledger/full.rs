@@ -1,7 +1,7 @@
-//! Nodes that keep books, and bankers who move money through them with TigerBeetle's protocol.
+//! Ledger nodes, and clients that transfer money over the TigerBeetle protocol.
 //!
-//! A banker asks until he has an answer, so that all of them together know what must be in the books. In the end every node has
-//! exactly that: each transfer that was created, none that was refused, and the balances that follow.
+//! Each client retries until it gets a response, so together the clients know what the ledger must contain. At the end,
+//! every node must have exactly that: each created transfer, no rejected one, and the resulting balances.
 
 use super::{
     NAME,
@@ -25,30 +25,30 @@ use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use tokio::sync::watch;
 
 const SECOND: u64 = 1_000_000_000;
-/// The port for TigerBeetle's clients.
+/// The port for TigerBeetle clients.
 const PORT: u16 = 3001;
 const BANKERS: u32 = 4;
 const ACCOUNTS: u128 = 6;
-/// The account that may owe as much as it likes: the others get their money from it.
+/// The account with unlimited overdraft, which funds the others.
 const BANK: u128 = 1;
-/// Most transfers of a batch.
+/// The upper bound on transfers per batch.
 const BATCH: u64 = 30;
-/// The number of records in a part of the history: small, so that there are many parts and merges.
+/// The number of records per history segment. Small, so that there are many segments and merges.
 const PART: usize = 64;
-/// The longest time that a node may take to answer.
+/// The timeout for a node's response.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// The longest time until what has run out is released.
+/// The time allowed for expired reservations to be released.
 const RELEASE: Duration = Duration::from_secs(30);
-/// The longest time after the last fault until all requests are answered, and until a node has told everything.
+/// The time allowed after the last fault for all requests to complete, and for the audit of each node.
 const SETTLING: Duration = Duration::from_secs(45);
-/// The entities of [`Domain::Workload`] that draw what bankers do.
+/// The first [`Domain::Workload`] entity of the RNG streams for TigerBeetle clients.
 const BANKER: u64 = 1 << 38;
-/// The ones that draw how long reservations last.
+/// The first entity of the RNG streams for reservation timeouts.
 const TIMEOUTS: u64 = 1 << 39;
-/// The share of reservations that run out, and the longest time until then, seconds.
+/// The fraction of reservations that have a timeout, and its upper bound in seconds.
 const RUNS_OUT: (f64, u64) = (0.3, 8);
 
-/// The last three are the world's own.
+/// The last three marks are set by the simulator.
 pub(super) const MARKS: &[&str] = &[
     "asked-again",
     "clerk-refused",
@@ -66,12 +66,12 @@ pub(super) const MARKS: &[&str] = &[
     "wall-clock-went-back",
 ];
 
-/// Plays a seed or a plan.
+/// Runs a seed or a plan.
 pub(super) fn run(run: &Run) -> Outcome {
     let menu = cluster::menu(NAME, 30 * SECOND, 120 * SECOND);
     let plan = full_plan(run, |seed| FaultPlan::draw(seed, &menu));
     let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-    // Beside them, a user, a reader and the auditor.
+    // Three extra clients: a user, a reader and the auditor.
     let settings = Settings::new(plan, BANKERS + 3);
     in_full_lane(NAME, run, settings, MARKS, move |world| {
         simulate(world, mutant)
@@ -90,7 +90,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     work(world).await
 }
 
-/// Changes the configuration of a node for these clients.
+/// Adjusts a node's configuration for this workload.
 pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
     config.ledger.listen = Some(SocketAddr::new(World::ip(node), PORT));
 }
@@ -175,11 +175,11 @@ pub(crate) async fn work(world: World) -> u64 {
 /// The transfers and balances that the ledger must have.
 #[derive(Default)]
 struct Books {
-    /// Each transfer that was asked for, and its time if it was created.
+    /// Each requested transfer, with its timestamp if it was created.
     transfers: BTreeMap<u128, Option<u64>>,
-    /// Without the reservations that run out by themselves.
+    /// Excludes reservations that expire on their own.
     balances: BTreeMap<u128, Balance>,
-    /// Those that nobody ended, with the time at which they run out by the clock of whoever leads.
+    /// The unresolved reservations that expire, with their deadlines by the leader's clock.
     passing: Vec<(u64, Transfer)>,
 }
 
@@ -197,8 +197,8 @@ impl Books {
         }
     }
 
-    /// The least and the most that an account may have. A reservation may be there until every clock shows that it has run out:
-    /// clocks that were an hour ahead may have released it, and others may take an hour to.
+    /// Returns the minimum and maximum balance of an account. A reservation may remain until it has expired by every
+    /// clock: a clock that was an hour ahead may have released it, while others may take another hour.
     fn bounds(&self, account: u128, slowest_clock: u64) -> (Balance, Balance) {
         let least = self.balances.get(&account).copied().unwrap_or_default();
         let mut most = least;
@@ -215,7 +215,7 @@ impl Books {
         (least, most)
     }
 
-    /// Whether an account has more reserved than it may have now.
+    /// Whether an account has more reserved than is currently allowed.
     fn waits_for(&self, account: &Account, slowest_clock: u64) -> bool {
         let (_, Balance(most)) = self.bounds(account.id, slowest_clock);
         account.debits_pending as i128 > most[2] || account.credits_pending as i128 > most[3]
@@ -244,12 +244,12 @@ struct Banker<'a> {
     reserved: Vec<Transfer>,
     /// The amounts of reservations that are being posted.
     ending: BTreeMap<u128, i128>,
-    /// Reservations that run out unless somebody ends them before, and when.
+    /// Reservations that expire unless they are resolved first, with their deadlines.
     passing: BTreeMap<u128, (u64, Transfer)>,
 }
 
 impl Banker<'_> {
-    /// Moves money until the last fault is over.
+    /// Makes transfers until the last fault has ended.
     async fn work(world: &World, host: &Host, number: u32) -> Result<Books, Evicted> {
         let mut banker = Banker {
             world,
@@ -392,7 +392,7 @@ impl Banker<'_> {
             self.books.book(transfer, 0, -amount);
         } else if transfer.has(Transfer::POST_PENDING_TRANSFER) {
             self.world.mark("reservation-posted");
-            // Half of it was posted, and the whole reservation ends.
+            // Half of the amount was posted, and the whole reservation is released.
             let reserved = self.ending.remove(&transfer.pending_id).unwrap_or(0);
             self.passing.remove(&transfer.pending_id);
             self.books.book(transfer, amount, -reserved);
@@ -415,7 +415,7 @@ fn account(id: u128) -> Account {
     }
 }
 
-/// Compares what one node tells with what must be there.
+/// Compares one node's accounts and transfers with the expected state.
 async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(), String> {
     let nodes = vec![(name(node), PORT)];
     let told = |told: Evicted| format!("the audit client was evicted: {told:?}");
@@ -460,7 +460,7 @@ async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(
     }
     let ids: Vec<u128> = books.transfers.keys().copied().collect();
     let mut found = BTreeMap::new();
-    // Each reply must arrive in time, on a slow network too.
+    // Keep responses small enough to arrive in time on a slow network.
     for some in ids.chunks(1_000) {
         let transfers = client.lookup_transfers(some).await.map_err(told)?;
         found.extend(

@@ -1,7 +1,7 @@
-//! `ledger`: a double-entry ledger, beside what must be in it.
+//! `ledger`: a double-entry ledger, checked against its expected contents.
 //!
-//! In the fast lane, its state on a disk is compared with the same ledger in memory. In the full lane, whole nodes are used through
-//! TigerBeetle's protocol.
+//! The fast lane compares its on-disk state with the same ledger in memory. The full lane uses full nodes over the
+//! TigerBeetle protocol.
 
 pub(crate) mod full;
 mod user;

@@ -18,27 +18,27 @@ use holdfast_sim::{
 use std::{collections::BTreeMap, time::Duration};
 use tokio::sync::watch;
 
-/// The entity of [`Domain::Workload`] that draws what the user does.
+/// The [`Domain::Workload`] entity of the user's RNG stream.
 const USER: u64 = 1 << 39;
-/// The entity that draws whom the reader asks.
+/// The entity of the reader's RNG stream.
 const READER: u64 = USER + 1;
-/// The account that may be overdrawn as far as anybody likes.
+/// The account with unlimited overdraft.
 const CASH: &str = "liabilities:cash";
-/// Accounts with a floor of 0, so that some transactions are refused.
+/// Accounts with a floor of 0, so that some transactions are rejected.
 const GUESTS: [&str; 3] = ["liabilities:ann", "liabilities:bob", "equity:tips"];
-/// The longest time that a node may take to answer.
+/// The timeout for a node's response.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The debits and credits of a transaction, by account.
 type Postings = BTreeMap<String, (u128, u128)>;
 
-/// The transactions that must be in the books.
+/// The transactions that the ledger must contain.
 pub(super) struct User {
     booked: BTreeMap<String, Postings>,
 }
 
 impl User {
-    /// Books until the last fault is over. Tells `booked` the last transaction.
+    /// Books transactions until the last fault has ended. Publishes the latest one to `booked`.
     pub async fn work(
         world: &World,
         host: &Host,
@@ -92,7 +92,7 @@ impl User {
                 let reversed = ask::<Reverse>(world, host, &client, &reverse).await;
                 if let Some(told) = reversed {
                     world.mark("transaction-reversed");
-                    // Sometimes he presses the button twice.
+                    // Sometimes repeat the reversal.
                     let again = match draws.chance(0.3) {
                         true => ask::<Reverse>(world, host, &client, &reverse).await,
                         false => None,
@@ -113,7 +113,7 @@ impl User {
         self.booked.insert(id, postings(&told));
     }
 
-    /// Compares the journal of one node with what must be there.
+    /// Compares one node's journal with the expected transactions.
     pub async fn audit(&self, host: &Host, node: u32) -> Result<(), String> {
         let client = client(
             host,
@@ -139,7 +139,7 @@ impl User {
             };
             for told in page.transactions {
                 let own = postings(&told);
-                // The others are the bankers'.
+                // The other transactions belong to the TigerBeetle clients.
                 let is_own = own.keys().any(|account| account == CASH);
                 if is_own && found.insert(told.id.clone(), own).is_some() {
                     return Err(format!("transaction {} is in the journal twice", told.id));
@@ -163,8 +163,8 @@ impl User {
     }
 }
 
-/// Asks one node after the other for the last transaction, until the user is done. Whichever node answers, it must know all of it, also
-/// if it has just come back.
+/// Reads the latest transaction from random nodes until the user is done. Any node that responds must return all of it,
+/// even right after a restart.
 pub(super) async fn read_along(
     world: &World,
     host: &Host,
@@ -200,7 +200,7 @@ pub(super) async fn read_along(
                 let message = format!("transaction {} was booked but is not found", told.id);
                 return world.fail("recall", message, Some(node as u32));
             }
-            // It is down, or does not know whether it is behind.
+            // The node is down, or cannot confirm that it is up to date.
             Err(_) => {}
         }
     }
@@ -221,7 +221,7 @@ fn postings(told: &TransactionReply) -> Postings {
     postings.collect()
 }
 
-/// Draws a payment: some accounts give, and others get as much.
+/// Generates a balanced payment: some accounts are debited, and others credited by the same total.
 fn sale(draws: &mut Draws, number: u64) -> BookRequest {
     let amounts = || -> [BTreeMap<String, Number>; 2] { Default::default() };
     let [mut debit, mut credit] = amounts();
@@ -248,7 +248,7 @@ fn sale(draws: &mut Draws, number: u64) -> BookRequest {
     }
 }
 
-/// Asks until there is an answer that lasts. `None`: it was refused for good.
+/// Retries until there is a definite response. Returns `None` on a permanent rejection.
 async fn ask<T: Typed>(
     world: &World,
     host: &Host,

@@ -1,5 +1,4 @@
-//! What people want of the checker in one seed, drawn beforehand: which jobs, with which options, and what they do to
-//! them meanwhile.
+//! The workload of one seed, generated in advance: the jobs, their options, and when they are cancelled and resumed.
 
 use crate::web::{Origin, Web};
 use holdfast_links::{JobOptions, NewJob};
@@ -10,56 +9,56 @@ use holdfast_sim::{
 use std::time::Duration;
 
 const MS: u64 = 1_000_000;
-/// Most jobs of one seed: as many people have one each.
+/// The maximum number of jobs per seed. Each job has its own client.
 pub(super) const MOST_JOBS: u32 = 3;
-/// Cases of the web that no seed has time for: a server that puts the next try off by two minutes, as far as the
-/// checker lets it; and a page without an end, of which four mebibytes are read.
+/// Cases of the web that take too long to simulate: a server that delays the retry by two minutes, the link checker's
+/// maximum, and an endless page, of which 4 MiB are read.
 pub(super) const LEFT_OUT: &[&str] = &["429-an-hour", "endless-html"];
-/// The entity of [`Domain::Workload`] that draws what is the same for all.
+/// The [`Domain::Workload`] entity of the RNG stream for parameters common to all jobs.
 const COMMON: u64 = 1 << 40;
-/// Entities of [`Domain::Workload`], one a job, are numbered from here.
+/// The first [`Domain::Workload`] entity of the per-job RNG streams.
 const ERRAND: u64 = 1 << 41;
-/// Those that draw whether a job comes late.
+/// The first entity of the RNG streams that decide whether a job starts late.
 const LATE: u64 = 1 << 47;
 
-/// What one seed decides beside the replicas' settings.
+/// The seed-derived parameters other than the replica settings.
 #[derive(Clone, Debug)]
 pub(super) struct Chosen {
-    /// Sites of the web.
+    /// The number of sites in the web.
     pub hosts: usize,
-    /// One way between a node and the web, and always the same: servers measure when nodes ask.
+    /// The one-way latency between a node and the web. Constant, because servers measure request timing.
     pub way: Duration,
-    /// Whether faults cut the way between nodes and the web; without, no verdict needs an excuse.
+    /// Whether faults partition nodes from the web. If not, every verdict must be correct.
     pub is_cut: bool,
-    /// Requests under way to one host.
+    /// The maximum number of in-flight requests per host.
     pub per_host: usize,
-    /// Requests under way in all.
+    /// The maximum total number of in-flight requests.
     pub in_flight: usize,
-    /// Of the checkers.
+    /// The lease duration of the link checkers.
     pub lease: Duration,
     /// Log entries between two snapshots.
     pub snapshot_entries: u64,
-    /// One a job.
+    /// One per job.
     pub errands: Vec<Errand>,
 }
 
-/// One job, and what becomes of it.
+/// A job and its schedule.
 #[derive(Clone, Debug)]
 pub(super) struct Errand {
-    /// Which, from 0.
+    /// The job's index, from 0.
     pub number: u32,
-    /// What is asked for.
+    /// The job to create.
     pub new: NewJob,
-    /// When it is asked for.
+    /// The time at which it is submitted.
     pub at: Duration,
-    /// How long after that it is to begin, if not at once.
+    /// The delay until its scheduled start, if it does not start immediately.
     pub scheduled_in: Option<Duration>,
-    /// How long after the last change it is stopped, and how long after that it goes on.
+    /// For each cancellation, the delay since the previous change and the delay until the job is resumed.
     pub stops: Vec<(Duration, Duration)>,
 }
 
-/// How much later than others a job comes: some when those before have ended, to the hosts that they met, for which
-/// nothing of theirs may count any more.
+/// Returns a job's extra delay. Some jobs start after earlier ones have ended and visit the same hosts, where state
+/// from the earlier jobs must no longer apply.
 fn late(seed: u64, number: u32) -> u64 {
     let mut draws = Draws::new(seed, Domain::Workload, LATE + u64::from(number));
     match number > 0 && draws.chance(0.4) {
@@ -68,13 +67,13 @@ fn late(seed: u64, number: u32) -> u64 {
     }
 }
 
-/// The root of a URL's origin.
+/// Returns the root of a URL's origin.
 fn root(url: &str) -> &str {
     let host = url.find("://").map_or(0, |at| at + 3);
     url[host..].find('/').map_or(url, |end| &url[..=host + end])
 }
 
-/// What a seed is like.
+/// Derives the parameters from the seed.
 pub(super) fn choose(plan: &FaultPlan) -> Chosen {
     let mut draws = Draws::new(plan.seed, Domain::Workload, COMMON);
     let jobs = *draws.pick(&[1, 1, 2, MOST_JOBS]);
@@ -101,7 +100,7 @@ impl Errand {
             sitemaps: draws.chance(0.7),
             max_depth: *draws.pick(&[1, 2, 50, 50, 50, 50]),
             gap_ms,
-            // The model's servers fail twice at most, then work.
+            // The model's servers fail at most twice, then succeed.
             retries: draws.range(2, 5) as u32,
             retry_after_ms: draws.magnitude(50, 500),
             ..JobOptions::default()
@@ -112,7 +111,7 @@ impl Errand {
             for _ in 0..draws.range(1, 4) {
                 let after = millis(draws.magnitude(100 * MS, 6_000 * MS));
                 let again = match draws.chance(0.4) {
-                    // Long enough to see whether anybody goes on asking.
+                    // Long enough to detect requests that continue after the cancellation.
                     true => draws.range(30_000 * MS, 60_000 * MS),
                     false => draws.magnitude(50 * MS, 6_000 * MS),
                 };
@@ -133,7 +132,7 @@ impl Errand {
         }
     }
 
-    /// Where the job begins: at the first page of a few sites that let programs in.
+    /// Sets the job's start URLs to the first pages of a few sites that allow crawlers.
     pub(super) fn set_starts(&mut self, web: &Web, seed: u64) {
         let entity = ERRAND + u64::from(MOST_JOBS) + u64::from(self.number);
         let mut draws = Draws::new(seed, Domain::Workload, entity);
@@ -142,13 +141,13 @@ impl Errand {
         let open: Vec<&Origin> = web.origins().iter().filter(is_open).collect();
         let mut starts: Vec<String> = Vec::new();
         for _ in 0..draws.range(1, 8) {
-            // Its root shows the same page, with links that lead elsewhere where they are relative.
+            // The site's root serves the same page, but its relative links resolve differently.
             let start = format!("{}p/0.html", draws.pick(&open).base());
             if !starts.contains(&start) {
                 starts.push(start);
             }
         }
-        // Hosts that have an answer to everything are seen through only where the job is about them, too.
+        // Soft 404s are detected only on hosts within the job's scope.
         let is_ours = |page: &str| starts.iter().any(|start| page.starts_with(root(start)));
         let mut soft: Vec<String> = web
             .links()

@@ -1,4 +1,4 @@
-//! What a job must have found: the model's links within its scope, each once, each with a right verdict.
+//! The expected results of a job: the model's links within its scope, each once and with a correct verdict.
 
 use crate::web::{Verdict, Web, normal};
 use holdfast_links::{CheckJob, JobOptions, LinkResult, Status};
@@ -6,25 +6,25 @@ use holdfast_web::urls;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use url::Url;
 
-/// Depth above which no crawl of the model is bounded by it.
+/// A depth limit large enough that no crawl of the model reaches it.
 const UNBOUNDED_DEPTH: u32 = 50;
 
-/// A property that does not hold, and how that shows.
+/// A violated property and a description of the violation.
 pub(super) type Broken = (&'static str, String);
 
-/// What a job was asked, and what may have kept it from the truth.
+/// A job's parameters, and the faults that may have affected its results.
 pub(super) struct Question<'a> {
-    /// The web that it looked at.
+    /// The web that was checked.
     pub web: &'a Web,
-    /// Where it began.
+    /// The start URLs.
     pub starts: &'a [String],
-    /// How it was to check.
+    /// The job's options.
     pub options: &'a JobOptions,
-    /// The way to the web was cut while it ran: what is there may look dead, or like it now and then.
+    /// Whether the web was unreachable at some time during the job, so that live links may appear dead or flaky.
     pub was_cut: bool,
 }
 
-/// Holds an ended job and all of its results against the model.
+/// Checks a finished job and all its results against the model.
 pub(super) fn check(
     question: &Question<'_>,
     job: &CheckJob,
@@ -47,7 +47,7 @@ pub(super) fn check(
     rows.iter().try_for_each(|row| verdict(question, row))
 }
 
-/// The counts of a job are those of its results, and all of these are judged.
+/// Checks that a job's counts match its results, and that every result has a verdict.
 fn counts(job: &CheckJob, rows: &[LinkResult]) -> Result<(), Broken> {
     if let Some(row) = rows.iter().find(|row| row.verdict.is_none()) {
         let message = format!("{} on {:?} has no verdict", row.target, row.source);
@@ -67,7 +67,7 @@ fn counts(job: &CheckJob, rows: &[LinkResult]) -> Result<(), Broken> {
     Ok(())
 }
 
-/// What is counted of each verdict is what results have it.
+/// Checks that the count for each verdict matches the results.
 fn verdict_counts(verdicts: &BTreeMap<String, u64>, rows: &[LinkResult]) -> Result<(), Broken> {
     let mut there: BTreeMap<String, u64> = BTreeMap::new();
     for row in rows {
@@ -83,7 +83,7 @@ fn verdict_counts(verdicts: &BTreeMap<String, u64>, rows: &[LinkResult]) -> Resu
     }
 }
 
-/// The links of a page are numbered from 0, and each has one result.
+/// Checks that the links of each page are numbered from 0, with one result each.
 fn once(rows: &[LinkResult]) -> Result<(), Broken> {
     let mut places: BTreeMap<&Option<String>, BTreeSet<u32>> = BTreeMap::new();
     for row in rows {
@@ -104,7 +104,7 @@ fn once(rows: &[LinkResult]) -> Result<(), Broken> {
     Ok(())
 }
 
-/// A target as it is compared: two ways to write the same are one.
+/// Normalizes a target, so that equivalent spellings compare equal.
 fn name(target: &str) -> String {
     let Ok(url) = Url::parse(target) else {
         return normal(target);
@@ -147,7 +147,7 @@ impl Question<'_> {
         origin.is_some_and(|origin| self.web.origins()[origin].conduct().forbids(target))
     }
 
-    /// The pages that a crawl reaches, with the fewest links on the way there.
+    /// Returns the pages that a crawl reaches, with their minimum depths.
     fn crawl(&self, links: &BTreeMap<&str, Vec<&str>>) -> BTreeMap<String, u32> {
         let mut depths: BTreeMap<String, u32> = BTreeMap::new();
         let mut queue: VecDeque<(String, u32)> = VecDeque::new();
@@ -171,9 +171,9 @@ impl Question<'_> {
     }
 }
 
-/// Every page that the model knows and the job read has the model's links, each as often as the page has it, and none
-/// that only looks like one; markup of the model has a few beside those that it tells of. Every page was read that must
-/// have been. What a job with a small depth reads depends on which page it reads first; then only bounds are checked.
+/// Checks that every model page that the job read has the model's links, with the same multiplicity and without decoys.
+/// The model's markup has a few more links than it lists. Also checks that every required page was read. With a small
+/// depth limit, the pages read depend on crawl order, so only bounds are checked.
 fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> {
     let mut links: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (page, target, _) in question.web.links() {
@@ -229,7 +229,7 @@ fn complete(question: &Question<'_>, rows: &[LinkResult]) -> Result<(), Broken> 
     Ok(())
 }
 
-/// What is in one sorted list and not in the other, as often as it is there too often.
+/// Returns the multiset difference of two sorted lists.
 fn less<'a>(some: &'a [String], others: &[String]) -> Vec<&'a str> {
     let mut counts: BTreeMap<&str, i64> = BTreeMap::new();
     for other in others {
@@ -243,7 +243,7 @@ fn less<'a>(some: &'a [String], others: &[String]) -> Vec<&'a str> {
     some.iter().filter(is_more).map(String::as_str).collect()
 }
 
-/// What the engine says, in the model's words.
+/// Converts the engine's verdict to the model's.
 fn said(row: &LinkResult) -> Option<Verdict> {
     use holdfast_links::Verdict as V;
     Some(match row.verdict? {
@@ -263,8 +263,8 @@ fn said(row: &LinkResult) -> Option<Verdict> {
     })
 }
 
-/// A verdict is one of those that the truth allows. Of what the model knows nothing about (pages of a trap, say),
-/// nothing is expected.
+/// Checks that a verdict is one that the model allows. Targets unknown to the model, such as the pages of a trap, are
+/// not checked.
 fn verdict(question: &Question<'_>, row: &LinkResult) -> Result<(), Broken> {
     let target = normal(&row.target);
     let Some(truth) = question.web.truth().get(&target) else {
@@ -273,10 +273,11 @@ fn verdict(question: &Question<'_>, row: &LinkResult) -> Result<(), Broken> {
     let said = said(row).expect("it was seen that all have one");
     let options = question.options;
     let is_right = truth.verdicts.contains(&said)
-        // Nobody looked.
+        // The link was not checked.
         || (row.reason == "external" && !options.external && !question.is_inside(&target))
         || row.reason == "not_asked_by_get"
-        // Of hosts elsewhere nobody asks for what is not there; their titles are believed, and the model's say nothing.
+        // External hosts are not probed with nonexistent URLs. Only their titles are used, and those of the model do
+        // not indicate a 404.
         || (truth.verdicts == [Verdict::Soft404]
             && !question.is_inside(&target)
             && said == Verdict::Alive)

@@ -1,5 +1,5 @@
-//! After the last fault: what jobs found is held against the model, what servers saw against good manners, and replicas
-//! against each other.
+//! Final checks after the last fault: job results against the model, server logs against the politeness rules, and
+//! replicas against each other.
 
 use super::{
     LINK_TIMEOUT,
@@ -25,7 +25,7 @@ const COUNTED: &[&str] = &[
     "SELECT count(*) FROM audit",
 ];
 
-/// Looks at everything; how many links were judged.
+/// Runs all checks. Returns the number of links checked.
 pub(super) async fn judge(
     stage: &Stage,
     host: &Host,
@@ -102,7 +102,7 @@ impl Judge<'_> {
         }
     }
 
-    /// When the way to the web was cut, by the plan or beside it.
+    /// Returns the periods in which the web was unreachable, due to planned or additional faults.
     fn cuts(&self) -> Vec<(Duration, Duration)> {
         let plan = self.world().plan();
         let isolations = plan.faults.iter().filter_map(|fault| {
@@ -178,7 +178,7 @@ impl Judge<'_> {
         let pauses = plan.faults.iter().filter_map(|fault| {
             let until = Duration::from_nanos(fault.until_ns.unwrap_or(plan.horizon_ns));
             let from = Duration::from_nanos(fault.at_ns);
-            // Which node it was is decided when it begins.
+            // The paused node is chosen only when the fault starts.
             matches!(fault.kind, FaultKind::Pause { .. }).then_some((from, until, None))
         });
         let cuts = self
@@ -206,7 +206,8 @@ impl Judge<'_> {
             drift_ppm: plan.drift_bound_ppm.max(200),
             per_host: self.chosen.per_host,
             timeout: LINK_TIMEOUT,
-            // A connection that was kept and turns out to be closed is made up for once: to a server, another request.
+            // A request on a pooled connection that turns out to be closed is retried once, which the server sees as
+            // another request.
             explained: 2 * (explained.sum::<u64>() + epoch.cast_unsigned()),
         };
         let records = self.sites.observed.records();
@@ -224,7 +225,7 @@ impl Judge<'_> {
         }
     }
 
-    /// Waits until all replicas are equal, the stores among them.
+    /// Waits until all replicas have converged, including the key-value stores.
     async fn convergence(&self, endpoints: &[String]) -> Option<Look> {
         let look = self.stage.replicas.converge(self.host, COUNTED).await;
         if look.is_some() {
@@ -233,7 +234,7 @@ impl Judge<'_> {
         look
     }
 
-    /// The key-value stores are equal where they are as of the same entry.
+    /// Checks that key-value stores at the same applied index are equal.
     async fn stores(&self, endpoints: &[String]) {
         let client = Client::new(self.host, ClientConfig::new(endpoints.to_vec()));
         let mut first = None;

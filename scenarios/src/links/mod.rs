@@ -1,13 +1,12 @@
-//! `links`: a web of simulated servers whose truth is known, a cluster whose link checker checks it, and people who
-//! have jobs, stop them, go on with them and read results meanwhile, while everything on the fault menu befalls the nodes.
+//! `links`: a cluster's link checker checks a simulated web with known contents. Clients create, cancel and resume jobs
+//! and read their results, while all faults on the menu are injected into the nodes.
 //!
-//! The web's servers are clients of the world: no fault strikes them but, in some seeds, cuts between them and the
-//! nodes; in the others ([`errand::Chosen::is_cut`]) no verdict needs an excuse. Their links are
-//! [steady](holdfast_sim::link::Links::steady), so that the times at which requests arrive tell when they were sent.
+//! The web's servers run as simulator clients, so their only faults are partitions from the nodes in some seeds. In the
+//! other seeds (see [`errand::Chosen::is_cut`]), every verdict must be correct. Their links have
+//! [constant latency](holdfast_sim::link::Links::steady), so a request's send time follows from its arrival time.
 //!
-//! [`errand`] draws what is asked for, [`stage`] knows what everybody knows together, [`people`] ask, [`site`] answers.
-//! When all is over, [`judge`] looks: [`expect`] says what a job must have found, [`polite`] what servers must not have
-//! seen.
+//! [`errand`] generates the workload, [`stage`] holds the shared state, [`people`] has the clients, and [`site`] serves
+//! the web. [`judge`] runs the final checks: [`expect`] for job results, and [`polite`] for server logs.
 
 mod errand;
 mod expect;
@@ -48,7 +47,7 @@ pub struct BrokenLinks;
 const NAME: &str = "links";
 const SECOND: u64 = 1_000_000_000;
 
-/// What must have happened in some seed. The last three are the world's own.
+/// The marks that some seed must reach. The last three are set by the simulator.
 pub const MARKS: &[&str] = &[
     "change-replayed",
     "job-cancelled",
@@ -84,26 +83,26 @@ pub const MARKS: &[&str] = &[
     "wall-clock-went-back",
 ];
 
-/// Time that one link may take. Longer than a lease and what the slowest server takes that answers at all: a process
-/// that stood still for less than its lease lets no request time out that would not have.
+/// The timeout for one link. Longer than a lease plus the slowest server's response time, so that a process pause
+/// shorter than the lease causes no additional timeouts.
 pub(crate) const LINK_TIMEOUT: Duration = Duration::from_secs(8);
-/// How many times as long disks take at most.
+/// The maximum disk slowdown factor.
 const SLOWEST_DISK: u32 = 40;
-/// How long a node that is shut down lets requests under way finish.
+/// The time allowed for in-flight requests to finish during shutdown.
 const DRAIN: Duration = Duration::from_millis(500);
-/// The entity of [`Domain::Workload`] that draws how nodes are rigged.
+/// The [`Domain::Workload`] entity of the RNG stream for the nodes' test hooks.
 const TEST_HOOKS: u64 = 1 << 35;
-/// The one that draws how many links a checker has in mind.
+/// The entity of the RNG stream for the number of links that a checker buffers.
 const OUTBOX: u64 = 1 << 59;
-/// The one that draws when clocks are set.
+/// The entity of the RNG stream for clock steps.
 const CLOCKS: u64 = 1 << 46;
 
 impl BrokenLinks {
-    /// What befalls the nodes in a seed.
+    /// Returns the fault plan for a seed.
     pub fn plan(seed: u64) -> FaultPlan {
         let mut plan = FaultPlan::draw(seed, &menu());
         for fault in &mut plan.faults {
-            // A start reads hundreds of pages of its tables in one job, which takes its time as the disk is then.
+            // Startup reads hundreds of table pages in one disk job, all at the disk's speed at that moment.
             if let FaultKind::SlowDisk { factor, .. } = &mut fault.kind {
                 *factor = (*factor).min(SLOWEST_DISK);
             }
@@ -116,8 +115,8 @@ impl BrokenLinks {
     }
 }
 
-/// In some seeds every clock is set while a leader is cut off: it goes on asking the web until its lease is over, and
-/// whoever follows must wait for that, whatever the clock on the wall says.
+/// In some seeds, steps every clock while a leader is partitioned. That leader keeps sending requests until its lease
+/// expires, and its successor must wait for the expiry regardless of the wall clock.
 fn set_clocks(plan: &mut FaultPlan) {
     let mut draws = Draws::new(plan.seed, Domain::Workload, CLOCKS);
     if !draws.chance(0.4) {
@@ -163,14 +162,14 @@ impl Scenario for BrokenLinks {
 }
 
 fn menu() -> Menu {
-    // Jobs end well before.
+    // Jobs finish well before the liveness deadline.
     let mut menu = cluster::menu(NAME, 30 * SECOND, 300 * SECOND);
-    // Scheduled jobs begin by the clock of whoever leads.
+    // Scheduled jobs start by the leader's clock.
     menu.max_step_ns = 20 * SECOND;
     menu
 }
 
-/// Runs a plan and judges the run.
+/// Runs a plan and checks the result.
 fn run_plan(plan: FaultPlan, run: &Run) -> Outcome {
     let mutants = Mutants {
         replica: run.mutant.and_then(|planted| planted.replica()),
@@ -179,7 +178,7 @@ fn run_plan(plan: FaultPlan, run: &Run) -> Outcome {
     };
     let chosen = errand::choose(&plan);
     let replicas = choose(&plan, None);
-    // The web's machines, those who have jobs, the reader, the operator and the judge.
+    // The web's machines, the job owners, the reader, the operator and the checker.
     let settings = Settings::new(plan, WEB_MACHINES + MOST_JOBS + 3);
     in_full_lane(NAME, run, settings, MARKS, move |world| {
         simulate(Stage::new(world), chosen, replicas, mutants)
@@ -193,7 +192,7 @@ struct Mutants {
     links: Option<holdfast_links::Mutant>,
 }
 
-/// Plays a seed; how many links were judged.
+/// Runs a seed. Returns the number of links checked.
 async fn simulate(
     stage: Stage,
     chosen: Chosen,
@@ -270,7 +269,8 @@ async fn simulate(
     judge.await.unwrap_or(0)
 }
 
-/// In some seeds checkers have few links in mind, so that small sites are as long as the largest ones are else.
+/// Returns the outbox bounds. Some seeds use small ones, so that small sites reach limits that otherwise only the
+/// largest do.
 fn outbox(seed: u64) -> OutboxBounds {
     let mut draws = Draws::new(seed, Domain::Workload, OUTBOX);
     match draws.chance(0.4) {
@@ -295,7 +295,7 @@ fn config(node: u32, nodes: u32, chosen: &Chosen, replicas: &settings::Chosen) -
     config
 }
 
-/// A node's process, from its start to its end.
+/// Runs a node's process from start to exit.
 async fn live(
     stage: Stage,
     host: Host,
@@ -306,7 +306,7 @@ async fn live(
     sites: Sites,
 ) {
     let world = &stage.world;
-    // Whatever the process before had asked for.
+    // Discard the previous process's in-flight requests.
     sites.observed.client_ended(World::ip(node));
     stage.process_began(node);
     let life = Life::begin(world, node);

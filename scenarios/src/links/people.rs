@@ -1,4 +1,4 @@
-//! People: those who have jobs, one who reads results while they come in, and one who operates the cluster.
+//! The clients: job owners, a reader that reads results as they arrive, and a cluster operator.
 
 use super::{
     errand::Errand,
@@ -23,36 +23,36 @@ use std::{
 };
 use tokio::sync::Notify;
 
-/// How often a person looks how far the job is.
+/// The interval at which a client polls its job's status.
 const LOOK: Duration = Duration::from_millis(500);
-/// The mean pause of the reader.
+/// The mean interval between the reader's requests.
 const READER_PAUSE_NS: u64 = 700_000_000;
-/// The mean pause of the operator.
+/// The mean interval between the operator's actions.
 const OPERATOR_PAUSE_NS: u64 = 4_000_000_000;
-/// How long before the last fault ends the operator leaves the nodes alone.
+/// The period before the last fault ends in which the operator takes no action.
 const QUIET_PERIOD: Duration = Duration::from_secs(2);
-/// How long an attempt of the operator may take.
+/// The timeout for one attempt by the operator.
 const ATTEMPT: Duration = Duration::from_secs(1);
-/// Results of one page: few, so that pages are turned while results come in.
+/// The page size. Small, so that pagination happens while results are arriving.
 const PAGE: usize = 40;
 /// Entities of [`Domain::Workload`].
 const PERSON: u64 = 1 << 42;
 const READER: u64 = 1 << 43;
 const OPERATOR: u64 = 1 << 44;
 
-/// A job that has come to its end.
+/// A finished job.
 #[derive(Clone, Debug)]
 pub(super) struct Ended {
-    /// As it was asked for.
+    /// The job as it was requested.
     pub errand: Errand,
-    /// Its name.
+    /// The job's id.
     pub id: JobId,
 }
 
-/// The jobs that there are, for the reader.
+/// The ids of the created jobs, for the reader.
 pub(super) type Jobs = Arc<Mutex<Vec<JobId>>>;
 
-/// Has a job done. `None` when it did not end in the time that there was; the failure is told.
+/// Runs a job to completion. Reports a failure and returns `None` if it does not finish in time.
 pub(super) async fn ask(stage: Stage, host: Host, errand: Errand, jobs: Jobs) -> Option<Ended> {
     let entity = PERSON + u64::from(errand.number);
     let draws = Draws::new(stage.world.plan().seed, Domain::Workload, entity);
@@ -121,7 +121,7 @@ impl Person {
                     self.stage.world.mark("job-cancelled");
                     was_stopped = true;
                 }
-                // It was faster.
+                // The job finished first.
                 Err(refused) if refused.status == StatusCode::CONFLICT => break,
                 Err(refused) => self.refused("failed to cancel", &refused),
             }
@@ -177,7 +177,7 @@ impl Person {
     }
 }
 
-/// What must not change of a result that was read before.
+/// The fields of a result that must not change between reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Known {
     source: Option<String>,
@@ -196,7 +196,7 @@ impl Known {
         }
     }
 
-    /// Whether `later`, read of the same result afterwards, says the same, or a verdict where there was none.
+    /// Whether `later`, a later read of the same result, is unchanged or only adds a verdict.
     fn may_become(&self, later: &Known) -> bool {
         let same = (&self.source, self.ordinal, &self.target)
             == (&later.source, later.ordinal, &later.target);
@@ -204,8 +204,8 @@ impl Known {
     }
 }
 
-/// Reads results page by page while they come in: what was read once stays as it was, but for verdicts that were not
-/// known yet.
+/// Reads results page by page as they arrive, and checks that they never change, except that a pending verdict may be
+/// set.
 pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<Notify>) {
     let draws = Draws::new(stage.world.plan().seed, Domain::Workload, READER);
     let mut requester = Requester::new(&stage, &host, draws);
@@ -246,7 +246,7 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
             }
             None => continue,
         };
-        // To the end, then from the beginning again.
+        // Read to the end, then start over.
         match page.next {
             Some(next) => {
                 stage.world.mark("page-turned");
@@ -272,7 +272,7 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
     }
 }
 
-/// Who holds the checker's lease; 0 for nobody.
+/// Returns the holder of the link checker's lease, or 0 if there is none.
 fn holder(reader: Reader<'_>) -> Result<i64, SqlError> {
     let held = reader.first(
         "SELECT holder FROM leases WHERE service = 'links'",
@@ -282,8 +282,8 @@ fn holder(reader: Reader<'_>) -> Result<i64, SqlError> {
     Ok(held.unwrap_or(0))
 }
 
-/// Operates the cluster: hands leadership on, and shuts nodes down in order, which are started again as a supervisor
-/// would.
+/// Operates the cluster: transfers leadership and shuts nodes down gracefully. They are then restarted, as by a
+/// supervisor.
 pub(super) async fn operate(
     stage: Stage,
     host: Host,
@@ -304,12 +304,12 @@ pub(super) async fn operate(
         host.sleep(Duration::from_nanos(pause)).await;
         let node = draws.range(0, u64::from(plan.nodes));
         let is_transfer = draws.chance(0.7);
-        // To stop a node is a fault, too: there are none after the horizon.
+        // Stopping a node is also a fault, and none may occur after the horizon.
         if world.now() + QUIET_PERIOD >= world.horizon() {
             return;
         }
         if is_transfer {
-            // Whether it was accepted shows in who leads.
+            // Ignore the result; a successful transfer is observed as a leader change.
             let _ = client.transfer_leader(node + 1).await;
         } else {
             stops[node as usize].notify_waiters();

@@ -1,21 +1,21 @@
-//! What the web's servers must not have seen.
+//! Politeness checks on the request logs of the web's servers.
 //!
-//! What is promised, as servers see it, by the true clock:
+//! The guarantees, as observed by the servers in true time:
 //!
-//! - **gap**: between two requests to one origin, whichever nodes they come from, as much time passes as the origin's
-//!   robots.txt asks for, and no less than every job that runs asks for. Requests for robots.txt itself do not count: a
-//!   node that has just taken over reads it before it can know of any gap, and keeps the gap from there on;
-//! - **concurrency**: one process never has more requests to one origin under way than its settings say. Those of a
-//!   process that has died are nobody's. After a cut, a server may learn late that a request was given up;
-//! - **robots**: what robots.txt forbids is never asked for;
-//! - **bounded**: no URL is asked for more often than attempts, stops of jobs and changes of the lease explain, and no
-//!   trap is entered further than a careful crawler would;
-//! - **again**: a server that has put a request off for a second is not asked the same by the same process before;
-//! - **stop**: who has no job that runs asks nothing, but for what was under way.
+//! - **gap**: two requests to one origin, from any nodes, are separated by at least the delay in the origin's
+//!   robots.txt and the smallest delay of the running jobs. Requests for robots.txt itself are exempt: a node that has
+//!   just taken over must read it to learn the delay, and honors the delay from then on;
+//! - **concurrency**: a process never has more in-flight requests to one origin than its settings allow. Requests of a
+//!   dead process do not count. After a partition, a server may learn late that a request was abandoned;
+//! - **robots**: URLs that robots.txt disallows are never requested;
+//! - **bounded**: no URL is requested more often than retries, job cancellations and lease changes explain, and no trap
+//!   is followed further than a careful crawler would;
+//! - **again**: if a server defers a request for one second, the same process does not retry it earlier;
+//! - **stop**: no requests are sent while no job is running, except those already in flight.
 //!
-//! Times are those of arrival. The way to the web is steady, so that two arrivals are nearer to each other than
-//! the departures were by a round trip at most, when one request had to wait for its connection. A process that
-//! stands still between its turn and its request sends late; a cut does the same to what is under way.
+//! Times are arrival times. Latency to the web is constant, so two arrivals are at most one round trip closer together
+//! than their departures, which happens when one request had to wait for its connection. A process that is paused
+//! between scheduling and sending a request sends it late, and a partition likewise delays in-flight requests.
 
 use super::stage::Active;
 use crate::web::{
@@ -24,44 +24,45 @@ use crate::web::{
 };
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
-/// By how much a request may come early beside what the way and clocks explain.
+/// The tolerance for early requests, in addition to latency and clock drift.
 const EARLY: Duration = Duration::from_millis(20);
-/// How long after a process or a way has stood still what had piled up may still arrive.
+/// The time after a process pause or partition during which delayed requests may still arrive.
 const AFTERWARDS: Duration = Duration::from_secs(12);
-/// How long after the end of a job that its owner knows of, a request may still arrive beside what was under way.
+/// The time after an owner has seen its job end during which requests may still arrive, in addition to the time for
+/// in-flight ones.
 const LAST: Duration = Duration::from_secs(2);
-/// How long the model's servers that put requests off do so, once.
+/// The retry delay of the model's servers that defer a request once.
 const PUT_OFF: Duration = Duration::from_secs(1);
-/// Hops of one chain of redirects: the page, then as many as the checker follows.
+/// The number of hops in a redirect chain: the page, plus as many redirects as the link checker follows.
 const HOPS: u32 = 11;
-/// Further requests for one URL: with a cookie of a redirect that leads there, and from the middle of a chain that is
-/// too long for others.
+/// The extra requests allowed per URL: one with a cookie from a redirect to it, and one from the middle of a chain that
+/// is too long for other links.
 const BESIDE: u64 = 2;
 
-/// A property that does not hold, and how that shows.
+/// A violated property and a description of the violation.
 pub(super) type Broken = (&'static str, String);
 
-/// What was going on while servers were asked.
+/// The conditions under which the requests were made.
 pub(super) struct Conditions<'a> {
     /// The web.
     pub web: &'a Web,
-    /// When the first of its servers' clock started, in simulated time.
+    /// The simulated time at which the first server's clock started.
     pub epoch: Duration,
-    /// When jobs ran.
+    /// The periods in which jobs ran.
     pub active: &'a [Active],
-    /// When somebody stood still: from, until, and who; `None`: the way was cut.
+    /// Pauses and partitions as (from, until, client). `None` applies to all clients.
     pub standstills: &'a [(Duration, Duration, Option<IpAddr>)],
-    /// One way to the web.
+    /// The one-way latency to the web.
     pub way: Duration,
-    /// How much faster clocks may run than they should, parts per million.
+    /// The maximum clock drift, in parts per million.
     pub drift_ppm: u32,
-    /// Requests of one process to one origin under way at a time.
+    /// The maximum number of in-flight requests from one process to one origin.
     pub per_host: usize,
-    /// Time that one link may take.
+    /// The timeout for one link.
     pub timeout: Duration,
-    /// When processes began, and whose.
+    /// The start time and address of each process.
     pub began: &'a [(Duration, IpAddr)],
-    /// How often one URL may be asked for because of attempts, stops and takeovers.
+    /// The number of requests per URL that retries, cancellations and takeovers explain.
     pub explained: u64,
 }
 
@@ -69,7 +70,7 @@ fn is_about_robots(record: &Record) -> bool {
     record.target == "/robots.txt" || record.target == "/robots-are-here"
 }
 
-/// Holds everything that was asked against what is promised.
+/// Checks all recorded requests against the guarantees.
 pub(super) fn check(
     conditions: &Conditions<'_>,
     records: &[Record],
@@ -122,7 +123,7 @@ impl Conditions<'_> {
         }
     }
 
-    /// What every job that may have run between two moments asks for.
+    /// Returns the smallest delay of the jobs that may have run between two instants.
     fn asked_gap(&self, from: Duration, until: Duration) -> Duration {
         let runs = |active: &&Active| {
             active.from <= until && active.until.is_none_or(|end| end + AFTERWARDS >= from)
@@ -208,7 +209,7 @@ impl Conditions<'_> {
         Ok(())
     }
 
-    /// How long what was under way at an origin may go on.
+    /// Returns the time for which in-flight work at an origin may continue.
     fn grace(&self, origin: usize) -> Duration {
         let own = self.web.origins()[origin].conduct().min_gap;
         let gaps = self.active.iter().map(|active| active.gap);
@@ -223,7 +224,7 @@ impl Conditions<'_> {
             if !target.starts_with("/c/429-once-") && !target.starts_with("/c/503-once-") {
                 continue;
             }
-            // Only the first is put off.
+            // Only the first request is deferred.
             let entry = first.entry((record.origin, target)).or_insert(Some(record));
             let Some(before) = entry.take_if(|before| !std::ptr::eq(*before, record)) else {
                 continue;

@@ -1,4 +1,4 @@
-//! How people ask the cluster: the REST interface over HTTP, one node after another until one answers.
+//! A client for the cluster's REST API that tries one node after another until one responds.
 
 use super::stage::Stage;
 use crate::cluster::{CLIENT_PORT, name};
@@ -12,28 +12,28 @@ use serde::de::DeserializeOwned;
 use std::{fmt, time::Duration};
 use url::Url;
 
-/// The longest time of one attempt.
+/// The timeout for one attempt.
 const ATTEMPT: Duration = Duration::from_millis(700);
-/// The longest pause between two attempts.
+/// The maximum delay between two attempts.
 const PAUSE_NS: u64 = 400_000_000;
-/// Largest answer.
+/// The maximum response size.
 const MAX_ANSWER: u64 = 8 << 20;
 
-/// Somebody who asks.
+/// An API client.
 pub(super) struct Requester {
     stage: Stage,
     host: Host,
     client: Client,
-    /// What this person leaves to chance.
+    /// The client's RNG.
     pub draws: Draws,
 }
 
-/// Why something was refused for good.
+/// A permanent rejection.
 #[derive(Clone, Debug)]
 pub(super) struct Refused {
     /// The status.
     pub status: StatusCode,
-    /// What the problem document says.
+    /// The body of the problem document.
     pub detail: String,
 }
 
@@ -50,7 +50,7 @@ impl Requester {
         config.timeouts.head = ATTEMPT;
         config.timeouts.body = ATTEMPT;
         config.timeouts.connect = ATTEMPT;
-        // Nobody speaks TLS here.
+        // TLS is not used here.
         let client = Client::new(host, config, &Roots::Bundled);
         Requester {
             stage: stage.clone(),
@@ -60,8 +60,8 @@ impl Requester {
         }
     }
 
-    /// One attempt at a node by lot: status, whether it is the answer to an earlier attempt, and body. `None` when
-    /// there is no answer.
+    /// Makes one attempt on a random node. Returns the status, whether the response is a replay, and the body, or
+    /// `None` if there is no response.
     async fn attempt(
         &mut self,
         method: &Method,
@@ -92,8 +92,8 @@ impl Requester {
         self.host.sleep(Duration::from_nanos(pause)).await;
     }
 
-    /// Has a job changed: tries under one idempotency key until a node says what became of it. `None` when `until` has
-    /// come before.
+    /// Changes a job, retrying with one idempotency key until there is a definite response. Returns `None` if `until`
+    /// passes first.
     pub(super) async fn change(
         &mut self,
         (key, operation): (&str, &str),
@@ -123,7 +123,7 @@ impl Requester {
         None
     }
 
-    /// Reads what was acknowledged before. `None` when the node that was asked does not serve.
+    /// Reads previously acknowledged data. Returns `None` if the chosen node is unavailable.
     pub(super) async fn read<T: DeserializeOwned>(
         &mut self,
         path: &str,

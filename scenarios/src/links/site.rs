@@ -1,4 +1,4 @@
-//! The machines of the web: a few, which own all its names.
+//! The few machines that serve all host names of the web.
 
 use super::{errand::Chosen, stage::Stage};
 use crate::web::{
@@ -17,31 +17,31 @@ use std::{
     time::Duration,
 };
 
-/// How many machines the web has: those that serve, and one on which nobody listens.
+/// The number of machines in the web: the servers, plus one with no listener.
 pub(super) const WEB_MACHINES: u32 = SERVING + 1;
-/// Those that serve.
+/// The number of machines that serve requests.
 const SERVING: u32 = 2;
 /// The ports on which the model's hosts listen.
 const PORTS: [u16; 2] = [80, 8080];
-/// The entity of [`Domain::Workload`] that draws cuts.
+/// The [`Domain::Workload`] entity of the RNG stream for partitions.
 const CUTS: u64 = 1 << 45;
-/// The mean time between cuts, and the longest one.
+/// The mean time between partitions, and their maximum duration.
 const CUT_PAUSE_NS: u64 = 8_000_000_000;
 const LONGEST_CUT_NS: u64 = 5_000_000_000;
-/// Numbers of faults that are not the plan's.
+/// The first id for faults that are not part of the plan.
 const FAULT: u32 = 1 << 20;
 
-/// The web as it is served in one run; clones are handles on the same.
+/// The web as served in one run. Clones refer to the same state.
 #[derive(Clone)]
 pub(super) struct Sites {
     stage: Stage,
     /// The model.
     pub(super) web: Web,
-    /// What it was asked.
+    /// The log of its requests.
     pub(super) observed: Observed,
-    /// When nodes could not reach a part of it; simulated time.
+    /// The periods, in simulated time, in which nodes could not reach part of it.
     cuts: Arc<Mutex<Vec<(Duration, Duration)>>>,
-    /// By how much simulated time is ahead of the servers' clocks.
+    /// The offset by which simulated time is ahead of the servers' clocks.
     epoch: Arc<OnceLock<Duration>>,
 }
 
@@ -56,7 +56,7 @@ impl Sites {
         }
     }
 
-    /// When nodes could not reach a part of the web beside what the plan says.
+    /// Returns the periods in which nodes could not reach part of the web, excluding faults in the plan.
     pub(super) fn cuts(&self) -> Vec<(Duration, Duration)> {
         self.cuts
             .lock()
@@ -64,12 +64,12 @@ impl Sites {
             .clone()
     }
 
-    /// By how much simulated time is ahead of the servers' clocks, which are right.
+    /// Returns the offset by which simulated time is ahead of the servers' clocks, which do not drift.
     pub(super) fn epoch(&self) -> Duration {
         self.epoch.get().copied().unwrap_or_default()
     }
 
-    /// Gives every host its name, and has the web's machines serve.
+    /// Registers every host name and starts the web's servers.
     pub(super) fn serve(&self, chosen: &Chosen) {
         let world = &self.stage.world;
         let first = world.plan().nodes;
@@ -93,7 +93,7 @@ impl Sites {
         }
         for machine in 0..SERVING {
             let sites = self.clone();
-            // It serves for as long as the world stands.
+            // Serves until the simulation ends.
             drop(
                 world.client(&format!("web-{}", machine + 1), move |host| async move {
                     let _servers = sites.listen(&host, first + machine).await;
@@ -132,7 +132,7 @@ impl Sites {
         servers
     }
 
-    /// Cuts the way between some nodes and a part of the web, until the faults are over.
+    /// Repeatedly partitions some nodes from part of the web, until the faults end.
     async fn cut_now_and_then(&self, nodes: u32) {
         let world = &self.stage.world;
         let mut draws = Draws::new(world.plan().seed, Domain::Workload, CUTS);

@@ -19,7 +19,7 @@ const TELLING: &[&str] = &[
     "SELECT version, total_links * 4294967296 + pages, pending FROM links_jobs ORDER BY number",
 ];
 
-/// Shared by everybody in one run; clones are handles on the same.
+/// The shared state of a run. Clones refer to the same state.
 #[derive(Clone)]
 pub(super) struct Stage {
     /// The world.
@@ -31,20 +31,20 @@ pub(super) struct Stage {
 
 #[derive(Default)]
 struct Seen {
-    /// From when until when a job may ask the web, by job; simulated time.
+    /// The periods, in simulated time, in which each job may send requests.
     active: Vec<Active>,
-    /// When processes began, and where.
+    /// The start time and node of each process.
     began: Vec<(Duration, u32)>,
 }
 
-/// A time in which a job may ask the web.
+/// A period in which a job may send requests to the web.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Active {
-    /// Since when: when its beginning was asked for.
+    /// The time at which the job's start was requested.
     pub from: Duration,
-    /// Until when: when its end was known, or its stop was told. `None`: still.
+    /// The time at which its end was observed or its cancellation acknowledged. `None` while it is active.
     pub until: Option<Duration>,
-    /// The gap that it keeps.
+    /// The job's delay between requests.
     pub gap: Duration,
     job: u32,
 }
@@ -62,7 +62,7 @@ impl Active {
 }
 
 impl Active {
-    /// Whether it is a time of that job.
+    /// Whether this period belongs to the given job.
     pub(super) fn is_of(&self, job: u32) -> bool {
         self.job == job
     }
@@ -81,18 +81,18 @@ impl Stage {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A node's process begins.
+    /// Records the start of a node's process.
     pub(super) fn process_began(&self, node: u32) {
         let now = self.world.now();
         self.seen().began.push((now, node));
     }
 
-    /// When processes began, and where.
+    /// Returns the start time and node of each process.
     pub(super) fn began(&self) -> Vec<(Duration, u32)> {
         self.seen().began.clone()
     }
 
-    /// A job may ask the web from now on.
+    /// Records that a job may send requests from now on.
     pub(super) fn job_begins(&self, job: u32, gap: Duration) {
         let from = self.world.now();
         self.seen().active.push(Active {
@@ -103,7 +103,7 @@ impl Stage {
         });
     }
 
-    /// A job has ended, or was stopped.
+    /// Records that a job has ended or was cancelled.
     pub(super) fn job_ends(&self, job: u32) {
         let now = self.world.now();
         let mut seen = self.seen();
@@ -113,12 +113,12 @@ impl Stage {
         }
     }
 
-    /// When jobs were active.
+    /// Returns the periods in which jobs were active.
     pub(super) fn active(&self) -> Vec<Active> {
         self.seen().active.clone()
     }
 
-    /// Who looks on at node `node`.
+    /// Returns the observer for `node`.
     pub(super) fn observer(&self, node: u32) -> Arc<dyn Observer<Kv>> {
         harness::observer(&self.world, node, self.clone())
     }

@@ -1,4 +1,5 @@
-//! Draws faults from a seed and applies them to the machines. Processes run in real time, so runs with one seed differ.
+//! Generates faults from a seed and applies them to the machines. Processes run in real time, so runs with the same
+//! seed differ.
 
 use crate::machines::Machines;
 use holdfast_host::Moment;
@@ -8,9 +9,9 @@ use std::{
     time::Duration,
 };
 
-/// The time between two steps.
+/// The interval between steps.
 pub const STEP: Duration = Duration::from_millis(200);
-/// The most faults at a time.
+/// The maximum number of concurrent faults.
 const AT_A_TIME: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +21,7 @@ enum Fault {
     FullDisk(u64),
     /// Drops packets from the first node to the second.
     OneWay(u64, u64),
-    /// Cuts a node off from the other nodes, not from clients.
+    /// Isolates a node from the other nodes, but not from clients.
     CutOff(u64),
     /// All nodes are killed at once.
     KillAll,
@@ -49,7 +50,7 @@ impl Fault {
         }
     }
 
-    /// The links that the fault cuts, as pairs of sender and receiver.
+    /// Returns the links that the fault cuts, as (sender, receiver) pairs.
     fn cuts(self, count: u64) -> Vec<(u64, u64)> {
         match self {
             Fault::OneWay(from, to) => vec![(from, to)],
@@ -107,7 +108,7 @@ impl Faults {
         all.join(", ")
     }
 
-    /// Ends faults whose time is over, and begins others.
+    /// Ends expired faults and starts new ones.
     pub fn step(&mut self, now: Moment, leader: Option<u64>) {
         let (over, on) = std::mem::take(&mut self.active)
             .into_iter()
@@ -149,7 +150,7 @@ impl Faults {
 
     fn draw(&mut self, leader: Option<u64>) -> Fault {
         let count = self.machines.count();
-        // Who leads has the most to lose.
+        // Prefer the leader, where faults have the most impact.
         let node = match leader {
             Some(leader) if self.draws.chance(0.5) => leader,
             _ => self.draws.range(1, count + 1),
@@ -193,7 +194,7 @@ impl Faults {
             Fault::Freeze(node) => self.machines.thaw(node),
             Fault::FullDisk(node) => {
                 self.machines.clear_disk(node);
-                // What ended for lack of room is no fault of the node.
+                // An exit caused by the full disk is not a failure.
                 self.machines.supervise(|one| one == node);
             }
             Fault::OneWay(..) | Fault::CutOff(_) => {}

@@ -1,4 +1,4 @@
-//! Starts nodes as processes, each with its own network namespace and its own small file system in memory.
+//! Starts nodes as processes, each with its own network namespace and small in-memory file system.
 
 use rustix::process::{Pid, Signal, kill_process};
 use std::{
@@ -11,7 +11,7 @@ use std::{
 /// The size of a machine's disk.
 const DISK: &str = "256m";
 const CONFIG: &str = "[raft]\nelection_timeout = \"500ms\"\nheartbeat_interval = \"50ms\"\n";
-/// A MAC address that no network card has. Packets to it are dropped silently.
+/// An unassigned MAC address. Packets sent to it are dropped silently.
 const NOBODY: &str = "02:00:00:00:00:99";
 /// The name of the file that fills a disk.
 const BALLAST: &str = "ballast";
@@ -43,12 +43,12 @@ fn address(node: u64) -> String {
 }
 
 impl Machines {
-    /// Makes the network and all machines, and starts their nodes.
+    /// Creates the network and all machines, and starts their nodes.
     pub fn start(engine: &Path, folder: &Path, nodes: u64) -> Result<Machines, String> {
         let io = |error: std::io::Error| format!("{}: {error}", folder.display());
         std::fs::create_dir_all(folder).map_err(io)?;
         std::fs::write(folder.join("engine.toml"), CONFIG).map_err(io)?;
-        // Here `ip` keeps the names of networks; the machine's own are not seen any more.
+        // `ip` stores namespace names under `/run`; the new mount hides those of the host.
         for line in [
             "mount -t tmpfs tmpfs /run",
             "mkdir /run/netns",
@@ -104,7 +104,7 @@ impl Machines {
         self.folder.join(format!("disk-{node}"))
     }
 
-    /// Starts a node, unless it runs.
+    /// Starts a node unless it is already running.
     pub fn start_node(&mut self, node: u64) {
         let at = (node - 1) as usize;
         if self.running[at].is_some() {
@@ -137,7 +137,7 @@ impl Machines {
         self.running[at] = Some(command.spawn().expect("nsenter starts"));
     }
 
-    /// Restarts nodes that have exited, and remembers the first exit that a full disk does not explain.
+    /// Restarts nodes that have exited, and records the first exit not explained by a full disk.
     pub fn supervise(&mut self, is_disk_full: impl Fn(u64) -> bool) {
         for node in 1..=self.count() {
             let child = &mut self.running[(node - 1) as usize];
@@ -154,15 +154,15 @@ impl Machines {
         }
     }
 
-    /// Describes the first exit that no fault explains.
+    /// Describes the first exit not explained by a fault.
     pub fn odd_exit(&self) -> Option<String> {
         self.odd_exit.clone()
     }
 
-    /// Kills a node: SIGKILL, no last words.
+    /// Kills a node with SIGKILL.
     pub fn kill(&mut self, node: u64) {
         if let Some(mut child) = self.running[(node - 1) as usize].take() {
-            // It may have ended by itself.
+            // The process may already have exited.
             let _ = child.kill();
             let _ = child.wait();
         }
@@ -194,7 +194,7 @@ impl Machines {
         must(&line).expect("it worked before");
     }
 
-    /// Fills a disk to the last byte.
+    /// Fills a disk completely.
     pub fn fill_disk(&self, node: u64) {
         let file = File::create(self.disk(node).join(BALLAST));
         let mut file = file.expect("a name always fits");
@@ -203,7 +203,7 @@ impl Machines {
     }
 
     pub fn clear_disk(&self, node: u64) {
-        // A disk that was never filled has none.
+        // The file does not exist if the disk was never filled.
         let _ = std::fs::remove_file(self.disk(node).join(BALLAST));
     }
 }

@@ -1,4 +1,5 @@
-//! Real `engine` processes under faults, each on a network and a disk of its own. `cargo xtask chaos` starts it in namespaces.
+//! Injects faults into real `engine` processes, each with its own network and disk. `cargo xtask chaos` runs this
+//! binary in namespaces.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -16,7 +17,7 @@ use holdfast_sim::check::{Violation, kv::Operation};
 use machines::Machines;
 use std::{path::PathBuf, process::ExitCode, sync::Arc, time::Duration};
 
-/// Mean pause of a client between two calls.
+/// The mean interval between a client's calls.
 const PAUSE: Duration = Duration::from_millis(20);
 
 #[derive(Parser)]
@@ -93,7 +94,7 @@ async fn run(
     faults.heal(nodes.host.now());
     println!("all faults healed: {}", faults.counted());
     nodes.leader().await?;
-    // What happens without faults is part of the story, too.
+    // Include a fault-free period in the history.
     nodes.host.sleep(Duration::from_secs(1)).await;
     load.stop().await?;
     let history = recorder.take();

@@ -1,4 +1,4 @@
-//! Asks every node, by its own datagrams and not through a lookup, what it stores.
+//! Queries every node directly, without a lookup, for the items that it stores.
 
 use super::{choose::PORTS, stage::Stage};
 use holdfast_host::{Datagrams, Host};
@@ -16,18 +16,18 @@ use std::{
     time::Duration,
 };
 
-/// How long answers are waited for. Nodes answer five queries a second of one source for ever.
+/// The response timeout. Nodes allow a sustained five queries per second from each source.
 const WAIT: Duration = Duration::from_millis(400);
-/// How many times those are asked again that did not answer.
+/// The maximum number of attempts per node.
 const ATTEMPTS: u32 = 3;
-/// The mean pause of who watches.
+/// The mean interval between the monitor's checks.
 const PAUSE_NS: u64 = 8_000_000_000;
-/// A node may forget what it was not told for so long, and take an older version then.
+/// A node may drop an item that was not refreshed for this long, and then accept an older version.
 const MEMORY: Duration = Duration::from_secs(100 * 60);
 /// Entities of [`Domain::Workload`].
 const WATCH: u64 = 1 << 50;
 
-/// The node that listens at an address.
+/// Returns the node that listens on an address.
 pub(super) fn node_at(address: SocketAddr) -> Option<u32> {
     let number = match address {
         SocketAddr::V4(v4) => u32::from(*v4.ip()) & 0xff_ffff,
@@ -39,7 +39,7 @@ pub(super) fn node_at(address: SocketAddr) -> Option<u32> {
     is_there.then_some(number)
 }
 
-/// Where a node listens: in IPv4, or in IPv6.
+/// Returns a node's IPv4 or IPv6 address.
 pub(super) fn address_of(node: u32, family: usize) -> SocketAddr {
     let ip = match family {
         0 => World::ip(node),
@@ -48,16 +48,16 @@ pub(super) fn address_of(node: u32, family: usize) -> SocketAddr {
     SocketAddr::new(ip, PORTS[family])
 }
 
-/// What a node's process stores under a target, in one family.
+/// The item that a node's process stores under a target, in one address family.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Stored {
-    /// Which process.
+    /// The start number of the process.
     pub start: u32,
-    /// Sequence number and value, if it stores any.
+    /// The sequence number and value, if an item is stored.
     pub item: Option<(Option<i64>, Vec<u8>)>,
 }
 
-/// Who asks.
+/// The client that sends the queries.
 pub(super) struct Census {
     stage: Stage,
     host: Host,
@@ -89,7 +89,7 @@ impl Census {
         })
     }
 
-    /// What each process that runs stores under a target, as far as it answers.
+    /// Returns the item stored under a target by each running process that responds.
     pub(super) async fn take(&mut self, target: Id) -> BTreeMap<SocketAddr, Stored> {
         let mut left = BTreeMap::new();
         for handle in self.stage.handles() {
@@ -124,13 +124,13 @@ impl Census {
         let mut bytes = Vec::new();
         Message::query(&transaction, query).encode_padded(ITEM_REPLY_LIMIT_BYTES, &mut bytes);
         for to in whom {
-            // What is not sent is not answered.
+            // A failed send is treated like a missing response.
             let _ = self.sockets[usize::from(to.is_ipv6())].try_send_to(&bytes, *to);
             self.asked += 1;
         }
     }
 
-    /// Takes answers until the time is over.
+    /// Collects responses until the timeout.
     async fn listen(
         &mut self,
         left: &mut BTreeMap<SocketAddr, u32>,
@@ -172,7 +172,7 @@ impl Census {
     }
 }
 
-/// Watches what nodes store of mutable items: the number never goes back while the process lives.
+/// Monitors stored mutable items, and checks that a sequence number never decreases during the life of a process.
 pub(super) async fn watch(stage: Stage, host: Host) {
     let Some(mut census) = Census::new(&stage, &host).await else {
         return;

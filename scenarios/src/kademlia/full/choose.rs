@@ -1,4 +1,4 @@
-//! What a seed means: what befalls the nodes and for how long, who they are, and what is asked of them.
+//! Derives a run's parameters from its seed: faults and their durations, node kinds, and the workload.
 
 use holdfast_kademlia::Config;
 use holdfast_peers::{LocalNode, Mutant, Settings};
@@ -12,66 +12,67 @@ use std::{net::SocketAddr, time::Duration};
 const SECOND: u64 = 1_000_000_000;
 const MINUTE: u64 = 60 * SECOND;
 
-/// Where nodes listen in IPv4 and in IPv6.
+/// The IPv4 and IPv6 ports of the nodes.
 pub(super) const PORTS: [u16; 2] = [6881, 6882];
-/// Where tables are kept.
+/// The directory for routing tables.
 pub(super) const DIRECTORY: &str = "/data/dht";
-/// The name that is not known in the beginning.
+/// A host name that initially does not resolve.
 pub(super) const LATE_NAME: &str = "late";
-/// Nodes that others begin with; they are in both families where there are two, and answer.
+/// The maximum number of bootstrap nodes. They use every available address family and are never read-only.
 pub(super) const WELL_KNOWN: u32 = 3;
-/// Time after the last fault until every node must know others again: the longest pause before a node without
-/// contacts tries again (five minutes), and twice that after which a node looks itself up and asks those that it has taken
-/// for dead (a quarter of an hour): the first to do so may have nobody to ask who knows better.
+/// The time allowed for routing tables to recover after the last fault: the maximum backoff of a node without contacts
+/// (5 minutes), plus twice the interval at which a node looks itself up and retries contacts presumed dead (15
+/// minutes). Two intervals are needed because the first node to do so may have no better-informed contact.
 pub(super) const SETTLING: Duration = Duration::from_secs(36 * 60);
-/// What the judge needs besides.
+/// The additional time that the checker needs.
 const JUDGEMENT: u64 = 10 * MINUTE;
-/// How long after the last fault peers that nobody announced again have expired everywhere.
+/// The time after the last fault by which peers that were not reannounced have expired everywhere.
 const PEERS_EXPIRED: u64 = 52 * MINUTE;
-/// The same of items.
+/// The same for items.
 const ITEMS_EXPIRED: u64 = 126 * MINUTE;
 
 /// Entities of [`Domain::Scenario`].
 const SHAPE: u64 = 1;
 const NODES: u64 = 1 << 32;
 
-/// One node.
+/// The configuration of one node.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Kind {
-    /// In which families it is.
+    /// Whether it uses each address family.
     pub families: [bool; 2],
-    /// It only asks.
+    /// Whether it only sends queries.
     pub is_read_only: bool,
 }
 
-/// All that a seed decides beside the plan.
+/// All seed-derived parameters other than the fault plan.
 #[derive(Clone, Debug)]
 pub(super) struct Chosen {
     /// The nodes.
     pub kinds: Vec<Kind>,
-    /// How often tables are saved.
+    /// The interval between routing table saves.
     pub save_interval: Duration,
-    /// How long a lookup may take.
+    /// The timeout for a lookup.
     pub lookup_timeout: Duration,
-    /// Paths of a lookup.
+    /// The number of paths per lookup.
     pub paths: usize,
-    /// How many nodes the others are told of.
+    /// The number of bootstrap nodes.
     pub well_known: u32,
-    /// Whether they are told of a name besides that is not known at first, and when it is: never, perhaps.
+    /// Whether the bootstrap list also has a name that initially does not resolve, and when it starts to resolve, if
+    /// ever.
     pub late_name: Option<Option<Duration>>,
-    /// The probability that a file is damaged while its node is down.
+    /// The probability that a file is corrupted while its node is down.
     pub damage: f64,
-    /// The mean pause of a person between two requests.
+    /// The mean interval between a client's requests.
     pub pause: Duration,
-    /// When, after the last fault, it is looked again for what was kept and what has expired.
+    /// The time after the last fault of a second check, for republished and expired records.
     pub last_look: Option<Duration>,
 }
 
-/// What befalls the nodes in a seed.
+/// Returns the fault plan for a seed.
 pub(super) fn plan(seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::draw(seed, &menu());
     let mut shape = Draws::new(seed, Domain::Scenario, SHAPE);
-    // The recipes are made for elections, which take less than a second; tables take minutes.
+    // The recipes assume sub-second elections; routing tables change over minutes.
     let most = if plan.nodes > 60 { 4 } else { 30 };
     let slowness = shape.magnitude(1, most);
     plan.horizon_ns *= slowness;
@@ -98,7 +99,7 @@ fn menu() -> Menu {
     menu
 }
 
-/// Draws the rest.
+/// Generates the remaining parameters.
 pub(super) fn choose(plan: &FaultPlan) -> Chosen {
     let mut draws = Draws::new(plan.seed, Domain::Scenario, NODES);
     let has_v6 = draws.chance(0.5);
@@ -139,7 +140,7 @@ pub(super) fn choose(plan: &FaultPlan) -> Chosen {
 }
 
 impl Chosen {
-    /// What a node is started with.
+    /// Returns a node's settings.
     pub(super) fn settings(
         &self,
         node: u32,

@@ -1,5 +1,5 @@
-//! Long after the last fault: every node knows others, lookups find the closest nodes of all who run, what was stored is
-//! there and found, and whoever is stopped is back as who he was.
+//! Checks, long after the last fault, that every node has contacts, lookups find the closest running nodes, stored
+//! records exist and are found, and restarted nodes keep their ids.
 
 use super::{
     PEOPLE,
@@ -21,26 +21,26 @@ use std::{
 };
 use tokio::sync::Notify;
 
-/// Contacts of a bucket, and the nodes that hold what is stored.
+/// The bucket size and the replication factor.
 const K: usize = 8;
-/// Nodes that look things up.
+/// The number of nodes that run lookups.
 const LOOKING: usize = 24;
-/// How many of the k closest nodes may be missed in all lookups together: fewer than 2 in 100.
+/// The fraction of the k closest nodes that all lookups together may miss: 2 in 100.
 const RECALL: (usize, usize) = (2, 100);
-/// Items and torrents that are looked for.
+/// The maximum number of items that are looked up.
 const ITEMS: usize = 40;
-/// How often one item is changed and looked for.
+/// The number of times that one item is updated and looked up.
 const REWRITTEN: i64 = 6;
-/// Pauses between requests: nodes answer five queries a second of one source for ever.
+/// The interval between requests. Nodes allow a sustained five queries per second from each source.
 const PAUSE: Duration = Duration::from_millis(300);
-/// Before what is stored has expired, as far as clocks are right.
+/// The margin before a record's expiry, assuming accurate clocks.
 const NEARLY: Duration = Duration::from_secs(120);
-/// What storing again may take beyond its interval.
+/// The time that republishing may take beyond its interval.
 const RENEWED: Duration = Duration::from_secs(120);
-/// How long nodes that were stopped have to be back.
+/// The time allowed for stopped nodes to restart.
 const BACK: Duration = Duration::from_secs(60);
 
-/// Looks at everything; how much was asked.
+/// Runs all checks. Returns the number of requests.
 pub(super) async fn judge(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) -> u64 {
     let Some(census) = Census::new(&stage, &host).await else {
         return 0;
@@ -119,7 +119,7 @@ impl Judge {
         }
     }
 
-    /// Some nodes by lot.
+    /// Returns up to `count` random nodes.
     fn some(&mut self, count: usize) -> Vec<NodeHandle> {
         let mut handles = self.stage.handles();
         self.person.draws.shuffle(&mut handles);
@@ -153,11 +153,11 @@ impl Judge {
         }
     }
 
-    /// The closest one is always found. Of how many that should be found how many were not.
+    /// Checks that the closest node was found. Returns the number of expected nodes and the number that were missed.
     fn check_closest(&self, handle: &NodeHandle, target: Id, report: &Report) -> (usize, usize) {
         let truth = self.stage.truth(report.family, target, handle.node);
         let truth: Vec<Id> = truth.iter().take(K).map(|handle| handle.id).collect();
-        // Who was asked and has not answered in time is only slow.
+        // A node that was queried but timed out still counts as found.
         let is_known = |id: &Id| {
             let mut closest = report.closest.iter();
             closest.any(|node| node.id == *id) || report.hops.iter().any(|hop| hop.node.id == *id)
@@ -215,7 +215,7 @@ impl Judge {
         }
     }
 
-    /// Whoever said that he stores it, and still runs, does.
+    /// Checks that every running node that acknowledged an item still stores it.
     fn check_stored(&self, target: Id, item: &Item, stored: &BTreeMap<SocketAddr, Stored>) {
         let now = self.stage.world.now();
         for placed in &item.placed {
@@ -252,7 +252,7 @@ impl Judge {
         is_last: bool,
     ) {
         let mark = |name: &str| self.stage.world.mark(name);
-        // What those have that were asked and have answered.
+        // The newest version on the nodes that were queried and responded.
         let mut there: Option<Option<i64>> = None;
         for hop in got.reports.iter().flat_map(|report| &report.hops) {
             let stored = stored
@@ -270,7 +270,7 @@ impl Judge {
             self.fail("item-found", message, Some(handle.node));
         }
         let newest = item.offers.iter().map(|offer| offer.sequence).max();
-        // The two families know nothing of each other.
+        // The two address families are separate networks.
         let families = |node: u32| self.stage.chosen.kinds[node as usize].families;
         let is_near = |keeper: &u32| {
             let mut both = families(handle.node).into_iter().zip(families(*keeper));
@@ -280,7 +280,7 @@ impl Judge {
         let kept = kept
             .filter(|(_, (keeper, _))| is_near(keeper))
             .map(|(offer, _)| offer.sequence);
-        // It is stored again once an hour: those that had it may have died in between.
+        // Items are republished hourly, and their holders may have crashed in between.
         let is_renewed = is_last && self.stage.chosen.last_look > Some(ITEM_INTERVAL + RENEWED);
         if is_renewed && kept.is_some() && kept == newest && found != newest {
             let message = format!(
@@ -320,7 +320,7 @@ impl Judge {
                 if torrent != info_hash || !is_in || node == handle.node {
                     continue;
                 }
-                // An address is one peer of a torrent; it may have said another port since.
+                // Each IP address is one peer of a torrent, and may since have announced another port.
                 if !outcome.peers.iter().any(|peer| peer.ip() == address.ip()) {
                     let message = format!(
                         "{address} keeps announcing itself for {info_hash} but was not found"
@@ -340,7 +340,7 @@ impl Judge {
         }
     }
 
-    /// Nodes compare sequence numbers exactly (BEP 44, "CAS").
+    /// Checks that nodes compare sequence numbers exactly (BEP 44, "CAS").
     async fn compare(&mut self) {
         const CAS_MISMATCH: i64 = 301;
         const TOO_LOW: i64 = 302;
@@ -363,7 +363,7 @@ impl Judge {
             let Some(outcome) = put.await else { return };
             let holders: Vec<SocketAddr> = holders(&outcome);
             if closest.as_ref().is_some_and(|known| *known != holders) {
-                // Others were asked, who know nothing of what was before.
+                // The put reached different nodes, which do not have the earlier versions.
                 return;
             }
             let asked = holders.len() as u32;
@@ -390,7 +390,7 @@ impl Judge {
         }
     }
 
-    /// Who looks for an item after it was put finds it at that number or at a higher one, whoever he is.
+    /// Checks that a lookup from any node after a put finds that sequence number or a higher one.
     async fn read_after_put(&mut self) {
         for sequence in 1..=REWRITTEN {
             let [Some(writer), Some(reader)] = [self.some(1).pop(), self.some(1).pop()] else {
@@ -404,7 +404,7 @@ impl Judge {
             self.pause().await;
             let got = self.person.get(&reader, put.target, salt.to_vec()).await;
             let Some(got) = got else { return };
-            // The two families know nothing of each other. Of two that have it one at least is found.
+            // The two address families are separate networks. If two nodes have the item, at least one is found.
             let is_in = |family| got.reports.iter().any(|report| report.family == family);
             let stored = put.reports.iter().filter(|report| is_in(report.family));
             let is_held = stored.map(|report| report.stored).max() >= Some(2);
@@ -423,14 +423,14 @@ impl Judge {
         }
     }
 
-    /// Nobody waits for anything any more.
+    /// Checks that no lookups have leaked.
     async fn nothing_left(&self) {
         for handle in self.stage.handles() {
             let status = handle.handle.status();
             let Some(status) = self.stage.at_once(&self.host, &handle, status).await else {
                 continue;
             };
-            // What renews what is kept is nobody's wait, and soon over.
+            // Republishing lookups have no caller, and finish soon.
             if status.lookups > status.kept {
                 let message = format!(
                     "{} lookups are still in flight with no caller",
@@ -441,7 +441,7 @@ impl Judge {
         }
     }
 
-    /// Stops every other node, all at once: they are back as who they were, and find their way.
+    /// Stops every second node at once, and checks that they restart with the same ids and that lookups still work.
     async fn stop_some(&mut self, stops: &[Notify]) {
         let before: BTreeMap<u32, Id> = self
             .stage

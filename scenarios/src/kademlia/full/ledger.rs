@@ -1,4 +1,4 @@
-//! What was put and announced, by whom, and who said that he has stored it: what may be found, and what must.
+//! Records puts, announcements and their acknowledgements, to determine which records may and must be found.
 
 use super::stage::{NodeHandle, Stage};
 use holdfast_kademlia::{Id, bencode::Raw, item::MutableItem};
@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-/// How late a repetition of a datagram may come, and what clocks may be wrong by in two hours.
+/// The tolerance for late duplicate datagrams and for two hours of clock drift.
 const LATE: Duration = Duration::from_secs(150);
 
 /// A node's process.
@@ -20,27 +20,27 @@ pub(super) type Process = (u32, u32);
 pub(super) struct Ledger {
     pub items: BTreeMap<Id, Item>,
     announced: BTreeMap<(Id, SocketAddr), Span>,
-    /// What processes were told to keep no longer.
+    /// The targets that each process was told to stop republishing.
     forgotten: BTreeSet<(Id, Process)>,
 }
 
-/// What is stored under one target.
+/// The records for one target.
 #[derive(Clone, Default)]
 pub(super) struct Item {
-    /// Of a mutable one.
+    /// Set for a mutable item.
     pub owner: Option<Owner>,
     pub offers: Vec<Offer>,
     pub placed: Vec<Placed>,
 }
 
-/// Whose a mutable item is.
+/// The key and salt of a mutable item.
 #[derive(Clone)]
 pub(super) struct Owner {
     pub key: [u8; 32],
     pub salt: Vec<u8>,
 }
 
-/// One version of an item, which somebody tried to put.
+/// A version of an item that a client tried to put.
 #[derive(Clone)]
 pub(super) struct Offer {
     pub value: Vec<u8>,
@@ -48,12 +48,12 @@ pub(super) struct Offer {
     pub span: Span,
 }
 
-/// The time in which nodes may have been told of something.
+/// The period during which nodes may have received a record.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Span {
-    /// The end of the last attempt; `None`: it goes on.
+    /// The end of the last attempt, or `None` while it is in flight.
     until: Option<Duration>,
-    /// Who stores it again and again, for as long as he lives.
+    /// The process that republishes the record for as long as it runs.
     keeper: Option<Process>,
     is_forgotten: bool,
 }
@@ -70,20 +70,20 @@ impl Span {
         self.keeper = keeper.or(self.keeper);
     }
 
-    /// It may be kept no longer: whether whoever asks for it at the same time is before or after nobody knows.
+    /// Records that republishing may have stopped. The order relative to a concurrent request to republish is unknown.
     fn forget(&mut self, keeper: Process) {
         if self.keeper == Some(keeper) {
             self.is_forgotten = true;
         }
     }
 
-    /// Whoever keeps it for sure, if his process still runs.
+    /// Returns the process that is known to republish the record, if it is still running.
     pub fn living_keeper(&self, stage: &Stage) -> Option<Process> {
         let keeper = self.keeper.filter(|_| !self.is_forgotten)?;
         (stage.start_of(keeper.0) == keeper.1).then_some(keeper)
     }
 
-    /// Whether a node may still have it that keeps it for `lifetime`.
+    /// Whether a node that retains records for `lifetime` may still have this one.
     fn may_live(&self, stage: &Stage, lifetime: Duration) -> bool {
         let (now, horizon) = (stage.world.now(), stage.world.horizon());
         let is_kept = self
@@ -92,7 +92,7 @@ impl Span {
         let Some(until) = self.until.filter(|_| !is_kept) else {
             return true;
         };
-        // While faults last, datagrams may wait for their end; and who kept it may have died as late as that.
+        // Datagrams may be delayed until the faults end, and the republisher may have crashed as late as that.
         let until = if until < horizon || self.keeper.is_some() {
             until.max(horizon)
         } else {
@@ -102,21 +102,21 @@ impl Span {
     }
 }
 
-/// What the nodes said that were to store something.
+/// The responses of the nodes that were asked to store an item.
 #[derive(Clone)]
 pub(super) struct Placed {
     pub sequence: Option<i64>,
-    /// Those that were asked to, and which process each was; without those that were started anew meanwhile.
+    /// The nodes that were asked and their processes, excluding those that restarted during the put.
     pub asked: Vec<(SocketAddr, Process)>,
-    /// How many of all that were asked are not in the list.
+    /// The number of asked nodes that are not in the list.
     pub uncertain: u32,
-    /// How many said that they have.
+    /// The number of nodes that acknowledged the put.
     pub stored: u32,
     pub at: Duration,
 }
 
 impl Ledger {
-    /// Somebody begins to put something.
+    /// Records the start of a put.
     pub fn offer(&mut self, target: Id, owner: Option<Owner>, value: &[u8], sequence: Option<i64>) {
         let item = self.items.entry(target).or_default();
         item.owner = owner;
@@ -131,7 +131,7 @@ impl Ledger {
         }
     }
 
-    /// The attempt is over.
+    /// Records the end of a put.
     pub fn offered(
         &mut self,
         target: Id,
@@ -139,7 +139,7 @@ impl Ledger {
         now: Duration,
         keeper: Option<Process>,
     ) {
-        // It may have been told so while it was put.
+        // Republishing may have been cancelled during the put.
         let is_forgotten = keeper.is_some_and(|keeper| self.forgotten.contains(&(target, keeper)));
         if let Some(item) = self.items.get_mut(&target) {
             let offers = item.offers.iter_mut();
@@ -150,7 +150,7 @@ impl Ledger {
         }
     }
 
-    /// Somebody begins to announce himself at these addresses.
+    /// Records the start of an announcement for these addresses.
     pub fn announce(&mut self, info_hash: Id, addresses: &[SocketAddr]) {
         for address in addresses {
             let span = self
@@ -161,7 +161,7 @@ impl Ledger {
         }
     }
 
-    /// The attempt is over.
+    /// Records the end of an announcement.
     pub fn announced(
         &mut self,
         info_hash: Id,
@@ -179,7 +179,7 @@ impl Ledger {
         }
     }
 
-    /// It is kept no longer.
+    /// Records that a process has stopped republishing an item.
     pub fn forgotten(&mut self, target: Id, keeper: Process) {
         self.forgotten.insert((target, keeper));
         let offers = self
@@ -190,7 +190,7 @@ impl Ledger {
         offers.for_each(|offer| offer.span.forget(keeper));
     }
 
-    /// The same of whoever announced himself.
+    /// Records that a process has stopped reannouncing itself.
     pub fn forgotten_peer(&mut self, info_hash: Id, keeper: Process) {
         self.forgotten.insert((info_hash, keeper));
         let spans = self
@@ -200,7 +200,7 @@ impl Ledger {
         spans.for_each(|(_, span)| span.forget(keeper));
     }
 
-    /// What was announced and is kept: torrent, address, keeper.
+    /// Returns the announcements that are being repeated, as (torrent, address, process).
     pub fn kept_peers(&self, stage: &Stage) -> Vec<(Id, SocketAddr, Process)> {
         let all = self.announced.iter();
         let kept = |((info_hash, address), span): (&(Id, SocketAddr), &Span)| {
@@ -209,7 +209,7 @@ impl Ledger {
         all.filter_map(kept).collect()
     }
 
-    /// Torrents of which something was announced, and whether none of it can be stored any more.
+    /// Returns each announced torrent, and whether all of its announcements must have expired.
     pub fn torrents(&self, stage: &Stage, lifetime: Duration) -> BTreeMap<Id, bool> {
         let mut torrents = BTreeMap::new();
         for ((info_hash, _), span) in &self.announced {
@@ -219,7 +219,7 @@ impl Ledger {
         torrents
     }
 
-    /// Whether peers that were found may be found.
+    /// Checks that the peers found were announced and have not expired.
     pub fn check_peers(
         &self,
         stage: &Stage,
@@ -245,7 +245,7 @@ impl Ledger {
         }
     }
 
-    /// Whether an item that was found may be found: somebody put this very one, not too long ago.
+    /// Checks that an item found was put with exactly this value and has not expired.
     pub fn check_item(
         &self,
         stage: &Stage,
@@ -288,14 +288,14 @@ impl Ledger {
 }
 
 impl Item {
-    /// Whether no version of it can be stored any more.
+    /// Whether all versions must have expired.
     pub fn is_over(&self, stage: &Stage, lifetime: Duration) -> bool {
         self.offers
             .iter()
             .all(|offer| !offer.span.may_live(stage, lifetime))
     }
 
-    /// The last version that somebody keeps who still lives, and who that is.
+    /// Returns the latest version that a running process republishes, and that process.
     pub fn kept(&self, stage: &Stage) -> Option<(&Offer, Process)> {
         let mut last = self.offers.iter().rev();
         last.find_map(|offer| Some((offer, offer.span.living_keeper(stage)?)))

@@ -1,4 +1,4 @@
-//! A node's process from its start to its end, and what must hold of it alone.
+//! The lifecycle of a node's process, and its local invariants.
 
 use super::{
     choose::DIRECTORY,
@@ -11,18 +11,19 @@ use holdfast_peers::{Dht, DhtError, Settings, Status};
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::Notify;
 
-/// How often a node is looked at.
+/// The interval between checks of a node.
 const LOOK: Duration = Duration::from_secs(5);
-/// How long a shutdown may take: two syncs of a disk that is as slow as disks get.
+/// The shutdown timeout: two fsyncs on the slowest simulated disk.
 const SHUTDOWN: Duration = Duration::from_secs(180);
-/// Time that what was told to stop has for it.
+/// The time allowed for tasks to exit after shutdown.
 const AFTERWARDS: Duration = Duration::from_secs(1);
-/// Lookups of a table for itself: one in each bucket, and one to join.
+/// The maximum number of a routing table's own lookups: one per bucket, and one to join.
 const OWN_LOOKUPS: usize = 161;
-/// Bytes that a core may take without what it stores for others: a full table, and the most queries under way.
+/// The memory limit of a core in bytes, excluding records stored for others: a full table and the maximum number of
+/// in-flight queries.
 const CORE_BYTES: usize = 1 << 20;
 
-/// The file of a node's table.
+/// Returns the path of a node's routing table file.
 pub(super) fn table_path() -> PathBuf {
     PathBuf::from(DIRECTORY).join("node-0.dht")
 }
@@ -47,7 +48,7 @@ pub(super) async fn live(
             return;
         }
     };
-    // It is asked before its task has done anything: these are the ones that it begins with.
+    // The node's task has not run yet, so these are its initial contacts.
     let contacts = match handle.contacts(0).await {
         Ok(contacts) => contacts,
         Err(error) => {
@@ -91,20 +92,20 @@ pub(super) async fn live(
     }
     drop(handle);
     host.sleep(AFTERWARDS).await;
-    // This one goes on.
+    // Exclude the current task.
     let left = world.tasks(node) - 1;
     if left > 0 {
         let message = format!("{left} tasks are still running after the node was stopped");
         world.fail("task-leak", message, Some(node));
     }
     if world.now() > world.horizon() {
-        // Disks are well again, and it saves before it ends.
+        // Disk faults have ended, and a node saves its table on shutdown.
         stage.has_saved(node, id);
     }
     world.mark("shut-down-in-order");
 }
 
-/// Whether a node begins with what it had saved, all of it or nothing.
+/// Checks that a node starts with either all or none of its saved state.
 fn check_start(
     stage: &Stage,
     node: u32,
@@ -172,7 +173,7 @@ fn check_start(
     }
 }
 
-/// What must hold at any time.
+/// Checks the invariants that must always hold.
 fn inspect(stage: &Stage, node: u32, settings: &Settings, status: &Status) {
     let world = &stage.world;
     let fail = |what: String| world.fail("bounds", what, Some(node));

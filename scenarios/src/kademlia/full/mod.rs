@@ -1,8 +1,9 @@
-//! `kademlia` in the full lane: nodes of the DHT as they run in production, each on a machine of its own, and people who
-//! look things up, announce themselves and store items at them while everything on the fault menu befalls the machines.
+//! `kademlia` in the full lane: production DHT nodes, each on its own machine, and clients that run lookups, announce
+//! peers and store items while all faults on the menu are injected.
 //!
-//! [`choose`] draws what a seed means, [`stage`] is what everybody knows together, [`ledger`] what was put where and who
-//! said so. [`people`] ask, [`census`] asks every node what it stores, and when all is over [`judge`] looks.
+//! [`choose`] derives the parameters from the seed, [`stage`] holds the shared state, and [`ledger`] records puts and
+//! acknowledgements. [`people`] has the clients, [`census`] queries each node's store, and [`judge`] runs the final
+//! checks.
 
 mod census;
 mod choose;
@@ -23,7 +24,7 @@ use stage::Stage;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::Notify;
 
-/// What must have happened in some seed. The last three are the world's own.
+/// The marks that some seed must reach. The last three are set by the simulator.
 pub const MARKS: &[&str] = &[
     "announced-peer-found",
     "cas-refused",
@@ -55,14 +56,14 @@ pub const MARKS: &[&str] = &[
     "wall-clock-went-back",
 ];
 
-/// Seeds that a run makes if nobody says how many.
+/// The default number of seeds.
 pub(super) const DEFAULT_SEEDS: u64 = 60;
-/// People who ask.
+/// The number of clients.
 const PEOPLE: u32 = 4;
-/// Simulated time after the plan's end after which a run is stopped.
+/// The simulated time allowed after the end of the plan before a run is stopped.
 const LAST: Duration = Duration::from_secs(20 * 60);
 
-/// Makes a run.
+/// Runs a seed or a plan.
 pub(super) fn run(run: &Run) -> Outcome {
     let began = cpu_ns();
     let mut plan = match &run.source {
@@ -81,7 +82,7 @@ fn run_plan(plan: FaultPlan, run: &Run) -> Outcome {
         driver: run.mutant.and_then(|planted| planted.peers()),
     };
     let chosen = choose::choose(&plan);
-    // Beside those who ask: who operates, who takes the census, and the judge.
+    // Three extra clients: the operator, the census and the checker.
     let mut settings = Settings::new(plan, PEOPLE + 3);
     settings.limit += LAST;
     settings.timeline = run.timeline;
@@ -103,7 +104,7 @@ struct Mutants {
     driver: Option<holdfast_peers::Mutant>,
 }
 
-/// Plays a seed; how much was asked.
+/// Runs a seed. Returns the number of requests.
 async fn simulate(stage: Stage, chosen: Chosen, mutants: Mutants) -> u64 {
     let world = stage.world.clone();
     let nodes = world.plan().nodes;

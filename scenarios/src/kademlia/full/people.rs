@@ -1,4 +1,4 @@
-//! People who ask nodes, and who operates the machines.
+//! Clients that send requests to nodes, and an operator that manages the machines.
 
 use super::{
     census::address_of,
@@ -17,27 +17,27 @@ use holdfast_sim::{
 use std::{net::SocketAddr, num::NonZeroU16, sync::Arc, time::Duration};
 use tokio::sync::Notify;
 
-/// How long after the last fault people go on.
+/// The time for which clients continue after the last fault.
 const AFTERWARDS: Duration = Duration::from_secs(60);
-/// Torrents that there are.
+/// The number of torrents.
 const TORRENTS: u64 = 6;
-/// Keys that each person has, and salts that it uses with each.
+/// The number of keys per client, and the salts used with each.
 const KEYS: u64 = 2;
 const SALTS: [&[u8]; 3] = [b"", b"a", b"salt"];
-/// How long after the last operation of a disk its machine is off.
+/// The time to wait before restarting a machine that lost power during a disk operation.
 const AFTER_A_CUT: Duration = Duration::from_secs(10);
-/// Disk operations of one save, about.
+/// The approximate number of disk operations in one save.
 const SAVE_OPERATIONS: u64 = 9;
 /// Entities of [`Domain::Workload`].
 const PERSON: u64 = 1 << 51;
 const OPERATOR: u64 = 1 << 52;
 
-/// How long nodes keep an item.
+/// Returns the time for which nodes retain an item.
 pub(super) fn item_lifetime() -> Duration {
     Duration::from_nanos(ItemLimits::default().lifetime)
 }
 
-/// How long nodes keep a peer.
+/// Returns the time for which nodes retain a peer.
 pub(super) fn peer_lifetime() -> Duration {
     Duration::from_nanos(PeerLimits::default().lifetime)
 }
@@ -51,14 +51,14 @@ fn some_id(draws: &mut Draws) -> Id {
     Id::new(bytes)
 }
 
-/// The id of one of the torrents.
+/// Returns the id of a torrent.
 pub(super) fn torrent(number: u64) -> Id {
     let mut draws = Draws::new(number, Domain::Workload, PERSON);
     some_id(&mut draws)
 }
 
-/// The nodes that were asked to store something: the closest that had answered when the closest were found. Answers that
-/// came later may have named closer ones.
+/// Returns the nodes that were asked to store a record: the closest that had responded when the lookup converged. Later
+/// responses may have named closer ones.
 pub(super) fn holders(outcome: &Outcome) -> Vec<SocketAddr> {
     let target = outcome.target;
     let of_report = |report: &Report| {
@@ -74,19 +74,19 @@ pub(super) fn holders(outcome: &Outcome) -> Vec<SocketAddr> {
     outcome.reports.iter().flat_map(of_report).collect()
 }
 
-/// A person.
+/// A client.
 pub(super) struct Person {
     stage: Stage,
     host: Host,
     pub draws: Draws,
     number: u32,
-    /// The number of the last version of each of its mutable items.
+    /// The latest sequence number of each of its mutable items.
     sequences: [[i64; SALTS.len()]; KEYS as usize],
     values: u64,
     pub asked: u64,
 }
 
-/// Asks, until some time after the last fault; how often.
+/// Sends requests until shortly after the last fault. Returns their number.
 pub(super) async fn ask(stage: Stage, host: Host, number: u32) -> u64 {
     let mut person = Person::new(&stage, &host, number);
     let pause = stage.chosen.pause.as_nanos() as u64;
@@ -134,7 +134,7 @@ impl Person {
         }
     }
 
-    /// Carries something out and checks what holds of all.
+    /// Runs a request, and checks the invariants common to all requests.
     pub(super) async fn run(&mut self, handle: &NodeHandle, request: Request) -> Option<Outcome> {
         self.carry_out(handle, request, false).await
     }
@@ -173,7 +173,7 @@ impl Person {
         self.run(handle, Request::FindNode { target }).await;
     }
 
-    /// Begins something and does not wait for it.
+    /// Starts a lookup and abandons it.
     async fn give_up(&mut self, handle: &NodeHandle) {
         let target = some_id(&mut self.draws);
         let Ok(mut lookup) = handle.handle.begin(
@@ -191,7 +191,7 @@ impl Person {
         self.stage.world.mark("lookup-given-up");
     }
 
-    /// What a node says of itself, and what it must refuse.
+    /// Lists a node's republished records, sometimes cancels one, and checks that an invalid request is rejected.
     async fn look_at(&mut self, node_handle: &NodeHandle) {
         let (stage, host) = (self.stage.clone(), self.host.clone());
         if stage.was_paused_now() {
@@ -255,7 +255,7 @@ impl Person {
         let before = *last;
         *last += 1 + (self.draws.range(0, 3) as i64);
         let sequence = *last;
-        // What there is, what there was, or whatever there is.
+        // Expect the current version, an older one, or any.
         let cas = match self.draws.range(0, 4) {
             0 => Some(before),
             1 => Some(before - 1).filter(|cas| *cas >= 0),
@@ -350,7 +350,7 @@ impl Person {
         self.get(handle, target, salt).await;
     }
 
-    /// Looks for an item, and checks what is found.
+    /// Looks up an item and checks the result.
     pub(super) async fn get(
         &mut self,
         handle: &NodeHandle,
@@ -401,7 +401,7 @@ impl Person {
         stage.ledger().announced(info_hash, &addresses, now, keeper);
     }
 
-    /// Looks for peers, and checks who is found.
+    /// Looks up peers and checks the result.
     pub(super) async fn get_peers(
         &mut self,
         handle: &NodeHandle,
@@ -419,13 +419,14 @@ impl Person {
         Some(outcome)
     }
 
-    /// An id by lot.
+    /// Returns a random id.
     pub(super) fn some_id(&mut self) -> Id {
         some_id(&mut self.draws)
     }
 }
 
-/// Stops nodes in order, fills disks for a while, cuts power while tables are written, and makes a name known.
+/// Stops nodes gracefully, fills disks temporarily, cuts power during routing table writes, and makes the late host
+/// name resolvable.
 pub(super) async fn operate(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) {
     let world = &stage.world;
     let plan = world.plan();
@@ -451,7 +452,7 @@ pub(super) async fn operate(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) {
         }
         if let Some(node) = armed.take() {
             world.crash_at_disk_op(node, u64::MAX);
-            // A disk that was in the middle of it has lost its power by then.
+            // Any disk operation that was in progress has hit the power cut by then.
             host.sleep(AFTER_A_CUT).await;
             if !world.is_running(node) {
                 world.restart(node);
@@ -461,7 +462,7 @@ pub(super) async fn operate(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) {
             return;
         }
         if cuts_power {
-            // The next save, or the first start: whichever is at work next.
+            // Hits the next save or start, whichever comes first.
             let node = draws.range(0, u64::from(plan.nodes)) as u32;
             world.crash_at_disk_op(node, draws.range(0, SAVE_OPERATIONS));
             armed = Some(node);

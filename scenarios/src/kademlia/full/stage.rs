@@ -1,5 +1,4 @@
-//! What everybody in one run knows together: the way to each node, who it is and was, what its disk holds, and how
-//! long faults lasted.
+//! The shared state of a run: node handles, current and past node ids, disk contents, and fault durations.
 
 use super::{choose::Chosen, ledger::Ledger, life::table_path};
 use holdfast_host::{Host, read_file};
@@ -20,14 +19,14 @@ use std::{
     time::Duration,
 };
 
-/// What a command may take beyond the nodes' lookup timeout, including clock drift.
+/// The time a command may take beyond the nodes' lookup timeout, including clock drift.
 const SLACK: Duration = Duration::from_secs(3);
-/// How long an answer about the node itself may take.
+/// The timeout for a status request.
 const AT_ONCE: Duration = Duration::from_secs(2);
 /// Entities of [`Domain::Scenario`].
 const DAMAGE: u64 = 1 << 33;
 
-/// Shared by everybody in one run; clones are handles on the same.
+/// The shared state of a run. Clones refer to the same state.
 #[derive(Clone)]
 pub(super) struct Stage {
     pub(super) world: World,
@@ -40,30 +39,30 @@ pub(super) struct Stage {
 struct Seen {
     handles: BTreeMap<u32, NodeHandle>,
     starts: BTreeMap<u32, u32>,
-    /// Every id that a node ever had.
+    /// Every id that each node has had.
     ids: BTreeSet<(u32, Id)>,
-    /// The nodes that have saved a table which was not damaged since, and the ids in them.
+    /// The id in each node's saved routing table, unless the file was corrupted since.
     saved: BTreeMap<u32, Id>,
 }
 
-/// The way to a node's process.
+/// A handle to a node's process.
 #[derive(Clone)]
 pub(super) struct NodeHandle {
     pub handle: DhtHandle,
     pub node: u32,
-    /// Which of the node's processes.
+    /// The start number of the process on its node.
     pub start: u32,
     pub id: Id,
 }
 
-/// What a disk holds of a node's table.
+/// The state of a node's routing table file.
 #[derive(Clone, Debug)]
 pub(super) enum TableFile {
     /// No file.
     None,
-    /// One that is not as it was written.
+    /// A corrupt file.
     Damaged,
-    /// A table.
+    /// An intact table.
     Whole(Saved),
 }
 
@@ -91,12 +90,12 @@ impl Stage {
         }
     }
 
-    /// What was put and announced.
+    /// Locks and returns the record of puts and announcements.
     pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {
         lock(&self.ledger)
     }
 
-    /// A process begins; which of its node's.
+    /// Records the start of a process. Returns its start number on the node.
     pub(super) fn process_began(&self, node: u32) -> u32 {
         let mut seen = lock(&self.seen);
         let start = seen.starts.entry(node).or_default();
@@ -107,24 +106,24 @@ impl Stage {
         *start
     }
 
-    /// Which of a node's processes runs or ran last.
+    /// Returns the start number of a node's latest process.
     pub(super) fn start_of(&self, node: u32) -> u32 {
         lock(&self.seen).starts.get(&node).copied().unwrap_or(0)
     }
 
-    /// A process can be asked.
+    /// Registers the handle of a process that is ready.
     pub(super) fn add_handle(&self, handle: NodeHandle) {
         let mut seen = lock(&self.seen);
         seen.ids.insert((handle.node, handle.id));
         seen.handles.insert(handle.node, handle);
     }
 
-    /// A process ends in order.
+    /// Unregisters a process that is shutting down.
     pub(super) fn remove_handle(&self, node: u32) {
         lock(&self.seen).handles.remove(&node);
     }
 
-    /// The way to a node, when its process runs.
+    /// Returns the handle of a node's process, if it is running.
     pub(super) fn handle(&self, node: u32) -> Option<NodeHandle> {
         let seen = lock(&self.seen);
         let handle = seen.handles.get(&node).cloned()?;
@@ -133,19 +132,19 @@ impl Stage {
         (self.world.is_running(node) && start == Some(handle.start)).then_some(handle)
     }
 
-    /// Whether the process behind a handle still runs, and nobody has told it to stop.
+    /// Whether a handle's process is still running and not shutting down.
     pub(super) fn is_open(&self, handle: &NodeHandle) -> bool {
         self.handle(handle.node)
             .is_some_and(|now| now.start == handle.start)
     }
 
-    /// A node by lot that can be asked.
+    /// Picks a random node, and returns its handle if it is running.
     pub(super) fn any_handle(&self, draws: &mut Draws) -> Option<NodeHandle> {
         let nodes = u64::from(self.world.plan().nodes);
         self.handle(draws.range(0, nodes) as u32)
     }
 
-    /// All that can be asked.
+    /// Returns the handles of all running nodes.
     pub(super) fn handles(&self) -> Vec<NodeHandle> {
         let nodes = 0..self.world.plan().nodes;
         nodes.filter_map(|node| self.handle(node)).collect()
@@ -156,17 +155,17 @@ impl Stage {
         lock(&self.seen).ids.contains(&(node, id))
     }
 
-    /// A node says that it has saved a table.
+    /// Records that a node has saved its routing table.
     pub(super) fn has_saved(&self, node: u32, id: Id) {
         lock(&self.seen).saved.insert(node, id);
     }
 
-    /// The id that a node has saved, if its file must be there.
+    /// Returns the id that a node has saved, if its file must exist.
     pub(super) fn saved(&self, node: u32) -> Option<Id> {
         lock(&self.seen).saved.get(&node).copied()
     }
 
-    /// What a node's disk holds, looked at without touching it.
+    /// Reads a node's routing table file from a copy of its disk.
     pub(super) fn table_file(&self, node: u32) -> TableFile {
         let mut disk = self.world.disk(node, |disk| disk.clone());
         match read_file(&mut disk, &table_path(), SAVED_LIMIT_BYTES as u64) {
@@ -176,7 +175,7 @@ impl Stage {
         }
     }
 
-    /// In some seeds a disk loses bits while its machine is down.
+    /// In some seeds, corrupts the routing table file while its machine is down.
     pub(super) fn damage(&self, node: u32, start: u32) {
         let entity = DAMAGE + (u64::from(node) << 34) + u64::from(start);
         let mut draws = Draws::new(self.world.plan().seed, Domain::Scenario, entity);
@@ -201,7 +200,7 @@ impl Stage {
         }
     }
 
-    /// Whether a partition was on at some time between these two.
+    /// Whether a partition was active at any time between `from` and `to`.
     pub(super) fn was_partitioned(&self, from: Duration, to: Duration) -> bool {
         let is_cut = |kind: &FaultKind| {
             matches!(kind, FaultKind::Partition { .. } | FaultKind::Bridge { .. })
@@ -209,7 +208,7 @@ impl Stage {
         self.overlap(from, to, is_cut) > Duration::ZERO
     }
 
-    /// Whether processes may stand still now, or have until just now.
+    /// Whether any process may be paused at about the current time.
     pub(super) fn was_paused_now(&self) -> bool {
         let now = self.world.now();
         let is_pause = |kind: &FaultKind| matches!(kind, FaultKind::Pause { .. });
@@ -217,7 +216,7 @@ impl Stage {
         self.overlap(from, now + AT_ONCE, is_pause) > Duration::ZERO
     }
 
-    /// How long faults of a kind were on between two instants, each for itself.
+    /// Returns the sum of the durations of the matching faults between two instants.
     fn overlap(&self, from: Duration, to: Duration, of: impl Fn(&FaultKind) -> bool) -> Duration {
         let plan = self.world.plan();
         let faults = plan.faults.iter().filter(|fault| of(&fault.kind));
@@ -230,8 +229,8 @@ impl Stage {
             .sum()
     }
 
-    /// Waits for the outcome of a command. None may take longer than its node was told to be patient, while its process
-    /// does not stand still.
+    /// Waits for the outcome of a command, and checks that it takes no longer than the node's timeout, excluding
+    /// process pauses.
     pub(super) async fn bounded<T>(
         &self,
         host: &Host,
@@ -259,7 +258,7 @@ impl Stage {
         }
     }
 
-    /// Whether a command may be refused in this way.
+    /// Checks that a command may fail with this error.
     fn check_error(&self, handle: &NodeHandle, error: DhtError) {
         let is_right = match error {
             DhtError::Stopped => !self.is_open(handle),
@@ -272,7 +271,7 @@ impl Stage {
         }
     }
 
-    /// Waits for what a node says of itself, which it does at once.
+    /// Waits for a status request, which must complete promptly.
     pub(super) async fn at_once<T>(
         &self,
         host: &Host,
@@ -293,7 +292,7 @@ impl Stage {
         }
     }
 
-    /// What must hold of every outcome.
+    /// Checks the invariants of every outcome.
     pub(super) fn check_outcome(&self, handle: &NodeHandle, outcome: &Outcome) {
         let fail = |message: String| {
             self.world.fail("lookup-result", message, Some(handle.node));
@@ -338,7 +337,7 @@ impl Stage {
         }
     }
 
-    /// The nodes of a family that answer, closest to a target first, without one.
+    /// Returns the responding nodes of an address family other than `without`, closest to the target first.
     pub(super) fn truth(&self, family: Family, target: Id, without: u32) -> Vec<NodeHandle> {
         let mut handles = self.handles();
         handles.retain(|handle| {
