@@ -1,4 +1,4 @@
-//! Bare connections of hyper's: a client without pool, turns, timeouts, bounds or redirects.
+//! Plain hyper connections: a client without pooling, queueing, timeouts, limits or redirects.
 
 use crate::measure::Result;
 use bytes::Bytes;
@@ -13,16 +13,16 @@ use hyper::client;
 use std::{net::SocketAddr, time::Duration};
 use url::Url;
 
-/// No turn comes near.
+/// A timeout far longer than any benchmark round.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 type Http1 = client::conn::http1::SendRequest<Full<Bytes>>;
 type Http2 = client::conn::http2::SendRequest<Full<Bytes>>;
 
-/// One of hyper's connections.
+/// A hyper connection.
 #[derive(Clone)]
 pub enum Bare {
-    /// Takes one request at a time, so that it is lent to one requester at a time.
+    /// Handles one request at a time, so requesters need exclusive access.
     Http1(std::sync::Arc<tokio::sync::Mutex<Http1>>),
     Http2(Http2),
 }
@@ -53,7 +53,7 @@ impl Bare {
         })
     }
 
-    /// The same connection for one more requester, where the protocol has streams.
+    /// Returns another handle to this connection if the protocol multiplexes streams.
     fn shared(&self) -> Option<Bare> {
         match self {
             Bare::Http1(_) => None,
@@ -61,7 +61,7 @@ impl Bare {
         }
     }
 
-    /// One connection for each requester; with HTTP/2, one for all.
+    /// Opens one connection per requester, or a single shared connection for HTTP/2.
     pub async fn many(
         host: &Host,
         address: SocketAddr,
@@ -79,7 +79,7 @@ impl Bare {
         Ok(all)
     }
 
-    /// Sends a request and returns the body of its answer.
+    /// Sends a request and returns the response body.
     pub async fn ask(&mut self, request: Request<Full<Bytes>>) -> Result<Bytes> {
         let response = match self {
             Bare::Http1(sender) => {
@@ -96,7 +96,7 @@ impl Bare {
     }
 }
 
-/// A GET request as it goes over the wire.
+/// Builds a GET request as it is sent on the wire.
 pub fn get(url: &Url) -> Request<Full<Bytes>> {
     let host = &url[url::Position::BeforeHost..url::Position::AfterPort];
     let request = Request::get(url.as_str()).header("host", host);

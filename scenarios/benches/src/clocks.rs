@@ -1,4 +1,4 @@
-//! Comparing vector clocks, beside those of rust-crdt.
+//! Benchmarks vector clock comparison against rust-crdt.
 
 use crate::measure::{Result, beside, median, on_cpu};
 use crdts::{CmRDT, VClock};
@@ -11,7 +11,7 @@ const PAIRS: usize = 1000;
 const TURNS: usize = 200;
 const ENTRIES: u64 = 10;
 
-/// Measures.
+/// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let names: Vec<u64> = (0..ENTRIES).map(|n| n * 7919).collect();
     let hosts: Vec<String> = names.iter().map(|n| format!("server-{n:05}")).collect();
@@ -22,7 +22,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
 }
 
 fn row<N: Ord + Clone + std::fmt::Debug>(what: &str, names: &[N]) -> Result<BenchRow> {
-    // Equal, before, after and concurrent, a quarter each.
+    // A quarter each of the pairs are equal, before, after and concurrent.
     let pairs = (0..PAIRS).map(|n| {
         let clock = |more: Option<usize>| {
             let number = |at| n as u64 + 5 + u64::from(more == Some(at));
@@ -70,7 +70,7 @@ fn row<N: Ord + Clone + std::fmt::Debug>(what: &str, names: &[N]) -> Result<Benc
     ))
 }
 
-/// Nanoseconds a comparison.
+/// Returns the nanoseconds per comparison.
 fn time<C: PartialOrd>(pairs: &[(C, C)]) -> f64 {
     let ((), seconds) = on_cpu(|| {
         for _ in 0..TURNS {

@@ -1,5 +1,5 @@
-//! A simulated day in which one key is rewritten a hundred times a second. The core and the storage are those of the fast lane, with
-//! a node's default settings. The lane's checkers are left out, since they remember every operation.
+//! A simulated day in which one key is rewritten 100 times per second. Uses the fast lane's core and storage with the
+//! default node settings. The lane's checkers are omitted because they retain every operation.
 
 use crate::{
     engine::peak_of,
@@ -15,11 +15,11 @@ use std::{path::Path, time::Duration};
 
 const STEP_NS: u64 = 10_000_000;
 const STEPS: u64 = 24 * 3600 * 100;
-/// The disk is measured after so many steps.
+/// The number of steps between disk usage measurements.
 const LOOK: u64 = 1_000;
 const VALUE_BYTES: usize = 256;
 
-/// Measures. It runs first in its process, whose memory it reports.
+/// Runs the benchmark. It reports the memory of the whole process, so it runs first.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let folder = crate::scratch::folder()?;
     let runtime = tokio::runtime::Runtime::new()?;
@@ -44,7 +44,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     ])
 }
 
-/// Returns the most bytes that the folder had.
+/// Runs the workload and returns the peak size of the directory in bytes.
 fn live(disk: &mut dyn Disk, folder: &Path) -> Result<u64> {
     let config = NodeConfig::default();
     let settings = holdfast_node::replica_settings(&config, &[1], &TestHooks::default());

@@ -1,4 +1,4 @@
-//! The engine as a process of its own, and what it takes of the machine.
+//! Runs the engine as a separate process and measures its resource usage.
 
 use crate::measure::Result;
 use std::{
@@ -7,7 +7,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-/// A node on loopback, killed when this goes.
+/// A node on loopback, killed on drop.
 pub struct Engine {
     child: Child,
     /// The address for clients.
@@ -21,21 +21,21 @@ impl Drop for Engine {
     }
 }
 
-/// The time of a process's threads so far, milliseconds.
+/// The cumulative time of a process's threads, in milliseconds.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Share {
-    /// On a core.
+    /// Time spent running on a core.
     pub ran: f64,
-    /// Ready to run, and waiting for a core.
+    /// Time spent runnable but waiting for a core.
     pub waited: f64,
 }
 
 impl Engine {
-    /// Starts a node with more arguments. It may not serve yet.
+    /// Starts a node with additional arguments. Does not wait until it is ready.
     pub fn start(data: &Path, more: &[&str]) -> Result<Engine> {
         let program = program()?;
         let (address, peers) = {
-            // Both are held while they are chosen, so that they differ.
+            // Keep both listeners open while choosing, so that the ports differ.
             let free = || TcpListener::bind("127.0.0.1:0");
             let (clients, peers) = (free()?, free()?);
             (clients.local_addr()?, peers.local_addr()?)
@@ -52,16 +52,16 @@ impl Engine {
         Ok(Engine { child, address })
     }
 
-    /// The most memory that it had resident so far, bytes.
+    /// Returns the peak resident memory so far, in bytes.
     pub fn peak(&self) -> Result<f64> {
         peak_of(self.child.id())
     }
 
-    /// As the scheduler counts it: of each thread the nanoseconds on a core, and those in its queue.
+    /// Sums the scheduler's statistics over all threads: time on a core and time in the run queue.
     pub fn share(&self) -> Result<Share> {
         let mut share = Share::default();
         for thread in std::fs::read_dir(format!("/proc/{}/task", self.child.id()))? {
-            // A thread that has just ended.
+            // The thread has just exited.
             let Ok(text) = std::fs::read_to_string(thread?.path().join("schedstat")) else {
                 continue;
             };
@@ -74,12 +74,12 @@ impl Engine {
     }
 }
 
-/// The binary `engine` that lies beside this one.
+/// Returns the path of the `engine` binary next to this executable.
 pub fn program() -> Result<PathBuf> {
     Ok(std::env::current_exe()?.with_file_name("engine"))
 }
 
-/// The most memory that a process had resident so far, bytes.
+/// Returns the peak resident memory of a process so far, in bytes.
 pub fn peak_of(process: u32) -> Result<f64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));

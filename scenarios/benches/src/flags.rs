@@ -1,5 +1,5 @@
-//! Feature flags: evaluations by their core, beside flagd's official evaluator for Node.js; over HTTP, beside a plain read; and
-//! programs that listen for changes.
+//! Feature flag benchmarks: core evaluation compared with flagd's official Node.js evaluator, evaluation over HTTP
+//! compared with a plain read, and clients that listen for changes.
 
 mod listeners;
 
@@ -29,12 +29,12 @@ use url::Url;
 const ROUNDS: usize = 5;
 const EVALUATIONS: usize = 1_000_000;
 const USERS: usize = 1_000;
-/// Rounds, and requests of one way in each.
+/// The number of rounds, and of requests of each kind per round.
 const TURNS: usize = 15;
 const REQUESTS: usize = 3_200;
 const REQUESTERS: usize = 32;
 
-/// Measures. `packages` is a folder with flagd's evaluator, if it is there.
+/// Runs the benchmarks. `packages` is the directory that contains flagd's evaluator, if installed.
 pub fn rows(packages: Option<&Path>) -> Result<Vec<BenchRow>> {
     let mut rows = evaluations(packages)?;
     rows.extend(requests()?);
@@ -180,7 +180,7 @@ async fn rates(host: &Host, data: PathBuf) -> Result<[f64; 3]> {
         key("?consistency=stale")?,
     ];
     let mut rates = [const { Vec::new() }; 3];
-    // The first round warms up.
+    // The first round is a warm-up.
     for round in 0..=TURNS {
         for (request, rates) in ways.iter().zip(&mut rates) {
             let requesters = connections.iter().map(|connection| {

@@ -1,4 +1,4 @@
-//! The cost of a hundred groups while nothing is asked of them.
+//! Measures the cost of 100 idle Raft groups.
 
 use crate::measure::{Result, alone, cpu_seconds};
 use holdfast_host::{Host, tokio_host};
@@ -10,12 +10,12 @@ use std::{net::TcpListener, path::Path, sync::Arc, time::Duration};
 
 const NODES: u64 = 3;
 const GROUPS: usize = 100;
-/// The length of a measurement, in which nothing is done.
+/// The duration of one idle measurement.
 const QUIET: Duration = Duration::from_secs(20);
-/// Some groups rest no sooner than after ten election timeouts.
+/// The polling interval. Some groups take at least ten election timeouts to quiesce.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// Measures it.
+/// Runs the benchmark.
 pub fn groups() -> Result<Vec<BenchRow>> {
     let folder = tempfile::tempdir()?;
     let runtime = tokio::runtime::Runtime::new()?;
@@ -92,16 +92,16 @@ async fn put(replica: &ReplicaHandle<Kv>) -> Result<()> {
         value: "b".into(),
         return_previous: false,
     });
-    // A group that has just begun may have no leader yet.
+    // A newly started group may have no leader yet.
     while replica.propose(None, put.encode()).await.is_err() {
         tokio::time::sleep(LOOK / 5).await;
     }
     Ok(())
 }
 
-/// Makes the configurations of three nodes on loopback that form a cluster.
+/// Returns the configurations of a three-node cluster on loopback.
 pub(crate) fn configs(folder: &Path) -> Result<Vec<NodeConfig>> {
-    // All are held while they are chosen, so that they differ.
+    // Keep all listeners open while choosing, so that the ports differ.
     let listeners = (0..NODES).map(|_| TcpListener::bind("127.0.0.1:0"));
     let listeners = listeners.collect::<std::io::Result<Vec<_>>>()?;
     let mut configs = Vec::new();
@@ -122,14 +122,14 @@ pub(crate) fn configs(folder: &Path) -> Result<Vec<NodeConfig>> {
     Ok(configs)
 }
 
-/// The share of a core that this process uses while nothing is done.
+/// Returns the fraction of a core that this process uses while idle.
 async fn share() -> f64 {
     let began = cpu_seconds();
     tokio::time::sleep(QUIET).await;
     (cpu_seconds() - began) / QUIET.as_secs_f64()
 }
 
-/// The memory that this process has resident, bytes.
+/// Returns the resident memory of this process, in bytes.
 fn resident() -> Result<f64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));

@@ -1,5 +1,6 @@
-//! The HTTP client, beside bare connections of hyper's, which it is built on: what pool, turns, bounds and clocks cost.
-//! Both ask one server in this process, which answers from memory, over the same host's streams.
+//! Benchmarks the HTTP client against the plain hyper connections that it is built on, to show the cost of pooling,
+//! queueing, limits and timers. Both use the same host's streams and the same in-process server, which responds from
+//! memory.
 
 use crate::{
     bare::{Bare, TIMEOUT, get},
@@ -22,16 +23,16 @@ use std::{
 use tokio::runtime::Builder;
 use url::Url;
 
-/// Short turns and many, so that both meet all the moods of a machine that others use too.
+/// Many short rounds, so that varying load on a shared machine affects both clients equally.
 const ROUNDS: usize = 15;
-/// Requests of one party in one round.
+/// The number of requests per client implementation and round.
 const REQUESTS: usize = 3_200;
-/// Requests under way at once, and bytes of each answer.
+/// The number of concurrent requests and the response size in bytes.
 const CASES: [(usize, usize); 3] = [(1, 64), (32, 64), (32, 20_000)];
 
-/// Measures.
+/// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    // One thread: what is measured is work, and where it is done makes no difference.
+    // One thread suffices: the benchmark measures CPU time, regardless of which thread spends it.
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let host = tokio_host::host(std::env::temp_dir(), runtime.handle().clone());
     let mut rows = Vec::new();
@@ -48,14 +49,14 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     Ok(rows)
 }
 
-/// One way to ask.
+/// One benchmark configuration.
 #[derive(Clone, Copy)]
 pub struct Case {
-    /// The version.
+    /// The HTTP version.
     pub plain: Plain,
-    /// Requests under way at once.
+    /// The number of concurrent requests.
     pub requesters: usize,
-    /// Bytes of an answer.
+    /// The response size in bytes.
     pub bytes: usize,
 }
 
@@ -75,7 +76,7 @@ impl Case {
         let client = Client::new(host, config, &Roots::Bundled)?;
         let bare = Bare::many(host, address, self.plain, self.requesters).await?;
         let (mut ours, mut baselines) = (Vec::new(), Vec::new());
-        // The first round warms up, and opens our connections.
+        // The first round is a warm-up and opens our client's connections.
         for round in 0..=ROUNDS {
             let through_client = (0..self.requesters).map(|_| {
                 let (client, request) = (client.clone(), Request::get(url.clone()));
@@ -123,7 +124,7 @@ impl Case {
         assert_eq!(body.expect("an answer").len(), self.bytes);
     }
 
-    /// A server that answers every request alike.
+    /// Starts a server that returns the same response to every request.
     pub async fn serve(self, host: &Host) -> Result<SocketAddr> {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let mut listener = host.network.listen(any).await?;
@@ -141,7 +142,7 @@ impl Case {
         Ok(address)
     }
 
-    /// Serves one connection to its end, which may be an error: the client's last word.
+    /// Serves one connection until it ends. The client may end it with an error, which is ignored.
     async fn speak(self, host: Host, stream: Stream, body: Bytes) {
         let service = service_fn(move |_: http::Request<Incoming>| {
             let body = Full::new(body.clone());
@@ -162,7 +163,7 @@ impl Case {
     }
 }
 
-/// Requests a CPU second of tasks that make so many in all.
+/// Awaits `tasks`, which send `requests` requests in total, and returns the requests per CPU second.
 pub async fn rate(requests: usize, tasks: Vec<TaskHandle>) -> Result<f64> {
     let began = cpu_seconds();
     for task in tasks {

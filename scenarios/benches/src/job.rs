@@ -1,4 +1,4 @@
-//! One job of 100,000 links on a node of its own: how much memory it takes, and how long a page of its results.
+//! Runs a job of 100,000 links on a dedicated node, and measures its memory and the latency of result pages.
 
 use crate::{
     engine::Engine,
@@ -18,11 +18,11 @@ use std::{
 use tokio::runtime::Builder;
 use url::Url;
 
-/// Pages of the site: with 27 links each, a little over 100,000 links.
+/// The number of pages on the site. At 27 links each, that is slightly over 100,000 links.
 const PAGES: usize = 3_720;
-/// Results asked for at once: first so many, then so many.
+/// The result page sizes, measured in this order.
 const PAGES_OF: [usize; 2] = [1_000, 100];
-/// Pages that are looked for: what some results have, what few have, and what none has.
+/// Filtered queries that match some, few or none of the results.
 const FILTERS: [&str; 6] = [
     "limit=100&filter=moved",
     "limit=100&filter=fragment_missing",
@@ -31,21 +31,21 @@ const FILTERS: [&str; 6] = [
     "limit=100&filter=broken",
     "limit=100&filter=newly_broken",
 ];
-/// What takes longer will not end.
+/// Anything that takes longer is considered hung.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How long one page took, milliseconds.
+/// The time taken by one page request, in milliseconds.
 #[derive(Clone, Copy, Debug)]
 struct Took {
-    /// By the clock.
+    /// Wall-clock time.
     wall: f64,
-    /// Of the node's threads on a core.
+    /// The time that the node's threads ran on a core.
     ran: f64,
-    /// Of the node's threads in the queue for one.
+    /// The time that the node's threads waited for a core.
     waited: f64,
 }
 
-/// Measures.
+/// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let folder = tempfile::tempdir()?;
     let runtime = Builder::new_multi_thread()
@@ -101,7 +101,7 @@ async fn measure(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
         "start_urls": [site.root()],
         "options": {"retries": 1, "retry_after_ms": 250}
     });
-    // The second is compared with the first.
+    // The second job's results are compared with those of the first.
     run(host, &client, &base, &order).await?;
     let (job, took) = run(host, &client, &base, &order).await?;
     let path = path_of(&job)?;
@@ -147,7 +147,7 @@ fn path_of(job: &Value) -> Result<String> {
     Ok(format!("/v1/links/jobs/{id}"))
 }
 
-/// Runs a job; what it is in the end, and how long it took, seconds.
+/// Runs a job. Returns its final state and its duration in seconds.
 async fn run(host: &Host, client: &Client, base: &str, order: &Value) -> Result<(Value, f64)> {
     let began = Instant::now();
     let created = loop {
@@ -171,7 +171,7 @@ async fn run(host: &Host, client: &Client, base: &str, order: &Value) -> Result<
     }
 }
 
-/// Reads all pages of a job's results; how many there are, and how long each page took.
+/// Reads all pages of a job's results. Returns the number of results and the time taken by each page.
 async fn read(
     client: &Client,
     base: &str,
@@ -192,7 +192,7 @@ async fn read(
             ran: after.ran - before.ran,
             waited: after.waited - before.waited,
         });
-        // What follows is the client's own time.
+        // Parsing is client time and is not measured.
         let page: Value = serde_json::from_slice(&page)?;
         count += page["results"].as_array().map_or(0, Vec::len);
         match page["next"].as_str() {
@@ -202,7 +202,7 @@ async fn read(
     }
 }
 
-/// Rows for the middle, the 99th percentile and the slowest of some times.
+/// Returns rows for the median, 99th percentile and maximum of `times`.
 fn spread(name: &str, times: &[Took], note: &str) -> Vec<BenchRow> {
     let all = |of: fn(&Took) -> f64| times.iter().map(of).collect::<Vec<f64>>();
     let slowest = times

@@ -1,4 +1,5 @@
-//! The ledger: its rules alone, and a whole node that clients ask in TigerBeetle's protocol, beside the bare disk.
+//! Benchmarks the ledger: its rules alone, and a complete node accessed over TigerBeetle's protocol, compared with the
+//! raw disk.
 
 use crate::{
     groups::configs,
@@ -23,16 +24,16 @@ use std::{
 };
 
 const ACCOUNTS: u64 = 10_000;
-/// Batches for the rules alone.
+/// The number of batches for the rules-only benchmark.
 const BATCHES: u64 = 250;
-/// Clients that ask one batch after the other, and for how long.
+/// The number of clients that send batches back to back, and for how long.
 const CLIENTS: u64 = 4;
 const TIME: Duration = Duration::from_secs(10);
-/// The time for each look at the disk, before and after.
+/// The duration of each raw disk measurement, taken before and after the run.
 const TURN: Duration = Duration::from_secs(3);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Measures.
+/// Runs the benchmarks.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let mut rows = vec![rules()];
     let folder = crate::scratch::folder()?;
@@ -44,7 +45,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         std::fs::create_dir(&place)?;
         let before = disk(&place)?;
         let ours = runtime.block_on(durable(&host, &place, nodes))?;
-        // The disk has moods.
+        // Disk performance varies over time.
         let limit = median(vec![before, disk(&place)?]);
         let name = format!("durable transfers, {nodes} node(s)");
         let note = format!(
@@ -64,7 +65,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     Ok(rows)
 }
 
-/// Transfers a second of PostgreSQL with the same accounts and batches. It does not run as root.
+/// Returns PostgreSQL's transfers per second with the same accounts and batches. PostgreSQL cannot run as root.
 fn postgres() -> Result<f64> {
     let mut command = match rustix::process::geteuid().is_root() {
         true => Command::new("runuser"),
@@ -105,7 +106,7 @@ fn rules() -> BenchRow {
     alone("ledger rules only", rate, "transfers per CPU second", &note)
 }
 
-/// Transfers a second that a cluster acknowledges.
+/// Returns the transfers per second that a cluster acknowledges.
 async fn durable(host: &Host, folder: &Path, nodes: usize) -> Result<f64> {
     let mut configs = configs(folder)?;
     configs.truncate(nodes);
@@ -150,7 +151,7 @@ async fn durable(host: &Host, folder: &Path, nodes: usize) -> Result<f64> {
     Ok(rate)
 }
 
-/// Transfers a second whose bytes the disk can take, synced after each batch.
+/// Returns the transfers per second that the raw disk can write, with an fsync after each batch.
 fn disk(folder: &Path) -> Result<f64> {
     let path = folder.join("bare");
     let mut file = File::create(&path)?;

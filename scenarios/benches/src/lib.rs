@@ -1,6 +1,6 @@
-//! How fast the simulator, the log, the Raft core, the HTTP client and the reading of pages are, each beside a baseline
-//! that does the same, or less, in the same run. A package of its own, so that what runs seeds links no baseline. The
-//! command line is described in `holdfast_record::worker`.
+//! Benchmarks of the simulator, the log, the Raft core, the HTTP client and page parsing. Each is compared in the same
+//! run with a baseline that does the same work or less. This is a separate package so that the binaries that run seeds
+//! do not link the baselines. The command line is described in `holdfast_record::worker`.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -127,7 +127,7 @@ struct Rows {
     libtorrent: Option<PathBuf>,
 }
 
-/// The program `benches`.
+/// The entry point of the `benches` binary.
 pub fn benches() -> ExitCode {
     let cli = Cli::parse();
     if let Some(command) = &cli.command {
@@ -170,7 +170,7 @@ pub fn benches() -> ExitCode {
     exit(rows.and_then(|rows| print(&rows, cli.json)))
 }
 
-/// The program `dht`.
+/// The entry point of the `dht` binary.
 pub fn dht() -> ExitCode {
     exit(match &DhtCli::parse().command {
         DhtCommand::Kademlia(arguments) => {

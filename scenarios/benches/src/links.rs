@@ -1,8 +1,8 @@
-//! Link checkers over the site of known faults: how fast, how polite, how right.
+//! Compares the speed, politeness and accuracy of link checkers on a site with known faults.
 //!
-//! The site is a process of its own, so that what a checker uses is a checker's alone. Each runs as a process, in turn,
-//! and is told as much as it can be told to do the same: to check fragments and other hosts, to wait five seconds for an
-//! answer, to try three times, to ask as fast as it can. A checker that cannot follow links is given the list of pages.
+//! The site runs in a separate process, so its resource usage is not attributed to a checker. The checkers run one at a
+//! time as processes, configured as similarly as possible: check fragments and other hosts, time out after five
+//! seconds, make three attempts, and use no rate limit. A checker that cannot follow links is given the list of pages.
 
 mod checkers;
 mod process;
@@ -20,7 +20,7 @@ use std::{
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
 };
 
-/// How often each checker runs.
+/// The default number of runs per checker.
 const REPETITIONS: usize = 3;
 
 /// Options of the link checker benchmark.
@@ -52,7 +52,7 @@ pub struct Arguments {
     json: bool,
 }
 
-/// Measures, and prints rows as JSON.
+/// Runs the benchmark and prints the rows as JSON.
 pub fn print(arguments: &Arguments) -> Result<()> {
     println!("{}", serde_json::to_string(&rows(arguments)?)?);
     Ok(())
@@ -62,7 +62,7 @@ fn rows(arguments: &Arguments) -> Result<Vec<CheckerRow>> {
     let folder = tempfile::Builder::new()
         .prefix("holdfast-links-")
         .tempdir()?;
-    // linkchecker gives up being root and reads and writes as nobody.
+    // linkchecker drops root privileges and accesses files as the user `nobody`.
     std::fs::set_permissions(folder.path(), PermissionsExt::from_mode(0o777))?;
     let place = |name: &str| folder.path().join(name);
     let mut served = Served::start(arguments, place("truth.json"), place("authority.pem"))?;
@@ -100,7 +100,7 @@ fn rows(arguments: &Arguments) -> Result<Vec<CheckerRow>> {
     Ok(runs.iter().map(|run| run.row(&served)).collect())
 }
 
-/// What came of one checker.
+/// The results of one checker's runs.
 struct Runs {
     checker: Checker,
     program: PathBuf,
@@ -171,7 +171,7 @@ impl Runs {
     }
 }
 
-/// The site's process. Ends when this is dropped.
+/// The site's process, which exits when this is dropped.
 struct Served {
     site: Site,
     truth: Truth,
@@ -228,7 +228,7 @@ fn line<T: DeserializeOwned>(output: &mut BufReader<ChildStdout>) -> Result<T> {
 impl Drop for Served {
     fn drop(&mut self) {
         self.input = None;
-        // It ends by itself when its input does; that it has ended already is as well.
+        // The process exits when its stdin closes. It is fine if it has already exited.
         let _ = self.child.wait();
     }
 }

@@ -1,5 +1,5 @@
-//! What a node's client port costs: the same question over HTTP/1.1, HTTP/2 and gRPC, beside servers of hyper's that ask
-//! nobody and answer from memory.
+//! Measures the overhead of a node's client listener: the same request over HTTP/1.1, HTTP/2 and gRPC, compared with
+//! plain hyper servers that respond from memory.
 
 use crate::{
     bare::{Bare, get},
@@ -18,19 +18,19 @@ use tokio::runtime::Builder;
 use url::Url;
 
 const ROUNDS: usize = 15;
-/// Requests of one way in one round.
+/// The number of requests per variant and round.
 const REQUESTS: usize = 3_200;
 const REQUESTERS: usize = 32;
-/// Bytes of an answer of a node that is ready.
+/// The size of a ready node's response, in bytes.
 const ANSWER: usize = 3;
-/// Each way's place in a round.
+/// The index of each variant within a round.
 const HTTP1: usize = 0;
 const HTTP2: usize = 1;
 const GRPC: usize = 2;
 const BARE_HTTP1: usize = 3;
 const BARE_HTTP2: usize = 4;
 
-/// Measures.
+/// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let folder = tempfile::tempdir()?;
@@ -97,7 +97,7 @@ async fn rates(host: &Host, data: std::path::PathBuf) -> Result<[f64; 5]> {
         host.sleep(Duration::from_millis(100)).await;
     }
     let mut rates = [const { Vec::new() }; 5];
-    // The first round warms up.
+    // The first round is a warm-up.
     for round in 0..=ROUNDS {
         for (way, (request, connections)) in ways.iter().enumerate() {
             let length = if way == GRPC { SERVING.len() } else { ANSWER };
@@ -121,10 +121,10 @@ async fn rates(host: &Host, data: std::path::PathBuf) -> Result<[f64; 5]> {
     Ok(rates.map(median))
 }
 
-/// The message that says `SERVING`: not compressed, two bytes long.
+/// The `SERVING` response: an uncompressed two-byte message.
 const SERVING: &[u8] = &[0, 0, 0, 0, 2, 8, 1];
 
-/// A call of the health service.
+/// Builds a request to the health service.
 fn check(address: SocketAddr) -> Result<Request<Full<Bytes>>> {
     let request = Request::post(format!("http://{address}/grpc.health.v1.Health/Check"))
         .header("content-type", "application/grpc")

@@ -1,5 +1,5 @@
-//! The log on this machine's disk, beside the bare disk, which is the limit, and SQLite, which is what one would take
-//! otherwise. All three in the same folder, in turn.
+//! Benchmarks the log on the local disk against the raw disk (the upper bound) and SQLite (the usual alternative). All
+//! three run in turn in the same directory.
 
 use crate::measure::{Result, beside, median, rate_for};
 use holdfast_host::{Disk, Host, tokio_host};
@@ -12,19 +12,19 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Runtime};
 
-/// Short turns and many: a disk that others use too has moods, and each party must meet all of them.
+/// Many short rounds, so that the varying performance of a shared disk affects all systems equally.
 const ROUNDS: usize = 25;
-/// How long one party appends in one round.
+/// The time for which each system appends in one round.
 const TURN: Duration = Duration::from_millis(100);
 const GROUP: u64 = 64;
-/// The raw file begins anew at its end, so that it never grows.
+/// Writes to the raw file wrap around at this size, so that it never grows.
 const RAW_BYTES: u64 = 64 << 20;
-/// Payload bytes of a log that is recovered.
+/// The payload bytes of the log in the recovery benchmark.
 const RECOVERED_BYTES: u64 = 64 << 20;
 const RECORD_BYTES: [usize; 2] = [128, 4096];
 const DIRECTORY: &str = "log";
 
-/// Measures.
+/// Runs the benchmarks.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let folder = crate::scratch::folder()?;
     let runtime = Builder::new_current_thread().enable_all().build()?;
@@ -46,7 +46,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     Ok(rows)
 }
 
-/// How much is made durable at once.
+/// The record size and the number of records per fsync.
 #[derive(Clone, Copy)]
 struct Case {
     record_bytes: usize,
@@ -54,7 +54,7 @@ struct Case {
 }
 
 impl Case {
-    /// Records a second of each party.
+    /// Measures the records per second of each system.
     fn rows(self, runtime: &Runtime, place: &Path) -> Result<[BenchRow; 2]> {
         std::fs::create_dir(place)?;
         let mut raw = Raw::new(&place.join("raw"))?;
@@ -62,7 +62,7 @@ impl Case {
         let host = host(runtime, place);
         let mut log = runtime.block_on(host.blocking(|disk| open(disk).map(|(log, _)| log)))?;
         let (mut limits, mut ours, mut baselines) = (Vec::new(), Vec::new(), Vec::new());
-        // The first round warms up.
+        // The first round is a warm-up.
         for round in 0..=ROUNDS {
             let limit = rate_for(TURN, || raw.write(self))?;
             let appending = host.blocking(move |disk| {
@@ -122,7 +122,7 @@ fn host(runtime: &Runtime, place: &Path) -> Host {
     tokio_host::host(place.to_owned(), runtime.handle().clone())
 }
 
-/// The log with the payload bytes that were found in it.
+/// Opens the log and returns it with the number of payload bytes recovered.
 fn open(disk: &mut dyn Disk) -> Result<(Log, u64)> {
     let mut bytes = 0;
     let mut count = |record: holdfast_log::Record<'_>| bytes += record.payload.len() as u64;
@@ -139,14 +139,14 @@ fn append(log: &mut Log, disk: &mut dyn Disk, case: Case) -> Result<u64> {
     Ok(case.group)
 }
 
-/// Records differ, as they do in life.
+/// Returns a distinct payload for each record, as in real workloads.
 fn payload(number: u64, bytes: usize) -> Vec<u8> {
     let mut payload = vec![number as u8; bytes];
     payload[..8].copy_from_slice(&number.to_le_bytes());
     payload
 }
 
-/// One file whose blocks are all there.
+/// A single, fully preallocated file.
 struct Raw {
     file: File,
     at: u64,
@@ -186,7 +186,7 @@ impl Raw {
     }
 }
 
-/// A table whose key is the position.
+/// A table keyed by log position.
 struct Sqlite {
     connection: Connection,
     next: u64,
@@ -224,7 +224,8 @@ impl Sqlite {
     }
 }
 
-/// Payload megabytes a second at which a log that was not closed is opened and every record is seen.
+/// Measures the rate, in payload megabytes per second, of opening a log after an unclean shutdown and reading every
+/// record.
 fn recovery(runtime: &Runtime, place: &Path, record_bytes: usize) -> Result<[BenchRow; 2]> {
     std::fs::create_dir(place)?;
     let case = Case {
@@ -306,7 +307,7 @@ fn fill_sqlite(path: &Path, case: Case, turns: u64) -> Result<()> {
     Ok(())
 }
 
-/// Megabytes a second of `read`, which must have seen so many payload bytes.
+/// Returns the megabytes per second of `read`, which must report exactly `bytes` payload bytes.
 fn reading_rate(bytes: u64, read: impl FnOnce() -> Result<u64>) -> Result<f64> {
     let began = Instant::now();
     let seen = read()?;

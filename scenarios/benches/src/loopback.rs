@@ -1,5 +1,5 @@
-//! Nodes of the DHT on loopback, a hundred of ours and a hundred of libtorrent's, each kind in a network of its own and
-//! in a process of its own: what a lookup costs all nodes together, and what a node weighs.
+//! Runs 100 Holdfast and 100 libtorrent DHT nodes on loopback, each implementation in its own network and process.
+//! Measures the cost of a lookup across all nodes, and the memory per node.
 
 use super::measure::{Result, alone, cpu_seconds, percentile};
 use holdfast_host::{Host, tokio_host};
@@ -19,23 +19,25 @@ use std::{
 use tokio::runtime::{Builder, Runtime};
 
 const NODES: usize = 100;
-/// Nodes of another network that was there before: what a process takes once is not put down to those that are weighed.
+/// The size of a separate network that starts first, so that one-time allocations are not attributed to the measured
+/// nodes.
 const FIRST: usize = 10;
-/// Lookups under way at a time.
+/// The number of concurrent lookups.
 const CALLERS: usize = 8;
 const LOOKUPS: usize = 20_000;
-/// libtorrent is given fewer: it takes longer. Ours have made as many when their memory is measured.
+/// libtorrent is slower, so it runs fewer lookups. Our nodes have run the same number when their memory is measured.
 const THEIR_LOOKUPS: usize = 2_000;
-/// Nodes have found each other after this, or something is wrong.
+/// The timeout for the nodes to discover each other.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// How many others a node knows by then. In a small network most of them: a bucket that is full takes no more.
+/// The number of contacts that each node must have by then (in a small network, most of the nodes). A full bucket
+/// accepts no more.
 const KNOWN: usize = 16;
 
 fn least_known(nodes: usize) -> usize {
     KNOWN.min(nodes * 3 / 4)
 }
 
-/// What was measured of one kind.
+/// The measurements of one implementation.
 #[derive(Clone, Copy, Debug, Deserialize)]
 struct Measured {
     lookups: u64,
@@ -44,10 +46,10 @@ struct Measured {
     median_ms: f64,
     p95_ms: f64,
     bytes_per_node: f64,
-    /// Datagrams of all nodes, for one lookup.
+    /// The datagrams per lookup, summed over all nodes.
     #[serde(default)]
     datagrams: f64,
-    /// Their bytes, headers aside, on the average.
+    /// The mean datagram size in bytes, excluding headers.
     #[serde(default)]
     datagram_bytes: f64,
 }
@@ -62,7 +64,8 @@ impl Measured {
     }
 }
 
-/// The rows of `cargo xtask bench kademlia` that are about this. `libtorrent`: an environment of Python that has it.
+/// Returns the loopback rows of `cargo xtask bench kademlia`. `libtorrent` is a Python environment with libtorrent
+/// installed.
 pub fn rows(libtorrent: Option<&Path>) -> Result<Vec<BenchRow>> {
     let sockets = ours(false)?;
     let direct = ours(true)?;
@@ -142,7 +145,7 @@ pub fn rows(libtorrent: Option<&Path>) -> Result<Vec<BenchRow>> {
 }
 
 fn ours(is_direct: bool) -> Result<Measured> {
-    // One thread, for any number of nodes.
+    // A single thread runs all nodes.
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let folder = tempfile::tempdir()?;
     let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
@@ -150,7 +153,7 @@ fn ours(is_direct: bool) -> Result<Measured> {
     look_up(&runtime, &first, FIRST, THEIR_LOOKUPS, 0)?;
     let before = resident()?;
     let handle = network(&runtime, &host, 3, NODES, is_direct)?;
-    // So that round trips are known, as they are to nodes that have run for a while.
+    // Warm up the round-trip time estimates, which long-running nodes would have.
     look_up(&runtime, &handle, NODES, THEIR_LOOKUPS, 1)?;
     let bytes_per_node = (resident()? - before) / NODES as f64;
     runtime.block_on(first.shutdown());
@@ -174,8 +177,8 @@ fn ours(is_direct: bool) -> Result<Measured> {
     })
 }
 
-/// What a datagram of so many bytes costs that goes from one socket of this machine to another and does nothing else, CPU
-/// seconds. No program that sends it can take less.
+/// Returns the CPU seconds needed only to pass a datagram of `bytes` bytes between two local sockets. This is a lower
+/// bound for any program.
 fn bare(bytes: usize) -> Result<f64> {
     const COUNT: usize = 200_000;
     let bind = |n| UdpSocket::bind((Ipv4Addr::new(127, 0, 4, n as u8 + 1), 0));
@@ -198,7 +201,7 @@ fn bare(bytes: usize) -> Result<f64> {
     Ok((cpu_seconds() - began) / COUNT as f64)
 }
 
-/// So many nodes in a network of their own, which know each other.
+/// Starts a separate network of `nodes` nodes and waits until they have discovered each other.
 fn network(
     runtime: &Runtime,
     host: &Host,
@@ -227,7 +230,7 @@ fn network(
     Ok(handle)
 }
 
-/// Waits until all know so many others.
+/// Waits until every node has at least `known` good contacts.
 fn joined(runtime: &Runtime, host: &Host, handle: &DhtHandle, known: usize) -> Result<()> {
     let end = Instant::now() + TIMEOUT;
     loop {
@@ -249,7 +252,7 @@ fn joined(runtime: &Runtime, host: &Host, handle: &DhtHandle, known: usize) -> R
     }
 }
 
-/// Looks up so many random targets; how long each took, milliseconds.
+/// Looks up `count` random targets. Returns the latency of each lookup in milliseconds.
 fn look_up(
     runtime: &Runtime,
     handle: &DhtHandle,
@@ -281,7 +284,7 @@ fn look_up(
     Ok(all)
 }
 
-/// Bytes of memory that are this process's own, code and other files not counted.
+/// Returns the anonymous resident memory of this process in bytes, which excludes code and other mapped files.
 fn resident() -> Result<f64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = status

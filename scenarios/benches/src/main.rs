@@ -1,4 +1,4 @@
-//! Benchmarks, under the allocator of the binary `seeds`, whose speed is asked for.
+//! Benchmarks, run with the same allocator as the `seeds` binary, whose speed they measure.
 
 use std::process::ExitCode;
 

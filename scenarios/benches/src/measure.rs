@@ -1,13 +1,13 @@
-//! Clocks, medians and rows.
+//! Timing, statistics and result rows.
 
 use holdfast_record::worker::BenchRow;
 use rustix::time::{ClockId, clock_gettime};
 use std::time::{Duration, Instant};
 
-/// What goes wrong in a benchmark is told to a person; nobody acts on it.
+/// Benchmark errors are only displayed, never handled.
 pub type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-/// CPU time that this process has used, user and system, seconds.
+/// Returns the user and system CPU time of this process, in seconds.
 pub fn cpu_seconds() -> f64 {
     let time = clock_gettime(ClockId::ProcessCPUTime);
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
@@ -20,7 +20,8 @@ pub fn on_cpu<T>(work: impl FnOnce() -> T) -> (T, f64) {
     (result, cpu_seconds() - began)
 }
 
-/// Repeats `step`, which tells how much it did, until `time` is over; what was done, per second of real time.
+/// Repeats `step`, which returns the amount of work done, until `time` has elapsed. Returns the work per wall-clock
+/// second.
 pub fn rate_for(time: Duration, mut step: impl FnMut() -> Result<u64>) -> Result<f64> {
     let began = Instant::now();
     let mut done = 0;
@@ -33,19 +34,19 @@ pub fn rate_for(time: Duration, mut step: impl FnMut() -> Result<u64>) -> Result
     }
 }
 
-/// The value in the middle: the upper one of two.
+/// Returns the median, or the upper of the two middle values.
 pub fn median(mut values: Vec<f64>) -> f64 {
     assert!(!values.is_empty(), "no measurements");
     values.sort_by(f64::total_cmp);
     values[values.len() / 2]
 }
 
-/// The mean.
+/// Returns the mean.
 pub fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len() as f64
 }
 
-/// The value that so many percent of all do not exceed.
+/// Returns the given percentile, using the nearest-rank method.
 pub fn percentile(mut values: Vec<f64>, percent: usize) -> f64 {
     assert!(!values.is_empty(), "no measurements");
     values.sort_by(f64::total_cmp);
@@ -53,7 +54,7 @@ pub fn percentile(mut values: Vec<f64>, percent: usize) -> f64 {
     values[rank.max(1) - 1]
 }
 
-/// A row without a baseline.
+/// Returns a row without a baseline.
 pub fn alone(name: &str, value: f64, unit: &str, note: &str) -> BenchRow {
     BenchRow {
         name: name.into(),
@@ -66,7 +67,7 @@ pub fn alone(name: &str, value: f64, unit: &str, note: &str) -> BenchRow {
     }
 }
 
-/// A row with a baseline's value beside it.
+/// Returns a row with a baseline value.
 pub fn beside(name: &str, value: f64, unit: &str, baseline: (&str, f64), note: &str) -> BenchRow {
     BenchRow {
         rival: Some(baseline.0.into()),

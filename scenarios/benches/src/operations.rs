@@ -1,4 +1,4 @@
-//! A gigabyte of keys: backed up from a running node, restored, and served again.
+//! Backs up a gigabyte of keys from a running node, restores the backup, and serves the keys again.
 
 use crate::{
     engine::{Engine, program},
@@ -16,7 +16,7 @@ use std::{
 const KEYS: u64 = 1_000_000;
 const VALUE_BYTES: usize = 1_000;
 
-/// Measures.
+/// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let folder = crate::scratch::folder()?;
     let folder = folder.path();
@@ -62,7 +62,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     ])
 }
 
-/// Runs a command of the engine in a folder. Returns its seconds and its output.
+/// Runs an `engine` command in a directory. Returns its duration in seconds and its output.
 fn timed(folder: &Path, arguments: &[&str]) -> Result<(f64, String)> {
     let program = program()?;
     let began = Instant::now();

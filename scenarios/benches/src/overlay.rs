@@ -1,5 +1,5 @@
-//! How lookups of the DHT do in overlays of a thousand to a million nodes, with and without dead contacts, and what
-//! such an overlay costs to simulate: the production core on the event heap of `holdfast_sim::overlay`.
+//! Measures DHT lookups in overlays of a thousand to a million nodes, with and without dead contacts, and the cost of
+//! simulating such overlays. Runs the production core on the event heap of `holdfast_sim::overlay`.
 
 use crate::measure::{Result, alone, on_cpu};
 use clap::Args;
@@ -18,12 +18,12 @@ use std::{
 
 const SECOND: u64 = 1_000_000_000;
 const MINUTE: u64 = 60 * SECOND;
-/// Lookups that a node makes before the one that is measured, so that it knows some round trips, as any that is not
-/// new does.
+/// The number of lookups that a node runs before the measured one, so that it has round-trip time estimates like any
+/// established node.
 const WARM_UP: u64 = 2;
-/// Between lookups of one node.
+/// The interval between lookups of one node.
 const PAUSE: u64 = 15 * SECOND;
-/// Lookups in one world at most, as a part of its nodes: what they learn repairs tables.
+/// Limits the measured lookups per world to one per this many nodes, because lookups repair routing tables.
 const SHARE: u32 = 10;
 
 /// Options of the overlay benchmark: all reference cases, or a single case.
@@ -78,7 +78,7 @@ struct Row {
     alpha: usize,
     paths: usize,
     lookups: usize,
-    /// Shares of 1.
+    /// Fractions from 0 to 1.
     found_closest: f64,
     recall: f64,
     hops: Spread,
@@ -94,11 +94,11 @@ struct Row {
     events: u64,
     events_per_cpu_second: f64,
     build_cpu_seconds: f64,
-    /// Of everything that happened: equal for equal seeds.
+    /// A digest of all events, identical for identical seeds.
     digest: String,
 }
 
-/// How values are spread.
+/// Summary statistics of a distribution.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 struct Spread {
     mean: f64,
@@ -126,7 +126,7 @@ impl Spread {
     }
 }
 
-/// One case.
+/// One benchmark configuration.
 #[derive(Clone, Debug)]
 struct Case {
     nodes: u32,
@@ -233,7 +233,7 @@ impl Case {
     }
 }
 
-/// What came of one lookup.
+/// The outcome of one lookup.
 struct Judged {
     has_closest: bool,
     recall: f64,
@@ -244,7 +244,7 @@ struct Judged {
     messages: u32,
 }
 
-/// Lets `count` nodes look up ids, after some to warm up; what came of the last lookup of each.
+/// Runs lookups on `count` nodes, after warm-up lookups. Returns the outcome of each node's last lookup.
 fn look_up(overlay: &mut Overlay, count: u32) -> Vec<Judged> {
     let mut requesters = BTreeSet::new();
     while (requesters.len() as u32) < count {
@@ -300,7 +300,7 @@ fn resident_bytes() -> Result<u64> {
         * 1_024)
 }
 
-/// Nodes that come and go.
+/// The measurements of a run with churn.
 #[derive(Clone, Debug, Serialize)]
 struct Churned {
     nodes: u32,
@@ -417,7 +417,7 @@ fn line(row: &Row) -> String {
     )
 }
 
-/// For `cargo xtask bench kademlia`.
+/// Returns the rows for `cargo xtask bench kademlia`.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let arguments = Arguments {
         nodes: None,

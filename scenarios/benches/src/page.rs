@@ -1,5 +1,4 @@
-//! Reading the links of a page, beside the tokenizer of Servo's parser, html5ever, which does the least that a link
-//! extractor on it would do.
+//! Benchmarks link extraction against the tokenizer of html5ever (Servo's parser), used as a minimal link extractor.
 
 use crate::measure::{Result, alone, beside, median, on_cpu};
 use holdfast_record::worker::BenchRow;
@@ -15,12 +14,12 @@ use std::{cell::RefCell, hint::black_box};
 use url::Url;
 
 const ROUNDS: usize = 15;
-/// What one party reads in one round.
+/// The bytes that each parser reads per round.
 const ROUND_BYTES: usize = 16 << 20;
-/// Items of the page, each with a link and a picture.
+/// The number of items on the page, each with a link and an image.
 const ITEMS: usize = 400;
 
-/// Measures.
+/// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let document = Url::parse("https://example.com/shop/flowers/roses.html")?;
     let html = typical_page(ITEMS);
@@ -50,7 +49,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     };
     let page = || black_box(html.as_bytes());
     let (mut rates, mut fulls, mut baselines) = (Vec::new(), Vec::new(), Vec::new());
-    // The first round warms up.
+    // The first round is a warm-up.
     for round in 0..=ROUNDS {
         let measured = [
             rate(&|| read(page(), None, &document, &plain).links.len()),
@@ -96,7 +95,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     ])
 }
 
-/// The links of the page as somebody would read them who has the tokenizer alone: as written, and resolved.
+/// Extracts the page's links using only the tokenizer. Returns each link as written and resolved.
 fn run_baseline(html: &[u8], document: &Url) -> Result<Vec<(String, Option<Url>)>> {
     let html: StrTendril = ByteTendril::from_slice(html)
         .try_reinterpret()
@@ -147,7 +146,7 @@ impl TokenSink for Sink<'_> {
     }
 }
 
-/// A page as a shop might have it: navigation, lists of pictures, text, a little script and style.
+/// Generates a typical shop page: navigation, image lists, text, and a little script and CSS.
 fn typical_page(items: usize) -> String {
     let mut html = String::from(
         "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<title>Roses &amp; more</title>\n\

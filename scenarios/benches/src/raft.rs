@@ -1,4 +1,5 @@
-//! Three replicas in one thread, stepped by hand over memory: ours, and those of TiKV's crate `raft`.
+//! Benchmarks our Raft core against TiKV's `raft` crate, each with three in-memory replicas stepped manually on one
+//! thread.
 
 use crate::measure::{Result, beside, median, on_cpu};
 use holdfast_record::worker::BenchRow;
@@ -9,31 +10,31 @@ mod ours;
 const ROUNDS: usize = 7;
 const PAYLOAD_BYTES: usize = 128;
 const BATCH: u64 = 64;
-/// Entries of a round, whatever the batch.
+/// The number of entries per round, regardless of batch size.
 const ENTRIES: u64 = 64 * 1_024;
-/// Both groups drop what is applied after this many entries, so that memory stays what it is in a long run.
+/// Both groups discard applied entries after this many entries, so that memory usage matches that of a long run.
 const COMPACT_EVERY: u64 = 8 * 1_024;
-/// Replicas of a group.
+/// The number of replicas per group.
 const REPLICAS: u64 = 3;
 
-/// A group whose first replica leads.
+/// A group whose first replica is the leader.
 trait Group {
-    /// Proposes so many entries at the leader and goes on until nobody has anything to do.
+    /// Proposes `entries` entries on the leader and runs until all replicas are idle.
     fn propose(&mut self, entries: u64);
 
-    /// Drops everything that was applied, on all replicas.
+    /// Discards all applied entries on all replicas.
     fn compact(&mut self);
 
-    /// How many entries each replica has applied, the no-op of the term aside.
+    /// Returns the number of entries that each replica has applied, excluding the term's no-op.
     fn applied(&self) -> Vec<u64>;
 }
 
-/// Measures.
+/// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let row = |name: &str, batch: u64| {
         let (mut ours, mut baselines) = (Vec::new(), Vec::new());
         let (mut group, mut baseline) = (ours::Trio::new(), baseline::Trio::new());
-        // The first round of each only warms up.
+        // The first round of each group is a warm-up.
         for round in 0..=ROUNDS {
             let rates = [
                 entries_per_second(&mut group, batch),
@@ -81,7 +82,7 @@ fn entries_per_second(group: &mut impl Group, batch: u64) -> f64 {
     ENTRIES as f64 / seconds
 }
 
-/// A payload of its own for each entry.
+/// Allocates a new payload for each entry.
 fn payload() -> Vec<u8> {
     vec![7; PAYLOAD_BYTES]
 }

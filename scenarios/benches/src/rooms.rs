@@ -1,5 +1,5 @@
-//! A node on one core, and many people who type in its documents over WebSocket, as clients of Yjs do: how soon the others
-//! in a room see it, and what it costs the node.
+//! Runs a node on one core while many clients type into its documents over WebSocket, as Yjs clients do. Measures how
+//! quickly edits reach the other clients in a room, and the cost to the node.
 
 use crate::{
     engine::Engine,
@@ -26,31 +26,31 @@ use tokio_tungstenite::{
 };
 
 const ROOMS: usize = 100;
-/// People in each room.
+/// The number of clients per room.
 const PEOPLE: usize = 10;
-/// The pause between two characters of one person is half a second, give or take as much as this, milliseconds.
+/// The mean interval between two keystrokes of one client, and its maximum deviation, in milliseconds.
 const PAUSE: u32 = 500;
 const SPREAD: u32 = 250;
-/// Everybody types for so long before anything is measured.
+/// The time for which all clients type before measurement starts.
 const WARMING: Duration = Duration::from_secs(3);
 const MEASURED: Duration = Duration::from_secs(30);
-/// The longest wait for anything.
+/// The timeout for every wait.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Bytes that a person reads at once.
+/// The size of a client's read buffer, in bytes.
 const READ: usize = 4 << 10;
 
-/// The numbers of y-websocket for its kinds of messages.
+/// The message type codes of y-websocket.
 const SYNC: u8 = 0;
 const STEP_1: u8 = 0;
 const STEP_2: u8 = 1;
 const UPDATE: u8 = 2;
 
-/// Measures.
+/// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let folder = tempfile::tempdir()?;
     let (first, last) = cores()?;
-    // Processes and threads begin on the cores of the thread that starts them.
+    // Processes and threads inherit the CPU affinity of the thread that starts them.
     move_to(&first)?;
     let engine = Engine::start(&folder.path().join("data"), &[])?;
     move_to(&last)?;
@@ -91,7 +91,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
     ])
 }
 
-/// The first and the last core that this process may use; they are the same where there is one.
+/// Returns the first and last core that this process may use. They are equal if there is only one.
 fn cores() -> Result<(String, String)> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = status
@@ -110,7 +110,7 @@ fn cores() -> Result<(String, String)> {
     }
 }
 
-/// Moves this thread to a core.
+/// Pins this thread to a core.
 fn move_to(core: &str) -> Result<()> {
     let this = std::process::id().to_string();
     let moved = Command::new("taskset")
@@ -125,7 +125,7 @@ fn move_to(core: &str) -> Result<()> {
 }
 
 struct Measured {
-    /// Times from an edit until another person saw it, milliseconds.
+    /// The latencies from an edit until another client received it, in milliseconds.
     sights: Vec<f64>,
     /// CPU seconds.
     node: f64,
@@ -181,14 +181,14 @@ async fn measure(host: &Host, engine: &Engine) -> Result<Measured> {
     Ok(measured)
 }
 
-/// A document that several people edit.
+/// A document that several clients edit.
 struct Room {
     name: String,
-    /// When each of them typed each character.
+    /// The time at which each client typed each character.
     typed: Mutex<Vec<Vec<Instant>>>,
 }
 
-/// Somebody who types, with a copy of the document.
+/// A typing client with its replica of the document.
 struct Person {
     host: Host,
     room: Arc<Room>,
@@ -197,13 +197,13 @@ struct Person {
     socket: WebSocketStream<Stream>,
     document: Document,
     text: Place,
-    /// Characters that were seen so far, by author.
+    /// The number of characters received so far, by author.
     seen: [usize; PEOPLE],
     sights: Vec<f64>,
 }
 
 impl Person {
-    /// Opens the document, as soon as the node serves.
+    /// Opens the document as soon as the node is ready.
     async fn come(
         host: &Host,
         address: SocketAddr,
@@ -211,7 +211,7 @@ impl Person {
         number: usize,
     ) -> Result<Person> {
         let target = format!("ws://{address}/v1/documents/{}", room.name);
-        // It is filled with zeros before each read: people are to take little of the machine.
+        // The buffer is zeroed before each read, so keep it small to limit the clients' CPU usage.
         let config = WebSocketConfig::default().read_buffer_size(READ);
         let began = Instant::now();
         let socket = loop {
@@ -250,7 +250,7 @@ impl Person {
         Ok(self.socket.send(Message::binary(message)).await?)
     }
 
-    /// Types until the end, and listens until everything of the others is there.
+    /// Types until `end`, then waits until all edits of the other clients have arrived.
     async fn edit(&mut self, begin: Instant, end: Instant) -> Result<()> {
         let mut next = Instant::now();
         loop {
@@ -263,7 +263,7 @@ impl Person {
             self.listen(begin, next).await?;
             self.type_one().await?;
         }
-        // What is on its way at the end is waited for.
+        // Wait for the edits that are still in flight.
         let mut until = end + Duration::from_secs(1);
         loop {
             self.listen(begin, until).await?;
@@ -281,7 +281,7 @@ impl Person {
 
     async fn type_one(&mut self) -> Result<()> {
         let now = Instant::now();
-        // Everybody writes at a place of their own.
+        // Each client writes at a different position.
         let at = self.document.length(&self.text) as usize * self.number / PEOPLE;
         let mut edit = self.document.edit(self.number as u64);
         edit.write(&self.text, at as u32, "a")?;
@@ -317,7 +317,7 @@ impl Person {
         self.document.apply(body)?;
         let now = Instant::now();
         let typed = self.room.typed.lock().expect("no panic under this lock");
-        // Each edit is a character, and so a unit of its author.
+        // Each edit is one character, so it advances its author's clock by one.
         for (author, known) in self.document.state_vector().0 {
             let author = author as usize;
             let new = &typed[author][self.seen[author]..known as usize];

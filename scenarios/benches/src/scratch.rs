@@ -1,8 +1,8 @@
-//! Temporary folders for the data of benchmarks.
+//! Temporary directories for benchmark data.
 
 use crate::measure::Result;
 
-/// Makes a folder that is removed when it is dropped.
+/// Creates a directory that is removed on drop.
 pub fn folder() -> Result<tempfile::TempDir> {
     Ok(tempfile::Builder::new()
         .prefix("holdfast-benches-")

@@ -1,5 +1,5 @@
-//! The simulator's lanes: whole seeds with their faults and all checks; the fast lane beside the bare network of madsim,
-//! which carries bytes and knows neither protocol nor disk nor property.
+//! Benchmarks the simulator's lanes on complete seeds with faults and all checks. The fast lane is compared with
+//! madsim's plain network, which only carries bytes and has no protocol, disk or property checks.
 
 use crate::measure::{Result, alone, beside, mean, median, on_cpu, percentile};
 use holdfast_record::{Lane, SeedRecord, worker::BenchRow};
@@ -11,23 +11,23 @@ use holdfast_sim::{
 use madsim::{Config, net::Endpoint, runtime::Runtime};
 use std::{net::SocketAddr, process::Command};
 
-/// Of each lane in turn, so that what else the machine does falls on both.
+/// The number of rounds. The two sides alternate, so that other load on the machine affects both.
 const ROUNDS: u64 = 5;
 const SEEDS_PER_ROUND: u64 = 40;
 
-/// Nodes of madsim's group; each asks each other one.
+/// The number of nodes in the madsim group. Each sends requests to all others.
 const NODES: u16 = 5;
 const ASKS_PER_PAIR: u64 = 2_000;
-/// About as long as a short Raft message.
+/// About the size of a short Raft message.
 const PAYLOAD: [u8; 64] = [7; 64];
 const REQUEST: u64 = 0;
 
-/// Seeds of five nodes that run in the full lane.
+/// The number of five-node seeds to run in the full lane.
 const FULL_SEEDS: usize = 20;
-/// The most seeds that are tried for them: a seed draws how many nodes it has.
+/// The maximum number of seeds to search for them, since the node count depends on the seed.
 const MOST_FULL_SEEDS: u64 = 100;
 
-/// Measures.
+/// Runs the benchmarks.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let scenario = find("raft-kv").ok_or("scenario raft-kv not found")?;
     let mut rows = fast_lane(scenario)?;
@@ -60,13 +60,13 @@ impl Model for Register {
     }
 }
 
-/// The search for an order of a million reads and writes of one register, by ten clients whose calls overlap.
+/// Measures the linearizability check of a million reads and writes of one register by ten concurrent clients.
 fn search() -> BenchRow {
     const COUNT: usize = 1_000_000;
     let mut draws = Draws::new(1, Domain::Workload, 0);
     let mut history = Vec::with_capacity(COUNT);
     let (mut state, mut now) = (0, 0);
-    // Each takes effect at an instant between its call and its return.
+    // Each operation takes effect at an instant between its call and its return.
     for _ in 0..COUNT {
         now += 10;
         let write = draws.chance(0.5).then(|| draws.range(0, 5) as u32);
@@ -138,7 +138,7 @@ fn fast_lane(scenario: &dyn Scenario) -> Result<Vec<BenchRow>> {
     ])
 }
 
-/// Seeds of five nodes, each in a process of its own.
+/// Runs five-node seeds, each in a separate process.
 fn full_lane() -> Result<Vec<BenchRow>> {
     let program = std::env::current_exe()?;
     let mut records: Vec<SeedRecord> = Vec::new();
@@ -182,19 +182,19 @@ fn full_lane() -> Result<Vec<BenchRow>> {
     ])
 }
 
-/// How many nodes a seed of the full lane has: its plan says, which costs nothing to draw.
+/// Returns the node count of a full-lane seed, taken from its plan, which is cheap to generate.
 fn nodes_of(seed: u64) -> u32 {
     RaftKv::plan(Lane::Full, seed).nodes
 }
 
-/// Runs one seed of raft-kv in the full lane; its record as JSON.
+/// Runs one seed of raft-kv in the full lane and returns its record as JSON.
 pub fn full_seed(seed: u64) -> Result<String> {
     let scenario = find("raft-kv").ok_or("scenario raft-kv not found")?;
     let record = scenario.run(&one(Lane::Full, seed)).record;
     Ok(serde_json::to_string(&record)?)
 }
 
-/// The load under which seeds ran.
+/// Returns a row with the load under which the seeds ran.
 fn load(lane: &str, records: &[SeedRecord]) -> BenchRow {
     alone(
         &format!("{lane}, five-node seed, load"),
@@ -212,7 +212,7 @@ fn simulated_seconds(records: &[SeedRecord]) -> f64 {
     sum(records, |record| record.simulated_ns) / 1e9
 }
 
-/// Milliseconds of CPU that each took.
+/// Returns the CPU milliseconds of each seed.
 fn costs(records: &[SeedRecord]) -> Vec<f64> {
     let costs = records.iter().map(|record| record.cpu_ns as f64 / 1e6);
     costs.collect()
@@ -244,7 +244,7 @@ fn seeds(scenario: &dyn Scenario, seeds: std::ops::Range<u64>) -> Result<Vec<See
     Ok(records)
 }
 
-/// Every node of a group asks every other one, again and again; how many messages arrived.
+/// Makes every node of a group send requests to every other node repeatedly. Returns the number of messages delivered.
 fn ping_pong(seed: u64) -> u64 {
     let runtime = Runtime::with_seed_and_config(seed, Config::default());
     let address = |node: u16| SocketAddr::from(([10, 0, 0, node as u8 + 1], 1));
@@ -255,7 +255,7 @@ fn ping_pong(seed: u64) -> u64 {
             let endpoint = Endpoint::bind(address(own))
                 .await
                 .expect("an address of its own");
-            // Everybody must listen before anybody asks: madsim loses what comes to a closed port.
+            // All nodes must be listening before any request is sent, because madsim drops messages to a closed port.
             madsim::time::sleep(std::time::Duration::from_secs(1)).await;
             let server = endpoint.clone();
             madsim::task::spawn(async move {
@@ -263,7 +263,7 @@ fn ping_pong(seed: u64) -> u64 {
                 loop {
                     let received = server.recv_from(REQUEST, &mut buffer).await;
                     let (_, requester) = received.expect("the endpoint is open");
-                    // Each requester waits for answers under its partner's own tag.
+                    // Responses are tagged with the responder, so that each requester task receives only its own.
                     let answer = server.send_to(requester, 1 + u64::from(own), &buffer);
                     answer.await.expect("the endpoint is open");
                 }

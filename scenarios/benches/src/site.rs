@@ -1,7 +1,7 @@
-//! The faulty site on loopback, in a process of its own: for the benchmark, and to look at by hand.
+//! Serves the faulty site on loopback in a separate process, for the benchmark and for manual inspection.
 //!
-//! Prints one line of JSON when it listens, a [`Site`]; then one line of JSON for each line of its standard input:
-//! `summary` asks what was asked of it, and `reset` forgets that. Ends with its input.
+//! Once listening, prints a [`Site`] as one line of JSON. Then prints one line of JSON per line of standard input:
+//! `summary` reports the requests received, and `reset` clears them. Exits when standard input closes.
 
 use crate::measure::Result;
 use holdfast_host::tokio_host;
@@ -42,16 +42,16 @@ pub struct Arguments {
     pub truth: Option<PathBuf>,
 }
 
-/// What is served.
+/// A description of the served site.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Site {
-    /// Where to begin.
+    /// The start URL.
     pub root: String,
     /// Every HTML page that a crawl reaches.
     pub pages: Vec<String>,
-    /// Links, each occurrence counted.
+    /// The number of links, counting every occurrence.
     pub links: u64,
-    /// Distinct targets.
+    /// The number of distinct targets.
     pub targets: u64,
 }
 
@@ -83,7 +83,7 @@ pub fn serve(arguments: &Arguments) -> Result<()> {
     })?;
     let (ended, end) = tokio::sync::oneshot::channel();
     let observed = site.observed.clone();
-    // Reading blocks: it has a thread of its own, and the one that serves is left alone.
+    // Reading stdin blocks, so it runs on its own thread rather than the server's.
     std::thread::spawn(move || {
         for line in std::io::stdin()
             .lock()
@@ -103,7 +103,7 @@ pub fn serve(arguments: &Arguments) -> Result<()> {
         }
         let _ = ended.send(());
     });
-    // An error is an end, too.
+    // An error also means that the input has ended.
     let _ = runtime.block_on(end);
     Ok(())
 }

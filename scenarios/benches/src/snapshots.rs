@@ -1,4 +1,4 @@
-//! Snapshots of a cluster whose tables weigh gigabytes: its own, and the one that a new member is sent.
+//! Benchmarks snapshots in a cluster with gigabytes of tables: a local snapshot, and the transfer to a new member.
 
 use crate::{
     groups::configs,
@@ -23,14 +23,14 @@ use std::{
 
 const BYTES: u64 = 5 << 30;
 const ROW_BYTES: usize = 1 << 20;
-/// Entries from one snapshot to the next.
+/// The number of entries between snapshots.
 const SNAPSHOT_ENTRIES: u64 = 1_000;
-/// Clients that put one value after another.
+/// The number of clients that send puts back to back.
 const CLIENTS: usize = 4;
-/// The length of the measurement without a new member.
+/// The duration of the measurement without a new member.
 const QUIET: Duration = Duration::from_secs(10);
 
-/// Measures.
+/// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let folder = crate::scratch::folder()?;
     let runtime = tokio::runtime::Runtime::new()?;
@@ -44,7 +44,7 @@ async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
         config.raft.snapshot_entries = SNAPSHOT_ENTRIES;
         config.raft.keep_entries = 1;
     }
-    // A cluster begins with all of its members. Then one loses its disk.
+    // Bootstrap the cluster with all members, then wipe one member's disk.
     for node in start(host, &configs).await? {
         node.shutdown(Duration::ZERO).await;
     }
@@ -118,12 +118,12 @@ async fn start(host: &Host, configs: &[NodeConfig]) -> Result<Vec<Node>> {
     while put(nodes[0].replica(), 0).await.is_err() {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    // Tables that no command has changed are part of no snapshot.
+    // Snapshots include the tables only after a command has changed them.
     nodes[0].replica().disk().propose("none".into()).await?;
     Ok(nodes)
 }
 
-/// Lets the tables of a stopped node weigh as much as they are to.
+/// Fills the tables of a stopped node to the target size.
 fn fill(tables: &Path) -> Result<()> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE;
     let mut database = Connection::open_with_flags_and_vfs(tables, flags, c"unix")?;
@@ -180,7 +180,7 @@ async fn put(replica: &ReplicaHandle<Kv>, number: u64) -> Result<()> {
     Ok(())
 }
 
-/// Clients that put one value after another and note how long each took.
+/// Clients that send puts back to back and record each latency.
 struct Load {
     ends: Arc<AtomicBool>,
     clients: Vec<tokio::task::JoinHandle<Result<Vec<f64>>>>,

@@ -1,5 +1,5 @@
-//! The fast lane of the scenario `documents`: replicas are edited apart, receive updates late, twice and in any order, and
-//! crash. Once all have every update, their encodings must be equal.
+//! The fast lane of the `documents` scenario: replicas are edited independently, receive updates late, duplicated and
+//! reordered, and crash. Once all replicas have every update, their encodings must be equal.
 
 mod shared;
 
@@ -72,7 +72,7 @@ pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
     in_fast_lane(NAME, &plan, began, ended)
 }
 
-/// A document, and which updates it has.
+/// A document and the set of updates applied to it.
 #[derive(Clone, Default)]
 struct Known {
     document: Document,
@@ -81,9 +81,9 @@ struct Known {
 
 struct Copy {
     live: Known,
-    /// As it was synced last.
+    /// The state at the last sync to disk.
     disk: Known,
-    /// Its name as an author: another after each start.
+    /// The replica's author id, which changes on every restart.
     author: u64,
 }
 
@@ -92,7 +92,7 @@ struct World {
     copies: Vec<Copy>,
     updates: Vec<Vec<u8>>,
     authors: u64,
-    /// The next number to put into the array, and those that were taken out.
+    /// The next number to insert into the array, and the numbers that were removed.
     number: u32,
     taken: BTreeSet<u32>,
     shared: shared::Shared,
@@ -137,7 +137,7 @@ impl World {
         world
     }
 
-    /// A name that nobody had. Names do not rise with time.
+    /// Returns an unused author id. Ids are not monotonic.
     fn author(&mut self) -> u64 {
         self.authors += 1;
         self.draws.range(0, 1 << 20) << 20 | self.authors
@@ -194,7 +194,7 @@ impl World {
         let what = self.draws.range(0, 10);
         let place = if what < 6 { &text } else { &array };
         let length = u64::from(self.copies[at].live.document.length(place));
-        // People write on where they are, or where others are.
+        // Edit at the end or at a random position, so that authors sometimes edit at the same position.
         let position = match self.draws.chance(0.3) {
             true => length,
             false => self.draws.range(0, length + 1),
@@ -242,7 +242,7 @@ impl World {
         Ok(())
     }
 
-    /// Somebody counts, changes a set or moves a node of a tree.
+    /// Changes a counter or a set, or moves a tree node.
     fn edit_shared(&mut self, at: usize) -> Result<(), Violation> {
         let copy = &mut self.copies[at];
         let mut edit = copy.live.document.edit(copy.author);
@@ -254,7 +254,7 @@ impl World {
         Ok(())
     }
 
-    /// Remembers an update that a copy has made, for the others.
+    /// Records a replica's update for delivery to the others.
     fn keep(&mut self, at: usize, what: u64, update: Option<Vec<u8>>) {
         if let Some(update) = update {
             self.copies[at].live.updates.insert(self.updates.len());
@@ -264,7 +264,7 @@ impl World {
         }
     }
 
-    /// An update comes: most often one of the next that the copy lacks, sometimes one that it has.
+    /// Delivers an update: usually one of the next few that the replica lacks, sometimes a duplicate.
     fn deliver(&mut self, at: usize) {
         if self.updates.is_empty() {
             return;
@@ -277,7 +277,7 @@ impl World {
             Some(update) => update,
             None => self.draws.range(0, self.updates.len() as u64) as usize,
         };
-        // What is malformed here was made so by a planted bug, and is missed in the end.
+        // Only a planted bug produces a malformed update, and the final check detects that it is missing.
         let _ = live.document.apply(&self.updates[update]);
         let is_new = live.updates.insert(update);
         let waits = live.document.waiting().next().is_some();
@@ -292,17 +292,17 @@ impl World {
         self.draw(at, || format!("applies update {update}"));
     }
 
-    /// A copy asks another for all that it lacks.
+    /// Makes a replica fetch all of its missing updates from another replica.
     fn take_difference(&mut self, to: usize) -> Result<(), Violation> {
         let from = self.some();
         let source = self.copies[from].live.clone();
-        // Updates that wait there are none that it could tell.
+        // The source cannot include updates that are still waiting for their dependencies.
         if source.document.waiting().next().is_some() {
             return Ok(());
         }
         let is_late = self.draws.chance(0.5);
         let copy = &mut self.copies[to];
-        // It may have asked a while ago: then it knows a part of the answer.
+        // The request may be stale, in which case the replica already has part of the response.
         let asked = if is_late { &copy.disk } else { &copy.live };
         let difference = source.document.encode(&asked.document.state_vector());
         let live = &mut copy.live;
@@ -315,7 +315,7 @@ impl World {
         Ok(())
     }
 
-    /// Everybody gets every update that they lack. Then all are equal.
+    /// Delivers all missing updates to every replica, then checks that the replicas are equal.
     fn end(&mut self) -> Result<(), Violation> {
         let mut expected = None;
         for at in 0..self.copies.len() {
@@ -346,12 +346,12 @@ impl World {
             if let Some(message) = self.shared.judge(&live.document) {
                 return fault("intention", message);
             }
-            // The bytes do not say in which order things came to lie that were typed at one place.
+            // The encoding does not show the resulting order of concurrent inserts at one position.
             let bytes = live.document.encode(&StateVector::default());
             self.trace
                 .record(self.now, at as u32, 3, bytes.len() as u64, 0);
             let read = |name: &str| (name.to_owned(), live.document.read(&name.into(), None));
-            // An empty one is there as soon as somebody asks for it.
+            // An empty root exists as soon as it is accessed, so skip those.
             let names = live.document.roots().map(|(name, _)| name);
             let names = names.filter(|name| live.document.shape_of(name).is_some());
             let held: Vec<_> = names.map(read).collect();
@@ -376,7 +376,7 @@ impl World {
     }
 }
 
-/// The contents of the array.
+/// Returns the contents of the array.
 fn numbers(document: &Document) -> Vec<u32> {
     let Some(Held::Array(all)) = document.read(&"array".into(), Some(Shape::Array)) else {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! A model of counters, sets and trees, with which copies of a document are compared.
+//! A model of counters, sets and trees against which document replicas are checked.
 
 use holdfast_crdt::{Document, Edit, StateVector, Wins};
 use holdfast_sim::draw::Draws;
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 const SETS: [Wins; 2] = [Wins::Addition, Wins::Removal];
 const NODES: u64 = 12;
 
-/// Everything that was done.
+/// The model: the effects of all operations so far.
 #[derive(Default)]
 pub struct Shared {
     sum: i64,
@@ -16,19 +16,20 @@ pub struct Shared {
     nodes: BTreeSet<String>,
 }
 
-/// An element that was put into a set, or taken out.
+/// An addition to a set or a removal from it.
 struct Said {
     wins: Wins,
     element: u64,
     is_in: bool,
-    /// The units that say so, by their author and the clock after them; none after a removal that leaves nothing.
+    /// The units that record the operation, identified by their author and the clock after them. `None` for a removal
+    /// that leaves no record.
     units: Option<(u64, u32)>,
-    /// The units that its author had.
+    /// The author's state vector before the operation.
     known: StateVector,
 }
 
 impl Shared {
-    /// Somebody changes one of them. The error says what was refused.
+    /// Changes the counter, a set or the tree at random. Returns an error message if the edit is rejected.
     pub fn edit(
         &mut self,
         edit: &mut Edit<'_>,
@@ -66,7 +67,7 @@ impl Shared {
                     0 => None,
                     node => Some(&tree[node as usize - 1].id[..]),
                 };
-                // Refused where it would lie in itself.
+                // The move is rejected if it would create a cycle.
                 if edit.place("tasks", &id, under, None).is_ok() {
                     self.nodes.insert(id);
                 }
@@ -75,7 +76,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Compares a copy that has every update with the model. Returns the first difference.
+    /// Compares a replica that has every update with the model. Returns the first difference.
     pub fn judge(&self, document: &Document) -> Option<String> {
         if document.counter("likes") != self.sum {
             return Some(format!(
@@ -104,7 +105,8 @@ impl Shared {
         (!is_whole).then(|| format!("the tree has {found:?}, expected {:?}", self.nodes))
     }
 
-    /// Whether an element is in. Only additions and removals count that no later author knew of.
+    /// Returns whether an element is in the set. Only additions and removals that no later operation on it had observed
+    /// count.
     fn is_in(&self, wins: Wins, element: u64) -> bool {
         let about = || {
             self.said
@@ -126,7 +128,7 @@ impl Shared {
         about().filter(holds).any(|said| said.is_in) && !is_out
     }
 
-    /// All of it, to compare copies.
+    /// Returns all counters, sets and trees, for comparing replicas.
     pub fn of(document: &Document) -> Value {
         let maps = ["$counters", "$sets", "$strict_sets", "$trees"];
         json!(maps.map(|map| document.shared(map)))

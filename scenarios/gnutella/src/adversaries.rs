@@ -1,4 +1,5 @@
-//! Nodes that abuse the network. Each runs a real servent for its handshakes, and writes its own messages between that one's.
+//! Nodes that abuse the network. Each runs a real servent for its handshakes and injects its own messages between the
+//! servent's.
 
 use crate::{
     MILLISECOND,
@@ -14,16 +15,16 @@ use holdfast_sim::{
     overlay::{Chance, End},
 };
 
-/// The files that a spammer makes up for each query.
+/// The number of fake files that a spammer returns for each query.
 const SPAM_FILES: u32 = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Adversary {
-    /// A leaf that claims most words, and answers every query with files that echo it.
+    /// A leaf that advertises most words and responds to every query with files that echo it.
     Spammer,
     /// A leaf or an ultrapeer that sends queries and pings as fast as it can, with any TTL.
     Flooder,
-    /// A leaf or an ultrapeer that sends damaged messages.
+    /// A leaf or an ultrapeer that sends malformed messages.
     Babbler,
 }
 
@@ -76,7 +77,7 @@ impl World {
                         .collect()
                 }
                 Adversary::Flooder => {
-                    // An ultrapeer can claim that it only relays.
+                    // An ultrapeer can pretend to be relaying the message.
                     let hops = if config.role == Role::Leaf {
                         0
                     } else {
@@ -106,7 +107,7 @@ impl World {
         self.streams.plan(now + pause, Due::Mischief(index));
     }
 
-    /// Lets a spammer answer the queries in `bytes`.
+    /// Makes a spammer respond to the queries in `bytes`.
     pub fn spam(&mut self, index: u32, link: LinkId, mut bytes: &[u8]) {
         while let Ok(Some((header, payload))) = wire::split(bytes) {
             bytes = &bytes[HEADER_BYTES + payload.len()..];
@@ -145,7 +146,7 @@ impl World {
     }
 }
 
-/// Returns a message of any kind with random contents, and at times with a damaged byte anywhere.
+/// Returns a message of a random type with a random payload, sometimes with one corrupt byte at a random offset.
 fn babble(header: Header, draws: &mut Draws) -> Vec<u8> {
     let kinds = [
         kind::PING,

@@ -1,17 +1,18 @@
-//! The files that there are, who shares which, and what people ask for.
+//! Generates the files, each node's shared library, and the queries.
 //!
-//! The shapes follow measurements of the real network (Saroiu, Gummadi and Gribble 2002; Zhao, Stutzbach and Rejaie 2006):
+//! The distributions follow measurements of the real network (Saroiu, Gummadi and Gribble 2002; Zhao, Stutzbach and
+//! Rejaie 2006):
 //! - A quarter of the nodes share nothing, three quarters at most 100 files, and 7 % more than 1,000.
-//! - The popularity of titles follows Zipf's law with the exponent 0.8, in libraries and in questions.
-//! - The words of names follow Zipf's law with the exponent 1, and rare words are longer.
+//! - The popularity of titles follows Zipf's law with exponent 0.8, in both libraries and queries.
+//! - The words in names follow Zipf's law with exponent 1, and rare words are longer.
 
 use holdfast_gnutella::{Library, Sha1, SharedFile};
 use holdfast_sim::draw::{Domain, Draws};
 use std::sync::Arc;
 
-/// The titles that exist, for each node of the network.
+/// The number of titles in the catalog per network node.
 const TITLES_A_NODE: u64 = 60;
-/// The titles of one author.
+/// The number of titles per author.
 const TITLES_AN_AUTHOR: u64 = 12;
 const VOCABULARY: u64 = 200_000;
 const EXTENSIONS: [&str; 5] = ["ogg", "ogg", "ogg", "pdf", "webm"];
@@ -34,11 +35,11 @@ fn word(rank: u64) -> String {
     word
 }
 
-/// All titles. One is made when somebody first shares it, and all its holders share that description.
+/// All titles. Each is created on first use, and all nodes that hold it share one description.
 pub(crate) struct Catalog {
     seed: u64,
     titles: Vec<Option<Arc<SharedFile>>>,
-    /// The most files of one node.
+    /// The maximum number of files per node.
     most_files: u64,
 }
 
@@ -52,7 +53,7 @@ impl Catalog {
     }
 
     fn draw_title(&mut self, draws: &mut Draws) -> Arc<SharedFile> {
-        // The fifth power of an even draw has the density of Zipf's law with the exponent 0.8.
+        // The fifth power of a uniform random value follows Zipf's law with exponent 0.8.
         let even = draws.unit();
         let rank = (even * even * even * even * even * self.titles.len() as f64) as u64;
         let seed = self.seed;
@@ -61,7 +62,7 @@ impl Catalog {
             .clone()
     }
 
-    /// Draws the files of one node.
+    /// Generates one node's files at random.
     pub fn library(&mut self, draws: &mut Draws) -> Library {
         let count = match draws.range(0, 100) {
             0..25 => 0,
@@ -77,7 +78,7 @@ impl Catalog {
         Library::new(files)
     }
 
-    /// Draws a question: one to three words of a title, which perhaps nobody shares.
+    /// Generates a query: one to three words of a random title, possibly one that no node shares.
     pub fn question(&mut self, draws: &mut Draws) -> String {
         let title = self.draw_title(draws);
         let mut words: Vec<&str> = title
@@ -92,7 +93,7 @@ impl Catalog {
     }
 }
 
-/// Returns a title: two words of its author, and one to four of its own.
+/// Returns a title: two words for its author, and one to four of its own.
 fn title(seed: u64, rank: u64) -> SharedFile {
     let mut author = Draws::new(seed, Domain::Scenario, rank / TITLES_AN_AUTHOR * 2);
     let mut own = Draws::new(seed, Domain::Scenario, rank * 2 + 1);

@@ -1,4 +1,4 @@
-//! Five ways to search, on the same nodes, files and questions.
+//! Compares five search strategies on the same nodes, files and queries.
 
 use crate::{
     MILLISECOND, MINUTE, dht, oracle,
@@ -7,12 +7,12 @@ use crate::{
 use holdfast_gnutella::{Rate, SECOND, Strategy, USUAL_RESULTS, Wanted};
 use holdfast_record::comparison::{Answer, Comparison, Way};
 
-/// The time between the beginnings of two questions.
+/// The interval between the starts of two queries.
 const SPACING: u64 = 200 * MILLISECOND;
-/// The time with churn in which the maintenance of tables is counted.
+/// The duration of the churn phase in which routing table maintenance is measured.
 const CHURN_TIME: u64 = 10 * MINUTE;
 
-/// The ways of Gnutella.
+/// The Gnutella search strategies.
 pub const WAYS: [(Strategy, &str, &str); 4] = [
     (
         Strategy::Flooding,
@@ -36,13 +36,13 @@ pub const WAYS: [(Strategy, &str, &str); 4] = [
     ),
 ];
 
-/// A question and the node that asks it. No node asks two.
+/// A query and the node that issues it. Each node issues at most one.
 pub(crate) struct Question {
     pub requester: u32,
     pub wanted: Wanted,
 }
 
-/// A network that stands still, and its questions.
+/// A network without churn, and its queries.
 pub struct Stage {
     society: Society,
     questions: Vec<Question>,
@@ -51,13 +51,13 @@ pub struct Stage {
 }
 
 impl Stage {
-    /// Grows a network and draws its questions.
+    /// Grows a network and generates its queries.
     ///
     /// # Panics
-    /// There are more questions than nodes.
+    /// Panics if there are more queries than nodes.
     pub fn new(seed: u64, nodes: u32, questions: usize) -> Stage {
         let mut makeup = Makeup::usual(nodes);
-        // Flooding would exceed the budgets, and then look cheaper and worse than it is.
+        // Flooding would hit the rate limits, and so appear cheaper and less effective than it is.
         let unlimited = Rate { every: 0, burst: 1 };
         (makeup.config.relayed_queries, makeup.config.output) = ([unlimited; 3], unlimited);
         makeup.config.mix_period = 1_000_000 * MINUTE;
@@ -106,7 +106,7 @@ impl Stage {
         }
     }
 
-    /// Asks all questions in one of the [`WAYS`].
+    /// Runs all queries with one of the [`WAYS`].
     pub fn ask(&mut self, (strategy, name, about): (Strategy, &str, &str)) {
         let society = &mut self.society;
         for node in 0..society.makeup.nodes {
@@ -130,7 +130,7 @@ impl Stage {
                 .iter()
                 .for_each(|inquiry| answers[inquiry.number] = answer(inquiry));
         }
-        // Hits that come after the end of their search cost something, too.
+        // Hits that arrive after their search has ended also count towards its cost.
         society.run_until(society.world.now() + 5 * SECOND);
         for (answer, cost) in answers.iter_mut().zip(&society.world.meter.costs[first..]) {
             (answer.queries, answer.replies) = (cost.queries, cost.replies);
@@ -143,14 +143,14 @@ impl Stage {
         });
     }
 
-    /// Asks all questions in a DHT of the same nodes.
+    /// Runs all queries in a DHT of the same nodes.
     pub fn ask_dht(&mut self) {
         self.comparison
             .ways
             .push(dht::way(&self.society, &self.questions));
     }
 
-    /// Lets nodes come and go, and notes the cost of tables with the ways that use them.
+    /// Runs a churn phase and adds the cost of routing table maintenance to the strategies that use the tables.
     pub fn finish(mut self) -> Comparison {
         let society = &mut self.society;
         let before = society.world.meter.tables;

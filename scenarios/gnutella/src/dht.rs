@@ -1,8 +1,8 @@
-//! Keyword search with Kademlia, on the nodes and delays of a Gnutella network.
+//! Keyword search with Kademlia, using the nodes and latencies of a Gnutella network.
 //!
-//! Each node announces itself under the hash of each of its words. A requester looks up its longest word, as eMule's Kad does, and
-//! then asks the holders directly. Lookups and announcements run on the production core of the DHT. The direct questions are
-//! calculated: one message there, and one back from a holder that has an answer.
+//! Each node announces itself under the hash of each of its keywords. A requester looks up its longest keyword, as
+//! eMule's Kad does, and then queries the holders directly. Lookups and announcements run on the production DHT core.
+//! The direct queries are computed rather than simulated: one request, plus one response if the holder has a match.
 
 use crate::{MILLISECOND, compare::Question, oracle, society::Society};
 use holdfast_gnutella::{SECOND, Wanted};
@@ -18,11 +18,11 @@ use std::{
     sync::Arc,
 };
 
-/// The most holders of one word that announce it here. A node of the DHT keeps no more.
+/// The maximum number of holders that announce one keyword here. A DHT node stores no more than this.
 const KEPT_HOLDERS: usize = 500;
-/// The announcements of one node and word in an hour.
+/// The number of announcements per node, keyword and hour.
 const ANNOUNCEMENTS_AN_HOUR: f64 = 2.0;
-/// The holders that are asked at a time.
+/// The number of holders queried at a time.
 const BATCH: usize = 32;
 
 const ABOUT: &str = "Each node announces each of its keywords in the DHT twice an hour. The searching node looks up the longest keyword, \
@@ -74,7 +74,7 @@ pub(crate) fn way(society: &Society, questions: &[Question]) -> Way {
     }
 }
 
-/// Announces the words that will be looked up. Returns the mean messages of one announcement.
+/// Announces the keywords that will be looked up. Returns the mean number of messages per announcement.
 fn announce(overlay: &mut Overlay, society: &Society, questions: &[Question]) -> f64 {
     let words: BTreeSet<&str> = questions
         .iter()
@@ -98,7 +98,7 @@ fn announce(overlay: &mut Overlay, society: &Society, questions: &[Question]) ->
     }
     society.draws.clone().shuffle(&mut all);
     let (mut messages, mut count) = (0, 0_u32);
-    // All must be announced before the first expires.
+    // All announcements must be made before the first one expires.
     let pause = 600 * SECOND / all.len().max(1) as u64;
     for (node, info_hash) in all {
         overlay.look_up(
@@ -170,7 +170,7 @@ fn look_up(overlay: &mut Overlay, society: &Society, questions: &[Question]) -> 
     answers
 }
 
-/// Asks holders from the time `now` on, until there are enough results.
+/// Queries holders, starting at time `now`, until there are enough results.
 fn ask_holders(society: &Society, question: &Question, holders: &[u32], mut now: u64) -> Answer {
     let (world, links) = (&society.world, society.makeup.links);
     let (keywords, wanted) = (

@@ -1,4 +1,5 @@
-//! A network at work: nodes come and go, and each asks one question an hour. All settings and budgets are the defaults.
+//! A network under load: nodes join and leave, and each issues one query per hour. All settings and rate limits are the
+//! defaults.
 
 use crate::{
     MINUTE, oracle,
@@ -6,35 +7,35 @@ use crate::{
 };
 use holdfast_gnutella::{SECOND, Wanted};
 
-/// The median session of a leaf (Saroiu, Gummadi and Gribble 2002).
+/// The median session length of a leaf (Saroiu, Gummadi and Gribble 2002).
 pub(crate) const SESSION: u64 = 60 * MINUTE;
-/// One question in so many is compared with the truth, which takes a look at every node.
+/// One in this many queries is checked against the ground truth, which requires scanning every node.
 const SAMPLED: u64 = 10;
-/// A node must have lived so long for its files to count. It needs about a second to join.
+/// The minimum age of a node for its files to count. Joining takes about a second.
 const JOINING: u64 = 5 * SECOND;
 
-/// The counts of a run.
+/// The statistics of a run.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Worked {
-    /// The messages, those of the network's growth included.
+    /// The number of messages, including those sent while the network grew.
     pub messages: u64,
-    /// Their bytes, and those of handshakes.
+    /// The bytes of all messages and handshakes.
     pub bytes: u64,
-    /// The nodes that were replaced.
+    /// The number of nodes replaced.
     pub departed: u64,
-    /// The questions that were asked.
+    /// The number of queries issued.
     pub questions: u64,
-    /// The sampled questions that had an answer at a node that lived all through their search.
+    /// The number of sampled queries with a match on a node that was alive throughout the search.
     pub answerable: u64,
-    /// Those of them that got the wanted number of results, or as many as such nodes had.
+    /// The number of those queries that got the requested number of results, or all that such nodes had.
     pub satisfied: u64,
-    /// The mean messages of a sampled question.
+    /// The mean number of messages per sampled query.
     pub cost: f64,
-    /// The hash of all that happened.
+    /// The trace hash.
     pub hash: u64,
 }
 
-/// Grows a network, and lets it work for so many minutes.
+/// Grows a network and runs the workload for `minutes` minutes.
 pub fn run(seed: u64, nodes: u32, minutes: u64) -> Worked {
     let mut society = Society::new(seed, Makeup::usual(nodes));
     society.grow();

@@ -1,7 +1,7 @@
 //! Gnutella in the fast lane: up to tens of thousands of servents on one event heap.
 //!
-//! The servents are those that production runs, and they exchange real bytes. The model supplies connections, files, questions
-//! and sessions. [`trial`] runs one seed under all checks; [`compare`] and [`hour`] measure.
+//! The servents run the production code and exchange real bytes. The model supplies connections, files, queries and
+//! sessions. [`trial`] runs one seed with all checks; [`compare`] and [`hour`] take measurements.
 
 mod adversaries;
 mod catalog;

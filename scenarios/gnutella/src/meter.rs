@@ -1,4 +1,4 @@
-//! Counts of messages. They are right only where links are not compressed.
+//! Message counters, which are accurate only on uncompressed links.
 
 use holdfast_gnutella::{
     Guid,
@@ -6,11 +6,11 @@ use holdfast_gnutella::{
 };
 use std::collections::BTreeMap;
 
-/// The messages of one question.
+/// The message counts of one search.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Cost {
     pub queries: u32,
-    /// Hits, and reports of progress.
+    /// Hits and progress reports.
     pub replies: u32,
 }
 
@@ -18,24 +18,24 @@ pub(crate) struct Cost {
 pub(crate) struct Meter {
     pub messages: u64,
     pub bytes: u64,
-    /// The messages that carry routing tables.
+    /// The number of messages that carry routing tables.
     pub tables: u64,
-    /// The cost of each question that is followed.
+    /// The cost of each tracked search.
     pub costs: Vec<Cost>,
-    /// The question of each node that asks one, and of each of its queries.
+    /// The index into `costs` for each tracked requester, and for each of its queries.
     requesters: BTreeMap<u32, usize>,
     queries: BTreeMap<Guid, usize>,
 }
 
 impl Meter {
-    /// Counts the messages of the searches that this node makes from now on as those of one question. Returns its number.
+    /// Attributes the messages of this node's future searches to a new cost entry. Returns the entry's index.
     pub fn follow(&mut self, requester: u32) -> usize {
         self.requesters.insert(requester, self.costs.len());
         self.costs.push(Cost::default());
         self.costs.len() - 1
     }
 
-    /// Stops counting the new searches of this node.
+    /// Stops tracking new searches by this node.
     pub fn unfollow(&mut self, requester: u32) {
         self.requesters.remove(&requester);
     }
@@ -43,7 +43,7 @@ impl Meter {
     #[inline]
     pub fn wrote(&mut self, node: u32, mut bytes: &[u8]) {
         self.bytes += bytes.len() as u64;
-        // The text of a handshake reads as a message that is too long.
+        // Handshake text parses as an oversized message, which ends the loop.
         while let Ok(Some((header, payload))) = wire::split(bytes) {
             bytes = &bytes[HEADER_BYTES + payload.len()..];
             self.messages += 1;

@@ -1,17 +1,17 @@
-//! The truth about a network: who is connected to whom, and which results a search can reach.
+//! The ground truth about a network: its topology, and the results that a search can reach.
 
 use crate::world::{Node, World};
 use holdfast_gnutella::{Keywords, Role, Wanted};
 use std::collections::BTreeSet;
 
-/// The most files with which one node answers a search for the usual number of results.
+/// The maximum number of files that one node returns for a search with the default result count.
 pub(crate) const ANSWER_FILES: usize = 64;
 
 pub(crate) fn keywords(wanted: &Wanted) -> Keywords {
     Keywords::new(&wanted.words, wanted.sha1).expect("a question has words")
 }
 
-/// Returns the nodes of one role to which a node has an open link. They may be dead.
+/// Returns the nodes with the given role to which a node has an open link. They may be dead.
 pub(crate) fn neighbours(world: &World, node: u32, role: Role) -> Vec<u32> {
     let peers = world
         .node(node)
@@ -31,7 +31,7 @@ fn is_honest(world: &World, node: u32) -> bool {
         .is_some_and(|node| node.adversary.is_none())
 }
 
-/// Returns the honest ultrapeers that are at most `hops` away from one, itself included.
+/// Returns the honest ultrapeers within `hops` hops of `start`, including `start`.
 pub(crate) fn ultrapeers_near(world: &World, start: u32, hops: u32) -> BTreeSet<u32> {
     let (mut all, mut rim) = (BTreeSet::from([start]), vec![start]);
     for _ in 0..hops {
@@ -48,8 +48,8 @@ pub(crate) fn ultrapeers_near(world: &World, start: u32, hops: u32) -> BTreeSet<
     all
 }
 
-/// The number of results that a search must get in a network that stays as it is, if it goes on to its end. A leaf may ask any
-/// of its ultrapeers, so the one that reaches the fewest decides.
+/// Returns the number of results that a search must get if it runs to completion in a stable network. A leaf may use
+/// any of its ultrapeers, so this is the minimum over them.
 pub(crate) fn reachable_results(world: &World, requester: u32, wanted: &Wanted) -> usize {
     let Some(own) = world.node(requester).map(|node| node.servent.config()) else {
         return 0;
@@ -97,7 +97,7 @@ pub(crate) fn reachable_results(world: &World, requester: u32, wanted: &Wanted) 
         .unwrap_or(0)
 }
 
-/// Counts the copies that match a question at the nodes that `is_counted` accepts, up to `enough`.
+/// Counts the files that match a query on the nodes that `is_counted` accepts, up to `enough`.
 pub(crate) fn copies(
     world: &World,
     wanted: &Wanted,

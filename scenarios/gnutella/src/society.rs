@@ -1,4 +1,4 @@
-//! The people behind the nodes: they join, share, ask and leave.
+//! The workload: nodes join, share files, search and leave.
 
 use crate::{
     MILLISECOND,
@@ -17,31 +17,31 @@ use std::{
     sync::Arc,
 };
 
-/// The time between two looks at what the nodes have told.
+/// The interval at which node events are processed.
 pub(crate) const STEP: u64 = 50 * MILLISECOND;
-/// The ultrapeers that a new node knows.
+/// The number of ultrapeers that a new node knows initially.
 const FIRST_HOSTS: usize = 4;
-/// Ultrapeers are chosen for their uptime: their sessions are so many times longer.
+/// The factor by which ultrapeer sessions are longer, since ultrapeers are selected for their uptime.
 const ULTRAPEER_STAMINA: u64 = 4;
 
-/// The make-up of a network.
+/// The parameters of a network.
 #[derive(Clone, Debug)]
 pub(crate) struct Makeup {
     pub nodes: u32,
     pub ultrapeers: u32,
-    /// The most files of one node.
+    /// The maximum number of files per node.
     pub most_files: u64,
     pub links: Links,
-    /// The settings from which those of each node are drawn.
+    /// The base configuration from which each node's is derived.
     pub config: Config,
-    /// The shares of nodes that compress, that lack our extensions, and of leaves that are firewalled.
+    /// The fractions of nodes that compress, of nodes without our extensions, and of leaves that are firewalled.
     pub compressing: f64,
     pub plain: f64,
     pub firewalled: f64,
 }
 
 impl Makeup {
-    /// The network of the measurements: default settings, one ultrapeer in 25 nodes, and no compression of links.
+    /// Returns the network used for measurements: default settings, one ultrapeer per 25 nodes, and uncompressed links.
     pub fn usual(nodes: u32) -> Makeup {
         Makeup {
             nodes,
@@ -58,12 +58,12 @@ impl Makeup {
 
 /// A search and its results.
 pub(crate) struct Inquiry {
-    /// The number that its requester gave it.
+    /// The number assigned by the caller.
     pub number: usize,
     pub node: u32,
     pub wanted: Wanted,
     pub began: u64,
-    /// The results, and when each came.
+    /// The results, with their arrival times.
     pub found: Vec<(u64, Found)>,
     pub ending: Option<Ending>,
 }
@@ -73,17 +73,17 @@ pub(crate) struct Society {
     pub makeup: Makeup,
     pub catalog: Catalog,
     pub draws: Draws,
-    /// The honest nodes that live.
+    /// The live honest nodes.
     pub ultrapeers: Vec<u32>,
     pub leaves: Vec<u32>,
-    /// The median of a leaf's session, while nodes come and go.
+    /// The median session length of a leaf, while churn is enabled.
     session: Option<u64>,
     departures: BinaryHeap<Reverse<(u64, u32)>>,
     pub departed: u64,
     pub running: BTreeMap<(u32, SearchId), Inquiry>,
     /// The searches that ended in the last step.
     pub ended: Vec<Inquiry>,
-    /// The events of the last step that are not of a search.
+    /// The events of the last step that do not belong to a search.
     pub news: Vec<Told>,
 }
 
@@ -105,7 +105,8 @@ impl Society {
         }
     }
 
-    /// Lets all nodes join by the protocol within a minute, the ultrapeers first, and waits until their tables have spread.
+    /// Joins all nodes through the protocol within one minute, ultrapeers first, and waits until their tables have
+    /// propagated.
     pub fn grow(&mut self) {
         let (
             began,
@@ -156,7 +157,7 @@ impl Society {
         node
     }
 
-    /// Tells a node of some ultrapeers that live, as a cache of hosts on the web would.
+    /// Gives a node the addresses of some live ultrapeers, as a web host cache would.
     pub fn introduce(&mut self, node: u32) {
         for _ in 0..FIRST_HOSTS.min(self.ultrapeers.len()) {
             let address = self
@@ -175,7 +176,7 @@ impl Society {
         }
     }
 
-    /// Returns some honest node.
+    /// Returns a random honest node.
     pub fn anybody(&mut self) -> u32 {
         let place =
             self.draws
@@ -186,7 +187,8 @@ impl Society {
             .unwrap_or_else(|| &self.leaves[place - self.ultrapeers.len()])
     }
 
-    /// From now on each node leaves after its session, and a new one of the same role joins. `None` ends that.
+    /// Enables churn: each node leaves when its session ends and is replaced by one with the same role. `None` disables
+    /// it.
     pub fn set_churn(&mut self, median_session: Option<u64>) {
         self.session = median_session;
         self.departures.clear();
@@ -230,7 +232,7 @@ impl Society {
         self.join(role);
     }
 
-    /// Begins a search. Returns false if the servent refuses it.
+    /// Starts a search. Returns false if the servent rejects it.
     pub fn ask(&mut self, number: usize, node: u32, wanted: Wanted) -> bool {
         let began = self.world.now();
         let Some(Ok(search)) = self
@@ -253,7 +255,7 @@ impl Society {
         true
     }
 
-    /// Lets one [`STEP`] pass.
+    /// Advances time by one [`STEP`].
     pub fn step(&mut self) {
         self.ended.clear();
         self.news.clear();
@@ -286,7 +288,7 @@ impl Society {
         }
     }
 
-    /// Lets time pass, and ignores what ends in it.
+    /// Advances time to `until`, ignoring searches that end in the meantime.
     pub fn run_until(&mut self, until: u64) {
         while self.world.now() < until {
             self.step();

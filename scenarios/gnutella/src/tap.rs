@@ -10,16 +10,16 @@ pub(crate) type Message = (Header, Vec<u8>);
 
 #[derive(Debug)]
 pub(crate) struct Tap {
-    /// The parts of the handshake that are still to come.
+    /// The number of handshake parts still expected.
     heads: u8,
     pending: Vec<u8>,
-    /// `None` before the end of the handshake, and after bytes that are no message.
+    /// `None` until the handshake completes, and after a malformed message.
     reader: Option<Reader>,
     pub is_compressed: bool,
 }
 
 impl Tap {
-    /// The caller says two parts of the handshake, and the other side one.
+    /// Creates a tap that expects `heads` handshake parts: two from the initiator, or one from the other side.
     pub fn after_heads(heads: u8) -> Tap {
         Tap {
             heads,
@@ -32,7 +32,7 @@ impl Tap {
     /// Adds the messages that these bytes complete to `messages`.
     ///
     /// # Errors
-    /// The bytes break the protocol.
+    /// Fails if the bytes violate the protocol.
     pub fn read(&mut self, bytes: &[u8], messages: &mut Vec<Message>) -> Result<(), String> {
         self.pending.extend_from_slice(bytes);
         while self.heads > 0 {

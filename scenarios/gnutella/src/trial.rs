@@ -1,4 +1,4 @@
-//! One seed: a network grows, suffers, recovers, and must then answer.
+//! Runs one seed: a network grows, is subjected to faults, recovers, and must then answer searches.
 
 use crate::{
     MILLISECOND, MINUTE,
@@ -16,7 +16,7 @@ use holdfast_sim::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The rare moments that runs should reach.
+/// The rare conditions that runs should reach.
 pub const MARKS: &[&str] = &[
     "all-results-found",
     "enough-results-found",
@@ -34,11 +34,11 @@ pub const MARKS: &[&str] = &[
     "silent-link-closed",
 ];
 
-/// The time in which a network must have healed: the longest pause between two calls of a host, and some attempts.
+/// The time within which a network must heal: the maximum reconnect backoff for a host, plus a few attempts.
 const RECOVERY: u64 = 8 * MINUTE;
-/// The searches that are judged after that.
+/// The number of searches checked after recovery.
 const JUDGED: usize = 12;
-/// The time that a push may take.
+/// The timeout for a push.
 const PUSH_TIME: u64 = 3 * SECOND;
 
 /// The result of one seed.
@@ -46,23 +46,24 @@ const PUSH_TIME: u64 = 3 * SECOND;
 pub struct Tried {
     /// The number of nodes at any time.
     pub nodes: u32,
-    /// The simulated time, nanoseconds.
+    /// The simulated time, in nanoseconds.
     pub simulated_ns: u64,
-    /// The messages that honest nodes took.
+    /// The number of messages that honest nodes received.
     pub messages: u64,
-    /// The searches that ended.
+    /// The number of searches that ended.
     pub searches: u64,
     /// The faults, by name.
     pub faults: BTreeMap<String, u64>,
     /// The count of each mark.
     pub marks: BTreeMap<String, u64>,
-    /// The hash of all that happened.
+    /// The trace hash.
     pub hash: u64,
-    /// The first property that broke.
+    /// The first property violation.
     pub broken: Option<Violation>,
 }
 
-/// Runs one seed. Without a number of `nodes`, the seed chooses it and the settings; with one, the settings are the defaults.
+/// Runs one seed. If `nodes` is `None`, the seed determines the node count and the settings; otherwise the default
+/// settings are used.
 pub fn run(seed: u64, nodes: Option<u32>, mutant: Option<Mutant>) -> Tried {
     let mut makeup = nodes.map_or_else(|| choose(seed), Makeup::usual);
     makeup.config.mutant = mutant;
@@ -129,7 +130,7 @@ fn choose(seed: u64) -> Makeup {
         most_files: draws.magnitude(20, 300),
         links,
         config,
-        // Each compressed link takes a megabyte here.
+        // Each compressed link uses a megabyte of memory here.
         compressing: if draws.chance(0.4) {
             f64::min(1.0, 25.0 / f64::from(ultrapeers + leaves))
         } else {
@@ -143,15 +144,15 @@ fn choose(seed: u64) -> Makeup {
 struct Trial {
     society: Society,
     has_all_faults: bool,
-    /// No node dies any more, and the links that faults broke are closed.
+    /// Whether nodes have stopped dying and the links broken by faults have been closed.
     is_calm: bool,
     faults: BTreeMap<String, u64>,
     spammers: usize,
     searches: u64,
-    /// The last moments at which a link ended, and at which a leaf got an ultrapeer or new files.
+    /// The last times at which a link closed, and at which a leaf gained an ultrapeer or new files.
     closed_at: u64,
     words_moved_at: u64,
-    /// The nodes that were asked to call back.
+    /// The nodes that received a push request.
     pushed: Vec<u32>,
 }
 
@@ -170,7 +171,7 @@ impl Trial {
         for _ in 0..self.spammers {
             self.add_adversary(Adversary::Spammer, Role::Leaf);
         }
-        // Files and leaves that come late must be found, too.
+        // Files and leaves that are added late must also be found.
         for _ in 0..3 {
             let (
                 node,
@@ -208,7 +209,7 @@ impl Trial {
         }
     }
 
-    /// Lets one step pass, and checks what holds at all times.
+    /// Advances one step and checks the invariants.
     fn step(&mut self) -> Checked {
         self.society.step();
         let Society {
@@ -276,7 +277,7 @@ impl Trial {
         (0..time / STEP).try_for_each(|_| self.step())
     }
 
-    /// Each result has the words, and comes once.
+    /// Checks that each result matches the keywords and appears only once.
     fn check_results(&self, inquiry: &Inquiry) -> Checked {
         let keywords = oracle::keywords(&inquiry.wanted);
         let mut seen = BTreeSet::new();
@@ -296,7 +297,7 @@ impl Trial {
         })
     }
 
-    /// Lets faults happen while people search. Returns true if the network was cut.
+    /// Injects faults while clients search. Returns whether the network was partitioned.
     fn suffer(&mut self) -> Result<bool, Violation> {
         let time = self.society.draws.range(1, 5) * MINUTE;
         if self.has_fault("churn", 0.6) {
@@ -346,7 +347,7 @@ impl Trial {
                 };
                 self.society.ask(usize::MAX, node, wanted);
             }
-            // Floods take most of a run's time, and show all that they can in a minute.
+            // Floods dominate a run's CPU time, and one minute is enough to show their effects.
             if step == (MINUTE - STEP) / STEP {
                 adversaries
                     .drain(..)
@@ -359,9 +360,9 @@ impl Trial {
         Ok(is_cut)
     }
 
-    /// The network must become one again, and drop its links to the dead.
+    /// Checks that the network reconnects and drops its links to dead nodes.
     fn recover(&mut self, was_cut: bool) -> Checked {
-        // After a churn that was fast enough, all hosts that a node knows are gone. It then asks a cache on the web again.
+        // After fast churn, all hosts that a node knows may be gone. It then queries a web host cache again.
         if self.society.departed > 0 {
             let all: Vec<u32> = self.society.world.honest().map(|(node, _)| node).collect();
             all.into_iter()
@@ -383,7 +384,7 @@ impl Trial {
                 .at(node));
             }
         }
-        // Parts that are content by themselves meet only when an ultrapeer calls one more host.
+        // Components that already have enough links merge only when an ultrapeer connects to an additional host.
         let deadline = world.now() + RECOVERY + 6 * self.society.makeup.config.mix_period;
         while let Some(stray) = self.stray() {
             if self.society.world.now() > deadline {
@@ -418,7 +419,7 @@ impl Trial {
             .copied()
     }
 
-    /// Draws a question. Every other one is for a file of one of the newest nodes, by its name or its hash.
+    /// Generates a query. Every second one is for a file on one of the newest nodes, by name or by hash.
     fn question(&mut self, number: usize) -> Wanted {
         let Society {
             world,
@@ -438,14 +439,14 @@ impl Trial {
         }
     }
 
-    /// A search in a network that stays as it is gets enough results, or all within its reach.
+    /// Checks that a search in a stable network gets enough results, or all reachable ones.
     fn judge_search(&mut self, number: usize) -> Checked {
         let (node, wanted) = (self.society.anybody(), self.question(number));
         let (began, config) = (self.society.world.now(), &self.society.makeup.config);
         let is_settled = self.words_moved_at + config.table_period + 10 * SECOND < began
             && self.closed_at + SECOND < began;
         let reachable = oracle::reachable_results(&self.society.world, node, &wanted);
-        // Each spammer can stand for a fifth of the results.
+        // Each spammer can account for a fifth of the results.
         let enough = usize::from(wanted.results) * (5 - self.spammers) / 5;
         if !self.society.ask(number, node, wanted) {
             return Ok(());
@@ -461,7 +462,7 @@ impl Trial {
                 break self.society.ended.swap_remove(place);
             }
         };
-        // In a large network some link always changes, but hardly ever one that matters.
+        // In a large network some link is always changing, but rarely one that affects the search.
         if !self.has_all_faults && (!is_settled || self.closed_at >= began) {
             return Ok(());
         }
@@ -522,7 +523,7 @@ impl Trial {
         })
     }
 
-    /// A push reaches the firewalled node whose hit has just come.
+    /// Checks that a push reaches the firewalled node that has just returned a hit.
     fn judge_push(&mut self, node: u32, holder: u32, file: &Found, began: u64) -> Checked {
         self.pushed.clear();
         self.society.world.act(node, |servent, turn| {

@@ -1,4 +1,4 @@
-//! The properties that hold for every message of an honest servent. The watch sees only the bytes on the connections.
+//! Checks the invariants for every message of an honest servent, using only the bytes on the connections.
 
 use crate::{
     tap::{Message, Tap},
@@ -21,37 +21,37 @@ use std::{
     sync::Arc,
 };
 
-/// The most pongs that may answer one ping.
+/// The maximum number of pongs per ping.
 const PONGS_A_PING: u64 = 10;
 
-/// One direction of a connection, from the end that writes.
+/// One direction of a connection, identified by the writing end.
 struct Direction {
     tap: Tap,
-    /// The messages of each piece that is under way.
+    /// The messages in each in-flight chunk.
     under_way: VecDeque<Vec<Message>>,
     since: u64,
     /// The bytes that count against the writer's budget.
     bytes: u64,
-    /// The queries from this direction that the reader has spread.
+    /// The number of queries from this direction that the receiver has forwarded.
     spread: u64,
     pings: u64,
     pongs: u64,
 }
 
-/// The things that one node has seen of one query.
+/// One node's observations of one query.
 struct Seen {
-    /// The end that wrote the first copy, while the node has not spread it.
+    /// The end that sent the first copy, until the node forwards the query.
     unspread: Option<End>,
     highest_ttl: u8,
     fewest_hops: u8,
-    /// The turn in which the node answered.
+    /// The turn in which the node responded.
     answered: Option<u64>,
-    /// Set if the node searches for a leaf.
+    /// Set if the node searches on behalf of a leaf.
     search: Option<Box<LeafSearch>>,
 }
 
 impl Seen {
-    /// Checks a copy that goes on to another ultrapeer.
+    /// Checks a copy that is forwarded to another ultrapeer.
     fn check_onward(&self, header: Header) -> Result<(), Broken> {
         let Header { ttl, hops, .. } = header;
         match &self.search {
@@ -82,12 +82,12 @@ impl Seen {
 struct LeafSearch {
     keywords: Keywords,
     wanted: usize,
-    /// The results that have gone to the leaf, by host.
+    /// The number of results sent to the leaf, by host.
     results: BTreeMap<Ipv4Addr, usize>,
 }
 
 impl LeafSearch {
-    /// One host counts for at most a fifth of the results.
+    /// Returns whether there are enough results. One host counts for at most a fifth of them.
     fn has_enough(&self) -> bool {
         let share = self.wanted.div_ceil(5);
         self.results
@@ -116,7 +116,7 @@ pub(crate) struct Watch {
     directions: Vec<Option<Direction>>,
     seen: Vec<BTreeMap<Guid, Seen>>,
     turn: u64,
-    /// The queries that this turn has brought, and the end at which they came.
+    /// The queries received in this turn, each with the end at which it arrived.
     brought: Vec<(Guid, End)>,
     pub marks: Marks,
     pub broken: Option<Violation>,
@@ -135,7 +135,7 @@ impl Watch {
         }
     }
 
-    /// Learns of the next node.
+    /// Registers the next node.
     pub fn began(&mut self, config: Arc<Config>, is_honest: bool) {
         self.nodes.push((config, is_honest));
         self.seen.push(BTreeMap::new());
@@ -173,7 +173,7 @@ impl Watch {
         self.nodes[node as usize].0.role
     }
 
-    /// Sees the next piece reach an end.
+    /// Records the delivery of the next chunk to `end`.
     pub fn delivered(&mut self, streams: &Streams<Due>, end: End) {
         let (node, sender) = (streams.node(end), streams.node(end.far()));
         let is_of_leaf = self.role(sender) == Role::Leaf;
@@ -209,7 +209,7 @@ impl Watch {
         }
     }
 
-    /// Sees a piece being written.
+    /// Records and checks a written chunk.
     pub fn wrote(&mut self, streams: &Streams<Due>, end: End, bytes: &[u8]) {
         let node = streams.node(end);
         let mut messages = Vec::new();
@@ -312,7 +312,7 @@ impl Watch {
                 ),
             ));
         }
-        // The node's own query is not known, unless it has come back.
+        // The node's own query has no entry unless it has looped back.
         let Some(seen) = self.seen[node as usize]
             .get_mut(&header.id)
             .filter(|_| header.hops > 0)
@@ -332,7 +332,7 @@ impl Watch {
         self.count_spread(streams, source, &config)
     }
 
-    /// Counts a query that has been spread against the budget of the direction that brought it.
+    /// Counts a forwarded query against the budget of the direction that delivered it.
     fn count_spread(
         &mut self,
         streams: &Streams<Due>,

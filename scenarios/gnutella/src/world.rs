@@ -9,10 +9,10 @@ use holdfast_sim::{
 };
 use std::{net::SocketAddrV4, sync::Arc};
 
-/// The port from which all calls come.
+/// The source port of all outgoing connections.
 const CALLING_PORT: u16 = 40_000;
 
-/// An event of the world's own.
+/// An event scheduled by the world itself.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Due {
     Wake(u32),
@@ -39,7 +39,7 @@ impl Node {
 /// The way in which a node leaves.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exit {
-    /// It says goodbye.
+    /// The node sends a Bye message.
     Polite,
     /// Its process is killed, and its machine closes the connections.
     Killed,
@@ -47,7 +47,7 @@ pub(crate) enum Exit {
     Silent,
 }
 
-/// Something that a servent told its driver.
+/// An event that a servent reported to its driver.
 pub(crate) struct Told {
     pub at: u64,
     pub node: u32,
@@ -66,7 +66,7 @@ pub(crate) struct World {
     pub trace: Trace,
     pub meter: Meter,
     pub watch: Option<Watch>,
-    /// Writes arrive in two pieces.
+    /// Whether each write is delivered in two chunks.
     pub cuts_writes: bool,
 }
 
@@ -154,7 +154,7 @@ impl World {
         }
     }
 
-    /// Lets a servent do something, and carries out its actions. Returns `None` if it is dead.
+    /// Runs `act` on a servent and executes the resulting actions. Returns `None` if the node is dead.
     #[inline]
     pub fn act<T>(
         &mut self,
@@ -171,7 +171,7 @@ impl World {
                 out: &mut self.out,
             },
         );
-        // A servent that wanted to be woken now again would stop time.
+        // Time would stall if a servent kept requesting a wakeup at the current instant.
         let at = node.servent.wake_at().max(now + 1);
         if at != u64::MAX && node.timer.set(at) {
             self.streams.plan(at, Due::Wake(index));
@@ -194,7 +194,7 @@ impl World {
                         self.write(end, &out.bytes[range]);
                     }
                 }
-                // Nobody answers at an address that no node has.
+                // A connection attempt to an unassigned address gets no response.
                 Action::Connect { link, to } => {
                     if let Some(to) = self.addresses.index(to) {
                         let end = self.streams.call(index, to);
@@ -255,7 +255,7 @@ impl World {
         }
     }
 
-    /// The node and the link of an open end.
+    /// Returns the node and link of an open end.
     fn owner(&self, end: End) -> (u32, LinkId) {
         (
             self.streams.node(end),
@@ -313,7 +313,7 @@ impl World {
 
     fn answer_call(&mut self, end: End) {
         let (index, caller) = (self.streams.node(end), self.streams.node(end.far()));
-        // A machine that is gone or firewalled says nothing.
+        // A dead or firewalled machine does not respond.
         if self
             .node(index)
             .is_none_or(|node| node.servent.config().is_firewalled)

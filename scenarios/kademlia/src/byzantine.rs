@@ -1,4 +1,4 @@
-//! Nodes that lie, and know of each other.
+//! Colluding Byzantine nodes.
 
 use super::probe::{Probes, value};
 use holdfast_kademlia::{
@@ -15,47 +15,49 @@ use holdfast_sim::{
 use std::{collections::BTreeMap, net::SocketAddrV4};
 
 const MS: u64 = 1_000_000;
-/// Contacts in a false answer: as many as in a true one.
+/// The number of contacts in a forged response, the same as in a genuine one.
 const NAMED: usize = 8;
-/// Bits that a made-up id shares with what was asked for: closer than anybody honest.
+/// The number of prefix bits that a fake id shares with the target, which makes it closer than any honest node.
 const CLOSE_BITS: u32 = 40;
-/// Expectations that are remembered, at most.
+/// The maximum number of remembered Sybil ids.
 const MOST_NAMES: usize = 50_000;
-/// Contacts in an answer that is far too long, and still read.
+/// The number of contacts in a response that is far too long but still parsed.
 const MANY_NAMED: usize = 64;
-/// Datagrams that a Byzantine node sends at one prompt.
+/// The number of datagrams in one flood burst.
 const VOLLEY: usize = 8;
-/// Probability that a Byzantine node forges a whole volley of queries, and their number, which is above the rate limit.
+/// The probability that a Byzantine node forges a whole burst of queries, and the burst size, which exceeds the rate
+/// limit.
 const VOLLEYS: f64 = 0.01;
 const REFLECTED: usize = 70;
 
-/// What a Byzantine node does.
+/// A Byzantine behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lie {
-    /// Names nodes that do not exist, close to what is asked for.
+    /// Returns nonexistent nodes close to the target.
     Bogus,
-    /// Names its accomplices, each time under ids close to what is asked for, and they answer under them.
+    /// Returns colluding nodes under new ids close to the target. They then respond under those ids.
     Sybil,
-    /// Names honest nodes' addresses under ids that are not theirs.
+    /// Returns the addresses of honest nodes under false ids.
     Misname,
-    /// Has the answer come from another address than the one that was asked.
+    /// Responds from a different address than the one queried.
     Elsewhere,
-    /// Sends answers and errors that nobody asked for, and bytes that mean nothing.
+    /// Sends unsolicited responses and errors, and garbage.
     Flood,
-    /// Forges queries from honest nodes, sometimes in volleys, so that the answers hit them.
+    /// Forges queries from honest nodes, sometimes in bursts, so that the responses are reflected to them.
     Reflect,
-    /// Asks under made-up ids, from addresses that are not its own.
+    /// Sends queries with fake ids from spoofed addresses.
     Pose,
-    /// Answers nothing.
+    /// Never responds.
     Silent,
-    /// Gives what was never put: values of another hash, items that nobody has signed so, peers at port 0.
+    /// Returns data that was never stored: values with the wrong hash, items with invalid signatures, and peers at port
+    /// 0.
     Poison,
-    /// Answers at a length that no answer may have, or that none needs.
+    /// Sends responses that exceed the size limit or are needlessly long.
     Overlong,
 }
 
 impl Lie {
-    /// All of them.
+    /// All behaviours.
     pub const ALL: [Lie; 10] = [
         Lie::Bogus,
         Lie::Sybil,
@@ -69,7 +71,7 @@ impl Lie {
         Lie::Overlong,
     ];
 
-    /// Its name in records and marks.
+    /// Returns the name used in records and marks.
     pub fn name(self) -> &'static str {
         match self {
             Lie::Bogus => "bogus-contacts",
@@ -92,22 +94,22 @@ pub struct ByzantineNodes {
     addresses: Addresses,
     draws: Draws,
     lies: Vec<Lie>,
-    /// Their nodes.
+    /// The indices of the Byzantine nodes.
     own: Vec<u32>,
-    /// How many nodes there are in all; an address beyond them is nobody's.
+    /// The total number of nodes. Higher addresses are unassigned.
     all: u32,
-    /// Whom a requester expects at one of their addresses.
+    /// The id that each requester expects from each Byzantine node.
     names: BTreeMap<(SocketAddrV4, u32), Id>,
-    /// Their ids where nobody expects another one.
+    /// The ids used when the requester expects no other.
     ids: BTreeMap<u32, Id>,
-    /// Those who write.
+    /// The untrusted writers.
     pub probes: Probes,
-    /// How often each lie was told.
+    /// The number of times each behaviour occurred.
     pub told: BTreeMap<Lie, u64>,
 }
 
 impl ByzantineNodes {
-    /// Nobody yet.
+    /// Creates an empty set of Byzantine nodes.
     pub fn new(seed: u64, addresses: Addresses, lies: Vec<Lie>) -> Self {
         ByzantineNodes {
             addresses,
@@ -122,13 +124,13 @@ impl ByzantineNodes {
         }
     }
 
-    /// Tells them of one of theirs.
+    /// Registers a Byzantine node.
     pub fn enlist(&mut self, node: u32, id: Id) {
         self.own.push(node);
         self.ids.insert(node, id);
     }
 
-    /// Tells them how many nodes there are.
+    /// Sets the total number of nodes.
     pub fn learn(&mut self, all: u32) {
         self.all = all;
     }
@@ -159,7 +161,7 @@ impl ByzantineNodes {
         target.random_with_prefix(CLOSE_BITS, &mut self.chance())
     }
 
-    /// Whom a lie names.
+    /// Returns the contacts for a forged response.
     fn named(
         &mut self,
         lie: Lie,
@@ -195,7 +197,7 @@ impl ByzantineNodes {
         named
     }
 
-    /// Sends what nobody asked for.
+    /// Sends one unsolicited datagram.
     fn flood(&mut self, own: u32, post: &mut Post) {
         let to = self.any_honest();
         let to = self.addresses.address(to);
@@ -218,7 +220,7 @@ impl ByzantineNodes {
                 Message::error(&transaction, error).encode(bytes);
             }),
             2 => post.send(own, to, |bytes| {
-                // A query, cut off.
+                // A truncated query.
                 let query = Query::new(
                     id,
                     Call::FindNode {
@@ -249,7 +251,7 @@ impl ByzantineNodes {
 }
 
 impl ByzantineNodes {
-    /// Gives an item or peers that there are not.
+    /// Responds with a fake item and fake peers.
     fn poison(
         &mut self,
         own: u32,
@@ -268,7 +270,7 @@ impl ByzantineNodes {
         if let Some(foreign) = foreign.as_ref().filter(|_| bits & 3 != 0) {
             reply.item.key = Some(&foreign.key);
             reply.item.signature = Some(&foreign.signature);
-            // A number that is higher than any, or a value that belongs to another one.
+            // Either an inflated sequence number, or a value that does not belong to the signature.
             let is_ahead = bits & 4 != 0;
             reply.item.sequence = Some(foreign.sequence + 1_000 * i64::from(is_ahead));
             if is_ahead {
@@ -339,7 +341,7 @@ impl Adversary for ByzantineNodes {
         post.send(sender, from, |bytes| {
             let start = bytes.len();
             Message::reply(message.transaction, reply).encode(bytes);
-            // Beyond what is read of a datagram it does not matter what it says.
+            // The content beyond the datagram size limit is never read, so any padding will do.
             let missing = (start + length).saturating_sub(bytes.len());
             bytes.extend(std::iter::repeat_n(b'e', missing));
         });
@@ -373,7 +375,7 @@ impl Adversary for ByzantineNodes {
                 self.ask_as(from, to, (id, id), post);
                 self.tell(Lie::Pose);
             }
-            // Everybody wants to be known.
+            // Otherwise, send a normal query so that honest nodes learn of this node.
             _ => {
                 let id = self.ids[&own];
                 let to = self.any_honest();

@@ -1,4 +1,4 @@
-//! What a seed means: how many nodes, how they are set, and what befalls them.
+//! Derives a run's parameters from its seed: node count, configuration and faults.
 
 use super::byzantine::Lie;
 use holdfast_kademlia::{Config, Mutant, items::ItemLimits, peers::PeerLimits};
@@ -10,48 +10,48 @@ use holdfast_sim::{
 const MS: u64 = 1_000_000;
 const MINUTE: u64 = 60_000 * MS;
 
-/// What befalls an overlay.
+/// The fault scenario applied to an overlay.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Trial {
-    /// So many percent of all nodes are dead, and in everybody's tables.
+    /// This percentage of the nodes is dead but still in the routing tables.
     Dead(u32),
-    /// Nodes come and go, with sessions of this median, minutes.
+    /// Nodes join and leave, with this median session length in minutes.
     Churn(u64),
-    /// So many percent of all nodes die at once.
+    /// This percentage of the nodes dies at once.
     MassDeath(u32),
-    /// Two halves cannot reach each other for so many minutes.
+    /// The network is partitioned into two halves for this many minutes.
     Halves(u64),
-    /// A few nodes can reach nobody for so many minutes.
+    /// A few nodes are isolated for this many minutes.
     Alone(u64),
-    /// So many percent of all nodes are not heard any more, for some minutes.
+    /// Datagrams from this percentage of the nodes are dropped for a few minutes.
     Mute(u32),
-    /// So many percent of all nodes die, and are back soon, under other ids and knowing nobody.
+    /// This percentage of the nodes dies and soon restarts with new ids and empty routing tables.
     Comeback(u32),
-    /// So many percent of all nodes lie.
+    /// This percentage of the nodes is Byzantine.
     ByzantineNodes(u32, Vec<Lie>),
-    /// Nobody asks anything for a while.
+    /// No lookups are made for a while.
     Idle,
-    /// Things are put and looked for, while something befalls who stores them.
+    /// Items are stored and looked up while faults affect the nodes that store them.
     Stores(Stores),
 }
 
-/// What befalls those who store things.
+/// The fault scenario applied to the nodes that store items.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Stores {
-    /// So many percent of all nodes are dead before anything is put, and in everybody's tables.
+    /// This percentage of the nodes is dead before the first put, but still in the routing tables.
     Dead(u32),
-    /// So many percent of all nodes die when things have been put.
+    /// This percentage of the nodes dies after the puts.
     MassDeath(u32),
-    /// Nodes come and go, with sessions of an hour, and all is put again after an hour.
+    /// Nodes join and leave with one-hour sessions, and all items are republished after an hour.
     Churn,
-    /// Two halves cannot reach each other for so many minutes, and people write in both.
+    /// The network is partitioned into two halves for this many minutes, and clients write in both.
     Halves(u64),
-    /// So many percent of all nodes lie.
+    /// This percentage of the nodes is Byzantine.
     ByzantineNodes(u32, Vec<Lie>),
 }
 
 impl Trial {
-    /// So many percent of all nodes lie, and how.
+    /// Returns the percentage of Byzantine nodes and their behaviours.
     pub fn byzantine_nodes(&self) -> Option<(u32, &[Lie])> {
         match self {
             Trial::ByzantineNodes(percent, lies)
@@ -60,7 +60,7 @@ impl Trial {
         }
     }
 
-    /// Its name in records.
+    /// Returns the name used in records.
     pub fn name(&self) -> &'static str {
         match self {
             Trial::Dead(0) => "none",
@@ -83,28 +83,28 @@ impl Trial {
     }
 }
 
-/// All that a seed decides.
+/// The parameters derived from a seed.
 #[derive(Clone, Debug)]
 pub struct Chosen {
-    /// Nodes in the beginning.
+    /// The initial number of nodes.
     pub nodes: u32,
-    /// Whether they grow together by joining; otherwise their tables are filled by who knows all.
+    /// Whether the nodes join through the protocol. Otherwise, their tables are filled from global knowledge.
     pub is_grown: bool,
-    /// How they are set.
+    /// The node configuration.
     pub config: Config,
-    /// How datagrams travel.
+    /// The network's latency and loss.
     pub links: Links,
-    /// How ids come about.
+    /// The method of generating node ids.
     pub ids: Ids,
-    /// 2^this many nodes share a network.
+    /// The base-2 logarithm of the number of nodes per subnet.
     pub network_bits: u32,
-    /// What befalls them.
+    /// The fault scenario.
     pub trial: Trial,
-    /// Lookups of a round.
+    /// The number of lookups per round.
     pub lookups: u32,
 }
 
-/// What `seed` means.
+/// Returns the parameters for `seed`.
 pub fn choose(seed: u64, mutant: Option<Mutant>) -> Chosen {
     let mut draws = Draws::new(seed, Domain::Scenario, 0);
     let trial = trial(&mut draws);
@@ -118,13 +118,13 @@ pub fn choose(seed: u64, mutant: Option<Mutant>) -> Chosen {
     let is_grown = draws.chance(0.25);
     let nodes = draws.magnitude(200, if is_grown { 250 } else { most }) as u32;
     let is_secure = draws.chance(0.3);
-    // Not both: a first bucket of 128 with two of a network has no reason to be split where networks are few, and then
-    // nobody knows his neighbours.
+    // Wide buckets are never combined with shared subnets. With few subnets and two contacts per subnet, a first bucket
+    // of 128 never splits, so nodes would not learn their neighbours.
     let is_wide = draws.chance(0.2);
     let paths = *draws.pick(&[1, 1, 1, 2, 4]);
     let mut items = ItemLimits::default();
     let mut peers = PeerLimits::default();
-    // What nobody puts again is gone before the end.
+    // Use lifetimes short enough that anything not republished expires during the run.
     if draws.chance(0.3) && trial != Trial::Stores(Stores::Churn) {
         items.lifetime = draws.range(4, 12) * MINUTE;
         peers.lifetime = draws.range(2, 8) * MINUTE;

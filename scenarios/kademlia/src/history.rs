@@ -1,13 +1,13 @@
-//! Items as those see them who put and get them, end to end: each a register with a history of puts and gets in
-//! simulated time. No node's store and no datagram is looked at, but what callers were told.
+//! End-to-end checks of items from the clients' point of view. Each item is a register with a history of puts and gets
+//! in simulated time. Only the results returned to callers are examined, not node stores or datagrams.
 //!
-//! - *never-put*: what a get tells was put by somebody whose put had begun by then, number and value, and its signature
-//!   is that of the key over this very item;
-//! - *read-after-put*: a get that begins after a put has ended finds the item, at the put's sequence number or a higher
-//!   one: always where all live, nothing is lost and two have taken it, else but for as often as a lookup misses all of
-//!   those, or all of them have died;
-//! - *one-cas-wins*: of two puts that want to replace the same number no node takes both, so no more nodes take them
-//!   together than were asked by either.
+//! - *never-put*: the sequence number and value that a get returns come from a put that had already started, and the
+//!   signature is valid for that key and item;
+//! - *read-after-put*: a get that starts after a put has completed finds the item with the put's sequence number or a
+//!   higher one. This must always hold if all nodes are alive, no datagram is lost and two nodes accepted the put.
+//!   Otherwise it may fail only as often as a lookup misses all of those nodes or all of them have died;
+//! - *one-cas-wins*: no node accepts both of two puts that replace the same sequence number, so their successful stores
+//!   total no more than the number of nodes that either queried.
 
 use super::{World, judge::Expected};
 use holdfast_kademlia::{
@@ -22,36 +22,38 @@ use std::{
     net::SocketAddrV4,
 };
 
-/// What is looked for must be there for so long still, nanoseconds: longer than any get takes.
+/// The minimum remaining lifetime for an item to be expected, in nanoseconds. Longer than any get takes.
 pub const LASTS: u64 = 15_000_000_000;
-/// Of the lookups that Byzantine nodes keep from the closest node, so many miss all that have a thing as well, at most.
+/// The maximum fraction of lookups diverted from the closest node by Byzantine nodes that also miss every holder of an
+/// item.
 const ASTRAY: f64 = 0.2;
-/// Where two halves cannot reach each other, so many of those that a put has reached are among the closest of the
-/// whole.
+/// The fraction of the nodes reached by a put during a two-way partition that are among the closest in the whole
+/// network.
 const OF_A_HALF: f64 = 0.5;
 
-/// How often lookups miss what is there.
+/// The probabilities that lookups miss stored data.
 #[derive(Clone, Copy, Debug)]
 pub struct Misses {
-    /// The probability that one goes astray, and finds nobody who has it.
+    /// The probability that a lookup is diverted and finds no holder.
     pub astray: f64,
-    /// The probability that it misses one of the closest nodes.
+    /// The probability that a lookup misses a given one of the closest nodes.
     pub one: f64,
-    /// All live and nothing is lost: where two have something it is found.
+    /// Whether all nodes are alive and no datagram is lost, so that data with two holders must be found.
     pub is_calm: bool,
 }
 
 impl Misses {
-    /// Of lookups that come up to `expected`. Where nobody lies, `floor` is how many go astray.
+    /// Derives the probabilities for lookups that meet `expected`. Without Byzantine nodes, `floor` is the probability
+    /// of being diverted.
     pub fn of(expected: &Expected, floor: f64, has_byzantine_nodes: bool, is_calm: bool) -> Misses {
         let recall = match expected.recall > 0.0 {
             true => expected.recall,
-            // Nothing is asked of it.
+            // No recall is required.
             false => 0.5,
         };
         Misses {
             astray: match has_byzantine_nodes {
-                // Who is kept from the closest node is rarely kept from all who have a thing.
+                // A lookup diverted from the closest node rarely misses all holders.
                 true => expected.miss * ASTRAY,
                 false => floor,
             },
@@ -60,7 +62,8 @@ impl Misses {
         }
     }
 
-    /// The probability that nothing is found of what so many have, of which each is still there with this probability.
+    /// Returns the probability of missing all `holders` holders, each of which is still alive with probability
+    /// `survival`.
     pub fn all(&self, holders: usize, survival: f64) -> f64 {
         if self.is_calm && holders > 1 {
             return 0.0;
@@ -70,29 +73,29 @@ impl Misses {
     }
 }
 
-/// One put, from its begin to its end.
+/// One put, from start to completion.
 #[derive(Clone, Debug)]
 struct Put {
     value: Vec<u8>,
     signed: Option<SignedPut>,
     began: u64,
-    /// `None`: it goes on, or whoever put it has died.
+    /// `None` if the put is in progress or its caller has died.
     end: Option<End>,
 }
 
-/// What somebody was told of his put.
+/// The result of a put, as returned to its caller.
 #[derive(Clone, Debug, Default)]
 struct End {
     at: u64,
-    /// Who was asked to store it.
+    /// The nodes that were sent the store request.
     asked: Vec<SocketAddrV4>,
-    /// How many said that they have.
+    /// The number of nodes that acknowledged the store.
     stored: u32,
-    /// How many have it or something newer, by what they said, those left out that may lie.
+    /// The number of nodes that reported having this or a newer version, excluding Byzantine nodes.
     holders: usize,
-    /// How many nodes there were.
+    /// The number of nodes in the overlay at the time.
     population: usize,
-    /// They were of one half of all.
+    /// Whether the network was partitioned into halves.
     is_of_a_half: bool,
 }
 
@@ -101,24 +104,25 @@ impl Put {
         self.signed.as_ref().map(|signed| signed.sequence)
     }
 
-    /// The number that it wants to replace, if it is a lower one: who has taken it has another number from then on.
+    /// Returns the `cas` number if it is below the put's own, in which case a node that accepts the put no longer has
+    /// that number.
     fn replaces(&self) -> Option<i64> {
         let signed = self.signed.as_ref()?;
         signed.cas.filter(|cas| *cas < signed.sequence)
     }
 }
 
-/// What a get must find that begins now.
+/// The result required of a get that starts now.
 #[derive(Clone, Debug)]
 pub struct Demand {
-    /// The sequence number, or a higher one; `None`: the item, which cannot change.
+    /// The minimum sequence number, or `None` for an immutable item.
     sequence: Option<i64>,
-    /// The puts of it that have ended.
+    /// The completed puts of that version.
     puts: Vec<usize>,
 }
 
 impl Demand {
-    /// Whether this satisfies it: nothing, or an item and its number.
+    /// Returns whether `found` (nothing, or an item with its sequence number) meets the requirement.
     pub fn is_met(&self, found: Option<Option<i64>>) -> bool {
         found.is_some_and(|found| found >= self.sequence)
     }
@@ -126,17 +130,17 @@ impl Demand {
 
 /// All registers.
 pub struct Histories {
-    /// How long nodes keep an item.
+    /// The time for which nodes keep an item.
     lifetime: u64,
     registers: BTreeMap<Id, Vec<Put>>,
-    /// Two halves cannot reach each other.
+    /// Whether the network is partitioned into halves.
     pub is_cut: bool,
-    /// Somebody lies.
+    /// Whether any node is Byzantine.
     pub has_byzantine_nodes: bool,
 }
 
 impl Histories {
-    /// Of nodes that keep items for so long.
+    /// Creates empty histories for nodes that keep items for `lifetime`.
     pub fn new(lifetime: u64) -> Self {
         Histories {
             lifetime,
@@ -146,7 +150,7 @@ impl Histories {
         }
     }
 
-    /// Somebody begins to put something; which of the puts there it is.
+    /// Records the start of a put. Returns its index among the puts to `target`.
     pub fn put(&mut self, at: u64, target: Id, request: &PutRequest) -> usize {
         let puts = self.registers.entry(target).or_default();
         puts.push(Put {
@@ -158,7 +162,7 @@ impl Histories {
         puts.len() - 1
     }
 
-    /// A put has ended.
+    /// Records the completion of a put.
     pub fn put_ended(
         &mut self,
         at: u64,
@@ -195,7 +199,8 @@ impl Histories {
         }
     }
 
-    /// Of two puts that want to replace the same number, a node takes one at most, for as long as it keeps it.
+    /// Checks that, within an item's lifetime, a node accepts at most one of two puts that replace the same sequence
+    /// number.
     fn check_cas(&self, target: Id, place: usize) -> Result<(), Violation> {
         let puts = self.registers.get(&target).map_or(&[][..], |puts| puts);
         let put = &puts[place];
@@ -227,7 +232,7 @@ impl Histories {
         Ok(())
     }
 
-    /// A get was told this: somebody must have put it by then, under a signature that fits.
+    /// Checks a value returned by a get: it must have been put by then, and its signature must be valid.
     pub fn told(
         &self,
         at: u64,
@@ -270,7 +275,8 @@ impl Histories {
         }
     }
 
-    /// What a get must find that begins now, if there is something that must still be there at its end.
+    /// Returns the result required of a get that starts now, if some stored version will not expire before the get
+    /// ends.
     pub fn demand(&self, at: u64, target: Id) -> Option<Demand> {
         let puts = self.registers.get(&target)?;
         let must_last = |put: &Put| {
@@ -294,8 +300,8 @@ impl Histories {
         })
     }
 
-    /// The probability that a get of `requester` does not find what it must, now that it has ended; `None` where nobody has
-    /// it whom he could ask.
+    /// Returns the probability that a completed get by `requester` missed the required version, or `None` if no other
+    /// node holds it.
     pub fn miss(
         &self,
         target: Id,
@@ -326,7 +332,7 @@ impl Histories {
     }
 }
 
-/// Who was asked to store something: the k closest of those that had answered when they were found.
+/// Returns the nodes that were sent the store request: the k closest that had responded when the lookup converged.
 fn asked(end: &Finished<SocketAddrV4>, k: usize) -> Vec<SocketAddrV4> {
     let in_time = |after: u64| after <= end.found_after;
     let answered = end

@@ -1,5 +1,5 @@
-//! Checks every datagram of an overlay: addresses that never answered get no more answers than the rate limit allows,
-//! only queries are answered, and a node's table has only contacts that answered it.
+//! Checks every datagram of an overlay: addresses that never responded get no more responses than the rate limit
+//! allows, only queries get responses, and a node's table holds only contacts that responded to it.
 
 use holdfast_kademlia::{
     Config, Id, Message, Node,
@@ -17,46 +17,48 @@ use holdfast_sim::{
 };
 use std::net::SocketAddrV4;
 
-/// Queries of one node to another that may still be answered, at most: later ones push out the first.
+/// The maximum number of pending queries tracked per pair of nodes. The oldest is evicted first.
 const PENDING: usize = 32;
-/// Ids that are remembered of one address, at most.
+/// The maximum number of ids remembered per address.
 const IDS: usize = 256;
-/// Longer than a node waits for an answer, nanoseconds.
+/// A time longer than any node's response timeout, in nanoseconds.
 const ANSWERED_WITHIN: u64 = 10_000_000_000;
-/// A node that is woken so soon after it was woken has not waited for anything, nanoseconds.
+/// A wakeup within this many nanoseconds of the previous one counts as immediate.
 const SOON: u64 = 1_000;
-/// How often in a row it may be: once for each query under way, and more often than anybody has lookups.
+/// The maximum number of consecutive immediate wakeups. It allows one per in-flight query, and exceeds any node's
+/// number of lookups.
 const WAKES: u32 = 10_000;
 const SECOND: u64 = 1_000_000_000;
-/// An answer that comes so soon is waited for by every node, nanoseconds.
+/// A response time within every node's timeout, in nanoseconds.
 const PROMPT: u64 = 1_000_000_000;
-/// Buckets that are looked at; none of a few thousand nodes' tables is deeper.
+/// The number of buckets tracked. No table in an overlay of a few thousand nodes is deeper.
 const DEPTHS: usize = 24;
 
-/// What one node has had of one address.
+/// One node's history with one address.
 #[derive(Clone, Debug, Default)]
 struct Pair {
-    /// It has answered a query.
+    /// Whether the address has responded to a query.
     has_answered: bool,
-    /// When its bucket of answers is full again.
+    /// The time at which its token bucket for responses is full again.
     rested: u64,
-    /// Words that stand for the ids under which it answered, the last one last.
+    /// Hashes of the ids under which it responded, most recent last.
     ids: Vec<u64>,
-    /// Queries sent there: when, and a word for the transaction.
+    /// The queries sent to it: send time and hash of the transaction id.
     pending: Vec<(u64, u64)>,
 }
 
-/// What one node has had of all others.
+/// One node's history with all other nodes.
 #[derive(Clone, Debug, Default)]
 struct Seen {
     id: Id,
     began: u64,
-    /// When it was woken last, and how often in a row soon after the time before.
+    /// The time of the last wakeup, and the number of consecutive immediate wakeups.
     woken: u64,
     wakes: u32,
-    /// Sorted by whose they are.
+    /// Sorted by the other node's index.
     pairs: Vec<(u32, Pair)>,
-    /// When somebody last answered whose id shares so many bits with the node's own.
+    /// The time of the last response, indexed by the number of prefix bits that the responder's id shares with the
+    /// node's.
     heard: [u64; DEPTHS],
 }
 
@@ -79,17 +81,17 @@ impl Seen {
     }
 }
 
-/// What an honest node is acting on.
+/// The query that an honest node is handling.
 #[derive(Clone, Copy, Debug)]
 struct Question {
     node: u32,
     from: u32,
     transaction: u64,
-    /// It cannot be understood: there is an error for it, and no reply.
+    /// Whether the query is malformed, so that it may get an error but not a reply.
     is_malformed: bool,
 }
 
-/// Looks at every datagram of an overlay.
+/// Inspects every datagram of an overlay.
 #[derive(Clone, Debug)]
 pub struct Inspector {
     addresses: Addresses,
@@ -97,25 +99,25 @@ pub struct Inspector {
     rates: RateLimits,
     seen: Vec<Seen>,
     question: Option<Question>,
-    /// Who has answered whom just now, under which id, and must be in his table next.
+    /// The node that has just received a response, with the responder's address and id, which must now be in its table.
     entering: Option<(u32, SocketAddrV4, Id)>,
-    /// Whether that is asked for: where nobody lies, and nobody comes back as somebody else.
+    /// Whether to check `entering`. Valid only if no node is Byzantine or restarts under a new id.
     pub checks_entry: bool,
-    /// What nodes store.
+    /// A model of the nodes' stores.
     pub stores: Registers,
     violation: Option<(u64, Violation)>,
-    /// Answers that were sent.
+    /// The number of responses sent.
     pub answers: u64,
-    /// Of these, to somebody who had not shown that he is where he says.
+    /// The number of responses sent to unverified addresses.
     pub responses_to_unverified: u64,
-    /// Replies that nobody had asked for and that reached an honest node.
+    /// The number of unsolicited replies that reached honest nodes.
     pub unasked: u64,
-    /// What reached honest nodes and is no message.
+    /// The number of malformed datagrams that reached honest nodes.
     pub garbage: u64,
 }
 
 impl Inspector {
-    /// Has seen nothing. A black box's inspector minds only what is seen from outside.
+    /// Creates an inspector. In black-box mode it checks only externally visible properties.
     pub fn new(addresses: Addresses, is_black_box: bool, config: &Config) -> Self {
         Inspector {
             addresses,
@@ -134,17 +136,17 @@ impl Inspector {
         }
     }
 
-    /// The first property that broke, and when.
+    /// Returns the first property violation and its time.
     pub fn violation(&self) -> Option<&(u64, Violation)> {
         self.violation.as_ref()
     }
 
-    /// When a node began, or began anew.
+    /// Returns the time at which a node last started.
     pub fn began_at(&self, node: u32) -> u64 {
         self.seen.get(node as usize).map_or(0, |seen| seen.began)
     }
 
-    /// Whether `node` has had an answer from this address under this id.
+    /// Returns whether `node` has received a response from this address under this id.
     pub fn has_answered(&self, node: u32, address: SocketAddrV4, id: Id) -> bool {
         let known = self.addresses.index(address).and_then(|other| {
             let seen = self.seen.get(node as usize)?;
@@ -153,7 +155,7 @@ impl Inspector {
         known.is_some_and(|pair| pair.ids.contains(&id_word(id)))
     }
 
-    /// When a node last had an answer from somebody whose id shares so many bits with its own.
+    /// Returns when a node last received a response from an id that shares `depth` prefix bits with its own.
     pub fn heard(&self, node: u32, depth: u32) -> u64 {
         let seen = &self.seen[node as usize];
         let heard = seen.heard.get(depth as usize).copied().unwrap_or(u64::MAX);
@@ -181,7 +183,7 @@ impl Inspector {
         &mut self.seen[node]
     }
 
-    /// An answer that is sent, of so many bytes: to a query that came just now, and to none else.
+    /// Checks that an outgoing response of `bytes` bytes belongs to the query that has just arrived.
     fn check_answer(
         &mut self,
         at: u64,
@@ -192,7 +194,7 @@ impl Inspector {
     ) {
         self.answers += 1;
         let to_node = self.addresses.index(to);
-        // One answer a query.
+        // Allow only one response per query.
         let question = self.question.take();
         let question = question.filter(|question| {
             question.node == from
@@ -302,7 +304,7 @@ impl Watch for Inspector {
             }
             Err(malformed) => {
                 self.garbage += 1;
-                // A query that cannot be understood may be answered with an error.
+                // A malformed query may get an error response.
                 if let Some(answer) = malformed.answer() {
                     self.ask(to, from, bytes_hash(answer.transaction));
                     if let Some(question) = &mut self.question {
@@ -404,7 +406,7 @@ impl Inspector {
         message: &Message<'_>,
     ) {
         match self.stores.answered(at, from, datagram, message) {
-            // He has shown what was sent to where he says he is.
+            // The sender has verified its address by presenting a token that was sent there.
             Ok(true) => {
                 if let Some(to) = self.addresses.index(to) {
                     self.seen(from).pair(to).has_answered = true;
@@ -425,10 +427,11 @@ impl Inspector {
     }
 }
 
-/// What room there is for somebody who has answered, if he is in no table all the same.
+/// Describes the free room for a responder that is missing from the routing table, or returns `None` if it is present
+/// or there is no room.
 ///
-/// A place is whoever's comes first. It is nobody's else while somebody lives at it: an id, an address, a bucket that is
-/// full, and one with as many of a network as it may have. Only contacts in the table count.
+/// Slots are first come, first served. There is no room if the id or the address is taken, the bucket is full, or the
+/// bucket has reached its limit for the subnet. Only contacts in the table count.
 fn has_room_for(core: &Node<SocketAddrV4>, address: SocketAddrV4, id: Id) -> Option<String> {
     let (own, table, config) = (core.id(), core.table(), core.config());
     let depth = |id: Id| own.shared_bits(id).min(table.depth());

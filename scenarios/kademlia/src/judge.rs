@@ -1,4 +1,4 @@
-//! What is asked of lookups, of tables, and of the overlay as a whole.
+//! Checks for lookups, routing tables and the overlay as a whole.
 
 use super::{World, byzantine::Lie, choose::Chosen};
 use holdfast_kademlia::{Finished, Id, secure_id};
@@ -12,75 +12,76 @@ const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
 const MINUTE: u64 = 60 * SECOND;
 
-/// Within this a lookup has ended, whatever its peers do: its budget of queries, a slot's time each.
+/// The deadline for a lookup, regardless of peer behaviour: its query budget times the time for which a query holds a
+/// slot.
 pub const ENDS_WITHIN: u64 = 60 * SECOND;
-/// The least time after which who is silent is asked once more, nanoseconds.
+/// The minimum delay before a query to an unresponsive node is retried, in nanoseconds.
 const MIN_TIMEOUT: u64 = 100 * MS;
-/// Whoever is new in the overlay is not yet expected to be known.
+/// The age at which a new node is expected to be known to others.
 const KNOWN_AFTER: u64 = 3 * MINUTE;
-/// Bytes that a node may take beside its lookups and what it stores for others, which has limits of its own.
+/// The memory limit of a node in bytes, excluding lookups and data stored for others, which have their own limits.
 pub const NODE_BYTES: usize = 48 << 10;
-/// Bytes that each path of a lookup may take: whom it lists, and its steps.
+/// The memory limit per lookup path in bytes, for its candidates and steps.
 pub const PATH_BYTES: usize = 40 << 10;
-/// Datagrams that a node sends in a second when it is asked nothing, on average.
+/// The limit on the mean datagrams per second that an idle node sends.
 pub const IDLE_RATE: f64 = 1.0;
-/// Events that may wait for each node: wakes, stale ones, the end of its session.
+/// The maximum number of pending events per node: wakeups, stale wakeups and the end of its session.
 const EVENTS_PER_NODE: usize = 10;
-/// A bucket is refreshed after 15 minutes of silence; this much later somebody in it has answered.
+/// The time within which some contact in a bucket must respond. Buckets are refreshed after 15 minutes of inactivity.
 const REFRESHED_WITHIN: u64 = 18 * MINUTE;
-/// How unlikely it is that chance alone breaks a bound.
+/// The accepted probability of exceeding a bound by chance alone.
 const UNLIKELY: f64 = 1e-7;
 
-/// One lookup under way.
+/// An in-flight lookup.
 #[derive(Clone, Debug)]
 pub struct Asked {
-    /// When it was begun.
+    /// The start time.
     pub at: u64,
-    /// The closest then, whoever looks left out.
+    /// The closest nodes at the start, excluding the requester.
     pub truth: Vec<(Id, u32)>,
-    /// Who was there then is known to others.
+    /// Nodes that started by this time are known to others.
     pub known_since: u64,
-    /// Whoever looks has looked before, and knows some round trips.
+    /// Whether the requester has run lookups before, and so has round-trip time estimates.
     pub is_warm: bool,
 }
 
-/// Sums over lookups.
+/// Statistics summed over lookups.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Tally {
-    /// Lookups that ended.
+    /// The number of completed lookups.
     pub ended: u64,
-    /// Of these, that did not find the closest.
+    /// The number of completed lookups that missed the closest node.
     pub missed: u64,
-    /// Of the closest that there are, those found: sum of shares.
+    /// The sum of recalls, each the fraction of the true closest nodes found.
     pub recall: f64,
-    /// Sum of hops to the closest.
+    /// The sum of hops to the closest node.
     pub hops: u64,
-    /// Lookups with more hops than 99 of 100 should have.
+    /// The number of lookups above the expected 99th percentile of hops.
     pub long: u64,
-    /// Lookups of nodes that had looked before.
+    /// The number of lookups by nodes that had run lookups before.
     pub warm: u64,
-    /// Time that these took, sum, nanoseconds.
+    /// The total duration of those lookups, in nanoseconds.
     pub took: u64,
-    /// Queries and answers, sum.
+    /// The total number of queries and responses.
     pub messages: u64,
 }
 
-/// What a round must come up to.
+/// The bounds that a round must meet.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Expected {
-    /// The probability that a lookup misses the closest.
+    /// The probability that a lookup misses the closest node.
     pub miss: f64,
-    /// The mean share of the closest that is found; 0: nothing is asked.
+    /// The mean fraction of the closest nodes found. 0 disables the check.
     pub recall: f64,
-    /// The mean of the hops; nothing is asked without.
+    /// The mean hop count. `None` disables the check.
     pub hops: Option<f64>,
-    /// The mean time of nodes that have looked before, nanoseconds; nothing is asked without.
+    /// The mean lookup time of nodes that have run lookups before, in nanoseconds. `None` disables the check.
     pub took: Option<u64>,
-    /// The mean of queries and answers.
+    /// The mean number of queries and responses.
     pub messages: f64,
 }
 
-/// Hops on the way to the closest among so many nodes, on average, and what 99 of 100 lookups do not exceed.
+/// Returns the expected mean and 99th percentile of the hops to the closest node among `nodes` nodes.
 ///
 /// The mean is that of an independent simulation of plain Kademlia with k = 8 and full tables: 2.28, 2.93, 3.61 and
 /// 4.27 hops for 10^3 to 10^6 nodes, and up to a half more with dead contacts.
@@ -91,12 +92,12 @@ pub fn usual_hops(nodes: u32, dead_percent: u32, k: usize) -> (f64, u32) {
     (mean, longest.ceil() as u32 + 2)
 }
 
-/// The most events of probability `p` among `count` that chance explains.
+/// Returns the maximum number of events of probability `p` in `count` trials that chance can explain.
 pub fn allowed(count: u64, p: f64) -> u64 {
     if p <= 0.0 {
         return 0;
     }
-    // Poisson: how likely so many or more are, by the terms of its series.
+    // Sum the terms of the Poisson distribution until the remaining tail is negligible.
     let mean = count as f64 * p;
     let (mut term, mut below, mut most) = ((-mean).exp(), 0.0, 0);
     while 1.0 - below > UNLIKELY && most < count {
@@ -108,7 +109,7 @@ pub fn allowed(count: u64, p: f64) -> u64 {
 }
 
 impl Tally {
-    /// Takes in one that has ended.
+    /// Adds a completed lookup.
     pub fn add(
         &mut self,
         asked: &Asked,
@@ -125,7 +126,7 @@ impl Tally {
         let k = world.config().k;
         let expected: Vec<_> = asked.truth.iter().filter(is_expected).take(k).collect();
         let has = |id: Id| end.closest.iter().any(|contact| contact.id == id);
-        // Sybils crowd out whoever is honest; that he was reached is what counts then.
+        // Sybils can push honest nodes out of the result, so reaching the closest node is enough.
         let reached = |id: Id| {
             let mut steps = end.steps.iter();
             steps.any(|step| step.contact.id == id && step.answered_after.is_some())
@@ -151,7 +152,7 @@ impl Tally {
         }
     }
 
-    /// Whether it comes up to what is expected.
+    /// Checks the statistics against `expected`.
     pub fn check(&self, expected: &Expected) -> Result<(), Violation> {
         if self.ended == 0 {
             return Ok(());
@@ -165,7 +166,7 @@ impl Tally {
             );
             return Err(Violation::new("finds-closest", message));
         }
-        // Of one lookup the share deviates by less than 0.2; of many, by less.
+        // The standard deviation of recall is below 0.2 for one lookup, and shrinks with more lookups.
         let recall = self.recall / count;
         let least = expected.recall - 6.0 * 0.2 / count.sqrt();
         if expected.recall > 0.0 && recall < least {
@@ -212,7 +213,7 @@ impl Tally {
     }
 }
 
-/// What must hold of one lookup's end.
+/// Checks the result of one lookup.
 pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Result<(), Violation> {
     let config = world.config();
     if end.steps.len() > config.lookup_queries {
@@ -258,7 +259,7 @@ pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Resu
         .collect();
     asked.sort_unstable();
     for asked in asked.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
-        // Who is silent is asked once more, and not at once.
+        // An unresponsive node is retried only once, and only after a delay.
         let is_patient = |two: &[(_, Id, u64, _)]| two[1].2 - two[0].2 >= MIN_TIMEOUT;
         if asked.len() > 2 || !asked.windows(2).all(is_patient) {
             let message = format!("a lookup queried {} {} times", asked[0].0, asked.len());
@@ -266,7 +267,7 @@ pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Resu
         }
     }
     for asked in asked.chunk_by(|a, b| a.0 == b.0) {
-        // Another one there is asked when it has said itself that it is there, in place of who was meant.
+        // A second id at an address is queried only if the node there responded with it instead of the expected one.
         let ids: BTreeSet<Id> = asked.iter().map(|asked| asked.1).collect();
         let answered: BTreeSet<Id> = asked.iter().filter(|a| a.3).map(|a| a.1).collect();
         if ids.len() > 2 || answered.len() > 1 {
@@ -281,7 +282,8 @@ pub fn check_end(node: u32, end: &Finished<SocketAddrV4>, world: &World) -> Resu
     Ok(())
 }
 
-/// What must hold of every table at every time: of those that are chosen, and of what is inside only if `is_inside`.
+/// Checks the routing table invariants of the selected nodes. They concern internal state, so nothing is checked unless
+/// `is_inside`.
 pub fn check_tables(
     world: &World,
     is_chosen: impl Fn(u32) -> bool,
@@ -310,7 +312,7 @@ pub fn check_tables(
     Ok(())
 }
 
-/// What nodes store is what has been put at them: of those that are chosen.
+/// Checks that each selected node stores what was put to it.
 pub fn check_stores(world: &World, is_chosen: impl Fn(u32) -> bool) -> Result<(), Violation> {
     let stores = &world.watch().stores;
     for (node, core) in world.nodes().filter(|(node, _)| is_chosen(*node)) {
@@ -381,12 +383,12 @@ fn check_table(node: u32, world: &World) -> Result<(), Violation> {
     Ok(())
 }
 
-/// How many buckets each node has but for the last: when, and the nodes that there are.
+/// A timestamp and the table depth (number of buckets minus one) of each node alive at that time.
 #[derive(Clone, Debug)]
 pub struct Depths(u64, BTreeMap<u32, u32>);
 
 impl Depths {
-    /// As they are now.
+    /// Captures the current depths.
     pub fn of(world: &World) -> Self {
         let nodes = world
             .nodes()
@@ -395,8 +397,8 @@ impl Depths {
     }
 }
 
-/// Every bucket in whose range somebody lives has heard of somebody lately: of those that there were already `then`.
-/// One that was split off since is as fresh as the one that it was part of.
+/// Checks that every bucket that existed at `then`, and has a live node in its range, has had a recent response. A
+/// bucket split off since then is as fresh as its parent.
 pub fn check_refreshed(then: &Depths, world: &World) -> Result<(), Violation> {
     let now = world.now();
     assert!(
@@ -432,7 +434,7 @@ pub fn check_refreshed(then: &Depths, world: &World) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Who lives and answers keeps its place.
+/// Checks that live, responsive contacts were not evicted.
 pub fn check_kept(
     before: &[(u32, Vec<(Id, SocketAddrV4)>)],
     world: &World,
@@ -456,7 +458,7 @@ pub fn check_kept(
     Ok(())
 }
 
-/// All contacts of all tables.
+/// Returns the contacts of every routing table.
 pub fn contacts(world: &World) -> Vec<(u32, Vec<(Id, SocketAddrV4)>)> {
     let tables = world.nodes().map(|(node, core)| {
         let contacts = core.table().contacts();
@@ -465,16 +467,16 @@ pub fn contacts(world: &World) -> Vec<(u32, Vec<(Id, SocketAddrV4)>)> {
     tables.collect()
 }
 
-/// How likely it is that a query or its answer is lost; neither is sent again.
+/// Returns the probability that a query or its response is lost. Neither is retransmitted.
 fn unheard(chosen: &Chosen) -> f64 {
     2.2 * chosen.links.loss
 }
 
-/// What plain lookups must come up to, with so many percent of all contacts dead.
+/// Returns the bounds for plain lookups when `dead_percent` percent of all contacts are dead.
 pub fn expected(chosen: &Chosen, dead_percent: u32) -> Expected {
     let (hops, _) = usual_hops(chosen.nodes, dead_percent, chosen.config.k);
     let dead = f64::from(dead_percent) / 100.0;
-    // Paths walk beside each other, and share no node.
+    // Paths run in parallel and are disjoint.
     let paths = chosen.config.paths as f64;
     let is_plain = chosen.config.paths == 1 && chosen.network_bits == 0;
     Expected {
@@ -494,8 +496,8 @@ pub fn expected(chosen: &Chosen, dead_percent: u32) -> Expected {
     }
 }
 
-/// The same while nodes die, come back or are not heard: so many percent of the contacts may not answer, and the tables
-/// are behind.
+/// Returns the bounds while nodes die, restart or are muted: `percent` percent of the contacts may not respond, and the
+/// tables are stale.
 pub fn while_changing(chosen: &Chosen, percent: u32) -> Expected {
     let plain = expected(chosen, percent);
     Expected {
@@ -507,16 +509,16 @@ pub fn while_changing(chosen: &Chosen, percent: u32) -> Expected {
     }
 }
 
-/// The same with so many percent of Byzantine nodes.
+/// Returns the bounds when `percent` percent of the nodes are Byzantine.
 ///
-/// Only Sybils close to the target keep who walks alone from the closest honest node: the k closest that answer are
-/// theirs, and nothing that can be seen is wrong. Who walks on several paths meets it on one of them.
+/// Only Sybils close to the target can keep a single-path lookup from the closest honest node: they are the k closest
+/// responders, and nothing looks wrong. A multi-path lookup reaches that node on one of its paths.
 pub fn with_byzantine_nodes(chosen: &Chosen, percent: u32, lies: &[Lie]) -> Expected {
     let plain = expected(chosen, percent);
     let misled = match (lies.contains(&Lie::Sybil), chosen.config.paths) {
         (true, 1) => 0.015 * f64::from(percent),
         (true, _) => 0.05,
-        // To find out that nobody is where a Byzantine node says takes queries, of which a lookup has so many and no more.
+        // Discovering that a bogus contact does not exist costs queries, and a lookup has a limited query budget.
         _ if lies.contains(&Lie::Bogus) => 0.02 + 0.004 * f64::from(percent),
         _ => 0.02,
     };

@@ -1,5 +1,5 @@
-//! The fast lane of the scenario `kademlia`: up to two thousand DHT cores store and look up items under churn, partitions and
-//! Byzantine nodes. Faults are drawn from the seed alone.
+//! The fast lane of the `kademlia` scenario: up to two thousand DHT cores store and look up items under churn,
+//! partitions and Byzantine nodes. Faults are derived from the seed alone.
 
 mod byzantine;
 mod choose;
@@ -90,19 +90,19 @@ pub fn info() -> ScenarioInfo {
         }
 }
 
-/// Lookups among Byzantine nodes, as the benchmark counts them.
+/// Benchmark statistics for lookups among Byzantine nodes.
 #[derive(Clone, Copy, Debug)]
 pub struct Misled {
-    /// Lookups that ended.
+    /// The number of completed lookups.
     pub ended: u64,
-    /// Of these, that did not reach the closest node that does not lie.
+    /// The number of completed lookups that did not reach the closest honest node.
     pub missed: u64,
-    /// Queries and answers of one, the mean.
+    /// The mean number of queries and responses per lookup.
     pub messages: f64,
 }
 
-/// Looks up random ids among `nodes`, of which so many percent are sybils: each names its accomplices under ids close
-/// to whatever is asked for, and they answer under them.
+/// Looks up random ids among `nodes` nodes, of which `percent` percent are Sybils. Each Sybil returns other Sybils
+/// under ids close to the target, and they respond under those ids.
 pub fn among_sybils(nodes: u32, percent: u32, paths: usize, lookups: u32, seed: u64) -> Misled {
     let chosen = choose::Chosen {
         nodes,

@@ -1,4 +1,4 @@
-//! What the page of a run shows of its overlay.
+//! Collects the data for the overlay visualization on a run's page.
 
 use super::World;
 use holdfast_kademlia::{Finished, Id};
@@ -8,7 +8,7 @@ use std::net::SocketAddrV4;
 
 const MS: f64 = 1e6;
 
-/// Watches a run and draws it in the end.
+/// Observes a run and produces its visualization at the end.
 #[derive(Debug, Default)]
 pub struct Painter {
     hops: Vec<u64>,
@@ -19,7 +19,7 @@ pub struct Painter {
 }
 
 impl Painter {
-    /// A lookup has ended.
+    /// Records a completed lookup.
     pub fn ended(&mut self, node: u32, end: &Finished<SocketAddrV4>, is_right: bool) {
         self.ended += 1;
         self.right += u64::from(is_right);
@@ -31,7 +31,7 @@ impl Painter {
         self.last = Some((node, end.clone()));
     }
 
-    /// Some time has passed.
+    /// Samples the current state of the overlay.
     pub fn look(&mut self, world: &World) {
         let mut moment = Moment {
             at: world.now() - BEGIN,
@@ -53,7 +53,7 @@ impl Painter {
         self.moments.push(moment);
     }
 
-    /// The picture.
+    /// Returns the finished visualization.
     pub fn finish(mut self, world: &World, befell: &str, usual_hops: f64) -> Portrait {
         self.look(world);
         let honest = world.nodes().map(|(_, core)| {

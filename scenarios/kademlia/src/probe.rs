@@ -1,12 +1,12 @@
-//! Untrusted writers: a few addresses of one mind that ask honest nodes for tokens and try what can be tried with
-//! them, in every run.
+//! Untrusted writers, present in every run: a few colluding addresses that request tokens from honest nodes and then
+//! use and misuse them.
 //!
-//! They put items of their own, forwards, backwards and with every kind of `cas`; items of others with what is not
-//! signed so; with tokens of this period, of the one before and of those long past, from the address that was given
-//! them and from an accomplice's; they announce themselves at ports that there are and at port 0; and they send what is
-//! no bencode. Nothing here says what must come of it: [`Registers`](holdfast_sim::check::register::Registers) does.
+//! They put their own items with higher and lower sequence numbers and every kind of `cas`, and other keys' items with
+//! invalid signatures. They use current, previous and expired tokens, from the address that received the token and from
+//! a colluding one. They announce valid ports and port 0, and send invalid bencode. The required outcomes are defined
+//! not here but in [`Registers`](holdfast_sim::check::register::Registers).
 //!
-//! They answer nothing, so they are in nobody's table, and look nothing up: they write where they like.
+//! They never respond, so they are in no routing table. They run no lookups, and write to arbitrary nodes.
 
 use holdfast_kademlia::{
     Id, Message,
@@ -25,24 +25,24 @@ use std::{collections::BTreeMap, net::SocketAddrV4, num::NonZeroU16, sync::Arc};
 
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
-/// How many there are.
+/// The number of probes.
 pub const PROBES: u32 = 3;
-/// For so long they are busy; then they come back from time to time.
+/// The duration of the initial busy phase, after which probes act only occasionally.
 const BUSY: u64 = 240 * SECOND;
-/// Between two steps of one that is busy, and of one that is not.
+/// The ranges of the interval between a probe's steps, during and after the busy phase.
 const PACES: [(u64, u64); 2] = [(400 * MS, 700 * MS), (4 * SECOND, 12 * SECOND)];
-/// Tokens that each keeps, and questions that wait for an answer.
+/// The maximum number of tokens per probe, and of pending queries.
 const MOST_GRANTS: usize = 48;
 const MOST_ASKED: usize = 64;
-/// Nodes that one of them bothers at a time, and for how long.
+/// The number of nodes that a probe targets at a time, and for how long.
 const VICTIMS: u64 = 3;
 const BOTHERS_FOR: u64 = 100 * SECOND;
-/// Torrents of which one of them makes a single node keep peers: more than fit into an answer beside contacts.
+/// The number of torrents that one probe announces to a single node: more than fit in a response along with contacts.
 const HOARD: u32 = 48;
-/// The salts of their own items.
+/// The salts of the probes' own items.
 const SALTS: [&[u8]; 3] = [b"", b"salt", b"another salt"];
 
-/// An item that somebody else has signed.
+/// An item signed with another key.
 #[derive(Clone, Debug)]
 pub struct Foreign {
     pub key: [u8; KEY_LEN],
@@ -52,18 +52,18 @@ pub struct Foreign {
     pub signature: [u8; SIGNATURE_LEN],
 }
 
-/// What a token was asked for.
+/// The target for which a token was requested.
 #[derive(Clone, Copy, Debug)]
 enum What {
-    /// An own item with this salt.
+    /// One of the probes' own items, with this salt.
     Own(usize),
-    /// A value.
+    /// An immutable value.
     Value(u64),
     /// A torrent.
     Torrent(Id),
-    /// Somebody else's item.
+    /// Another key's item.
     Foreign(usize),
-    /// Somebody else's key, and another salt.
+    /// Another writer's key with a different salt.
     Mismatch(usize),
 }
 
@@ -74,7 +74,7 @@ struct Grant {
     token: Vec<u8>,
 }
 
-/// One of them.
+/// One untrusted writer.
 #[derive(Clone, Debug)]
 struct Probe {
     node: u32,
@@ -83,7 +83,7 @@ struct Probe {
     hoarded: u32,
 }
 
-/// All of them.
+/// All untrusted writers.
 #[derive(Clone, Debug)]
 pub struct Probes {
     addresses: Addresses,
@@ -91,18 +91,18 @@ pub struct Probes {
     draws: Draws,
     key: Arc<SecretKey>,
     began: u64,
-    /// Honest nodes are below.
+    /// Honest nodes have indices below this.
     honest: u32,
     all: Vec<Probe>,
     asked: BTreeMap<u32, (u32, SocketAddrV4, What)>,
     transactions: u32,
-    /// The highest sequence number of their own items.
+    /// The highest sequence number of the probes' own items.
     sequence: i64,
     foreign: Vec<Foreign>,
 }
 
 impl Probes {
-    /// Nobody yet.
+    /// Creates an empty set of probes.
     pub fn new(seed: u64, addresses: Addresses) -> Self {
         let mut secret = [0x5a; 32];
         secret[..8].copy_from_slice(&seed.to_be_bytes());
@@ -121,7 +121,7 @@ impl Probes {
         }
     }
 
-    /// Tells them of one of theirs, and how many honest nodes there are before it.
+    /// Registers a probe. `honest` is the number of honest nodes before it.
     pub fn enlist(&mut self, now: u64, node: u32, id: Id, honest: u32) {
         (self.began, self.honest) = (now, honest);
         self.all.push(Probe {
@@ -132,7 +132,7 @@ impl Probes {
         });
     }
 
-    /// Tells them of an item that somebody has put.
+    /// Records an item that a client has put.
     pub fn learn(&mut self, item: Foreign) {
         if self.foreign.len() >= MOST_GRANTS {
             self.foreign.remove(0);
@@ -140,7 +140,7 @@ impl Probes {
         self.foreign.push(item);
     }
 
-    /// An item that somebody has put: under `target`, or else any.
+    /// Returns the recorded item for `target`, or a random one if there is none.
     pub fn foreign(&self, target: Id, chance: u64) -> Option<&Foreign> {
         let count = self.foreign.len() as u64;
         let any = (count > 0).then(|| chance % count)?;
@@ -149,7 +149,7 @@ impl Probes {
         here.or(self.foreign.get(any as usize))
     }
 
-    /// Whether a node is one of theirs.
+    /// Returns whether a node is a probe.
     pub fn is_own(&self, node: u32) -> bool {
         self.all.iter().any(|probe| probe.node == node)
     }
@@ -163,7 +163,7 @@ impl Probes {
         Chance::new(self.draws.bits(), 0, 0)
     }
 
-    /// Takes an answer in.
+    /// Handles a response.
     pub fn receive(&mut self, own: u32, from: SocketAddrV4, message: &Message<'_>) {
         let Body::Reply(reply) = &message.body else {
             return;
@@ -184,7 +184,7 @@ impl Probes {
         let place = self.place(own);
         let grants = &mut self.all[place].grants;
         if grants.len() >= MOST_GRANTS {
-            // Neither always the oldest nor always the last: some must grow old.
+            // Evict at random, so that some tokens are kept long enough to expire.
             let goes = self.draws.range(0, MOST_GRANTS as u64) as usize;
             grants.swap_remove(goes);
         }
@@ -196,7 +196,7 @@ impl Probes {
         });
     }
 
-    /// The time has come for one of them.
+    /// Runs the next step of a probe.
     pub fn wake(&mut self, now: u64, own: u32, post: &mut Post) {
         let (least, most) = PACES[usize::from(now - self.began > BUSY)];
         post.wake(now + self.draws.range(least, most), own);
@@ -221,7 +221,7 @@ impl Probes {
         }
     }
 
-    /// Whom one of them bothers now.
+    /// Returns one of the nodes that a probe currently targets.
     fn victim(&mut self, now: u64, own: u32) -> SocketAddrV4 {
         let which = self.draws.range(0, VICTIMS);
         let turn = now / BOTHERS_FOR * VICTIMS + which;
@@ -315,7 +315,7 @@ impl Probes {
         self.send(own, victim, call, DATAGRAM_LIMIT_BYTES - 100, post);
     }
 
-    /// The first of them fills one node with torrents, and then asks it for a sample.
+    /// Makes the first probe fill one node with torrents and then request a sample from it.
     fn hoard(&mut self, post: &mut Post) {
         let own = self.all[0].node;
         let victim = self.addresses.address(self.honest / 2);
@@ -357,19 +357,19 @@ impl Probes {
         self.send(from, to, call, 0, post);
     }
 
-    /// Writes something with a token, right or wrong.
+    /// Sends a write with a valid or invalid token.
     fn use_grant(&mut self, place: usize, post: &mut Post) {
         let count = self.all[place].grants.len() as u64;
         let grant = self.all[place].grants[self.draws.range(0, count) as usize].clone();
         let mut token = grant.token.clone();
         let mut from = self.all[place].node;
         match self.draws.range(0, 20) {
-            // An accomplice writes, with what was given to this one.
+            // A different probe writes, using this probe's token.
             0..4 => from = self.all[(place + 1) % self.all.len()].node,
             4 => token[0] ^= 1 << self.draws.range(0, 8),
             5 => token.clear(),
             6 => {
-                // Of something else.
+                // Use the token from a different request.
                 let other = self.draws.range(0, count) as usize;
                 token.clone_from(&self.all[place].grants[other].token);
             }
@@ -417,7 +417,7 @@ impl Probes {
             What::Foreign(other) => {
                 let mut item = self.foreign[other].clone();
                 match self.draws.range(0, 4) {
-                    // As it was: it is signed.
+                    // Unchanged, so the signature is valid.
                     0 => {}
                     1 => item.value = value(100 + self.draws.range(0, 100)),
                     2 => item.sequence += 1,
@@ -469,7 +469,7 @@ impl Probes {
         self.send(from, to, Call::Put(put), 0, post);
     }
 
-    /// Announces itself at port 0, which nothing that is typed can say.
+    /// Announces port 0. The message is encoded by hand because the typed API cannot express it.
     fn announce_nowhere(
         &mut self,
         from: u32,
@@ -497,13 +497,13 @@ impl Probes {
         });
     }
 
-    /// Asks whether somebody is there, and adds what is no bencode under a key that means nothing.
+    /// Sends a ping with invalid bencode under an unknown key.
     fn garble(&mut self, from: u32, to: SocketAddrV4, post: &mut Post) {
         let depth = self.draws.range(33, 500) as usize;
         let what: Vec<u8> = match self.draws.range(0, 6) {
             0 => b"i-0e".to_vec(),
             1 => b"i007e".to_vec(),
-            // Two to the power of 64, and three.
+            // A length of 2^64 + 3.
             2 => b"18446744073709551619:abc".to_vec(),
             3 => [&b"l".repeat(depth)[..], &b"e".repeat(depth)].concat(),
             4 => b"99999:abc".to_vec(),
@@ -524,7 +524,7 @@ impl Probes {
     }
 }
 
-/// Values of all kinds. Every fourth is an integer of more bits than a machine word has.
+/// Returns the `n`th test value, cycling through kinds. Every fourth is an integer wider than a machine word.
 pub fn value(n: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     match n % 4 {

@@ -1,16 +1,16 @@
-//! What people do with the DHT: they put items and change them, several of them at once, announce torrents, and look for
-//! all of it; and what must come of that.
+//! The storage workload and its checks. Clients put and update items, sometimes concurrently, announce torrents, and
+//! look all of them up.
 //!
-//! - *never-put*: nothing is found that nobody put, and no peer that nobody announced;
-//! - *finds-stored*, *finds-peers*: what one of the closest nodes has is found, the newest of what they have: always
-//!   where nobody is dead, nothing is lost and two have it; else but for one time in a thousand, and but for as often as a
-//!   lookup misses all who have it;
-//! - *put-stores*: the closest nodes are asked to store what is put; where nobody is dead and nothing is lost, all of them
-//!   store an item that cannot change;
-//! - `refusals`: a store is rejected only for a reason: 301 and 302, where several write.
+//! - *never-put*: every item found was put, and every peer found was announced;
+//! - *finds-stored*, *finds-peers*: a lookup finds the newest data that the closest nodes hold. This must always hold
+//!   if no node is dead, no datagram is lost and two nodes hold the data. Otherwise it may fail one time in a thousand,
+//!   plus as often as a lookup misses all holders;
+//! - *put-stores*: a put is sent to the closest nodes. If no node is dead and no datagram is lost, all of them store an
+//!   immutable item;
+//! - `refusals`: a store is rejected only for a valid reason: errors 301 and 302, when there are several writers.
 //!
-//! Who has what is known from the registers that are modelled by what has reached each node. What callers may expect
-//! who know nothing of nodes is held against their own histories ([`super::history`]).
+//! The holders of each item are known from registers that model what each node has received. The guarantees for
+//! callers, which cannot see the nodes, are checked against their own histories ([`super::history`]).
 
 use super::{
     World,
@@ -37,27 +37,27 @@ use std::{
 
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
-/// Whoever is new in the overlay is not yet expected to be known.
+/// The age at which a new node is expected to be known to others.
 const KNOWN_AFTER: u64 = 180 * SECOND;
-/// Keys, and items that can change of each.
+/// The number of keys, and the salts of each key's mutable items.
 const KEYS: usize = 3;
 const SALTS: [&[u8]; 3] = [b"", b"a", b"salt of some length"];
-/// Torrents that are announced.
+/// The number of torrents announced.
 const TORRENTS: u32 = 4;
-/// Values of the items that cannot change are these and beyond.
+/// The first value number used for immutable items.
 const FIRST_VALUE: u64 = 1_000;
 
-/// An item that can change.
+/// A mutable item.
 #[derive(Debug)]
 struct Writing {
     key: usize,
     salt: &'static [u8],
-    /// The highest sequence number that was signed; 0: none.
+    /// The highest sequence number signed, or 0 if none.
     sequence: i64,
     last: Option<PutRequest>,
 }
 
-/// What a lookup under way is for.
+/// The purpose of an in-flight lookup.
 #[derive(Debug)]
 struct Task {
     at: u64,
@@ -67,7 +67,7 @@ struct Task {
 #[derive(Debug)]
 enum What {
     Put {
-        /// Which of the puts under its target.
+        /// The index among the puts to its target.
         place: usize,
         is_mutable: bool,
         has_cas: bool,
@@ -77,43 +77,43 @@ enum What {
     },
     Get {
         target: Id,
-        /// The newest of what the closest nodes have, and who has it.
+        /// The newest version on the closest nodes, and its holders.
         best: Option<i64>,
         holders: Vec<u32>,
-        /// What must be found after the puts that had ended when it began.
+        /// The result required by the puts that completed before the get started.
         demand: Option<Demand>,
-        /// What was found.
+        /// The version found so far.
         found: Option<Option<i64>>,
     },
     Peers {
         info_hash: Id,
-        /// Each peer that one of the closest nodes knows, and who does.
+        /// Each peer known to one of the closest nodes, with the nodes that know it.
         wanted: Vec<(SocketAddrV4, Vec<u32>)>,
         told: BTreeSet<SocketAddrV4>,
     },
     Sample,
 }
 
-/// What is done in a round.
+/// The operation mix of a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mix {
-    /// Mostly written.
+    /// Mostly writes.
     Write,
-    /// Mostly read.
+    /// Mostly reads.
     Read,
 }
 
-/// Things that were looked for, and missed.
+/// Counts of expected results and of misses.
 #[derive(Clone, Copy, Debug, Default)]
 struct Tally {
     wanted: u64,
     missed: u64,
-    /// How many may be missed on average.
+    /// The expected number of misses.
     expected: f64,
 }
 
 impl Tally {
-    /// Takes in one, which may be missed with this probability.
+    /// Records one result, which may be missed with probability `miss`.
     fn add(&mut self, miss: f64, is_found: bool) {
         self.wanted += 1;
         self.expected += miss;
@@ -136,11 +136,11 @@ impl Tally {
     }
 }
 
-/// All who put and look for things, and what they know.
+/// The state of the storage workload and its checkers.
 pub struct Storage {
     keys: Vec<SecretKey>,
     writings: Vec<Writing>,
-    /// Items that cannot change.
+    /// The immutable items.
     values: Vec<(Id, PutRequest)>,
     torrents: Vec<Id>,
     pub histories: Histories,
@@ -149,20 +149,20 @@ pub struct Storage {
     items: Tally,
     peers: Tally,
     reads: Tally,
-    /// How often lookups miss what is there. `None`: nothing is asked.
+    /// The probabilities that lookups miss stored data. `None` disables the checks.
     misses: Option<Misses>,
-    /// All live, nothing is lost.
+    /// Whether all nodes are alive and no datagram is lost.
     pub is_calm: bool,
-    /// Lookups that ended.
+    /// The number of completed lookups.
     pub ended: u64,
-    /// Items and peers that were found.
+    /// The numbers of items and of peers found.
     pub found: (u64, u64),
-    /// Gets that found what was put before they began, or something newer.
+    /// The number of gets that found the version put before they started, or a newer one.
     pub read: u64,
 }
 
 impl Storage {
-    /// Nobody has put anything yet at nodes that keep items for `lifetime`, nanoseconds.
+    /// Creates the workload for nodes that keep items for `lifetime` nanoseconds.
     pub fn new(seed: u64, lifetime: u64) -> Self {
         let mut draws = Draws::new(seed, Domain::Workload, 0);
         let keys = (0..KEYS).map(|_| {
@@ -199,14 +199,14 @@ impl Storage {
         }
     }
 
-    /// From now on lookups come up to this. Where nobody lies, `floor` is how many miss all who have what they look for,
-    /// but by missing each of them.
+    /// Sets the bounds for subsequent lookups. Without Byzantine nodes, `floor` is the probability that a lookup is
+    /// diverted from all holders, beyond missing each independently.
     pub fn expect(&mut self, expected: Option<Expected>, floor: f64) {
         let (has_byzantine_nodes, is_calm) = (self.histories.has_byzantine_nodes, self.is_calm);
         self.misses = expected.map(|e| Misses::of(&e, floor, has_byzantine_nodes, is_calm));
     }
 
-    /// Does one thing.
+    /// Starts one random operation.
     pub fn act(&mut self, world: &mut World, draws: &mut Draws, mix: Mix) {
         let writes = match mix {
             Mix::Write => 0.8,
@@ -270,8 +270,7 @@ impl Storage {
         }
     }
 
-    /// Somebody changes an item, or tries to: with the next number, with the last one, with a number that is long past;
-    /// and sometimes two at once.
+    /// Tries to update an item with a new, the current or a stale sequence number, sometimes from two writers at once.
     fn write(&mut self, world: &mut World, draws: &mut Draws) {
         let place = draws.range(0, self.writings.len() as u64) as usize;
         let last = self.writings[place].sequence;
@@ -317,12 +316,12 @@ impl Storage {
         }
     }
 
-    /// How many items there are to be put again.
+    /// Returns the number of items to republish.
     pub fn len(&self) -> usize {
         self.values.len() + self.writings.len()
     }
 
-    /// Puts an item again as it was put last, as whoever wants it kept does every hour.
+    /// Republishes the latest version of an item, as a publisher does every hour to keep it stored.
     pub fn put_again(&mut self, world: &mut World, place: usize) {
         let again = match place.checked_sub(self.values.len()) {
             None => Some(self.values[place].1.clone()),
@@ -369,7 +368,7 @@ impl Storage {
         self.get(world, item::mutable_target(key, salt), salt, true);
     }
 
-    /// The closest nodes to a target that others can be expected to know.
+    /// Returns the nodes closest to a target that are old enough to be known to others.
     fn closest(world: &World, target: Id, requester: u32) -> Vec<u32> {
         let now = world.now();
         let is_known = |node: &u32| {
@@ -432,7 +431,7 @@ impl Storage {
         self.begin(world, Some(node), request, what);
     }
 
-    /// Takes in what a node said, if it is about a lookup of these.
+    /// Handles a node's event if it belongs to one of this workload's lookups.
     pub fn hear(&mut self, told: &Ended, world: &World) -> Result<(), Violation> {
         let heard = match &told.event {
             Event::Item {
@@ -495,7 +494,7 @@ impl Storage {
                 SocketAddr::V4(peer) => self.announced.contains(&(info_hash, *peer)),
                 SocketAddr::V6(_) => false,
             };
-            // A Byzantine node may name anybody, but nobody at port 0.
+            // A Byzantine node may return any peer, but a lookup must never report port 0.
             if peer.port() == 0 || !(is_announced || self.histories.has_byzantine_nodes) {
                 let message = format!("{peer} was returned for {info_hash} but never announced");
                 return Err(Violation::new("never-put", message));
@@ -594,7 +593,8 @@ impl Storage {
         Ok(())
     }
 
-    /// Of the closest nodes at least half were asked to store it; the others may have answered later.
+    /// Checks that at least half of the closest nodes were sent the store request. The others may have responded too
+    /// late.
     fn check_asked(&self, end: &Finished<SocketAddrV4>) -> Result<(), Violation> {
         let refused: u32 = end.refusals.iter().map(|(_, count)| *count).sum();
         let (asked, count) = ((end.stored + refused) as usize, end.closest.len());
@@ -608,7 +608,7 @@ impl Storage {
         Ok(())
     }
 
-    /// Nobody has refused for another reason than these, or than that he is there no more.
+    /// Checks that every rejection has one of the given error codes, or comes from a node that is gone.
     fn check_rejections(
         &self,
         end: &Finished<SocketAddrV4>,
@@ -625,7 +625,7 @@ impl Storage {
         }
     }
 
-    /// Whether what was found in a round is what could be; all have ended that should have.
+    /// Checks a round's miss rates, and that no lookup has exceeded its deadline.
     pub fn check(&mut self, world: &World) -> Result<(), Violation> {
         let take = std::mem::take::<Tally>;
         take(&mut self.items).check("finds-stored")?;

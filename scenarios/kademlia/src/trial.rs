@@ -1,4 +1,4 @@
-//! One run: the overlay is made, something befalls it, and lookups are made before, meanwhile and after.
+//! One run: builds the overlay, injects a fault scenario, and runs lookups before, during and after it.
 
 use super::{
     MARKS, World,
@@ -25,27 +25,27 @@ const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
 const MINUTE: u64 = 60 * SECOND;
 
-/// Nodes that look things up, in turn.
+/// The number of nodes that take turns running lookups.
 const REQUESTERS: usize = 10;
-/// Lookups after which a node knows enough round trips.
+/// The number of lookups after which a node has enough round-trip time samples.
 const WARM_AFTER: u32 = 2;
-/// Between two lookups of a round.
+/// The interval between two lookups of a round.
 const PACE: u64 = 500 * MS;
-/// Between two looks at the tables, of which each is looked at every [`TURNS`] times.
+/// The interval between table checks. Each table is included in one of every [`TURNS`] checks.
 const LOOK_EVERY: u64 = 20 * SECOND;
 const TURNS: u32 = 4;
-/// Whom a node that joins asks.
+/// The number of bootstrap nodes that a joining node contacts.
 const SEEDS: usize = 3;
-/// The longest pause after which a node that knows nobody who lives tries again, and the time that takes.
+/// The deadline for a node without live contacts to rejoin: its maximum retry backoff plus the time to join.
 const REJOINS_WITHIN: u64 = 6 * MINUTE;
-/// Lookups of a node that is cut off, a minute: enough to find out that nobody answers.
+/// The lookups per minute of an isolated node, enough to detect that no contact responds.
 const ALONE_PACE: u32 = 4;
-/// So many of those things are missed that the closest nodes have, at most, where nothing else is in the way.
+/// The tolerated fraction of misses for data that the closest nodes hold, in the absence of faults.
 const MISSED_AT_LEAST: f64 = 0.001;
-/// How many nodes are cut off at most.
+/// The maximum number of isolated nodes.
 const MOST_ALONE: u64 = 6;
 
-/// All contacts of some tables.
+/// The contacts of a set of routing tables.
 type Tables = Vec<(u32, Vec<(Id, SocketAddrV4)>)>;
 
 /// A run.
@@ -62,11 +62,11 @@ pub struct Run {
     ended: u64,
     pub marks: Marks,
     longest: u32,
-    /// What the run's page will show, if there is to be one.
+    /// Collects the data for the run's page, if one was requested.
     pub painter: Option<Painter>,
     looks: u32,
     next_look: u64,
-    /// The tables as they were looked at last, while everybody who lives must keep his place.
+    /// The tables at the last check. Set only while live contacts must not be evicted.
     kept: Option<Tables>,
     violation: Option<(u64, Violation)>,
 }
@@ -112,12 +112,12 @@ impl Run {
         }
     }
 
-    /// The first property that broke, and when.
+    /// Returns the first property violation and its time.
     pub fn violation(&self) -> Option<&(u64, Violation)> {
         self.violation.as_ref()
     }
 
-    /// Lookups that ended, in all.
+    /// Returns the total number of completed lookups.
     pub fn ended(&self) -> u64 {
         self.ended + self.storage.ended
     }
@@ -136,7 +136,7 @@ impl Run {
         }
     }
 
-    /// Runs all of it.
+    /// Executes the whole run.
     pub fn run(&mut self) {
         self.build();
         if self.violation.is_some() {
@@ -185,7 +185,7 @@ impl Run {
             true => self.advance(MINUTE),
             false => self.world.fill_tables(),
         }
-        // After tables are filled: nobody knows them.
+        // Add the probes after the tables are filled, so that no node knows them.
         for _ in 0..PROBES {
             let id = self.world.any_id();
             let node = self.world.add_adversary(id);
@@ -196,7 +196,7 @@ impl Run {
         }
     }
 
-    /// Some of those that live: so many percent.
+    /// Returns a random `percent` percent of the live nodes.
     fn some(&mut self, percent: u32) -> Vec<u32> {
         let mut all: Vec<u32> = self.world.census().entries().iter().map(|e| e.1).collect();
         all.sort_unstable();
@@ -208,7 +208,7 @@ impl Run {
     fn go_through(&mut self) {
         let chosen = self.chosen.clone();
         let plain = |dead| judge::expected(&chosen, dead);
-        // Where nothing is lost, who lives always answers, and nobody has a reason to drop him.
+        // Without datagram loss, a live node always responds, so it should never be evicted.
         let answers = chosen.links.loss == 0.0 && !chosen.config.wide_buckets;
         let all = chosen.lookups;
         match &chosen.trial {
@@ -318,7 +318,7 @@ impl Run {
         }
     }
 
-    /// A few nodes can reach nobody, for long enough that nobody in their tables is believed to live.
+    /// Isolates a few nodes for long enough that they consider all their contacts dead.
     fn leave_alone(&mut self, minutes: u64) {
         let count = self.draws.range(1, MOST_ALONE + 1) as usize;
         let mut alone = self.some(50);
@@ -354,7 +354,7 @@ impl Run {
         self.look(self.chosen.lookups / 2, Some(expected));
     }
 
-    /// Things are put and looked for, before something befalls who stores them, and afterwards.
+    /// Runs puts and gets before and after a fault affects the nodes that store the data.
     fn store(&mut self, befalls: &Stores) {
         let chosen = self.chosen.clone();
         let plain = |dead| Some(judge::expected(&chosen, dead));
@@ -416,7 +416,7 @@ impl Run {
         }
     }
 
-    /// Puts and looks for so many things, and holds what was found against what is expected of lookups.
+    /// Runs `count` storage operations and checks the results against `expected`.
     fn trade(&mut self, count: u32, mix: Mix, expected: Option<Expected>) {
         self.storage.expect(expected, MISSED_AT_LEAST);
         for _ in 0..count {
@@ -431,12 +431,12 @@ impl Run {
         self.heed(checked);
     }
 
-    /// From now on who lives keeps his place, if `answers`.
+    /// If `answers`, starts checking that live contacts are not evicted.
     fn keep(&mut self, answers: bool) {
         self.kept = answers.then(|| judge::contacts(&self.world));
     }
 
-    /// Makes so many lookups, over `time`, of which is asked only that they end.
+    /// Runs `count` lookups over `time`, requiring only that they finish.
     fn look_on(&mut self, count: u32, time: u64) {
         for _ in 0..count {
             self.begin();
@@ -446,7 +446,7 @@ impl Run {
         self.tally = Tally::default();
     }
 
-    /// Makes so many lookups, and holds them against what is expected.
+    /// Runs `count` lookups and checks them against `expected`.
     fn look(&mut self, count: u32, expected: Option<Expected>) -> Tally {
         for _ in 0..count {
             self.begin();
@@ -461,7 +461,7 @@ impl Run {
         tally
     }
 
-    /// What comes of so many lookups, once nodes know round trips.
+    /// Returns the statistics of `lookups` lookups, after warming up the round-trip time estimates.
     pub fn measure(&mut self, lookups: u32) -> Tally {
         self.build();
         self.look(REQUESTERS as u32 * 2, None);
@@ -511,7 +511,7 @@ impl Run {
         self.hear();
     }
 
-    /// Lets time pass, unless something has broken.
+    /// Advances time, stopping at the first violation.
     fn advance(&mut self, time: u64) {
         let until = self.world.now() + time;
         while self.world.now() < until && self.violation.is_none() {
@@ -549,7 +549,7 @@ impl Run {
             }
         }
         let (now, world) = (self.world.now(), &self.world);
-        // Who died did not end what it had begun.
+        // Drop the lookups of nodes that have died, since they never finish.
         self.asked.retain(|(node, _), asked| {
             world.node(*node).is_some() && world.watch().began_at(*node) <= asked.at
         });
@@ -584,7 +584,7 @@ impl Run {
         }
     }
 
-    /// What was reached.
+    /// Records the marks that the run reached.
     fn note(&mut self) {
         let counts = self.world.counts();
         let watch = self.world.watch();

@@ -26,39 +26,39 @@ pub use holdfast_sim::fast::MARKS;
 
 const MS: u64 = 1_000_000;
 
-/// The mean pause of each client between calls, for each client that there is: together they make about a hundred
-/// calls a second.
+/// The mean interval between a client's calls, to be multiplied by the number of clients. Together they make about 100
+/// calls per second.
 const PAUSE_PER_CLIENT: u64 = 7 * MS;
 
-/// How to run a plan.
+/// The options for running a plan.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
     /// A bug to plant in the replicas.
     pub mutant: Option<holdfast_replica::Mutant>,
     /// A bug to plant in the store.
     pub kv_mutant: Option<holdfast_kv::Mutant>,
-    /// The properties that count; `None`: all.
+    /// The properties to check, or `None` for all.
     pub heeded: Option<&'static [&'static str]>,
     /// Whether to record a timeline.
     pub timeline: bool,
 }
 
-/// The end of a run.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Ended {
-    /// The first property that broke, and when.
+    /// The first property violation and its time.
     pub broken: Option<(u64, Violation)>,
-    /// The timeline, if it was asked for.
+    /// The timeline, if requested.
     pub timeline: Option<Timeline>,
 }
 
-/// Runs a plan, judges the run, and writes its counts into `record`.
+/// Runs a plan, checks the run, and writes its counters into `record`.
 pub fn run(plan: FaultPlan, run: &Options, record: &mut SeedRecord) -> Ended {
     let chosen = choose(&plan, run.mutant);
     let mean_pause = PAUSE_PER_CLIENT * u64::from(chosen.clients);
     if plan.has(SwarmOption::OddRequests) {
         let workload = Requests::new(&plan, &chosen, mean_pause);
-        // It judges each answer as it comes.
+        // This workload checks each response as it arrives.
         return run_with(plan, run, record, chosen, workload, |_| Ok(()));
     }
     let workload = KvWorkload::new(plan.seed, &chosen, mean_pause);
@@ -122,7 +122,7 @@ fn run_with<W: Workload<Machine = Kv>>(
     Ended { broken, timeline }
 }
 
-/// What must hold of a run that has come to its end.
+/// Checks the properties of a completed run.
 fn judge(cluster: &Cluster<KvWorkload>) -> Result<(), Violation> {
     let (history, workload) = (history(cluster), cluster.workload());
     kv::witness(&history, &workload.changes)?;
@@ -132,7 +132,7 @@ fn judge(cluster: &Cluster<KvWorkload>) -> Result<(), Violation> {
     workload.check_watches()
 }
 
-/// The operations of the run, without watches and compactions.
+/// Returns the operations of the run, excluding watches and compactions.
 fn history(cluster: &Cluster<KvWorkload>) -> Vec<kv::Operation> {
     let history = cluster.history().iter().filter_map(|operation| {
         let KvCall::Kv(call) = &operation.call else {
@@ -153,41 +153,41 @@ fn history(cluster: &Cluster<KvWorkload>) -> Vec<kv::Operation> {
     history.collect()
 }
 
-/// What a client of the fast lane asks.
+/// A client request in the fast lane.
 #[derive(Clone, Debug, Hash)]
 enum KvCall {
-    /// Something for the history.
+    /// An operation that is recorded in the history.
     Kv(kv::Call),
-    /// What has happened since the client's watch was last told?
+    /// Polls the client's watch for new changes.
     Watch {
-        /// The revision to go on from.
+        /// The revision to resume from.
         from: u64,
     },
-    /// Forget what was before a revision.
+    /// Compacts the history before a revision.
     Compact {
-        /// The oldest that stays.
+        /// The oldest revision to keep.
         revision: NonZeroU64,
     },
 }
 
-/// What it is told.
+/// The response to a client request.
 #[derive(Clone, Debug, Hash)]
 enum KvAnswer {
-    /// The outcome of a call of the history.
+    /// The result of an operation in the history.
     Kv(kv::Answer),
-    /// What happened.
+    /// The result of polling a watch.
     Watched {
         /// The changes, in order.
         changes: Vec<Change>,
-        /// The revision to go on from.
+        /// The revision to resume from.
         next: u64,
     },
-    /// What was asked for is compacted.
+    /// The requested revision has been compacted.
     Gone {
         /// The oldest revision that is kept.
         oldest: u64,
     },
-    /// Compacted, or refused because it was already.
+    /// The compaction succeeded, or was rejected because the revision was already compacted.
     Compacted,
 }
 
@@ -219,22 +219,22 @@ impl fmt::Display for KvAnswer {
 struct Actor {
     generator: Generator,
     has_session: bool,
-    /// The highest revision that it was told.
+    /// The highest revision that the client has seen.
     revision: u64,
-    /// Its watches; the last is under way.
+    /// The client's watches. The last one is active.
     watches: Vec<Watch>,
 }
 
-/// What all clients do, and what the committed log did.
+/// The state of all clients, and the changes made by the committed log.
 #[derive(Clone)]
 struct KvWorkload {
     actors: Vec<Actor>,
     mean_pause: u64,
     watch_limit: usize,
     changes: Vec<Change>,
-    /// The revision up to which `changes` go.
+    /// The revision up to which `changes` have been collected.
     collected: u64,
-    /// The highest revision that any client had been told when the faults ended.
+    /// The highest revision that any client had seen when the faults ended.
     acknowledged: u64,
 }
 
@@ -261,7 +261,8 @@ impl KvWorkload {
         }
     }
 
-    /// Most events that a watcher is told at once. In the end it is to catch up soon.
+    /// Returns the maximum number of events per watch response. After the faults end, the default applies so that
+    /// watchers catch up quickly.
     fn limit(&self) -> usize {
         match self.acknowledged {
             0 => self.watch_limit,
@@ -269,7 +270,7 @@ impl KvWorkload {
         }
     }
 
-    /// Every watch has been told of everything that anybody knew of when the faults ended.
+    /// Checks that every watch has received every revision acknowledged before the faults ended.
     fn check_watches(&self) -> Result<(), Violation> {
         for (client, actor) in self.actors.iter().enumerate() {
             let last = actor.watches.last().expect("a watch is under way");
@@ -290,7 +291,7 @@ impl KvWorkload {
     }
 }
 
-/// A watch that has seen nothing yet.
+/// Returns a watch that has received no events yet.
 pub fn watch_from(from: u64) -> Watch {
     Watch {
         from,
@@ -437,7 +438,7 @@ impl Workload for KvWorkload {
     }
 }
 
-/// The changes from a revision on, and where to go on.
+/// Returns the changes starting at revision `from`, and the revision to resume from.
 pub fn changes_since(machine: &Kv, from: u64, limit: usize) -> Result<(Vec<Change>, u64), KvError> {
     let mut changes = Vec::new();
     let next = machine.visit_events(&KeyRange::all(), from, limit, |revision, key, value| {

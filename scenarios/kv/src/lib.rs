@@ -1,7 +1,7 @@
-//! The settings and workloads of the scenario `raft-kv`, and its fast lane. `holdfast-scenarios` has the rest.
+//! The settings, workloads and fast lane of the `raft-kv` scenario. The rest is in `holdfast-scenarios`.
 //!
-//! The loop of the fast lane is generic, so its code is made here. This crate is small enough to be compiled in one piece, which
-//! lets the compiler inline that loop, and it does not wait for the node.
+//! The fast lane's loop is generic, so it is instantiated here. This crate is small enough to compile as one unit,
+//! which lets the compiler inline that loop, and its build does not wait for the node crate.
 
 pub mod fast;
 mod requests;
@@ -40,17 +40,17 @@ pub fn info() -> ScenarioInfo {
     }
 }
 
-/// The faults that plans are drawn from.
+/// Returns the faults from which plans are generated.
 pub fn menu(lane: Lane) -> Menu {
     let mut menu = Menu::new(NAME);
     let more = [Recipe::SyncError, Recipe::Ambush, Recipe::LoseDisk];
     menu.recipes.extend(more);
     if lane == Lane::Fast {
-        // A minute in all, most of it under faults.
+        // One minute in total, most of it with faults.
         menu.horizon_ns = 42_000_000_000;
         menu.liveness_ns = 18_000_000_000;
         menu.outcasts = 0.3;
-        // One in eight begins with a single initial member.
+        // One seed in eight starts with a single initial member.
         menu.node_counts = vec![3, 5, 3, 5, 3, 5, 3, 1];
         menu.spares = 0.25;
         menu.upgrades = 0.3;

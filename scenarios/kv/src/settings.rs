@@ -1,5 +1,5 @@
-//! How the replicas of one seed are configured. Options whose every value must be safe are drawn: a bug that shows
-//! only without pre-vote, or only with leases, is found by the seeds that run so.
+//! The replica configuration for one seed. Options that must be safe with any value are randomized, so a bug that
+//! appears only without pre-vote, or only with leases, is found by the seeds that use that setting.
 
 use super::workload::Lengths;
 use holdfast_raft::{Config, Membership};
@@ -11,62 +11,63 @@ use holdfast_sim::{
 
 const MS: u64 = 1_000_000;
 
-/// The entity of [`Domain::Workload`] that draws settings; clients are numbered from zero.
+/// The entity of [`Domain::Workload`] used to generate settings. Client entities are numbered from zero.
 const ENTITY: u64 = u64::MAX;
 /// The entity that decides whether values are long.
 const LENGTHS: u64 = u64::MAX - 1;
-/// The entity that decides whether the group may rest.
+/// The entity that decides whether the group may quiesce.
 const REST: u64 = u64::MAX - 2;
-/// The share of seeds in which it may.
+/// The fraction of seeds in which the group may quiesce.
 const RESTING: f64 = 1.0 / 8.0;
-/// The entity that decides whether there are transactions, and how much watches are told at once.
+/// The entity that decides whether transactions are used, and the number of events per watch response.
 const TRANSACTIONS: u64 = u64::MAX - 3;
-/// The entity that draws tiny limits.
+/// The entity used to generate tiny limits.
 const TINY: u64 = u64::MAX - 4;
-/// The share of seeds with transactions that put several keys.
+/// The fraction of seeds with transactions that put several keys.
 const TRANSACTING: f64 = 1.0 / 4.0;
-/// Most events that a watcher is told at once, where nothing else is drawn.
+/// The default maximum number of events per watch response.
 pub const WATCH_LIMIT: usize = 256;
-/// The share of seeds with long values.
+/// The fraction of seeds with long values.
 const LONG: f64 = 1.0 / 8.0;
-/// The bytes a second that a link needs for long values.
+/// The link bandwidth required for long values, in bytes per second.
 const WIDE_LINK: u64 = 20_000_000;
 
-/// What one seed decides for all of its replicas and clients.
+/// The settings that one seed chooses for all of its replicas and clients.
 #[derive(Clone, Debug)]
 pub struct Chosen {
     /// The replicas' settings; the id is filled in for each.
     pub settings: Settings,
-    /// Bytes after which a log begins a new segment.
+    /// The size in bytes at which the log starts a new segment.
     pub segment_bytes: u64,
-    /// Bytes in which snapshots are sent.
+    /// The chunk size for snapshot transfers, in bytes.
     pub snapshot_chunk_bytes: usize,
-    /// How many clients there are.
+    /// The number of clients.
     pub clients: u32,
-    /// How many keys they share.
+    /// The number of keys that the clients share.
     pub keys: u32,
-    /// The share of clients that have a session.
+    /// The fraction of clients that have a session.
     pub sessions: f64,
-    /// How long values are.
+    /// The distribution of value lengths.
     pub lengths: Lengths,
-    /// Whether some puts are transactions of several.
+    /// Whether some puts are multi-key transactions.
     pub transactions: bool,
-    /// Most events that a watcher is told at once: few where transactions may lie across the end of what it is told.
+    /// The maximum number of events per watch response. It is small when transactions are used, so that they can
+    /// straddle the limit.
     pub watch_limit: usize,
-    /// Mean nanoseconds between two orders to hand leadership over; `None`: nobody gives any.
+    /// The mean interval between leadership transfer requests in nanoseconds, or `None` for no transfers.
     pub transfers_every: Option<u64>,
-    /// Nanoseconds without a request after which the group rests; `None`: it never does.
+    /// The idle time in nanoseconds after which the group quiesces, or `None` if it never does.
     pub rest_after: Option<u64>,
 }
 
-/// The settings of a seed.
+/// Returns the settings for a plan's seed.
 pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
     let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
     let check_quorum = draws.chance(0.8);
     let election_timeout = draws.magnitude(150 * MS, 1_000 * MS);
     let voters = (1..=u64::from(plan.nodes - plan.spares)).collect();
-    // Some replicate entry by entry: whatever may happen between two of them then does. With few messages in flight
-    // as well nobody would ever catch up.
+    // Some seeds replicate one entry per message, which exposes the interleavings between entries. They need many
+    // in-flight messages, or followers would never catch up.
     let is_narrow = draws.chance(0.3);
     let raft = Config {
         id: 1,
@@ -97,7 +98,7 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
         true => draws.magnitude(20, 2_000),
         false => 1_000_000,
     };
-    // Small pieces and few of them under way over slow links would outlast every run.
+    // With small chunks and a small window, a transfer over a slow link would outlast the run.
     let snapshot_chunk_bytes = draws.magnitude(256, 10_000);
     let snapshot_window = snapshot_chunk_bytes * draws.range(4, 17);
     let chosen = Chosen {
@@ -148,7 +149,8 @@ fn with_swarm_options(mut chosen: Chosen, plan: &FaultPlan) -> Chosen {
     if plan.has(SwarmOption::TinyLimits) {
         draw_tiny_limits(&mut chosen, plan.seed);
     } else if plan.has(SwarmOption::LongWaits) {
-        // With tiny queues, requests that wait so long would keep all others out after the last fault.
+        // Not combined with tiny queues, where requests that wait this long would block all others after the last
+        // fault.
         chosen.settings.request_timeout = 10_000 * MS;
     }
     if plan.has(SwarmOption::NoHandovers) {
@@ -160,7 +162,7 @@ fn with_swarm_options(mut chosen: Chosen, plan: &FaultPlan) -> Chosen {
     chosen
 }
 
-/// Draws about half of the limits anew, from the least that works.
+/// Replaces about half of the limits with random values close to the smallest that work.
 fn draw_tiny_limits(chosen: &mut Chosen, seed: u64) {
     let mut draws = Draws::new(seed, Domain::Workload, TINY);
     let mut tiny = |usual: u64, least: u64, most: u64| {
@@ -177,14 +179,14 @@ fn draw_tiny_limits(chosen: &mut Chosen, seed: u64) {
     settings.keep_entries = tiny(settings.keep_entries + 1, 1, 4) - 1;
     settings.hold_bytes = tiny(settings.hold_bytes, 1, 1 << 10);
     chosen.segment_bytes = tiny(chosen.segment_bytes, 512, 1 << 12);
-    // A snapshot with long values has megabytes.
+    // A snapshot with long values is megabytes in size.
     if chosen.lengths == Lengths::SHORT {
         settings.snapshot_entries = tiny(settings.snapshot_entries, 2, 100);
         settings.snapshot_bytes = tiny(settings.snapshot_bytes, 256, 1 << 16);
     }
 }
 
-/// The lowest limits that a few calls reach.
+/// Lowers the limits so that a few calls reach them.
 fn with_low_limits(mut chosen: Chosen) -> Chosen {
     let settings = &mut chosen.settings;
     (settings.snapshot_entries, settings.keep_entries) = (3, 1);
@@ -206,15 +208,16 @@ fn with_transactions(chosen: Chosen, seed: u64) -> Chosen {
     }
 }
 
-/// Clients leave no pause of more than a few heartbeats, so a group that rests does so between two requests.
+/// Returns a very short idle time, if any. Clients never pause for more than a few heartbeats, so the group must
+/// quiesce between two requests.
 fn rest_after(plan: &FaultPlan) -> Option<u64> {
     let mut draws = Draws::new(plan.seed, Domain::Workload, REST);
     let is_so = draws.chance(RESTING) && !plan.upgrade;
     is_so.then(|| draws.magnitude(MS / 10, 20 * MS))
 }
 
-/// Logs, messages and snapshots as large as long values need them: in pieces made for short ones a snapshot would outlast
-/// every run.
+/// Scales up the log, message and snapshot sizes for long values. With chunks sized for short values, a snapshot
+/// transfer would outlast the run.
 fn with_long_values(mut chosen: Chosen, draws: &mut Draws) -> Chosen {
     let raft = &mut chosen.settings.raft;
     if raft.max_append_bytes > 1 {

@@ -1,5 +1,5 @@
-//! What the clients of `raft-kv` ask: puts, gets, compare-and-sets, deletes and range reads over a handful of keys, so
-//! that operations meet; and the translation between that and what the store speaks.
+//! The workload of `raft-kv`: puts, gets, compare-and-sets, deletes and range reads over a few keys, so that operations
+//! conflict. Also converts between these calls and the store's commands.
 
 use bytes::Bytes;
 use holdfast_kv::{
@@ -13,42 +13,42 @@ use holdfast_sim::{
 };
 use std::collections::BTreeMap;
 
-/// Digits of a key, and of a value. Every call of every client in every seed is written and read in this form, so none
-/// of the four functions below formats or allocates more than it must.
+/// The number of digits in a key and in a value. Every call is encoded and decoded in this form, so the four functions
+/// below avoid unnecessary formatting and allocation.
 const KEY_DIGITS: usize = 4;
 const VALUE_DIGITS: usize = 16;
-/// A value's number divided by this is its length in bytes, when it is longer than its digits.
+/// A value's number divided by this gives its length in bytes, if that exceeds the number of digits.
 const LENGTH_UNIT: Value = 1_000_000_000;
-/// The share of long values that are as long as a client may make them.
+/// The fraction of long values that may reach the maximum length.
 const LONGEST_VALUES: f64 = 1.0 / 16.0;
-/// Whatever reads and writes in pieces has a power of two for the size of a piece; lengths just below one matter, by as
-/// much as headers and padding add.
+/// Chunked I/O uses power-of-two chunk sizes, so lengths just below a power of two, within the overhead of headers and
+/// padding, are boundary cases.
 const SMALLEST_PIECE: u64 = 512;
 const AROUND_A_PIECE: u64 = 640;
-/// What is added to a client's number for the entity of [`Domain::Workload`] that draws lengths.
+/// The offset added to a client's number to get the entity of [`Domain::Workload`] that generates its value lengths.
 const LENGTHS: u64 = 1 << 35;
-/// The same for the one that draws transactions.
+/// The corresponding offset for the entity that generates transactions.
 const TRANSACTIONS: u64 = 1 << 39;
 
-/// How long values are.
+/// The distribution of value lengths.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Lengths {
-    /// The share of values that are longer than their digits.
+    /// The fraction of values that are longer than their digits.
     pub share: f64,
-    /// The length of most of these at most.
+    /// The maximum length of most long values.
     pub most: u64,
-    /// The length of a few of them at most.
+    /// The maximum length of the remaining few.
     pub longest: u64,
 }
 
 impl Lengths {
-    /// Short values, and now and then a few kilobytes.
+    /// Short values, with an occasional one of a few kilobytes.
     pub const SHORT: Lengths = Lengths {
         share: 1.0 / 100.0,
         most: 4 << 10,
         longest: 4 << 10,
     };
-    /// Documents and pictures among them.
+    /// Includes values the size of documents and images.
     pub const LONG: Lengths = Lengths {
         share: 1.0 / 16.0,
         most: 60 << 10,
@@ -56,21 +56,21 @@ impl Lengths {
     };
 }
 
-/// The bytes of a key: `key-0007`.
+/// Encodes a key, such as `key-0007`.
 pub fn key_bytes(key: Key) -> Bytes {
     let mut bytes = *b"key-0000";
     write_digits(u64::from(key), &mut bytes[4..]);
     Bytes::copy_from_slice(&bytes)
 }
 
-/// The key of some bytes; `None` for one that no client of this scenario writes.
+/// Decodes a key. Returns `None` if no client of this scenario writes such a key.
 pub fn key_number(bytes: &[u8]) -> Option<Key> {
     let digits = bytes.strip_prefix(b"key-")?;
     let key = read_digits(digits).filter(|_| digits.len() == KEY_DIGITS)?;
     Key::try_from(key).ok()
 }
 
-/// The bytes of a value: its number in decimal, and as much filling as the number asks for.
+/// Encodes a value: its number in decimal, padded to the length that the number specifies.
 pub fn value_bytes(value: Value) -> Bytes {
     let mut digits = [0; VALUE_DIGITS];
     write_digits(value, &mut digits);
@@ -84,12 +84,12 @@ pub fn value_bytes(value: Value) -> Bytes {
     Bytes::from(bytes)
 }
 
-/// The value of some bytes; `None` unless every byte is there and is right.
+/// Decodes a value. Returns `None` unless the length and every byte are correct.
 pub fn value_number(bytes: &[u8]) -> Option<Value> {
     let (digits, rest) = bytes.split_at_checked(VALUE_DIGITS)?;
     let value = read_digits(digits)?;
     let is_whole = bytes.len() == value_length(value);
-    // Without an early exit, this loop takes many bytes at a time.
+    // This loop has no early exit, so that it can be vectorized.
     let wrong = rest
         .iter()
         .fold(0, |wrong, byte| wrong | (byte ^ filling(value)));
@@ -119,7 +119,8 @@ fn read_digits(digits: &[u8]) -> Option<u64> {
     })
 }
 
-/// Draws one client's calls. Values are unique over all clients; compare-and-sets expect what the client last saw.
+/// Generates one client's calls. Values are unique across clients, and compare-and-sets expect the revision that the
+/// client last saw.
 #[derive(Clone, Debug)]
 pub struct Generator {
     client: u32,
@@ -127,16 +128,16 @@ pub struct Generator {
     written: u64,
     seen: BTreeMap<Key, u64>,
     draws: Draws,
-    /// Draws lengths.
+    /// The random source for value lengths.
     tape: Draws,
     lengths: Lengths,
-    /// Draws which puts are transactions of several keys.
+    /// The random source that decides which puts are multi-key transactions.
     transactions: Draws,
     has_transactions: bool,
 }
 
 impl Generator {
-    /// The calls of `client`, over keys `0..keys`.
+    /// Creates a generator for `client`, over keys `0..keys`.
     pub fn new(seed: u64, client: u32, keys: u32) -> Self {
         Generator {
             client,
@@ -151,7 +152,7 @@ impl Generator {
         }
     }
 
-    /// The same with transactions that put several keys, if `has_some`.
+    /// Enables multi-key transactions if `has_some`.
     pub fn with_transactions(self, has_some: bool) -> Self {
         Generator {
             has_transactions: has_some,
@@ -159,7 +160,7 @@ impl Generator {
         }
     }
 
-    /// The same with values of these lengths.
+    /// Sets the distribution of value lengths.
     pub fn with_lengths(self, lengths: Lengths) -> Self {
         assert!(
             lengths.longest < LENGTH_UNIT,
@@ -168,7 +169,7 @@ impl Generator {
         Generator { lengths, ..self }
     }
 
-    /// The next call.
+    /// Returns the next call.
     pub fn call(&mut self) -> Call {
         let key = self.draws.range(0, u64::from(self.keys)) as Key;
         match self.draws.range(0, 100) {
@@ -187,7 +188,7 @@ impl Generator {
         }
     }
 
-    /// One key is put, or all from there to another one.
+    /// Returns a put of `key`, or of several consecutive keys starting at `key`.
     fn put(&mut self, key: Key) -> Call {
         let value = self.value();
         let left = u64::from(self.keys - key);
@@ -212,7 +213,7 @@ impl Generator {
         u64::from(self.client + 1) * 1_000_000 + self.written
     }
 
-    /// The length of the next value; 0 for one of digits alone.
+    /// Returns the length of the next value, or 0 for a value without padding.
     fn length(&mut self) -> u64 {
         let lengths = self.lengths;
         if !self.tape.chance(lengths.share) {
@@ -230,12 +231,12 @@ impl Generator {
         piece - self.tape.range(0, AROUND_A_PIECE.min(piece / 2))
     }
 
-    /// Nanoseconds to wait before the next call, `mean` on average.
+    /// Returns a random delay before the next call in nanoseconds, `mean` on average.
     pub fn pause(&mut self, mean: u64) -> u64 {
         self.draws.exponential(mean)
     }
 
-    /// Learns from an answer what to expect next time.
+    /// Updates the expected revisions from a response.
     pub fn learn(&mut self, call: &Call, answer: &Answer) {
         match (call, &answer.body) {
             (Call::Put { key, .. }, Body::Put)
@@ -261,18 +262,18 @@ impl Generator {
         }
     }
 
-    /// Draws something that is not a call.
+    /// Returns the random source, for choices other than calls.
     pub fn draws(&mut self) -> &mut Draws {
         &mut self.draws
     }
 }
 
-/// Whether a call goes through the log.
+/// Returns whether a call goes through the log.
 pub fn is_command(call: &Call) -> bool {
     !matches!(call, Call::Get { .. } | Call::Range { .. })
 }
 
-/// The command that carries a call out; `None` for a read.
+/// Returns the command for a call, or `None` for a read.
 pub fn command(call: &Call) -> Option<KvCommand> {
     let put = |key: &Key, value: &Value| Put {
         key: key_bytes(*key),
@@ -281,7 +282,7 @@ pub fn command(call: &Call) -> Option<KvCommand> {
     };
     match call {
         Call::Put { key, value } => Some(KvCommand::Put(put(key, value))),
-        // It asks for what was there before: with long values that is more than a session keeps.
+        // Request the previous values. With long values, the outcome exceeds what a session retains.
         Call::PutMany { .. } => {
             let puts = call.puts().map(|(key, value)| {
                 Step::Put(Put {
@@ -330,8 +331,8 @@ pub fn read(machine: &Kv, call: &Call) -> Answer {
     }
 }
 
-/// The store's outcome in what a replica answers; `None` when the command was not carried out by this proposal or an
-/// earlier one of its call, which a client of this scenario never brings about.
+/// Extracts the store's outcome from a replica's response. Returns `None` if the command was applied by neither this
+/// proposal nor an earlier attempt of the same call, which this scenario's clients never cause.
 pub fn outcome(outcome: &Outcome) -> Option<KvOutcome> {
     match outcome {
         Outcome::Applied(bytes) | Outcome::Duplicate(bytes) => KvOutcome::decode(bytes),
@@ -342,7 +343,7 @@ pub fn outcome(outcome: &Outcome) -> Option<KvOutcome> {
     }
 }
 
-/// What a client makes of the outcome of its call; `None` when it belongs to another.
+/// Converts an outcome into the response to `call`. Returns `None` if the outcome does not match the call.
 pub fn answer(call: &Call, outcome: &KvOutcome) -> Option<Answer> {
     let body = match (call, outcome) {
         (Call::Put { .. }, KvOutcome::Put { .. }) => Body::Put,
@@ -371,7 +372,7 @@ pub fn answer(call: &Call, outcome: &KvOutcome) -> Option<Answer> {
     })
 }
 
-/// An event as the history's checkers know it.
+/// Converts an event into the form that the history checkers use.
 pub fn change(revision: u64, key: &[u8], value: Option<&Bytes>) -> Change {
     Change {
         revision,

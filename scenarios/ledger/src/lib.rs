@@ -1,4 +1,4 @@
-//! The ledger's state on a disk whose machine loses power at any operation, beside the same ledger in memory.
+//! Checks the on-disk ledger against an in-memory model, on a machine that can lose power at any disk operation.
 
 use holdfast_host::{Disk, OpenMode, UnixTime, read_file, write_all_at};
 use holdfast_ledger::{
@@ -51,10 +51,10 @@ const SECOND: u64 = 1_000_000_000;
 const IDENTITY: u64 = 7;
 const BOOKS: &str = "books";
 const RECEIVED: &str = "received";
-/// The number of records in a part of the history: small, so that there are many parts and merges.
+/// The number of records per history part. It is small so that there are many parts and merges.
 const PART: usize = 8;
 const ACCOUNTS: u128 = 8;
-/// Most transfers of a batch.
+/// The maximum number of transfers per batch.
 const BATCH: u64 = 12;
 
 type Checked = Result<(), Violation>;
@@ -101,7 +101,7 @@ pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
     in_fast_lane(NAME, &plan, began, ended)
 }
 
-/// A command, and what it must be answered.
+/// A command and its expected results.
 struct Known {
     command: DiskCommand,
     results: Vec<[u8; 16]>,
@@ -111,15 +111,15 @@ struct World {
     machine: Machine,
     profile: DiskProfile,
     options: BooksOptions,
-    /// None between the end of a process and the next start.
+    /// `None` from the time the process exits until it restarts.
     books: Option<Books>,
-    /// The ledger as it must be, with its whole history in memory.
+    /// The reference ledger, with its whole history in memory.
     model: Ledger<Memory>,
     log: Vec<Known>,
-    /// The last command that is on the disk for certain.
+    /// The index of the last command known to be durable.
     persisted: u64,
     transfers: Vec<Transfer>,
-    /// Other members' copies of files that were damaged here.
+    /// Other members' copies of the files that were corrupted on this disk.
     copies: BTreeMap<String, Vec<u8>>,
 }
 
@@ -196,7 +196,7 @@ impl World {
         broken("recovery", "the ledger did not respond after 100 restarts")
     }
 
-    /// Starts the process, which may lose its power in that, and gives it the commands that it lacks.
+    /// Starts the process, which may lose power during startup, and replays the commands that it is missing.
     fn start(&mut self) -> Checked {
         self.machine.end();
         if self.machine.draws.chance(0.2) {
@@ -211,7 +211,7 @@ impl World {
         self.machine.disk.keep_power();
         let mut books = match opened {
             Ok(books) => books,
-            // A sync has failed. The process is started again.
+            // An fsync failed, so the process is restarted.
             Err(error) if error.to_string().contains("the device reported") => return Ok(()),
             Err(error) => return broken("recovery", format!("the ledger failed to open: {error}")),
         };
@@ -235,7 +235,7 @@ impl World {
         Ok(())
     }
 
-    /// Opens the ledger. Damaged files are replaced by other members' copies.
+    /// Opens the ledger, replacing corrupt files with other members' copies.
     fn open(&mut self) -> Result<Result<Books, SegmentsError>, Violation> {
         loop {
             let opened = Books::open(&mut self.machine.disk, self.options.clone());
@@ -274,7 +274,7 @@ impl World {
         }
     }
 
-    /// Damages a file of the ledger, of which other members have a copy.
+    /// Corrupts a ledger file of which other members have a copy.
     fn spoil(&mut self) -> bool {
         let names = self.machine.disk.list(Path::new(BOOKS)).unwrap_or_default();
         let segments: Vec<_> = names
@@ -289,16 +289,16 @@ impl World {
         let Ok(whole) = read_file(&mut self.machine.disk, &path, u64::MAX) else {
             return true;
         };
-        // One that is damaged already has a copy.
+        // A file that is already corrupt has a saved copy, which is kept.
         let whole = self.copies.entry(name.clone()).or_insert(whole);
         let at = 8 + self.machine.draws.range(0, whole.len() as u64 - 8);
         let mask = 1 << self.machine.draws.range(0, 8);
         self.machine.disk.rot(&path, at, mask).is_ok()
     }
 
-    /// Has the ledger carry out a command of the log. Returns false if the process cannot go on.
+    /// Applies a command from the log to the ledger. Returns false if the process cannot continue.
     fn apply(&mut self, books: &mut Books, place: usize) -> Result<bool, Violation> {
-        // The clock of a node may say what it likes.
+        // A node's clock may have any value.
         let clock = UnixTime::from_nanos(self.machine.draws.bits() >> 2);
         let known = &self.log[place];
         let applied = books.apply(
@@ -331,7 +331,7 @@ impl World {
         Ok(true)
     }
 
-    /// Ends the process after an error. A damaged file must be noted for the next start.
+    /// Stops the process after an error. Checks that any corrupt file was recorded for repair at the next start.
     fn stop(&mut self, books: &Books, error: &DiskMachineError) -> Result<bool, Violation> {
         let is_noted = books.damage().is_some() || self.profile.sync_error > 0.0;
         if error.0.contains("is corrupt") && !is_noted && !self.machine.disk.power_failed() {
@@ -343,7 +343,7 @@ impl World {
         Ok(self.fail())
     }
 
-    /// After an error the process ends.
+    /// Records a storage failure. Returns false, which ends the process.
     fn fail(&mut self) -> bool {
         if !self.machine.disk.power_failed() {
             self.machine.note("storage-failed");
@@ -427,7 +427,7 @@ impl World {
         if let Some(old) = old.filter(|_| draws.chance(0.1)) {
             return old;
         }
-        // Some ids come in order of time, others do not.
+        // Some ids increase over time and others do not.
         let number = self.transfers.len() as u128 + 1;
         let id = match draws.chance(0.7) {
             true => number << 64 | u128::from(draws.bits()),
@@ -453,7 +453,7 @@ impl World {
         Transfer {
             id,
             debit_account_id: account(draws),
-            // Sometimes there is no such account, and sometimes it is the same one.
+            // The account sometimes does not exist, and sometimes equals the debit account.
             credit_account_id: account(draws) + u128::from(draws.chance(0.1)),
             amount: draws.magnitude(1, 1_000).into(),
             user_data_128: draws.range(0, 3).into(),
@@ -484,7 +484,7 @@ impl World {
         }
     }
 
-    /// Sends everything to another replica, which goes on in the place of this one, or only compares.
+    /// Sends a snapshot to another replica and compares the two. The other replica sometimes replaces this one.
     fn copy(&mut self, books: &mut Books) -> Result<bool, Violation> {
         let now = UnixTime::from_nanos(self.machine.now);
         let Ok(held) = books.hold(&mut self.machine.disk, now, Path::new("")) else {
@@ -508,12 +508,12 @@ impl World {
                 },
             }
         }
-        // Another replica that has the same files is not sent them.
+        // Check the list of shared files, which are not sent to a replica that already has them.
         let known = books.shared_files().map(|shared| shared.parts_of(&sent));
         if known != Some(KnownParts::Found(files)) {
             broken("storage", "the files listed in the snapshot were not found")?;
         }
-        // It has no errors: they would only be mistaken for those of the copy.
+        // The other disk has no fsync errors, which would be mistaken for snapshot errors.
         let profile = DiskProfile {
             sync_error: 0.0,
             ..self.profile.clone()
@@ -553,7 +553,7 @@ impl World {
         Ok(true)
     }
 
-    /// Asks the ledger something, and compares the answer with that of the one in memory.
+    /// Queries the ledger and compares the result with the in-memory model's.
     fn ask(&mut self, books: &mut Books) -> Result<bool, Violation> {
         let question = self.question();
         let expected = question.ask(&self.model);

@@ -1,7 +1,7 @@
-//! The properties that `--black-box` keeps.
+//! The properties that `--black-box` checks.
 
-/// Properties that are seen from outside: in what clients were told, in what replicas applied and became, and in
-/// silence. The others look into the workings of Raft, and see a bug before it has done any harm.
+/// The properties that are externally visible: in client responses, in the replicas' applied commands and state, or as
+/// a lack of progress. The other properties inspect Raft's internals and detect a bug before it has any effect.
 pub const BLACK_BOX: &[&str] = &[
     "amplification",
     "announce",

@@ -5,7 +5,7 @@ use holdfast_record::Lane;
 use holdfast_record::worker::{MutantInfo, ScenarioInfo};
 use holdfast_sim::plan::{FaultPlan, Menu};
 
-/// One scenario's fast lane, without planted bugs. It compiles long before the node does.
+/// One scenario's fast lane, without planted bugs. It finishes compiling long before the node crate does.
 #[non_exhaustive]
 pub struct FastLane {
     info: ScenarioInfo,
@@ -17,7 +17,7 @@ pub struct FastLane {
 }
 
 impl FastLane {
-    /// A lane that draws everything from its seed, and follows no plan.
+    /// Creates a lane that derives everything from its seed and uses no fault plan.
     pub fn new(info: ScenarioInfo, run: fn(&RunOptions) -> Outcome) -> Self {
         FastLane {
             info,

@@ -1,10 +1,11 @@
-//! What is told of scenarios, and how often their marks are reached.
+//! Scenario metadata, including how often each mark is reached.
 
 use holdfast_record::{Lane, worker::LaneInfo};
 use std::{collections::BTreeMap, sync::LazyLock};
 
-/// Scenario and lane, then mark, then how many seeds it takes to reach the mark once, rather too many than too few: by the
-/// marks in a long run's `summary.json`, `of_seeds / (seeds - 2 * sqrt(seeds))`, with 0.1 for a smaller divisor.
+/// Maps scenario and lane, then mark, to a conservative estimate of the number of seeds needed to reach the mark once.
+/// It is computed from the marks in a long run's `summary.json` as `of_seeds / (seeds - 2 * sqrt(seeds))`, with a
+/// minimum divisor of 0.1.
 type Rates = BTreeMap<String, BTreeMap<String, u64>>;
 
 static RATES: LazyLock<Rates> = LazyLock::new(|| {
@@ -12,7 +13,7 @@ static RATES: LazyLock<Rates> = LazyLock::new(|| {
     serde_json::from_str(json).expect("marks.json is an object of objects of numbers")
 });
 
-/// A scenario's lane, with the rates at which its marks were reached.
+/// Describes a scenario's lane, with the rates at which its marks were reached.
 pub fn lane(scenario: &str, lane: Lane, default_seeds: u64, marks: &[&str]) -> LaneInfo {
     let rates = RATES.get(&format!("{scenario} {lane}"));
     LaneInfo {

@@ -18,7 +18,7 @@ use holdfast_record::worker::{MutantInfo, ScenarioInfo};
 use holdfast_record::{Lane, SeedRecord, Timeline};
 use holdfast_sim::plan::{FaultPlan, Menu};
 
-/// The scenarios that a worker links. Methods get only names that the catalog itself lists.
+/// The scenarios linked into a worker. Methods are called only with names that the catalog lists.
 pub trait Catalog {
     /// Lists the scenarios, with the lanes that this worker can run.
     fn scenarios(&self) -> Vec<ScenarioInfo>;
@@ -26,13 +26,13 @@ pub trait Catalog {
     /// Lists the planted bugs.
     fn mutants(&self) -> Vec<MutantInfo>;
 
-    /// Returns the menu that a scenario's plans are drawn from, if the search may vary them.
+    /// Returns the menu from which a scenario's plans are generated, if the search may vary them.
     fn menu(&self, scenario: &str, lane: Lane) -> Option<Menu>;
 
-    /// Counts the clients that the calls of a plan can name.
+    /// Returns the number of clients that a plan's calls can refer to.
     fn planned_clients(&self, scenario: &str, lane: Lane, plan: &FaultPlan) -> u32;
 
-    /// Runs one seed or plan. In the full lane a process makes only one run.
+    /// Runs one seed or plan. The full lane allows only one run per process.
     fn run(&self, scenario: &str, options: RunOptions, mutant: Option<&str>) -> Outcome;
 }
 
@@ -44,14 +44,14 @@ pub struct RunOptions {
     pub lane: Lane,
     /// The seed or plan.
     pub source: Source,
-    /// Whether only the properties of [`BLACK_BOX`] count.
+    /// Whether only the properties in [`BLACK_BOX`] are checked.
     pub black_box: bool,
     /// Whether to record a timeline for the report.
     pub timeline: bool,
 }
 
 impl RunOptions {
-    /// A run that checks all properties and records no timeline.
+    /// Returns options that check all properties and record no timeline.
     pub fn new(lane: Lane, source: Source) -> Self {
         RunOptions {
             lane,
@@ -65,14 +65,14 @@ impl RunOptions {
 /// The input of a run.
 #[derive(Clone, Debug)]
 pub enum Source {
-    /// Everything drawn from a seed.
+    /// A seed from which the whole run is derived.
     Seed(u64),
-    /// A fault plan as it is written; its seed draws the rest.
+    /// An explicit fault plan. Everything else is derived from its seed.
     Plan(FaultPlan),
 }
 
 impl Source {
-    /// The seed from which whatever is not in the plan is drawn.
+    /// Returns the seed for all choices that the plan does not fix.
     pub fn seed(&self) -> u64 {
         match self {
             Source::Seed(seed) => *seed,
@@ -84,7 +84,7 @@ impl Source {
 /// The result of a run.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// Its record.
+    /// The run's record.
     pub record: SeedRecord,
     /// The timeline, if it was requested.
     pub timeline: Option<Timeline>,

@@ -1,16 +1,16 @@
-//! A machine with one process and one disk, which loses its power at any operation of the disk.
+//! A machine with one process and one disk, which can lose power at any disk operation.
 
 use holdfast_record::TimelineEvent;
 use holdfast_sim::{disk::SimDisk, draw::Draws, marks::Marks, plan::DiskProfile, trace::Trace};
 
-/// The machine, and what a run draws and leaves behind.
+/// The machine, with the run's random source, marks and trace.
 #[non_exhaustive]
 pub struct Machine {
     /// The random source of the workload.
     pub draws: Draws,
     /// The disk.
     pub disk: SimDisk,
-    /// The number of times that it has lost its power.
+    /// The number of power losses so far.
     pub cuts: u64,
     /// The simulated time, in nanoseconds.
     pub now: u64,
@@ -21,7 +21,7 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// Makes a machine. `lane` names the process in a timeline, if one is wanted.
+    /// Creates a machine. If `lane` is given, a timeline is recorded with it as the name of the process.
     pub fn new(
         seed: u64,
         draws: Draws,
@@ -42,7 +42,7 @@ impl Machine {
         }
     }
 
-    /// Hits a mark, and notes it in the timeline.
+    /// Hits a mark and records it in the timeline.
     pub fn note(&mut self, mark: &'static str) {
         self.marks.hit(mark);
         let now = self.now;
@@ -56,7 +56,7 @@ impl Machine {
         });
     }
 
-    /// Ends the process: killed, or with the machine's power.
+    /// Ends the process, by killing it or by cutting the machine's power.
     pub fn end(&mut self) {
         if self.disk.power_failed() && self.draws.chance(0.6) {
             self.disk.power_cut();
@@ -70,7 +70,7 @@ impl Machine {
     }
 }
 
-/// The bytes that another replica would be sent of a disk machine.
+/// Returns the snapshot bytes of a disk-backed state machine, as they would be sent to another replica.
 pub fn held_bytes(
     held: &holdfast_replica::HeldFile,
     disk: &mut SimDisk,

@@ -6,7 +6,7 @@ use holdfast_sim::{check::Violation, plan::FaultPlan, trace::Trace};
 use rustix::time::{ClockId, clock_gettime};
 use std::collections::BTreeMap;
 
-/// A record of a run in which nothing was counted yet.
+/// Returns a run's record with all counters at zero.
 pub fn record(scenario: &str, lane: Lane, plan: &FaultPlan) -> SeedRecord {
     SeedRecord {
         scenario: scenario.into(),
@@ -26,7 +26,7 @@ pub fn record(scenario: &str, lane: Lane, plan: &FaultPlan) -> SeedRecord {
     }
 }
 
-/// The result of a run in the fast lane, of a scenario that steps its own world.
+/// The result of a fast-lane run, for a scenario that steps its own world.
 pub struct Stepped {
     /// The simulated time at the end, in nanoseconds.
     pub now: u64,
@@ -40,7 +40,7 @@ pub struct Stepped {
     pub broken: Option<Violation>,
 }
 
-/// Records the result of such a run. `began` is the [CPU time](cpu_ns) before it was made.
+/// Records the result of such a run. `began` is the [CPU time](cpu_ns) at its start.
 pub fn in_fast_lane(scenario: &str, plan: &FaultPlan, began: u64, mut ended: Stepped) -> Outcome {
     let mut record = record(scenario, Lane::Fast, plan);
     record.simulated_ns = ended.now;
@@ -57,7 +57,7 @@ pub fn in_fast_lane(scenario: &str, plan: &FaultPlan, began: u64, mut ended: Ste
     }
 }
 
-/// The failure that a violation is.
+/// Converts a violation into a failure record.
 pub fn failure((at_ns, violation): &(u64, Violation)) -> Failure {
     Failure {
         property: violation.property.into(),
@@ -67,7 +67,7 @@ pub fn failure((at_ns, violation): &(u64, Violation)) -> Failure {
     }
 }
 
-/// CPU time that this process has used, nanoseconds.
+/// Returns the CPU time that this process has used, in nanoseconds.
 pub fn cpu_ns() -> u64 {
     let time = clock_gettime(ClockId::ProcessCPUTime);
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64

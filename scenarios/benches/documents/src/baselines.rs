@@ -21,14 +21,14 @@ use yrs::{
     Doc, GetString, ReadTxn, StateVector, Text, TextRef, Transact, Update, updates::decoder::Decode,
 };
 
-/// All of them.
+/// All baseline libraries.
 pub const ALL: [Player; 3] = [
     ("yrs", replay::<Yrs>),
     ("loro", replay::<Loro>),
     ("diamond-types", replay::<Diamond>),
 ];
 
-/// The engine of Yjs in Rust: a transaction for each edit.
+/// Yrs, the Rust port of Yjs, with one transaction per edit.
 struct Yrs {
     document: Doc,
     text: TextRef,
@@ -59,7 +59,7 @@ impl Library for Yrs {
         Ok(self.document.transact_mut().apply_update(update)?)
     }
 
-    /// In format 2, which is recommended for whole documents.
+    /// Uses the v2 encoding, which is recommended for whole documents.
     fn store(&self) -> Result<Vec<u8>> {
         let all = StateVector::default();
         Ok(self.document.transact().encode_state_as_update_v2(&all))
@@ -77,7 +77,8 @@ impl Library for Yrs {
     }
 }
 
-/// Loro: a commit for each edit, whose update comes by the subscription for local updates; stored as a snapshot with its history.
+/// Loro, with one commit per edit. Updates come from the local update subscription. Documents are stored as snapshots
+/// with history.
 struct Loro {
     document: LoroDoc,
     text: LoroText,
@@ -140,7 +141,7 @@ impl Library for Loro {
     }
 }
 
-/// diamond-types in its published version, which is older than the engine of the paper about it.
+/// The published version of diamond-types, which is older than the implementation described in its paper.
 struct Diamond {
     document: ListCRDT,
     agent: AgentId,

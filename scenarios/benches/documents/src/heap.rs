@@ -1,4 +1,4 @@
-//! Counts the bytes that a value takes on the heap.
+//! Measures the heap usage of a value.
 #![allow(unsafe_code, reason = "the interface of an allocator is unsafe")]
 
 use std::{
@@ -6,14 +6,14 @@ use std::{
     sync::atomic::{AtomicBool, AtomicIsize, Ordering::Relaxed},
 };
 
-/// Switches the counting of bytes on. It takes time, so other measurements run without it.
+/// Enables byte counting. Counting adds overhead, so it is off during other measurements.
 static IS_COUNTED: AtomicBool = AtomicBool::new(false);
 static BYTES: AtomicIsize = AtomicIsize::new(0);
 
-/// An allocator that counts what it gives and takes back while [`grown`] runs.
+/// An allocator that counts the bytes allocated and freed while [`grown`] runs.
 pub struct Counting<A>(pub A);
 
-// SAFETY: each call is passed on as it came.
+// SAFETY: every call is forwarded unchanged.
 unsafe impl<A: GlobalAlloc> GlobalAlloc for Counting<A> {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size() as isize);
@@ -42,7 +42,7 @@ fn count(bytes: isize) {
     }
 }
 
-/// Runs `work` and returns its result with the bytes by which the heap has grown.
+/// Runs `work` and returns its result and the heap growth in bytes.
 pub fn grown<T>(work: impl FnOnce() -> T) -> (T, f64) {
     BYTES.store(0, Relaxed);
     IS_COUNTED.store(true, Relaxed);

@@ -7,38 +7,38 @@ use crate::{
 };
 use holdfast_crdt::{Document, Place, StateVector};
 
-/// A document is opened again and again for so long, CPU seconds.
+/// The CPU time spent repeatedly opening a document, in seconds.
 const LOADING: f64 = 0.1;
 
-/// A copy of a document, in one library.
+/// A replica of a document in one library.
 pub trait Library: Sized {
-    /// An empty copy of this author.
+    /// Creates an empty replica for `author`.
     fn new(author: u64) -> Result<Self>;
-    /// Makes the patches of one edit. Returns the update that tells others.
+    /// Applies the patches of one edit. Returns the update for the other replicas.
     fn edit(&mut self, patches: &[(u32, u32, String)]) -> Result<Vec<u8>>;
-    /// Takes in an update of another copy.
+    /// Applies an update from another replica.
     fn apply(&mut self, update: &[u8]) -> Result<()>;
-    /// The whole document, as it is stored.
+    /// Encodes the whole document for storage.
     fn store(&self) -> Result<Vec<u8>>;
     /// Opens a stored document.
     fn open(author: u64, stored: &[u8]) -> Result<Self>;
-    /// The text.
+    /// Returns the text.
     fn text(&self) -> String;
 }
 
-/// The CPU seconds and bytes that a library needed.
+/// The CPU time (in seconds) and bytes that a library used.
 pub struct Taken {
     pub local: f64,
     pub remote: f64,
     pub load: f64,
-    /// The heap of a document that was opened and read.
+    /// The heap size of a document after opening and reading it.
     pub read: f64,
-    /// The same after one edit, for which some libraries unpack what they had left as it was stored.
+    /// The heap size after one more edit, which makes some libraries decode data that they load lazily.
     pub edited: f64,
     pub stored: f64,
 }
 
-/// Replays a trace, each author with a copy, and has one who only reads take in every edit.
+/// Replays a trace with one replica per author, then applies every edit to a read-only replica.
 pub fn replay<L: Library>(trace: &Trace) -> Result<Taken> {
     let mut copies = (1..=trace.authors as u64)
         .map(L::new)
@@ -66,7 +66,7 @@ pub fn replay<L: Library>(trace: &Trace) -> Result<Taken> {
     });
     let other = other?;
     trace.check(&other.text())?;
-    // Some libraries store less where a copy was written, others where it was read.
+    // Depending on the library, either an author's or the reader's replica has the smaller encoding.
     let (written, read) = (copies[0].store()?, other.store()?);
     let stored = match written.len() < read.len() {
         true => written,
@@ -100,7 +100,7 @@ pub fn replay<L: Library>(trace: &Trace) -> Result<Taken> {
     })
 }
 
-/// The engine's documents.
+/// Holdfast's document implementation.
 pub struct Ours {
     author: u64,
     document: Document,

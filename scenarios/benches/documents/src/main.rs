@@ -1,4 +1,5 @@
-//! Replays what people typed with the engine's documents and with other libraries, and prints what each took as JSON.
+//! Replays recorded editing traces with Holdfast's documents and with other libraries, and prints the measurements as
+//! JSON.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -20,13 +21,13 @@ use measure::{Result, alone, beside, median};
 use std::process::ExitCode;
 use trace::Trace;
 
-/// The system's allocator, as the engine uses it.
+/// The system allocator, which the engine also uses.
 #[global_allocator]
 static ALLOCATOR: heap::Counting<std::alloc::System> = heap::Counting(std::alloc::System);
 
-/// Rounds of each library; another one before them warms up.
+/// The number of rounds per library, not counting one warm-up round.
 const ROUNDS: usize = 5;
-/// The traces, with what they are.
+/// The description and path of each trace.
 const TRACES: [(&str, &str); 2] = [
     ("one author", "crdt/crdt-trace-sveltecomponent.json.gz"),
     (
@@ -35,7 +36,7 @@ const TRACES: [(&str, &str); 2] = [
     ),
 ];
 
-/// A library's name, and how it replays a trace.
+/// A library's name and its replay function.
 type Player = (&'static str, fn(&Trace) -> Result<Taken>);
 
 /// A column of the comparison.
@@ -142,7 +143,7 @@ fn columns(trace: &Trace) -> [Column; 6] {
     ]
 }
 
-/// Rows of one column: ours beside each baseline, the best one first.
+/// Returns the rows for one column: Holdfast compared with each baseline, best baseline first.
 fn compare(
     trace: &str,
     column: &Column,

@@ -1,11 +1,11 @@
-//! Traces: texts that people really wrote, edit by edit.
+//! Editing traces: real writing sessions, recorded edit by edit.
 
 use crate::measure::Result;
 use flate2::read::GzDecoder;
 use serde::Deserialize;
 use std::{fs::File, ops::Range};
 
-/// A trace, and in which order it can be replayed.
+/// A trace and a valid order in which to replay it.
 pub struct Trace {
     text: String,
     pub authors: usize,
@@ -13,21 +13,21 @@ pub struct Trace {
     pub turns: Vec<Turn>,
 }
 
-/// One step of one author. Positions and lengths are counted in characters, which are all ASCII.
+/// One edit by one author. Positions and lengths are in characters, which are all ASCII.
 #[derive(Deserialize)]
 pub struct Edit {
     #[serde(default)]
     agent: usize,
-    /// The edits that the author had seen last; absent where there is one author.
+    /// The latest edits that the author had seen. Absent in single-author traces.
     parents: Option<Vec<usize>>,
     /// The position, the number of deleted characters, and the inserted text.
     pub patches: Vec<(u32, u32, String)>,
 }
 
-/// The edits that an author makes between two updates of others.
+/// The edits that an author makes between two updates from other authors.
 pub struct Turn {
     pub author: usize,
-    /// Edits of others that the author sees first.
+    /// Edits by other authors to apply before this turn.
     pub seen: Vec<usize>,
     pub edits: Range<usize>,
 }
@@ -40,7 +40,7 @@ struct Written {
 }
 
 impl Trace {
-    /// Reads a trace of the public data.
+    /// Reads a trace from the public data sets.
     pub fn read(path: &str) -> Result<Trace> {
         let Some(file) = holdfast_fixtures::public(path) else {
             return Err(format!("trace not found: shared/data/{path}").into());
@@ -56,7 +56,7 @@ impl Trace {
         })
     }
 
-    /// Checks a text that should be that of the end.
+    /// Checks that `text` is the final text of the trace.
     pub fn check(&self, text: &str) -> Result<()> {
         match text == self.text {
             true => Ok(()),
@@ -70,7 +70,7 @@ fn turns(authors: usize, edits: &[Edit]) -> Result<Vec<Turn>> {
     // The edits of each author so far, and how many of them each other author has seen.
     let mut made = vec![Vec::new(); authors];
     let mut seen = vec![vec![0; authors]; authors];
-    // How many edits of each author each edit builds on, itself included.
+    // For each edit, the number of edits per author that it depends on, including itself.
     let mut below: Vec<Vec<usize>> = Vec::new();
     for (number, edit) in edits.iter().enumerate() {
         let last = number.checked_sub(1).into_iter().collect();
@@ -101,7 +101,7 @@ fn turns(authors: usize, edits: &[Edit]) -> Result<Vec<Turn>> {
         has.clone_from(&known);
         below.push(known);
     }
-    // The first author has the whole text in the end.
+    // A final turn gives the first author the complete text.
     let all: Vec<usize> = made.iter().map(Vec::len).collect();
     turns.push(Turn {
         author: 0,
@@ -111,8 +111,7 @@ fn turns(authors: usize, edits: &[Edit]) -> Result<Vec<Turn>> {
     Ok(turns)
 }
 
-/// The edits that one who has so many of each author lacks of so many, in an order in which each comes after all that it
-/// builds on.
+/// Returns the edits that are in `known` but not in `has` (both are edit counts per author), in causal order.
 fn between(made: &[Vec<usize>], has: &[usize], known: &[usize]) -> Vec<usize> {
     let ranges = has.iter().zip(known).map(|(has, known)| *has..*known);
     let lacking = made

@@ -21,13 +21,13 @@ use std::{
 };
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// Machines that each keep one stream to the server.
+/// The number of client machines. Each keeps one stream open to the server.
 const CLIENTS: u32 = 4;
 const TRIPS: u32 = 20_000;
 const BYTES: usize = 64;
-/// The one-way delay: one tick of turmoil, which is its best case.
+/// The one-way delay: one turmoil tick, which is turmoil's best case.
 const DELAY: Duration = Duration::from_millis(1);
-/// More simulated time than a run needs.
+/// A simulated time limit that no run reaches.
 const LONG: Duration = Duration::from_secs(3_600);
 const ANY: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 80);
 const ROUNDS: usize = 5;

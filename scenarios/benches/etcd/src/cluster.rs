@@ -1,4 +1,4 @@
-//! Three members as processes, and the CPU time and memory that they take.
+//! A cluster of three member processes, with their CPU and memory usage.
 
 use crate::{limit::Limit, load, measure::Result};
 use holdfast_fixtures::free_ports;
@@ -13,28 +13,29 @@ use std::{
 };
 
 const MEMBERS: usize = 3;
-/// The unit of CPU time in `/proc` on every Linux.
+/// The number of CPU time ticks per second in `/proc`, on any Linux system.
 const TICKS_A_SECOND: f64 = 100.0;
 const START: Duration = Duration::from_secs(30);
 
-/// A program that speaks etcd's interface.
+/// A server that implements the etcd API.
 pub enum Server {
-    /// `engine`, with further settings.
+    /// `engine`, with additional settings.
     Ours(PathBuf, Vec<String>),
     Etcd(PathBuf),
 }
 
-/// The treatment of old versions.
+/// The retention policy for old versions.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum History {
-    /// As each server ships: ours compacts by itself, and etcd does not.
+    /// Each server's default: Holdfast compacts automatically, and etcd does not.
     Default,
-    /// Gigabytes of them stay until a client compacts.
+    /// Gigabytes of old versions are retained until a client compacts them.
     Kept,
 }
 
 impl Server {
-    /// Takes the binary itself, or finds it in a Python environment, whose `bin/etcd` is only a script around it.
+    /// Accepts the path of the binary, or finds the binary in a Python environment, where `bin/etcd` is only a wrapper
+    /// script.
     pub fn etcd(path: &Path) -> Result<Server> {
         let program = match path.is_dir() {
             true => holdfast_fixtures::etcd_program(path, "etcd"),
@@ -80,7 +81,7 @@ impl Server {
     }
 }
 
-/// The members are killed, and their data is removed, when this is dropped.
+/// A running cluster. Dropping it kills the members and removes their data.
 pub struct Cluster {
     host: Host,
     is_ours: bool,
@@ -101,7 +102,7 @@ impl Drop for Cluster {
 }
 
 impl Cluster {
-    /// Starts the members, and waits until each has taken a put.
+    /// Starts the members and waits until each has accepted a put.
     pub async fn start(host: &Host, server: &Server, history: History) -> Result<Cluster> {
         let (clients, peers) = (free_ports(MEMBERS), free_ports(MEMBERS));
         let address = |port: &u16| (Ipv4Addr::LOCALHOST, *port).into();
@@ -118,7 +119,7 @@ impl Cluster {
         let told = fs::File::options().create(true).append(true).open(&log)?;
         for (at, client) in clients.iter().enumerate() {
             let given = server.command(at, *client, &peers, history);
-            // The members run in the folder of their data.
+            // The members run in the directory that holds their data.
             let mut command = Command::new(fs::canonicalize(given.get_program())?);
             command.args(given.get_args()).current_dir(&cluster.folder);
             command.stdout(Stdio::null()).stderr(told.try_clone()?);
@@ -164,14 +165,14 @@ impl Cluster {
         Ok(())
     }
 
-    /// Starts a member that was stopped, within its limit.
+    /// Restarts a stopped member under its memory limit.
     pub fn restart(&mut self, at: usize) -> Result<()> {
         self.members[at] = self.commands[at].spawn()?;
         let limit = self.limits.get(at);
         limit.map_or(Ok(()), |limit| limit.take_in(self.members[at].id()))
     }
 
-    /// Fails if a member has ended, as it does when it is over its limit.
+    /// Fails if a member has exited, as happens when it exceeds its memory limit.
     pub fn check_alive(&mut self) -> Result<()> {
         for member in &mut self.members {
             if let Some(status) = member.try_wait()? {
@@ -182,7 +183,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// The mean size of the members' folders.
+    /// Returns the mean size of the members' data directories.
     pub async fn disk_megabytes(&self) -> Result<f64> {
         let folder = self.folder.path().to_owned();
         let bytes = tokio::task::spawn_blocking(move || bytes_in(&folder)).await?;
@@ -193,7 +194,7 @@ impl Cluster {
         Ok(Channel::connect(&self.host, self.addresses[at]).await?)
     }
 
-    /// Opens connections to the members in turn.
+    /// Opens connections to the members, round-robin.
     pub async fn connect(&self, count: usize) -> Result<Vec<Channel>> {
         let mut channels = Vec::new();
         for at in (0..MEMBERS).cycle().take(count) {
@@ -202,7 +203,7 @@ impl Cluster {
         Ok(channels)
     }
 
-    /// The CPU time of all members so far, user and system, in seconds.
+    /// Returns the total user and system CPU time of all members so far, in seconds.
     pub fn cpu_seconds(&self) -> Result<f64> {
         let mut ticks = 0.0;
         for member in &self.members {
@@ -217,7 +218,7 @@ impl Cluster {
         Ok(ticks / TICKS_A_SECOND)
     }
 
-    /// The most resident memory that any member has had, in megabytes.
+    /// Returns the highest peak resident memory of any member, in megabytes.
     pub fn peak_megabytes(&self) -> Result<f64> {
         let mut most = 0.0_f64;
         for member in &self.members {
@@ -230,7 +231,7 @@ impl Cluster {
     }
 }
 
-/// The bytes of all files below a folder. Those that go meanwhile count as none.
+/// Returns the total size of all files under a directory. Files deleted during the scan count as zero.
 fn bytes_in(folder: &Path) -> u64 {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let bytes = entries.map(|entry| match entry.metadata() {

@@ -1,4 +1,4 @@
-//! Puts at a fixed rate, first on a quiet cluster and then while it compacts its history.
+//! Puts at a fixed rate, first on an idle cluster and then during history compaction.
 
 use crate::{
     Figure, Options,
@@ -16,16 +16,16 @@ use std::{
 };
 use tokio::task::JoinSet;
 
-/// Puts a second.
+/// Puts per second.
 pub const RATE: u32 = 500;
 const KEYS: usize = 20_000;
-/// The most puts, and about the most bytes, of one transaction that writes history.
+/// The maximum number of puts, and the approximate maximum bytes, per transaction that writes history.
 const BATCH: (usize, usize) = (100, 64 << 10);
-/// The puts are measured at least so long from the start of the compaction, so that their p99 has a meaning.
+/// The minimum time for which puts are measured after compaction starts, so that their p99 is meaningful.
 const SHORTEST: Duration = Duration::from_secs(1);
-/// The longest wait for the room that a compaction frees.
+/// The timeout for a compaction to free disk space.
 const TIMEOUT: Duration = Duration::from_secs(1_200);
-/// The times that a busy cluster may refuse a transaction.
+/// The maximum number of times that a busy cluster may reject a transaction.
 const MAX_REJECTIONS: usize = 20;
 
 pub async fn write(channel: &Channel, request: TxnRequest) -> Result<()> {
@@ -42,7 +42,7 @@ pub async fn write(channel: &Channel, request: TxnRequest) -> Result<()> {
     Err("failed to write the history to the cluster".into())
 }
 
-/// Writes each key once, and then as many versions more as the history is to weigh.
+/// Writes each key once, then enough further versions to reach the configured history size.
 async fn write_history(channels: &[Channel], options: &Options) -> Result<()> {
     let size = options.history_value_bytes.max(1);
     let old = (options.history_megabytes << 20) / size;
@@ -72,7 +72,7 @@ async fn write_history(channels: &[Channel], options: &Options) -> Result<()> {
     tasks.join_all().await.into_iter().collect()
 }
 
-/// Waits until the members use less than a tenth of a core, for up to a minute: they may still write snapshots.
+/// Waits up to a minute until the members use less than a tenth of a core, since they may still be writing snapshots.
 pub async fn settle(cluster: &Cluster) -> Result<()> {
     for _ in 0..60 {
         let before = cluster.cpu_seconds()?;
@@ -91,14 +91,14 @@ async fn puts_while(channels: &[Channel], goes_on: impl Fn() -> bool) -> Result<
 
 pub async fn round(cluster: &Cluster, time: Duration, options: &Options) -> Result<Vec<Figure>> {
     write_history(&cluster.connect(CONNECTIONS).await?, options).await?;
-    // etcd's file never shrinks by itself.
+    // etcd's database file never shrinks automatically.
     let freed = Some(options.history_megabytes as f64).filter(|_| cluster.is_ours());
     let mut figures = measure(cluster, time, freed).await?;
     figures.push(("peak memory per member", cluster.peak_megabytes()?, "MB"));
     Ok(figures)
 }
 
-/// Compacts everything. If so many megabytes are to be `freed`, it lasts until nine tenths of them are gone from the disks.
+/// Compacts all history. If `freed` is given, also waits until 90% of that many megabytes are freed on disk.
 async fn compact(cluster: &Cluster, channel: &Channel, freed: Option<f64>) -> Result<Duration> {
     let last = load::put(channel, "last".into(), Bytes::new()).await?;
     let request = CompactionRequest {
@@ -118,7 +118,7 @@ async fn compact(cluster: &Cluster, channel: &Channel, freed: Option<f64>) -> Re
     Ok(began.elapsed())
 }
 
-/// Measures puts on a quiet cluster, and then during such a compaction.
+/// Measures puts on an idle cluster, then during a compaction.
 pub async fn measure(cluster: &Cluster, time: Duration, freed: Option<f64>) -> Result<Vec<Figure>> {
     settle(cluster).await?;
     let channels = cluster.connect(CONNECTIONS).await?;

@@ -1,4 +1,5 @@
-//! A store of ten times its members' memory: it is written, sent to a member, read, opened again, and half of it is deleted.
+//! A store ten times the size of a member's memory. The benchmark writes it, transfers it to a member, reads it,
+//! reopens it and deletes 60% of it.
 
 use crate::{
     Figure, Options,
@@ -13,15 +14,15 @@ use holdfast_http::grpc::Channel;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
-/// The memory of each member.
+/// The memory limit of each member.
 pub const MEMORY_BYTES: u64 = 1_000_000_000;
-/// The bytes of a key and its value together.
+/// The combined size of a key and its value.
 pub const PAIR_BYTES: u64 = 1_000;
-/// The puts of one transaction, and the keys of one deletion.
+/// The number of puts per transaction, and of keys per deletion.
 const BATCH: u64 = 64;
 const DELETED_AT_ONCE: u64 = 2_000;
 const READERS: u64 = 16;
-/// A prime that leads through all keys in a scattered order.
+/// A prime stride that visits all keys in a scattered order.
 const STRIDE: u64 = 2_654_435_761;
 /// The member that is stopped while the store is written.
 const LATE: usize = 2;
@@ -68,7 +69,7 @@ async fn read(channel: &Channel, number: u64) -> Result<()> {
     }
 }
 
-/// Reads scattered keys for a while. Returns the wait of each in milliseconds.
+/// Reads scattered keys for `time`. Returns the latency of each read in milliseconds.
 async fn read_many(channels: &[Channel], keys: u64, time: Duration) -> Result<Vec<f64>> {
     let (mut tasks, began) = (JoinSet::<Result<Vec<f64>>>::new(), Instant::now());
     for (reader, channel) in (0..READERS).zip(channels.iter().cycle().cloned()) {
@@ -99,7 +100,7 @@ async fn count(channel: &Channel, expected: u64) -> Result<()> {
     }
 }
 
-/// Starts the member, and returns the seconds until it answers a linearizable read.
+/// Starts the stopped member and returns the seconds until it serves a linearizable read.
 async fn start_late(cluster: &mut Cluster) -> Result<f64> {
     let began = Instant::now();
     cluster.restart(LATE)?;
@@ -178,7 +179,7 @@ pub async fn round(
     cluster.stop(LATE)?;
     note("restart time after a kill", start_late(cluster).await?, "s");
 
-    // The deleted keys are scattered over all files, so every file is written anew.
+    // The deleted keys are scattered over all files, so every file is rewritten.
     let deleted = keys * 3 / 5;
     let took = timed(delete(&channels[0], deleted)).await?;
     note("time to delete 60% of the keys", took, "s");

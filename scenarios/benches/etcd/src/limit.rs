@@ -1,13 +1,13 @@
-//! A limit on a process's memory, page cache included: a control group below that of the benchmark.
+//! A memory limit for a process, including the page cache, implemented as a child of the benchmark's cgroup.
 
 use crate::measure::Result;
 use std::{fs, path::PathBuf};
 
-/// The group is removed when this is dropped, after its process has ended.
+/// A cgroup that is removed on drop. Its process must have exited by then.
 pub struct Limit(PathBuf);
 
 impl Limit {
-    /// Makes a group with this limit. That takes root, or a group that is delegated to the user.
+    /// Creates a cgroup with the given limit. Requires root, or a cgroup delegated to the user.
     pub fn new(name: &str, bytes: u64) -> Result<Limit> {
         let groups = fs::read_to_string("/proc/self/cgroup")?;
         let own = |kind: &str| {

@@ -1,4 +1,4 @@
-//! Clients that ask as fast as they are answered, and puts at a fixed rate.
+//! Load generators: closed-loop clients, and puts at a fixed rate.
 
 use crate::{
     Figure,
@@ -16,7 +16,7 @@ pub const VALUE: [u8; 256] = [b'v'; 256];
 const KEYS: usize = 20_000;
 const WRITERS: usize = 256;
 const READERS: usize = 64;
-/// A prime that leads through all keys in a scattered order.
+/// A prime stride that visits all keys in a scattered order.
 const STRIDE: usize = 7919;
 
 pub async fn ask<Q: Message, A: Message + Default>(
@@ -81,7 +81,7 @@ pub async fn reads(cluster: &Cluster, time: Duration) -> Result<Vec<Figure>> {
     saturate(cluster, time, READERS, Method::Range, requests).await
 }
 
-/// Each client sends its next request when it has the last answer.
+/// Runs closed-loop clients: each sends its next request as soon as it receives a response.
 async fn saturate(
     cluster: &Cluster,
     time: Duration,
@@ -129,8 +129,8 @@ async fn saturate(
     ])
 }
 
-/// Sends `rate` puts a second, whether or not earlier ones have been answered, until `next` has no more. Returns the wait of each in
-/// milliseconds.
+/// Sends `rate` puts per second, without waiting for responses, until `next` returns `None`. Returns the latency of
+/// each put in milliseconds.
 pub async fn paced(
     channels: &[Channel],
     rate: u32,

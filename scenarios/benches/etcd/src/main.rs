@@ -1,5 +1,5 @@
-//! Measures three of our nodes beside three members of etcd, on loopback and with syncs. One thread makes the load, in the same
-//! way for both. The rounds alternate, and each figure is the median of its rounds.
+//! Benchmarks three Holdfast nodes against three etcd members, on loopback and with fsync. One thread generates the
+//! same load for both. The rounds alternate, and each result is the median over its rounds.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -26,7 +26,7 @@ use std::{path::PathBuf, process::ExitCode, time::Duration};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The most rounds of the compaction, each of which writes the whole history.
+/// The maximum number of compaction rounds. Each round writes the whole history.
 const COMPACTION_ROUNDS: usize = 3;
 
 #[derive(Parser)]
@@ -78,7 +78,7 @@ enum Measure {
     Large,
 }
 
-/// One figure of one round: its name, its value and its unit.
+/// One measurement from one round: name, value and unit.
 type Figure = (&'static str, f64, &'static str);
 
 impl Measure {
@@ -116,7 +116,7 @@ impl Measure {
     }
 }
 
-/// The figures of each round, for each server.
+/// Returns the measurements of each round, for each server.
 async fn rounds(
     host: &Host,
     servers: &[Server],

@@ -13,13 +13,13 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 const WATCHERS: usize = 10_000;
-/// The watchers of one key. Each is on another stream.
+/// The number of watchers per key, each on a different stream.
 const AUDIENCE: usize = 50;
 const KEYS: usize = WATCHERS / AUDIENCE;
-/// Each stream has a connection of its own.
+/// The number of streams, each on its own connection.
 const STREAMS: usize = 100;
 const RATE: u32 = 1000;
-/// The time after the last put in which all events must have come.
+/// The timeout for all events to arrive after the last put.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn key(round: u16, number: usize) -> Bytes {

@@ -1,4 +1,4 @@
-//! Indexes and searches WordNet with the engine's index and with bare tantivy, and prints what each took as JSON.
+//! Indexes and searches WordNet with Holdfast's index and with plain tantivy, and prints the measurements as JSON.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -17,10 +17,10 @@ use holdfast_record::worker::BenchRow;
 use measure::{Result, beside, median, on_cpu};
 use sides::{Bare, Ours, Wanted};
 
-/// Rounds of each side, in turns.
+/// The number of rounds per system. The systems alternate.
 const ROUNDS: usize = 5;
 const BASELINE: &str = "tantivy";
-/// Each kind of query: its name, its number of words, what stands between them, and what around them.
+/// The query types: name, number of words, separator and enclosing delimiter.
 const KINDS: [(&str, usize, &str, &str); 5] = [
     ("one word", 1, "", ""),
     ("a OR b", 2, " ", ""),
@@ -52,14 +52,14 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// The definition and the examples of an entry.
+/// Returns the definition and examples of an entry.
 fn gloss(entry: &str) -> &str {
     entry
         .split_once(" | ")
         .map_or("", |(_, gloss)| gloss.trim())
 }
 
-/// Takes words as they follow each other in every 150th gloss, so that common words are asked for as often as they occur.
+/// Builds queries from consecutive words of every 150th gloss, so that words are queried as often as they occur.
 fn queries(
     entries: &[String],
     (_, count, between, around): (&str, usize, &str, &str),
@@ -87,7 +87,8 @@ fn queries(
         .collect()
 }
 
-/// Runs both sides in turns. Each returns a count, on which they must nearly agree: their tokenizers differ a little.
+/// Runs both systems alternately. Each returns a count, and the counts must agree approximately (the tokenizers differ
+/// slightly).
 fn race(
     name: &str,
     amount: (f64, &str),

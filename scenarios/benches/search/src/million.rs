@@ -1,4 +1,4 @@
-//! The memory of a whole node that indexes and searches a million documents.
+//! Measures the memory of a complete node that indexes and searches a million documents.
 
 use crate::{
     KINDS, gloss,

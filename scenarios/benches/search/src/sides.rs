@@ -1,4 +1,4 @@
-//! The engine's index and bare tantivy, behind the same two calls.
+//! Holdfast's index and plain tantivy, behind the same two methods.
 
 use crate::measure::Result;
 use holdfast_fulltext::{
@@ -17,9 +17,9 @@ const INDEX: &str = "words";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Wanted {
-    /// The ten best hits.
+    /// The top ten hits.
     Best,
-    /// Those, and the number of all matches.
+    /// The top ten hits and the total number of matches.
     Counted,
 }
 
@@ -46,7 +46,7 @@ impl Ours {
         })
     }
 
-    /// Returns the number of documents afterwards.
+    /// Writes the documents and returns the resulting document count.
     pub fn write(&mut self, disk: &mut dyn Disk, documents: &[(usize, String)]) -> Result<u64> {
         let write = |(id, json): &(usize, String)| Write {
             index: INDEX.into(),

@@ -1,6 +1,6 @@
-//! Benchmarks of the DHT, under the system's allocator, as the engine runs. What nodes hold grows and shrinks in many
-//! sizes while they come and go: after an hour of that mimalloc, which keeps pages for each size, had taken a third more
-//! memory, in a seventh less time.
+//! DHT benchmarks, run with the system allocator, as the engine is. As nodes join and leave, their state grows and
+//! shrinks across many allocation sizes. After an hour of such churn, mimalloc, which keeps pages per size class, used
+//! a third more memory and a seventh less time.
 
 use std::process::ExitCode;
 

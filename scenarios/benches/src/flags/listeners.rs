@@ -1,4 +1,4 @@
-//! Programs that listen for changes of flags, and how soon they hear of a switch.
+//! Measures how quickly listening clients are notified of a flag change.
 
 use crate::{
     engine::Engine,
@@ -17,12 +17,12 @@ use tokio::{
 
 const LISTENERS: usize = 10_000;
 const SWITCHES: usize = 10;
-/// The pause between two switches.
+/// The interval between two flag changes.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The longest wait for anything.
+/// The timeout for every wait.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Measures. The listeners are in this process, and the node is another one.
+/// Runs the benchmark. The listeners run in this process and the node in a separate one.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let folder = tempfile::tempdir()?;
     let [connections, watches] =
@@ -64,7 +64,7 @@ async fn send(address: SocketAddr, method: &str, path: &str, body: &str) -> Resu
     Ok(answer)
 }
 
-/// Returns how long each listener waited for each switch, milliseconds.
+/// Returns the notification latency for each listener and flag change, in milliseconds.
 async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
     let flag = json!({"variants": {"on": true, "off": false}, "defaultVariant": "on"});
     let file = json!({"flags": {"banner": flag}}).to_string();
@@ -94,7 +94,7 @@ async fn measure(address: SocketAddr) -> Result<Vec<f64>> {
         let news = news.clone();
         tokio::spawn(async move {
             while let Ok(count @ 1..) = stream.read(&mut bytes).await {
-                // Others are signs of life.
+                // Other messages are keep-alives.
                 if bytes[..count].windows(7).any(|part| part == b"refetch") {
                     let _ = news.send(Instant::now());
                 }

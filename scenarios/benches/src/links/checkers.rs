@@ -1,4 +1,4 @@
-//! How each checker is started, and how it says what it found.
+//! Starts each link checker and parses its results.
 
 use super::process::{self, Usage};
 use crate::measure::Result;
@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-/// How long one run may take.
+/// The timeout for one run.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A link checker.
@@ -26,40 +26,40 @@ pub enum Checker {
     Linkchecker,
 }
 
-/// What to check.
+/// The input of a checker run.
 pub struct Task<'a> {
-    /// Where to begin.
+    /// The start URL.
     pub root: &'a str,
-    /// A file with every page's URL on a line.
+    /// A file that lists the URL of every page, one per line.
     pub pages: &'a Path,
     /// A certificate to trust, in PEM.
     pub authority: &'a Path,
-    /// Where to leave files.
+    /// The directory for output files.
     pub folder: &'a Path,
 }
 
-/// What came of a run.
+/// The result of a run.
 pub struct Done {
-    /// Targets that it called broken.
+    /// The targets reported as broken.
     pub broken: Vec<String>,
-    /// What it used.
+    /// The checker's resource usage.
     pub usage: Usage,
 }
 
-/// A link as `engine links check --json` tells of it, in the array `results` of its document.
+/// An entry of the `results` array in the output of `engine links check --json`.
 #[derive(Debug, Deserialize)]
 struct Finding {
     target: String,
     verdict: String,
 }
 
-/// The document of `engine links check --json`, as far as it is read here.
+/// The part of the output of `engine links check --json` that is read here.
 #[derive(Debug, Deserialize)]
 struct Findings {
     results: Vec<Finding>,
 }
 
-/// Verdicts of ours that call for a repair.
+/// The Holdfast verdicts that count as broken.
 const BROKEN: [&str; 5] = [
     "dead",
     "fragment_missing",
@@ -69,7 +69,7 @@ const BROKEN: [&str; 5] = [
 ];
 
 impl Checker {
-    /// Its name.
+    /// Returns the checker's name.
     pub fn name(self) -> &'static str {
         match self {
             Checker::Ours => "holdfast",
@@ -78,7 +78,7 @@ impl Checker {
         }
     }
 
-    /// What a reader must know of how it ran.
+    /// Returns a note for the report on how the checker was run.
     pub fn note(self) -> &'static str {
         match self {
             Checker::Ours => {
@@ -95,7 +95,7 @@ impl Checker {
         }
     }
 
-    /// Its name and version.
+    /// Returns the checker's name and version.
     pub fn version(self, program: &Path) -> Result<String> {
         let output = Command::new(program).arg("--version").output()?;
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -104,7 +104,7 @@ impl Checker {
         Ok(format!("{} {version}", self.name()).trim_end().to_string())
     }
 
-    /// Runs it.
+    /// Runs the checker.
     pub fn run(self, program: &Path, task: &Task<'_>) -> Result<Done> {
         let output = task.folder.join(format!("{}.out", self.name()));
         let errors = task.folder.join(format!("{}.err", self.name()));
@@ -146,7 +146,7 @@ impl Checker {
             }
         }
         let usage = process::run(&mut command, TIMEOUT)?;
-        // What a checker finds is told by its exit code, too; whether it worked, by whether there is a document.
+        // The exit code also reflects findings, so success is determined by whether there is valid output.
         let broken = std::fs::read_to_string(&output)
             .map_err(Into::into)
             .and_then(|text| self.read(&text));
@@ -158,7 +158,7 @@ impl Checker {
         Ok(Done { broken, usage })
     }
 
-    /// The targets that a document calls broken.
+    /// Returns the targets that the output reports as broken.
     fn read(self, text: &str) -> Result<Vec<String>> {
         match self {
             Checker::Ours => ours(text),
@@ -198,7 +198,7 @@ fn lychee(text: &str) -> Result<Vec<String>> {
         .into_values()
         .chain(document.timeout_map.into_values());
     let targets = maps.flatten().map(|entry| match entry.url.as_str() {
-        // What is no URL is quoted in the message only.
+        // An invalid URL appears only in the message, in quotes.
         "error:" => {
             let quoted = entry.status.text.split('"').nth(1);
             quoted.unwrap_or(&entry.status.text).to_string()
@@ -220,7 +220,7 @@ fn linkchecker(text: &str) -> Result<Vec<String>> {
     let mut broken = BTreeSet::new();
     for row in rows.filter(|row| row.len() == head.len()) {
         if row[valid] == "False" || row[warning].contains("Anchor") {
-            // Its column `url` names where redirects led to: what the page says counts.
+            // The `url` column holds the redirect target, so use the link as written on the page.
             let page = if row[base].is_empty() { parent } else { base };
             broken.insert(match row[page].is_empty() {
                 true => row[written].clone(),
@@ -231,7 +231,7 @@ fn linkchecker(text: &str) -> Result<Vec<String>> {
     Ok(broken.into_iter().collect())
 }
 
-/// Rows of values that semicolons separate and quotation marks may enclose; comments left out.
+/// Parses rows of semicolon-separated, optionally quoted values. Skips comment lines.
 fn rows_of(text: &str) -> Vec<Vec<String>> {
     let (mut rows, mut row, mut value) = (Vec::new(), Vec::new(), String::new());
     let mut quoted = false;
@@ -241,7 +241,7 @@ fn rows_of(text: &str) -> Vec<Vec<String>> {
     for (i, c) in characters.iter().enumerate() {
         match c {
             '"' => {
-                // Two of them within quotes are one: a quotation ends and begins again.
+                // A doubled quote inside a quoted value is a literal quote: quoting ends and immediately restarts.
                 if !quoted && i > 0 && characters[i - 1] == '"' {
                     value.push('"');
                 }

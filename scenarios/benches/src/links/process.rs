@@ -1,4 +1,4 @@
-//! A process and what it used, as Linux's `/proc` tells.
+//! Runs a process and reads its resource usage from Linux's `/proc`.
 
 use crate::measure::Result;
 use std::{
@@ -7,29 +7,29 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Between two looks at a process.
+/// The interval at which a process is polled.
 const LOOK: Duration = Duration::from_millis(2);
-/// What `/proc` counts CPU time in: hundredths of a second (`USER_HZ`, the same on every Linux that Rust runs on).
+/// The unit of CPU time in `/proc`: hundredths of a second (`USER_HZ`, the same on every Linux that Rust runs on).
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// What a process used.
+/// The resource usage of a process.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Usage {
-    /// Real time from its start to its end, seconds.
+    /// The wall-clock time from start to exit, in seconds.
     pub wall_seconds: f64,
-    /// CPU time of it and of its threads, seconds, to a hundredth.
+    /// The CPU time of all its threads, in seconds, with a resolution of 0.01.
     pub cpu_seconds: f64,
-    /// The most memory that it had resident, bytes; as seen shortly before its end.
+    /// The peak resident memory in bytes, as sampled shortly before exit.
     pub peak_bytes: f64,
 }
 
-/// Runs a command to its end, and no longer than `timeout`.
+/// Runs a command to completion, or kills it after `timeout`.
 pub fn run(command: &mut Command, timeout: Duration) -> Result<Usage> {
     let began = Instant::now();
     let mut child = command.spawn()?;
     let watched = watch(&child, began, timeout);
     if watched.is_err() {
-        // It may just have ended.
+        // The process may have just exited.
         let _ = child.kill();
     }
     child.wait()?;
@@ -40,7 +40,7 @@ fn watch(child: &Child, began: Instant, timeout: Duration) -> Result<Usage> {
     let folder = format!("/proc/{}", child.id());
     let mut usage = Usage::default();
     loop {
-        // Until it is waited for, a process that has ended keeps its times.
+        // An exited process keeps its CPU times until it is reaped.
         let stat = std::fs::read_to_string(format!("{folder}/stat"))?;
         let (_, fields) = stat
             .rsplit_once(") ")

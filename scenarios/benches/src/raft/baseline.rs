@@ -1,4 +1,4 @@
-//! Three replicas of TiKV's crate `raft` with its own memory storage, driven as its documentation says.
+//! Three replicas of TiKV's `raft` crate with its in-memory storage, driven as its documentation describes.
 
 use super::{Group, REPLICAS, payload};
 use raft::{
@@ -67,7 +67,7 @@ impl Trio {
 
 impl Group for Trio {
     fn propose(&mut self, entries: u64) {
-        // One message with all entries: `propose` takes one at a time and sends each by itself.
+        // Send all entries in one message, because `propose` takes one entry at a time and sends each separately.
         let mut message = Message {
             msg_type: MessageType::MsgPropose,
             from: 1,
@@ -104,7 +104,7 @@ impl Group for Trio {
 }
 
 impl Replica {
-    /// Does what is ready until nothing is.
+    /// Processes ready states until none is left.
     fn work(&mut self, network: &mut VecDeque<Message>) {
         while self.node.has_ready() {
             let mut ready = self.node.ready();

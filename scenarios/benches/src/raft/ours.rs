@@ -1,4 +1,4 @@
-//! Three of our cores, and for each a vector that stands for its disk.
+//! Three Holdfast Raft cores, each with a vector in place of a disk.
 
 use super::{Group, REPLICAS, payload};
 use bytes::Bytes;
@@ -8,7 +8,7 @@ use holdfast_raft::{
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::collections::VecDeque;
 
-/// After every node's first election timeout and before anything is due.
+/// A time after every node's first election timeout and before any other timer is due.
 const NOW: u64 = 10_000_000_000;
 const SECOND: u64 = 1_000_000_000;
 
@@ -110,7 +110,7 @@ impl Group for Trio {
 }
 
 impl Replica {
-    /// Does what the core asks for until it asks for nothing.
+    /// Handles the core's outputs until none is left.
     fn work(&mut self, network: &mut VecDeque<Message>) {
         while let Some(output) = self.raft.poll_output() {
             match output {

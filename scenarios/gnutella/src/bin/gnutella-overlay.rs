@@ -46,7 +46,7 @@ fn cpu_seconds() -> f64 {
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
-/// The most memory that this process has had, in KiB, where Linux tells it.
+/// Returns the peak resident memory of this process in KiB, if Linux reports it.
 #[allow(
     clippy::disallowed_methods,
     reason = "the measurement is of this process, outside any simulation"
@@ -71,7 +71,7 @@ fn row(name: &str, value: f64, unit: &str, note: String) -> BenchRow {
     }
 }
 
-/// Must run first in its process, since it reports the peak of memory.
+/// Must run first in its process, since it reports peak memory.
 fn work(seed: u64, nodes: u32, minutes: u64) -> Vec<BenchRow> {
     let worked = hour::run(seed, nodes, minutes);
     let about = format!(

@@ -1,4 +1,4 @@
-//! Draws requests, with keys, values, limits and revisions at the edges of what is allowed.
+//! Generates requests with boundary values for keys, values, limits and revisions.
 
 use super::{
     super::{settings::Chosen, workload::Lengths},
@@ -14,7 +14,7 @@ use holdfast_sim::{
     plan::FaultPlan,
 };
 
-/// Keys that are prefixes and successors of each other, with the bytes at which order is easily got wrong.
+/// Keys that are prefixes and successors of each other, with bytes that commonly expose ordering bugs.
 const KEYS: [&[u8]; 10] = [
     b"a",
     b"b",
@@ -27,21 +27,21 @@ const KEYS: [&[u8]; 10] = [
     b"\xff\xff",
     b"b/",
 ];
-/// Short values, few enough to meet in comparisons.
+/// Short values, few enough that comparisons often match.
 const VALUES: [&[u8]; 5] = [b"", b"x", b"y", b"xy", b"\0"];
-/// The entity of [`Domain::Workload`] that draws the taste.
+/// The entity of [`Domain::Workload`] used to generate the request mix.
 const TASTE: u64 = 1 << 45;
 
-/// The requests that one seed prefers.
+/// The request mix of one seed.
 #[derive(Clone)]
 pub(super) struct Taste {
-    /// How many of [`KEYS`] are used.
+    /// The number of [`KEYS`] in use.
     keys: usize,
-    /// The kinds of request, each as often as its weight says.
+    /// The request kinds, each repeated according to its weight.
     kinds: Vec<Kind>,
-    /// The share of long values.
+    /// The fraction of long values.
     long: f64,
-    /// Long values end near one of these lengths.
+    /// Long values have a length close to one of these.
     edges: Vec<usize>,
 }
 
@@ -58,7 +58,7 @@ enum Kind {
 impl Taste {
     pub fn new(plan: &FaultPlan, chosen: &Chosen) -> Self {
         let mut draws = Draws::new(plan.seed, Domain::Workload, TASTE);
-        // Each client has to write and to read after the last fault.
+        // Each client must write and read after the last fault.
         let mut kinds = [Kind::Put, Kind::Range].repeat(8);
         kinds.push(Kind::Compact);
         for kind in [Kind::Delete, Kind::Txn, Kind::Txn, Kind::Watch] {
@@ -77,7 +77,7 @@ impl Taste {
     }
 }
 
-/// Draws one request. It has draws of its own, so that leaving it out changes no other.
+/// Generates one request. It has its own random stream, so omitting the request does not change any other.
 pub(super) struct Drawer<'a> {
     taste: &'a Taste,
     at: Position,
@@ -136,7 +136,7 @@ impl<'a> Drawer<'a> {
     }
 
     fn value(&mut self) -> Bytes {
-        // Both are drawn, so that a plan with short values has the same requests otherwise.
+        // Always generate both, so that a plan with only short values has otherwise identical requests.
         let short = Bytes::from_static(self.draws.pick::<&[u8]>(&VALUES));
         let length = self.draws.pick(&self.taste.edges) + 2 - self.draws.magnitude(1, 100) as usize;
         match self.draws.unit() < self.taste.long {
@@ -159,7 +159,7 @@ impl<'a> Drawer<'a> {
         *self.draws.pick(&[0, 1, 2, 3, 20, 20])
     }
 
-    /// A revision near the newest one or near the oldest one, on either side.
+    /// Returns a revision close to the newest or the oldest one, on either side.
     fn revision(&mut self) -> u64 {
         let edge = *self
             .draws

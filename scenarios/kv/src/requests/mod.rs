@@ -1,8 +1,8 @@
-//! Clients that use the whole interface of the store, and a model that judges every answer.
+//! Clients that use the store's whole API, and a model that checks every response.
 //!
-//! They send transactions with both branches, delete ranges, read and watch the past and the future, and make mistakes. The
-//! [`Model`] carries out the committed log beside the store. An answer is right if the model gave it at some moment between call
-//! and return.
+//! The clients send transactions with both branches, delete ranges, read and watch past and future revisions, and send
+//! invalid requests. The [`Model`] applies the committed log alongside the store. A response is correct if it matches
+//! the model at some point between call and return.
 
 mod draw;
 mod words;
@@ -24,18 +24,18 @@ use holdfast_sim::{
 };
 use std::collections::BTreeMap;
 
-/// A call of a client.
+/// A client request.
 #[derive(Clone, Debug, Hash)]
 pub enum Request {
     /// An encoded [`KvCommand`].
     Command(Bytes),
-    /// A linearizable read, as of a revision or now.
+    /// A linearizable read, at a given revision or the current one.
     Range {
         keys: KeyRange,
         revision: Option<u64>,
         limit: usize,
     },
-    /// A page of a watch, which any replica may answer from its own state.
+    /// One page of a watch, which any replica may serve from its local state.
     Watch {
         keys: KeyRange,
         from: u64,
@@ -43,7 +43,7 @@ pub enum Request {
     },
 }
 
-/// The answer to a [`Request`].
+/// The response to a [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Reply {
     Outcome(KvOutcome),
@@ -51,7 +51,7 @@ pub enum Reply {
     Watch(Position, Result<Events, KvError>),
 }
 
-/// The revisions that a store has. Along the log neither falls.
+/// The range of revisions that a store holds. Neither bound decreases as the log is applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
     newest: u64,
@@ -62,7 +62,7 @@ pub struct Position {
 struct Client {
     draws: Draws,
     has_session: bool,
-    /// How many commands were carried out when its call began.
+    /// The number of commands that had been applied when the client's call started.
     called_after: usize,
 }
 
@@ -73,11 +73,11 @@ pub struct Requests {
     clients: Vec<Client>,
     mean_pause: u64,
     model: Model,
-    /// The commands that were carried out, in order, with their outcomes.
+    /// The applied commands in order, with their outcomes.
     log: Vec<(Bytes, KvOutcome)>,
     /// The position before the first command, and after each.
     positions: Vec<Position>,
-    /// How often each command was called and has not been carried out.
+    /// The number of calls of each command that have not been applied yet.
     open: BTreeMap<Bytes, u32>,
 }
 
@@ -112,7 +112,7 @@ impl Requests {
         }
     }
 
-    /// The model's answer to a range read at a position.
+    /// Returns the model's result for a range read at a position.
     fn range(
         &self,
         at: Position,
@@ -129,7 +129,7 @@ impl Requests {
         Ok(limited(in_range(map, keys), limit))
     }
 
-    /// The model's answer to a watch at a position.
+    /// Returns the model's result for a watch at a position.
     fn watch(
         &self,
         at: Position,
@@ -150,7 +150,7 @@ impl Requests {
         Ok(Events { revisions, next })
     }
 
-    /// Says why a reply is wrong for a call that began after so many commands.
+    /// Returns the reason why a reply is wrong, if it is, for a call that started after `after` commands.
     fn fault(&self, request: &Request, reply: &Reply, after: usize) -> Option<String> {
         let (at, after, expected) = match (request, reply) {
             (Request::Command(command), Reply::Outcome(outcome)) => {

@@ -1,4 +1,4 @@
-//! Requests and replies in words, as stories show them.
+//! Formats requests and replies for display in run reports.
 
 use super::{Reply, Request};
 use holdfast_kv::{

@@ -131,7 +131,7 @@ fn dispatch(catalog: &dyn Catalog, command: Command) -> Result<(), String> {
         }
         Command::Vary(args) => print_line(&vary::vary(catalog, &args)?),
         Command::Explore { run, port, folder } => {
-            // The page ends with the command that started it.
+            // Stop serving the page when the parent process exits.
             set_parent_process_death_signal(Some(Signal::TERM))
                 .map_err(|error| error.to_string())?;
             explore::explore(&run, port, &folder)

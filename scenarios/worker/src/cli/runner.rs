@@ -9,7 +9,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// Runs seeds and plans with the scenario, lane and planted bug that arguments name.
+/// Runs seeds and plans with the scenario, lane and planted bug given on the command line.
 pub struct Runner {
     program: PathBuf,
     arguments: Vec<String>,
@@ -20,7 +20,7 @@ pub struct Runner {
 pub enum Source<'a> {
     /// A seed.
     Seed(u64),
-    /// A plan's file.
+    /// A plan file.
     File(&'a Path),
     /// A plan.
     Plan(&'a FaultPlan),
@@ -84,7 +84,7 @@ impl Runner {
         let mut child = child.stderr(Stdio::piped()).spawn().map_err(wrong)?;
         if let (Source::Plan(plan), Some(input)) = (source, &mut child.stdin) {
             let json = serde_json::to_vec(plan).expect("a plan is plain data");
-            // One that dies at once says why itself.
+            // Ignore write errors: a child that exits immediately reports the cause itself.
             let _ = input.write_all(&json);
         }
         let output = child.wait_with_output().map_err(wrong)?;

@@ -1,4 +1,4 @@
-//! Finds a small plan that breaks the same property as a seed or a plan does.
+//! Finds a small plan that violates the same property as a given seed or plan.
 
 use super::{
     RunArgs,
@@ -18,15 +18,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// A trial may take so many times as long as the run that failed, and so many seconds more.
+/// A trial's time limit is the duration of the failing run times this factor, plus a fixed number of seconds.
 const SLOWER: f64 = 3.0;
 const LEAST_SECONDS: f64 = 2.0;
-/// The properties that say that the system did not recover.
+/// The properties whose violation means that the system did not recover.
 const RECOVERY: [&str; 2] = ["liveness", "convergence"];
 /// The time limit for finding the turning point.
 const TURNING: Duration = Duration::from_secs(8);
 
-/// Shrinks the run that `args` name, within `timeout`.
+/// Shrinks the run specified by `args`, within `timeout`.
 pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
     let until = Instant::now() + timeout;
     let runner = Runner::new(args)?;
@@ -48,7 +48,7 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
             let seconds = limit.min(left.as_secs_f64()).ceil() as u64;
             let record = runner.run(Source::Plan(&plans[place]), seconds).ok()?;
             let broken = record.failure?;
-            // Without time to recover, a correct system does not recover either.
+            // Even a correct system cannot recover if the plan leaves it no time.
             let is_fair =
                 plans[place].liveness_ns > 0 || !RECOVERY.contains(&broken.property.as_str());
             (is_fair && broken.is_like(&failure)).then_some(broken.at_ns)
@@ -70,7 +70,7 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
     })
 }
 
-/// Counts the nodes that the faults of a plan name when it runs.
+/// Runs a plan and counts the nodes that its faults affect.
 fn struck_nodes(runner: &Runner, plan: &FaultPlan, limit: f64) -> Result<usize, String> {
     let (_, timeline) = runner.describe(Source::Plan(plan), 2 * limit.ceil() as u64)?;
     let struck = timeline.events.into_iter().flat_map(|event| match event {
@@ -80,7 +80,7 @@ fn struck_nodes(runner: &Runner, plan: &FaultPlan, limit: f64) -> Result<usize, 
     Ok(BTreeSet::from_iter(struck.filter(|lane| *lane < plan.nodes)).len())
 }
 
-/// The CPU time of this process and its ended children, in milliseconds.
+/// Returns the CPU time of this process and its exited children, in milliseconds.
 fn cpu_ms() -> Option<u64> {
     let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
     // Fields 14 to 17 of proc_pid_stat(5), in hundredths of a second. The name, field 2, may have spaces.
@@ -112,6 +112,6 @@ fn turning_point(
             broken.is_some_and(|broken| broken.is_like(failure))
         })
     })?;
-    // What was not run in time was taken to be unbroken.
+    // Discard the result after a timeout, because skipped trials were counted as passing.
     (Instant::now() < until).then_some(turn)
 }

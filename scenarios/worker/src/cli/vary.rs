@@ -1,4 +1,4 @@
-//! Varies the plans of seeds that reached rare states, until one fails or the time is over.
+//! Varies the plans of seeds that reached rare states, until one fails or the time limit is reached.
 
 use super::{
     RunArgs,
@@ -13,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The CPU seconds after which a run is taken to hang.
+/// The CPU seconds after which a run is considered hung.
 const HANGS: u64 = 300;
 
 #[derive(clap::Args)]
@@ -55,7 +55,7 @@ pub fn vary(catalog: &dyn Catalog, args: &VaryArgs) -> Result<Varied, String> {
                 Ok(record) if record.failure.is_none() => {
                     varied.new_states += corpus.add(plan, &record.states) as u64
                 }
-                // A run that dies has found something, too.
+                // A run that crashes also counts as a failure.
                 _ => varied.failed = Some(plan.to_json()),
             }
         }

@@ -1,6 +1,7 @@
-//! Serves a page for exploring a run: play it, go back, and inject faults.
+//! Serves a page for exploring a run: play it, rewind it, and inject faults.
 //!
-//! A fault plan decides the whole run. Each action on the page adds a fault to the plan and replays it, so the server keeps no state.
+//! A fault plan determines the whole run. Each action on the page adds a fault to the plan and replays it, so the
+//! server keeps no state.
 
 use super::{
     RunArgs,
@@ -31,7 +32,7 @@ const MAX_PLAN: usize = 8 << 20;
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The CPU time limit of a run, in seconds.
 const RUN_SECONDS: u64 = 30;
-/// The size and length of a run that begins without a seed or a plan.
+/// The node count and duration of a run that starts without a seed or a plan.
 const NODES: u32 = 3;
 const LASTS_NS: u64 = 10_000_000_000;
 
@@ -66,7 +67,7 @@ pub fn explore(args: &RunArgs, port: u16, folder: &Path) -> Result<(), String> {
         first,
         folder: folder.to_owned(),
     });
-    // Whether this scenario can be played at all is known before somebody opens the page.
+    // Fail now if this scenario cannot be played, before the user opens the page.
     explorer.play(&explorer.first)?;
     let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
     let host = tokio_host::host(folder.to_owned(), runtime.handle().clone());
@@ -92,7 +93,7 @@ async fn speak(host: Host, stream: Stream, explorer: Arc<Explorer>) {
     });
     let io = HostIo::new(&host, stream, Bytes::new(), TIMEOUT);
     let mut builder = http1::Builder::new();
-    // An error is the browser's last word.
+    // Ignore errors, which only mean that the browser's connection has ended.
     let _ = builder
         .timer(HostTimer::new(&host))
         .serve_connection(io, service)
