@@ -608,7 +608,7 @@ impl Storage {
         Ok(())
     }
 
-    /// Checks that every rejection has one of the given error codes, or comes from a node that is gone.
+    /// Checks that every rejection has one of the given error codes, or code 0 (no response).
     fn check_rejections(
         &self,
         end: &Finished<SocketAddrV4>,
