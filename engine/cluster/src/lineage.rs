@@ -316,7 +316,7 @@ async fn wait_before_bootstrap(
     }
     let timeout = config.raft.election_timeout * BOOTSTRAP_WAIT_TIMEOUTS;
     tracing::info!(
-        "patience" = ?timeout,
+        ?timeout,
         "no --peer given: this node will bootstrap its own cluster unless members of an existing one contact it now"
     );
     let own = Met {
@@ -344,7 +344,7 @@ async fn wait(
     let timeout = config.raft.election_timeout * RECOVERY_WAIT_TIMEOUTS;
     let address = config.node.peer_listen;
     tracing::info!(
-        "patience" = ?timeout,
+        ?timeout,
         "this node was recovered: checking for members that are still active before it participates"
     );
     let handshake = Met {
@@ -428,7 +428,10 @@ fn joined(configured: Lineage, responses: &[PeerResponse]) -> Lineage {
     match reported.max_by_key(|lineage| weight(lineage)) {
         Some(lineage) if *lineage != configured => {
             let initial_members = &lineage.initial_members;
-            tracing::info!("founders" = ?initial_members, "joining the cluster bootstrapped by these nodes");
+            tracing::info!(
+                ?initial_members,
+                "joining the cluster bootstrapped by these nodes"
+            );
             lineage.clone()
         }
         _ => configured,

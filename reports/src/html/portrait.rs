@@ -81,7 +81,7 @@ fn ring(overlay: &Portrait) -> String {
             "<circle class=\"{class}\" cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"2.2\"><title>{:08x}: {}</title></circle>",
             node.position,
             match node.lies {
-                true => "lies, or tests others".to_owned(),
+                true => "Byzantine or probing".to_owned(),
                 false => format!(
                     "{} good contacts, {} questionable, {} bad",
                     node.good, node.questionable, node.bad
@@ -141,23 +141,20 @@ fn steps(walk: &Walk) -> String {
 fn ring_caption(overlay: &Portrait) -> String {
     let lies = overlay.nodes.iter().filter(|node| node.lies).count();
     let mut text = format!(
-        "<b>{} nodes on the ring of ids</b>, what befell them: {}. Green: most contacts of the node are good; yellow: they \
+        "<b>{} nodes on the ring of ids</b>, faults: {}. Green: most contacts of the node are good; yellow: they \
          are not.",
         grouped(overlay.nodes.len() as u64),
         escape(&overlay.befell)
     );
     if lies > 0 {
-        text += &format!(
-            " Red: {} that lie, or test what others take.",
-            grouped(lies as u64)
-        );
+        text += &format!(" Red: {} Byzantine or probing nodes.", grouped(lies as u64));
     }
     if let Some(walk) = &overlay.walk {
         let answered = walk.steps.iter().filter(|step| step.answered_ms.is_some());
         text += &format!(
-            " The last lookup: whom it asked ({}, of whom {} answered) stands outside the ring, farther out the later; the \
+            " The last lookup: the queried nodes ({}, of which {} responded) are outside the ring, farther out the later; the \
              thick line is the way to the closest node, the dashed one marks the target. Thin lines lead to the contacts \
-             of who looked.",
+             of the node that ran it.",
             walk.steps.len(),
             answered.count()
         );
@@ -225,7 +222,7 @@ fn hops_caption(overlay: &Portrait) -> String {
         .map(|(hops, n)| hops as u64 * n);
     let mean = sum.sum::<u64>() as f64 / lookups.max(1) as f64;
     format!(
-        "<b>Hops to the closest node</b>: {} lookups, {} in the mean. Dashed: {}, the mean of plain Kademlia with full tables.",
+        "<b>Hops to the closest node</b>: {} lookups, {} on average. Dashed: {}, the mean of plain Kademlia with full tables.",
         grouped(lookups),
         three_digits(mean),
         three_digits(overlay.usual_hops)
@@ -253,7 +250,7 @@ fn success(overlay: &Portrait) -> String {
     let moments = &overlay.moments;
     let (seconds, across) = along(moments);
     let end = format!("{} s", three_digits(seconds));
-    let mut svg = frame("Right lookups over time", "100 %", "0 s", &end);
+    let mut svg = frame("Successful lookups over time", "100 %", "0 s", &end);
     let most = moments
         .iter()
         .map(|moment| moment.live)
@@ -276,7 +273,7 @@ fn success_caption(overlay: &Portrait) -> String {
     let ended: u64 = overlay.moments.iter().map(|moment| moment.ended).sum();
     let right: u64 = overlay.moments.iter().map(|moment| moment.right).sum();
     format!(
-        "<b>Lookups that reached the closest node</b>, over time: {} of {}. Dotted: nodes that live, of the most there were.",
+        "<b>Lookups that reached the closest node</b>, over time: {} of {}. Dotted: live nodes, as a share of the maximum.",
         grouped(right),
         grouped(ended)
     )
@@ -315,7 +312,7 @@ fn health(moments: &[Moment]) -> String {
 fn health_caption(moments: &[Moment]) -> String {
     let last = moments.last().copied().unwrap_or_default();
     format!(
-        "<b>Contacts of a node in the mean</b>, over time: good, questionable and bad ones; in the end {}, {} and {}.",
+        "<b>Contacts of a node on average</b>, over time: good, questionable and bad ones; in the end {}, {} and {}.",
         three_digits(last.good),
         three_digits(last.questionable),
         three_digits(last.bad)
@@ -388,7 +385,7 @@ mod tests {
         assert_eq!(html.matches("class=\"asked").count(), 2);
         assert_eq!(html.matches("class=\"way\"").count(), 1);
         assert_eq!(html.matches("class=\"bar\"").count(), 3);
-        assert!(html.contains("3 lookups, 1.33 in the mean"));
+        assert!(html.contains("3 lookups, 1.33 on average"));
         assert!(html.contains("1 of 2."));
         assert!(!html.contains("<script>") && !html.contains("NaN"));
     }

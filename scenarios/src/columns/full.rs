@@ -28,7 +28,7 @@ use http::{HeaderName, Method};
 use serde::Deserialize;
 use std::{collections::BTreeMap, time::Duration};
 
-/// The last four marks are set by the simulator.
+/// The last four marks are set by the simulator and the cluster harness.
 pub(super) const MARKS: &[&str] = &[
     "earlier-version-read",
     "sent-again",

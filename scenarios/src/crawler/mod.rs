@@ -37,7 +37,7 @@ const CLOCK: u64 = 1 << 46;
 const WEB: u64 = 1 << 47;
 const PEOPLE: u64 = 1 << 48;
 
-/// The last four marks are set by the simulator.
+/// The last four marks are set by the simulator and the cluster harness.
 const MARKS: &[&str] = &[
     "a-thousand-hosts",
     "another-node-took-over",

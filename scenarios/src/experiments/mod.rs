@@ -40,7 +40,7 @@ const TRIALS: u32 = 1_000;
 const DAYS: u64 = 14;
 
 const FAST_MARKS: &[&str] = &["false-alarm"];
-/// The last four marks are set by the simulator.
+/// The last four marks are set by the simulator and the cluster harness.
 const MARKS: &[&str] = &[
     "flag-file-applied-meanwhile",
     "guardrail-stopped",

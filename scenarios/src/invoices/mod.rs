@@ -42,7 +42,7 @@ const CLOCK: u64 = 1 << 49;
 const OUTSIDE: u64 = 1 << 50;
 const USER: u64 = 1 << 51;
 
-/// The last four marks are set by the simulator.
+/// The last four marks are set by the simulator and the cluster harness.
 const MARKS: &[&str] = &[
     "bank-line-matched",
     "charge-answer-lost",

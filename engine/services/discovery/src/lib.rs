@@ -4,7 +4,7 @@
 //! address. A member with the secret key keeps its own addresses in the list up to date, and keeps the item from
 //! expiring. The public key is enough to read it.
 //!
-//! # What it may do, and what not
+//! # Scope
 //! Discovery provides addresses; it does not determine the membership.
 //!
 //! - A node with configured members (`--peer`, `cluster.peers`) alternates between the item's addresses and the
@@ -26,7 +26,7 @@
 //! everywhere. Compare-and-swap is impossible while no item exists, so a writer repeats the lookup shortly after every
 //! change that it sees.
 //!
-//! # Who keeps it
+//! # Republishing
 //! The leader republishes the item at every interval. A new leader does so soon after its election, since a refresh may
 //! have been due. Any other writer stores the item if it is missing.
 //!

@@ -624,7 +624,7 @@ impl Room {
     fn stored(&mut self, stored: Result<(), DocumentsError>) {
         self.saving.clear();
         let Err(rejection) = stored else { return };
-        tracing::warn!(document = %self.name, "refusal" = %rejection, "document edits were rejected");
+        tracing::warn!(document = %self.name, %rejection, "document edits were rejected");
         // All clients reconnect, and one that resends the rejected update then gets the specific error.
         self.is_over = true;
         for connection in self.people.keys().copied().collect::<Vec<_>>() {

@@ -137,7 +137,7 @@ impl Settings {
         }
         for (name, time) in [
             ("save_interval", self.save_interval),
-            ("patience", self.patience),
+            ("lookup_timeout", self.patience),
         ] {
             if time < Duration::from_secs(1) {
                 return Err(SettingsError::TooShort(name));
@@ -217,7 +217,7 @@ mod tests {
         );
         assert_eq!(
             settings(|s| s.patience = Duration::ZERO),
-            SettingsError::TooShort("patience")
+            SettingsError::TooShort("lookup_timeout")
         );
         assert_eq!(
             settings(|s| s.config.alpha = 0),

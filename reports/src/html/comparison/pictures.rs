@@ -117,7 +117,7 @@ pub fn maintenance(comparison: &Comparison) -> Picture {
         text: count(way.upkeep),
     });
     let chart = Rows {
-        title: "Upkeep",
+        title: "Maintenance",
         axis: Axis {
             scale: Scale::linear(comparison.ways.iter().map(|way| way.upkeep)),
             label: "messages per node and hour",

@@ -2,7 +2,7 @@
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    reason = "what is measured is real time, and the rivals have no Host"
+    reason = "what is measured is real time, and the baselines have no Host"
 )]
 
 #[path = "../../src/measure.rs"]

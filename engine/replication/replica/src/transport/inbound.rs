@@ -170,7 +170,7 @@ fn log_rejected_caller(link: &Link, from: SocketAddr, hello: &Hello) {
             "the caller belongs to another cluster, or was configured with different initial members"
         }
     };
-    tracing::warn!(%from, caller, called, "founders" = ?link.initial_members, "rejected a peer connection: {why}");
+    tracing::warn!(%from, caller, called, initial_members = ?link.initial_members, "rejected a peer connection: {why}");
 }
 
 /// Forwards a peer's messages until the connection closes or the replica stops. When `is_over` is signaled, the write

@@ -226,7 +226,7 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
     let columns = call
         .parts
         .get::<Columns>()
-        .expect("the door has the column store")
+        .expect("the port has the column store")
         .clone();
     let parameters = Query::parse(call.head.uri.query())
         .map_err(error_of)?
