@@ -182,7 +182,7 @@ fn a_broken_property_fails_the_run_and_gets_a_page() {
         assert!(text.contains(needed), "{needed:?} is not in\n{text}");
     }
     let page = std::fs::read_to_string(run.file("breaks-fast-seed-107.html")).unwrap();
-    assert!(page.contains("linearizability broke"));
+    assert!(page.contains("linearizability violated"));
     assert!(run.file("breaks-fast-seed-107.plan.json").exists());
 }
 
