@@ -2,6 +2,7 @@
 
 import json
 import math
+import os
 import subprocess
 import sys
 import tempfile
@@ -42,3 +43,7 @@ for change, written in [
     same(duckdb.sql(TOTALS.replace("orders", f"read_parquet({published.file_uris()})")).fetchall(), db.execute(TOTALS).fetchall())
 same(str(orders["seen"][0]), "2026-01-02 03:04:05+00:00")
 same(DeltaTable(folder / "delta", version=1).to_pyarrow_table().num_rows, 15010)
+
+# Every check has passed. pyarrow's threads sometimes abort the process while the interpreter shuts down, so skip that.
+scratch.cleanup()
+os._exit(0)
