@@ -629,7 +629,7 @@ fn a_proposal_that_the_leader_refuses_is_told_and_never_taken() {
     assert_eq!(world.node(1).payloads(), ["large"]);
 }
 
-/// What is written with the term may become durable before the entries do.
+/// The hard state may become durable before the entries, so its commit index must cover only durable entries.
 #[test]
 fn the_commit_index_on_disk_is_of_entries_on_disk() {
     let mut world = World::new(3, |_| {});
@@ -639,7 +639,7 @@ fn the_commit_index_on_disk_is_of_entries_on_disk() {
         index,
         payload: "a".into(),
     };
-    // The first that it hears of this term: entries and that they are committed.
+    // The first message of this term both appends entries and commits them.
     world.hand_over(Message {
         from: 1,
         to: 3,
