@@ -46,7 +46,7 @@ async fn ask_all(env: &TestEnv, client: &holdfast_http::Client, site: &Site, cou
     let mut tasks = Vec::new();
     for n in 0..count {
         let (client, url) = (client.clone(), site.url(&format!("/{n}")));
-        tasks.push(env.host.spawn("asker", async move {
+        tasks.push(env.host.spawn("client", async move {
             is_ok(&get(&client, url).await, b"x");
         }));
         // They queue in this order.
@@ -252,7 +252,7 @@ fn queues_are_bounded_in_length_and_time() {
             let (client, url) = (client.clone(), site.url("/"));
             let outcome = Arc::new(Mutex::new(None));
             let told = outcome.clone();
-            let task = env.host.spawn("asker", async move {
+            let task = env.host.spawn("client", async move {
                 *told.lock().expect("no panic") = Some(get(&client, url).await);
             });
             (task, outcome)

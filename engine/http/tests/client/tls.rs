@@ -77,7 +77,7 @@ async fn ask_at_once(env: &TestEnv, client: &Client, url: &Url, times: usize, bo
     let tasks: Vec<_> = (0..times)
         .map(|_| {
             let (client, url) = (client.clone(), url.clone());
-            env.host.spawn("asker", async move {
+            env.host.spawn("client", async move {
                 is_ok(&get(&client, url).await, body);
             })
         })

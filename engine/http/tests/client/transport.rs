@@ -134,7 +134,7 @@ fn connections_are_bounded_and_idle_ones_make_room() {
             .map(|n| {
                 let (client, url) = (client.clone(), sites[n % 5].url("/"));
                 let most = most.clone();
-                env.host.spawn("asker", async move {
+                env.host.spawn("client", async move {
                     is_ok(&get(&client, url).await, b"x");
                     most.fetch_max(client.holdings().connections, Ordering::SeqCst);
                 })
@@ -386,7 +386,7 @@ fn http2_serves_all_on_one_connection() {
         let tasks: Vec<_> = (0..20)
             .map(|n| {
                 let (client, url) = (client.clone(), site.url(&format!("/{n}")));
-                env.host.spawn("asker", async move {
+                env.host.spawn("client", async move {
                     is_ok(&get(&client, url).await, format!("/{n}").as_bytes());
                 })
             })
