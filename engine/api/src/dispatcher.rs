@@ -70,7 +70,12 @@ impl Dispatcher {
             backend: &self.backend,
             parts: &self.parts,
         };
+        let host = &self.backend.host;
+        host.delay_point("request").await;
         let result = self.isolate((operation.run)(call)).await?;
+        if result.is_ok() && operation.effect == Effect::Change {
+            host.delay_point("acknowledge").await;
+        }
         if let Err(problem) = &result {
             // Any route may return an internal error, which must not trip this assertion.
             debug_assert!(
@@ -228,6 +233,9 @@ impl Handler for Dispatcher {
             }
             let status = response.status().as_u16();
             guard.status = Some(status);
+            if let (Some(probe), Some(operation)) = (host.probe(), guard.operation) {
+                probe.served(operation.id, status);
+            }
             let headers = response.headers_mut();
             if let (Some(rate), Some(rate_status)) = (&self.rate, guard.rate_status) {
                 rate.write_headers(rate_status, headers);

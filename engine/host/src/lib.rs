@@ -38,6 +38,7 @@ mod contain;
 mod disk;
 mod entropy;
 mod network;
+mod probe;
 pub mod race;
 mod supervisor;
 mod tasks;
@@ -53,6 +54,7 @@ pub use entropy::Entropy;
 pub use network::{
     DatagramSocket, Datagrams, Listener, ListenerSocket, Network, RawStream, Stream,
 };
+pub use probe::{InjectedError, Injection, Probe};
 pub use supervisor::{Owner, Supervisor};
 pub use tasks::{BoxFuture, Job, TaskControl, TaskEnd, TaskHandle, Tasks};
 pub use tokio_host::yield_thread;

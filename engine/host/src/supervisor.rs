@@ -3,7 +3,7 @@
 //! The simulator runs without a supervisor, so that every panic fails its seed.
 
 use crate::{
-    BoxFuture, Host, Job, TaskHandle, Tasks, contain, contained, is_contained, race::first,
+    BoxFuture, Host, Job, Probe, TaskHandle, Tasks, contain, contained, is_contained, race::first,
     resume_panic,
 };
 use std::{
@@ -137,6 +137,10 @@ impl Tasks for Supervisor {
 
     fn supervisor(&self) -> Option<&Supervisor> {
         Some(self)
+    }
+
+    fn probe(&self) -> Option<&dyn Probe> {
+        self.tasks.probe()
     }
 }
 

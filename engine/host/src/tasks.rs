@@ -1,4 +1,4 @@
-use crate::{Disk, Supervisor};
+use crate::{Disk, Probe, Supervisor};
 use std::{
     fmt,
     future::Future,
@@ -23,6 +23,11 @@ pub trait Tasks: Send + Sync + 'static {
 
     /// Returns the supervisor of these tasks, if they have one.
     fn supervisor(&self) -> Option<&Supervisor> {
+        None
+    }
+
+    /// Returns the simulator's probe, if these tasks are simulated.
+    fn probe(&self) -> Option<&dyn Probe> {
         None
     }
 }

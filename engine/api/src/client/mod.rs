@@ -3,6 +3,7 @@
 
 mod connection;
 mod content;
+mod describe;
 mod retries;
 mod typed;
 
@@ -13,6 +14,7 @@ pub use retries::Retries;
 use crate::{ApiKey, Problem, ProblemKind, TlsConnector, idempotency::IDEMPOTENCY_KEY_HEADER};
 use bytes::Bytes;
 use connection::{Connections, Failed, read_body};
+use describe::describe;
 use holdfast_host::{BoxFuture, Host, Moment};
 use http::{HeaderName, Method};
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
@@ -440,11 +442,12 @@ impl Client {
         ticket: Option<Ticket>,
     ) -> BoxFuture<'a, Result<Answer, ClientError>> {
         Box::pin(async move {
-            let response = self
-                .shared
-                .connections
-                .exchange(endpoint, call, ticket)
-                .await;
+            let (host, connections) = (&self.shared.host, &self.shared.connections);
+            let probe = host.probe().map(|probe| (probe, host.now()));
+            let response = connections.exchange(endpoint, call, ticket).await;
+            if let Some((probe, sent_at)) = probe {
+                probe.called(sent_at, &|| describe(endpoint, call, &response));
+            }
             let response = response.map_err(|failed| match failed {
                 Failed::BeforeSending(detail) => ClientError::Unreachable {
                     endpoint: endpoint.to_owned(),

@@ -110,6 +110,7 @@ impl Backup {
             let (Taken { position, file }, number) = (taken?, record.number);
             files.push((format!("{GROUP}{name}"), file));
             groups.insert(name, Place { number, ..position });
+            node.host.delay_point("backup").await;
         }
         let (mut main, keys) =
             Taken::of(&node.replica, consistency, temp_path_of(node, TABLES)).await?;
@@ -174,6 +175,7 @@ impl Backup {
         };
         out.send(Frame::Head(self.head.into())).await?;
         for (name, file) in self.files {
+            out.host.delay_point("backup").await;
             out.send_held(name, file).await?;
         }
         if let Some(blobs) = &self.blobs {

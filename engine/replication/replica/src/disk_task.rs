@@ -1,6 +1,7 @@
 use crate::{
     Consistency, DiskApplied, DiskCommand, DiskMachine, DiskMachineError, HeldFile, RequestError,
     RequestId, SnapshotFile, State, StateMachine, StoreError,
+    driver::{after_read, propose, try_send},
     snapshot::{self, MachineFile},
     storage::Done,
 };
@@ -70,6 +71,7 @@ pub(crate) enum DiskRequest {
 /// A handle to the [`DiskMachine`] of a running replica. Clones refer to the same state machine.
 #[derive(Clone)]
 pub struct DiskHandle {
+    pub(crate) host: Host,
     pub(crate) requests: mpsc::Sender<DiskRequest>,
     pub(crate) standing: watch::Receiver<Standing>,
     /// Whether a panic in a call resumes in the caller instead of in the state machine's task.
@@ -81,9 +83,8 @@ impl DiskHandle {
     /// Replicates a command, waits until the local state machine has applied it, and returns its log index and result.
     /// If no result is received, the command may still have been applied, so the state machine must detect retries.
     pub async fn propose(&self, payload: Bytes) -> Result<(Index, Bytes), RequestError> {
-        let (reply, outcome) = oneshot::channel();
-        self.request(DiskRequest::Propose { payload, reply })?;
-        match outcome.await.unwrap_or(Err(RequestError::Stopped))? {
+        let request = |reply| DiskRequest::Propose { payload, reply };
+        match propose(&self.host, &self.requests, request).await? {
             (index, crate::Outcome::Applied(outcome)) => Ok((index, outcome)),
             (_, other) => unreachable!("only the in-memory state machine returns {other:?}"),
         }
@@ -105,20 +106,16 @@ impl DiskHandle {
                 Ok(run())
             });
         });
-        self.request(DiskRequest::Call { consistency, work })?;
-        match response.await {
-            Ok(result) => result.unwrap_or_else(|panic| resume_panic(panic)),
-            Err(_) => Err(RequestError::Stopped),
-        }
+        try_send(&self.requests, DiskRequest::Call { consistency, work })?;
+        let result = response.await.map_err(|_| RequestError::Stopped)?;
+        let result = result.unwrap_or_else(|panic| resume_panic(panic))?;
+        after_read(&self.host, consistency).await?;
+        Ok(result)
     }
 
     /// Returns a watch on this replica's role status.
     pub fn standing(&self) -> watch::Receiver<Standing> {
         self.standing.clone()
-    }
-
-    fn request(&self, request: DiskRequest) -> Result<(), RequestError> {
-        crate::driver::try_send(&self.requests, request)
     }
 }
 
@@ -202,6 +199,7 @@ impl<S: StateMachine> DiskTask<S> {
         while self.queue.recv_many(&mut waiting, BATCH).await > 0 {
             let work = std::mem::take(&mut waiting);
             let host = self.host.clone();
+            host.delay_point("apply").await;
             let (task, end) = host.blocking(move |disk| self.work(disk, work)).await;
             self = task;
             if let Some(why) = self.machine.damage() {

@@ -27,6 +27,7 @@ use bytes::Bytes;
 pub use cluster::Cluster;
 use cluster::{Followed, wake_on_cluster_change};
 use files::FileWork;
+pub(crate) use handle::{after_read, propose, try_send};
 use holdfast_host::{Host, Moment, Sleep, TaskHandle};
 use holdfast_planted::planted;
 use holdfast_raft::{Configuration, Index, NodeId};
@@ -446,7 +447,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         driver.note_durable(durable.0, durable.1);
         host.spawn("replica", driver.run());
         Ok(ReplicaHandle {
-            host,
+            host: host.clone(),
             identity: config.cluster,
             port,
             cluster,
@@ -454,6 +455,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             starting: Arc::default(),
             requests,
             disk: DiskHandle {
+                host,
                 contains_panics,
                 requests: disk_requests,
                 standing,
@@ -468,14 +470,6 @@ impl<S: StateMachine> ReplicaHandle<S> {
             configured,
         })
     }
-}
-
-/// Queues a request for the driver, or fails if the queue is full or closed.
-pub(crate) fn try_send<T>(requests: &mpsc::Sender<T>, request: T) -> Result<(), RequestError> {
-    requests.try_send(request).map_err(|error| match error {
-        mpsc::error::TrySendError::Full(_) => Rejection::Overloaded.into(),
-        mpsc::error::TrySendError::Closed(_) => RequestError::Stopped,
-    })
 }
 
 struct Driver<S> {

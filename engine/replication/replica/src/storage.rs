@@ -77,6 +77,7 @@ impl<S: StateMachine> Storage<S> {
         let mut commands = Vec::new();
         while self.queue.recv_many(&mut commands, STORE_BATCH).await > 0 {
             let batch = std::mem::take(&mut commands);
+            self.host.delay_point("log-write").await;
             let started = self.host.now();
             let is_reading = batch.iter().any(Stored::ends_large_snapshot);
             match is_reading {
@@ -103,6 +104,7 @@ impl<S: StateMachine> Storage<S> {
                 .await;
             self.writes.end(self.number);
             self.store = store;
+            self.host.delay_point("log-synced").await;
             let message = match result {
                 Ok(done) => Done::Batch {
                     done,

@@ -602,7 +602,7 @@ impl Link {
             is_alone: self.standing.borrow().is_alone,
             last: self.last.get(),
             birth: self.data_id.load(Ordering::Relaxed),
-            version: DATA_VERSION,
+            version: meeting::own_version(&self.host),
         }
     }
 

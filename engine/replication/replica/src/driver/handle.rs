@@ -1,15 +1,15 @@
 //! Requests to a running replica: proposals, reads, status and membership changes.
 
-use super::{ReplicaHandle, Request, try_send};
+use super::{ReplicaHandle, Request};
 use crate::{
     Captured, Consistency, DiskHandle, DiskMachineError, Gossip, GroupCommand, MembershipError,
-    Outcome, RequestError, Session, State, StateMachine, Status, disk_task::CallWork,
+    Outcome, Rejection, RequestError, Session, State, StateMachine, Status, disk_task::CallWork,
 };
 use bytes::Bytes;
 use holdfast_host::Host;
 use holdfast_raft::{Index, NodeId};
 use std::{net::SocketAddr, path::PathBuf, sync::atomic::Ordering};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 impl<S: StateMachine> ReplicaHandle<S> {
     /// Returns the address on which this replica listens for peers.
@@ -34,13 +34,12 @@ impl<S: StateMachine> ReplicaHandle<S> {
         session: Option<Session>,
         payload: Bytes,
     ) -> Result<(Index, Outcome), RequestError> {
-        let (reply, outcome) = oneshot::channel();
-        self.request(Request::Propose {
+        let request = |reply| Request::Propose {
             session,
             payload,
             reply,
-        })?;
-        outcome.await.unwrap_or(Err(RequestError::Stopped))
+        };
+        propose(&self.host, &self.requests, request).await
     }
 
     /// Returns a cheap clone of the state machine that satisfies `consistency`. The caller can keep it as long as
@@ -48,7 +47,9 @@ impl<S: StateMachine> ReplicaHandle<S> {
     pub async fn read(&self, consistency: Consistency) -> Result<S, RequestError> {
         let (reply, state) = oneshot::channel();
         self.request(Request::Read { consistency, reply })?;
-        state.await.unwrap_or(Err(RequestError::Stopped))
+        let state = state.await.unwrap_or(Err(RequestError::Stopped))?;
+        after_read(&self.host, consistency).await?;
+        Ok(state)
     }
 
     /// Captures the in-memory state and the disk state machine at the same index, for a backup. A state machine that
@@ -118,9 +119,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
         &self,
         command: GroupCommand,
     ) -> Result<Result<(), MembershipError>, RequestError> {
-        let (reply, outcome) = oneshot::channel();
-        self.request(Request::Group { command, reply })?;
-        match outcome.await.unwrap_or(Err(RequestError::Stopped))? {
+        let request = |reply| Request::Group { command, reply };
+        match propose(&self.host, &self.requests, request).await? {
             (_, Outcome::Applied(outcome)) => {
                 Ok(postcard::from_bytes(&outcome).expect("an outcome decodes"))
             }
@@ -159,5 +159,40 @@ impl<S: StateMachine> ReplicaHandle<S> {
 
     fn request(&self, request: Request<S>) -> Result<(), RequestError> {
         try_send(&self.requests, request)
+    }
+}
+
+/// Queues a request for the driver, or fails if the queue is full or closed.
+pub(crate) fn try_send<T>(requests: &mpsc::Sender<T>, request: T) -> Result<(), RequestError> {
+    requests.try_send(request).map_err(|error| match error {
+        mpsc::error::TrySendError::Full(_) => Rejection::Overloaded.into(),
+        mpsc::error::TrySendError::Closed(_) => RequestError::Stopped,
+    })
+}
+
+/// Queues the proposal that `request` builds, and waits for its outcome.
+pub(crate) async fn propose<T>(
+    host: &Host,
+    requests: &mpsc::Sender<T>,
+    request: impl FnOnce(oneshot::Sender<Result<(Index, Outcome), RequestError>>) -> T,
+) -> Result<(Index, Outcome), RequestError> {
+    let injected = host.fault_point("propose").await;
+    injected.map_err(|_| Rejection::LeaderChanged)?;
+
+    let (reply, outcome) = oneshot::channel();
+    try_send(requests, request(reply))?;
+    let outcome = outcome.await.unwrap_or(Err(RequestError::Stopped))?;
+
+    let injected = host.fault_point("commit").await;
+    injected.map_err(|_| Rejection::TimedOut)?;
+    Ok(outcome)
+}
+
+/// The fault point after a read. A delay lets the state change before the caller acts on the result.
+pub(crate) async fn after_read(host: &Host, consistency: Consistency) -> Result<(), RequestError> {
+    match host.fault_point("read").await {
+        Err(_) if consistency == Consistency::Linearizable => Err(Rejection::TimedOut.into()),
+        // A local read cannot time out.
+        _ => Ok(()),
     }
 }

@@ -17,8 +17,28 @@ const SLOW_SYNC: Duration = Duration::from_millis(500);
 /// Minimum interval between warnings about slow fsyncs.
 const SLOW_SYNC_WARN_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Returns the name under which a simulator can answer an event with a fault.
+fn event_point(event: &Event) -> Option<&'static str> {
+    Some(match event {
+        Event::Raft(RaftEvent::Role { role, .. }) => match role {
+            holdfast_raft::Role::Leader => "elected",
+            holdfast_raft::Role::Candidate => "campaign",
+            _ => return None,
+        },
+        Event::Raft(RaftEvent::Conflict { .. }) => "log-conflict",
+        Event::Raft(RaftEvent::GroupChanged) => "members-changed",
+        Event::Raft(RaftEvent::SnapshotNeeded { .. }) => "snapshot-needed",
+        Event::SnapshotTaken { .. } => "snapshot-taken",
+        Event::SnapshotInstalled { .. } => "snapshot-installed",
+        _ => return None,
+    })
+}
+
 impl<S: StateMachine> Driver<S> {
     pub(super) fn note(&mut self, event: Event) {
+        if let Some(point) = event_point(&event) {
+            self.host.event_point(point);
+        }
         let name = match event {
             Event::Raft(event) => {
                 self.note_raft(event);

@@ -75,7 +75,7 @@ impl Met {
         response.extend(self.last.0.to_le_bytes());
         response.extend(self.last.1.to_le_bytes());
         response.extend(self.birth.to_le_bytes());
-        response.push(DATA_VERSION as u8);
+        response.push(self.version as u8);
         response
     }
 
@@ -129,6 +129,12 @@ pub async fn meet(host: &Host, from: NodeId, to: NodeId, address: &str) -> io::R
     }
 }
 
+/// Returns the data version that this process reports. In a simulated rolling upgrade, it may be an older one.
+pub(super) fn own_version(host: &Host) -> u32 {
+    let simulated = host.probe().and_then(|probe| probe.data_version());
+    simulated.unwrap_or(DATA_VERSION)
+}
+
 /// Returns the lowest [data version](DATA_VERSION) among `members`. Node `from` queries each of the others. A member
 /// that does not respond within `timeout` counts as version 0.
 pub async fn lowest_version(
@@ -137,7 +143,7 @@ pub async fn lowest_version(
     members: &BTreeMap<NodeId, String>,
     timeout: Duration,
 ) -> u32 {
-    let mut lowest = DATA_VERSION;
+    let mut lowest = own_version(host);
     for (peer, address) in members.iter().filter(|(peer, _)| **peer != from) {
         let met = host.timeout(timeout, meet(host, from, *peer, address));
         let version = met.await.map_or(0, |met| met.map_or(0, |met| met.version));
@@ -163,6 +169,7 @@ pub async fn await_members(
     let mut listener = host.network.listen(address).await?;
     let own = Arc::new(Met {
         is_waiting: true,
+        version: own_version(host),
         ..own.clone()
     });
     let open = Arc::new(AtomicUsize::new(0));
