@@ -6,7 +6,7 @@ use holdfast_record::{Timeline, TimelineEvent, worker::TurnInfo};
 /// because they lead to the violation.
 pub const SENTENCES: usize = 40;
 /// The maximum length of a violation's message, in characters. The page shows the full message.
-const LONGEST: usize = 300;
+const LONGEST: usize = 600;
 /// The delay at which a message is considered late, in nanoseconds.
 const LATE_NS: u64 = 50_000_000;
 
@@ -63,7 +63,11 @@ fn told(timeline: &Timeline, is_told: impl Fn(&TimelineEvent) -> bool) -> Vec<St
     let is_violation = |event: &TimelineEvent| matches!(event, TimelineEvent::Violation { .. });
     let end = timeline.events.iter().position(is_violation);
     let events = &timeline.events[..end.map_or(timeline.events.len(), |end| end + 1)];
-    let events = events.iter().filter(|event| is_told(event));
+    let events = events
+        .iter()
+        .enumerate()
+        .filter(|(index, event)| is_told(event) && !is_middle_attempt(events, *index))
+        .map(|(_, event)| event);
     let mut lines: Vec<(u64, bool, String)> = Vec::new();
     for event in events {
         let Some(sentence) = sentence(event, timeline) else {
@@ -108,6 +112,33 @@ fn told(timeline: &Timeline, is_told: impl Fn(&TimelineEvent) -> bool) -> Vec<St
         told.insert(0, format!("{:>8}    {more} earlier events omitted", "..."));
     }
     told
+}
+
+/// Returns whether an event is a request that its client sent both just before and just after, so that a series of
+/// retries shows only as its first and last attempt.
+fn is_middle_attempt(events: &[TimelineEvent], index: usize) -> bool {
+    fn request(event: &TimelineEvent) -> Option<(u32, &str)> {
+        match event {
+            TimelineEvent::Operation { lane, label, .. } if label.contains(" /") => {
+                Some((*lane, label.split(" -> ").next()?))
+            }
+            _ => None,
+        }
+    }
+    let Some(own) = request(&events[index]) else {
+        return false;
+    };
+    let is_same_client = |other: &(u32, &str)| other.0 == own.0;
+    let before = events[..index]
+        .iter()
+        .rev()
+        .filter_map(request)
+        .find(is_same_client);
+    let after = events[index + 1..]
+        .iter()
+        .filter_map(request)
+        .find(is_same_client);
+    before == Some(own) && after == Some(own)
 }
 
 /// Keeps only the last lines of a long series of leader changes.
@@ -156,6 +187,7 @@ fn sentence(event: &TimelineEvent, timeline: &Timeline) -> Option<String> {
             lane,
             label,
         } => match until {
+            Some(until) if until == at => format!("{}: {label}", name(*lane)),
             Some(until) => format!(
                 "{}: {label}, after {:.3} s",
                 name(*lane),
@@ -274,6 +306,23 @@ mod tests {
                 "   0.150 s  client 1: put key 1, no response",
                 "   0.200 s  node 2: power cut for 0.500 s, immediately or at a disk operation",
                 "   0.900 s  durable-promise violated on node 2: its vote is gone",
+            ]
+        );
+        let attempt = |status: u64| TimelineEvent::Operation {
+            at: status,
+            until: Some(status),
+            lane: 2,
+            label: format!("PUT /a -> {status}"),
+        };
+        let retries = Timeline {
+            events: [501, 502, 503, 504].map(attempt).into(),
+            ..timeline.clone()
+        };
+        assert_eq!(
+            story(&retries),
+            [
+                "   0.000 s  client 1: PUT /a -> 501",
+                "   0.000 s  client 1: PUT /a -> 504"
             ]
         );
         let elections = Timeline {

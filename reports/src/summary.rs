@@ -2,7 +2,7 @@
 
 use crate::ReportError;
 use crate::table::{Align, Table, grouped, short, three_digits, wrapped};
-use holdfast_record::{Lane, SeedRecord};
+use holdfast_record::{Lane, SeedRecord, coverage::is_coverage_mark};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -143,7 +143,8 @@ fn lane_summary(scenario: &str, lane: Lane, records: &[&SeedRecord]) -> LaneSumm
 
 fn marks(scenario: &str, lane: Lane, records: &[&SeedRecord]) -> Vec<MarkSummary> {
     let mut marks: BTreeMap<&String, MarkSummary> = BTreeMap::new();
-    for (mark, count) in records.iter().flat_map(|r| &r.marks) {
+    let all = records.iter().flat_map(|r| &r.marks);
+    for (mark, count) in all.filter(|(mark, _)| !is_coverage_mark(mark)) {
         let row = marks.entry(mark).or_insert_with(|| MarkSummary {
             scenario: scenario.to_owned(),
             lane,

@@ -12,11 +12,14 @@ pub mod crawler;
 pub mod discovery;
 pub mod documents;
 pub mod etcd;
+mod events;
 #[cfg(feature = "columns")]
 pub mod experiments;
 pub mod flags;
+mod full_lane;
 pub mod gnutella;
 pub mod groups;
+mod inventory;
 pub mod invoices;
 pub mod kademlia;
 pub mod ledger;
@@ -39,7 +42,9 @@ use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::plan::{FaultPlan, Menu};
 use holdfast_worker::{RunOptions, info, machine};
 
+pub use full_lane::FullLane;
 pub use holdfast_worker::{BLACK_BOX, Outcome, Source};
+pub use inventory::inventory;
 pub use zoo::{MUTANTS, Planted, Switch, find as find_mutant, mutants};
 
 /// The parameters of one run.
@@ -83,8 +88,16 @@ pub trait Scenario: Sync {
     }
 
     /// Returns the number of clients that a plan's calls can refer to.
-    fn planned_clients(&self, _lane: Lane, _plan: &FaultPlan) -> u32 {
-        0
+    fn planned_clients(&self, lane: Lane, _plan: &FaultPlan) -> u32 {
+        match (lane, self.full_lane()) {
+            (Lane::Full, Some(full)) => full.clients(),
+            _ => 1,
+        }
+    }
+
+    /// Returns the scenario's full lane, if the shared harness runs it.
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        None
     }
 
     /// Executes a run. In the full lane, a process executes only one run.

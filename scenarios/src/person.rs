@@ -1,6 +1,6 @@
 //! A full-lane client that retries until it gets a response.
 
-use crate::cluster::endpoints;
+use crate::cluster::{endpoints, time_since_faults};
 use bytes::Bytes;
 use holdfast_host::Host;
 use holdfast_node::{
@@ -122,7 +122,7 @@ impl Person {
 
     /// Returns whether the cluster may still be recovering from faults.
     pub fn is_early(&self) -> bool {
-        self.world.now() < self.world.horizon() + SETTLING
+        time_since_faults(&self.world) < SETTLING
     }
 }
 

@@ -4,14 +4,12 @@
 //! Seeds from [`DAYS_FROM`] on last a day, with faults every half hour. All others last for two fault bursts.
 
 use crate::{
-    Outcome, Run, Scenario, clocks,
-    cluster::{self, Nobody, endpoints, name},
-    columns, crawler, documents, etcd, experiments, flags,
-    info::lane,
-    invoices, ledger, models,
+    FullLane, Outcome, Run, Scenario, clocks,
+    cluster::{self, endpoints, name},
+    columns, crawler, documents, etcd,
+    events::EventMenu,
+    experiments, flags, invoices, ledger, models,
     person::Person,
-    raft_kv::settings::choose,
-    record::{full_plan, in_full_lane},
     search,
 };
 use futures_util::{
@@ -20,12 +18,11 @@ use futures_util::{
 };
 use holdfast_demo::{Fault, Shop, serve_site};
 use holdfast_host::Host;
-use holdfast_node::{TestHooks, config::NodeConfig};
-use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_node::config::NodeConfig;
+use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Settings, World},
-    harness::observer,
+    full::World,
     plan::FaultPlan,
 };
 use http::Method;
@@ -58,14 +55,17 @@ const BOUTS: u64 = 1 << 58;
 const SETTINGS: u64 = BOUTS + 1;
 const SHOP: u64 = BOUTS + 2;
 
-/// Coverage marks. The simulator itself reports the last three.
-const MARKS: &[&str] = &[
-    "shop-traded-in-the-rush",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
-];
+const MARKS: &[&str] = &["shop-traded-in-the-rush"];
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 2,
+    marks: MARKS,
+    clients: CLIENTS,
+    faults: plan,
+    events: EventMenu::cluster(&["invoices", "payouts", "ledger", "crawl"]).without_restore(),
+    simulate: |world, _| Box::pin(simulate(world)),
+};
 
 impl Scenario for Together {
     fn info(&self) -> ScenarioInfo {
@@ -73,13 +73,16 @@ impl Scenario for Together {
             name: NAME.to_owned(),
             description: "all services on one cluster: a shop, plus the workloads and checkers of eleven scenarios".to_owned(),
             finds: ["interference between services", "orders that services disagree about"].map(str::to_owned).to_vec(),
-            lanes: vec![lane(NAME, Lane::Full, 2, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let settings = Settings::new(full_plan(run, plan), CLIENTS);
-        in_full_lane(NAME, run, settings, MARKS, simulate)
+        FULL.run(run, &[])
     }
 }
 
@@ -110,8 +113,8 @@ fn plan(seed: u64) -> FaultPlan {
 }
 
 /// Enables all services, with the settings that the workloads need. Raft uses its production timing.
-fn config(plan: &FaultPlan, node: u32, draws: &mut Draws) -> NodeConfig {
-    let mut config = cluster::config(node, plan.nodes, &choose(plan, None));
+fn configure(seed: u64, node: u32, config: &mut NodeConfig) {
+    let mut draws = Draws::new(seed, Domain::Workload, SETTINGS + (u64::from(node) << 8));
     for adapt in [
         ledger::full::adapt,
         invoices::adapt,
@@ -120,38 +123,28 @@ fn config(plan: &FaultPlan, node: u32, draws: &mut Draws) -> NodeConfig {
         models::adapt,
         crawler::adapt,
     ] {
-        adapt(node, &mut config);
+        adapt(node, config);
     }
-    etcd::adapt(&mut config, draws);
+    etcd::adapt(config, &mut draws);
     let usual = NodeConfig::default();
     (config.raft, config.limits) = (usual.raft, usual.limits);
     config.raft.snapshot_entries = draws.magnitude(300, 3_000);
     config.raft.keep_entries = draws.magnitude(10, 300);
     (config.payouts.enabled, config.experiments.enabled) = (true, true);
     (config.dht.enabled, config.blobs.enabled) = (true, true);
-    let others = || (0..plan.nodes).filter(|other| *other != node).map(name);
+    let nodes = config.cluster.peers.len() as u32;
+    let others = || (0..nodes).filter(|other| *other != node).map(name);
     let dht_port = config.dht.listen.port();
     config.dht.bootstrap = others().map(|it| format!("{it}:{dht_port}")).collect();
     config.gnutella.listen = Some(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, GNUTELLA_PORT));
     config.gnutella.peers = others().map(|it| format!("{it}:{GNUTELLA_PORT}")).collect();
-    config
 }
 
 async fn simulate(world: World) -> u64 {
-    let (plan, mut draws) = (
-        world.plan(),
-        Draws::new(world.plan().seed, Domain::Workload, SETTINGS),
-    );
-    for node in 0..plan.nodes {
-        let (outside, config) = (world.clone(), config(&plan, node, &mut draws));
-        world.machine(&name(node), move |host| {
-            let hooks = TestHooks {
-                observer: Some(observer(&outside, node, Nobody)),
-                ..TestHooks::default()
-            };
-            cluster::live_tended(outside.clone(), host, node, config.clone(), hooks)
-        });
-    }
+    let seed = world.plan().seed;
+    cluster::start(&world, Default::default(), move |node, config| {
+        configure(seed, node, config)
+    });
     let own = world.clone();
     let shop = world.client("shop", move |host| async move {
         let result = keep_shop(&own, &host).await;

@@ -34,4 +34,5 @@ pub mod marks;
 pub mod overlay;
 pub mod plan;
 pub mod search;
+pub mod steps;
 pub mod trace;

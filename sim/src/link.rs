@@ -224,14 +224,30 @@ impl Links {
     /// Panics if an endpoint does not exist.
     #[inline]
     pub fn transmit(&mut self, now: u64, from: u32, to: u32, bytes: u64) -> Deliveries {
+        let index = self.link_index(from, to);
+        let number = self.links[index].packets_sent;
+        self.links[index].packets_sent += 1;
+        self.transmit_nth(now, from, to, bytes, number)
+    }
+
+    /// Like [`transmit`](Links::transmit), with the random draws of packet `number`. A connection numbers its own
+    /// packets, so that other traffic on the link does not change their fate.
+    #[inline]
+    pub(crate) fn transmit_nth(
+        &mut self,
+        now: u64,
+        from: u32,
+        to: u32,
+        bytes: u64,
+        number: u64,
+    ) -> Deliveries {
         self.counts.sent += 1;
         if from == to {
             return Deliveries::once(now + LOOPBACK_NS);
         }
         let index = self.link_index(from, to);
         let link = &mut self.links[index];
-        let n = link.packets_sent * DRAWS_PER_PACKET;
-        link.packets_sent += 1;
+        let n = number * DRAWS_PER_PACKET;
         if link.blocks > 0 {
             self.counts.blocked += 1;
             return Deliveries::none(Fate::Blocked);
@@ -355,6 +371,19 @@ impl Links {
             }
         }
         self.apply();
+    }
+
+    /// Permanently adds `delay_ns` to all links to and from `endpoint`, except for [steady](Links::steady) ones.
+    #[cfg(madsim)]
+    pub(crate) fn slow_down(&mut self, endpoint: u32, delay_ns: u64) {
+        for other in 0..self.endpoints {
+            for (from, to) in [(endpoint, other), (other, endpoint)] {
+                let index = self.link_index(from, to);
+                if !self.links[index].is_steady {
+                    self.links[index].delay_min += delay_ns;
+                }
+            }
+        }
     }
 
     /// Returns the packet counts so far.

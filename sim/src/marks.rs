@@ -92,6 +92,12 @@ impl Marks {
         }
     }
 
+    /// Returns whether the mark can be [hit](Marks::hit).
+    #[cfg(madsim)]
+    pub(crate) fn accepts(&self, name: &str) -> bool {
+        self.others.is_some() || self.names.contains(&name)
+    }
+
     /// Returns the hit count of the named mark, or `None` if it is not declared.
     pub fn count(&self, name: &str) -> Option<u64> {
         let index = self.names.iter().position(|declared| *declared == name)?;

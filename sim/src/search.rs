@@ -4,35 +4,32 @@ use crate::{
     draw::{Domain, Draws},
     plan::{FaultPlan, Menu},
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::{borrow::Borrow, collections::BTreeMap, sync::Arc};
 
 /// The number of states sampled when choosing the rarest.
 const CANDIDATES: usize = 8;
 
-/// One plan for each state that any run has reached.
+/// The plan that reached each state soonest, and how often the state has been visited.
 #[derive(Clone, Debug)]
-pub struct Corpus {
-    menu: Menu,
+pub struct RareStates<P> {
     draws: Draws,
     /// The index of each state in `kept`.
     indexes: BTreeMap<u32, usize>,
-    kept: Vec<Kept>,
+    kept: Vec<Kept<P>>,
 }
 
-/// The plan that reached a state soonest.
 #[derive(Clone, Debug)]
-struct Kept {
-    plan: Arc<FaultPlan>,
+struct Kept<P> {
+    plan: Arc<P>,
     at_ns: u64,
     /// The number of runs that reached the state or were derived from it.
     uses: u64,
 }
 
-impl Corpus {
-    /// Creates an empty corpus, whose variants are generated from `menu` with `seed`.
-    pub fn new(menu: Menu, seed: u64) -> Self {
-        Corpus {
-            menu,
+impl<P: Borrow<FaultPlan>> RareStates<P> {
+    /// Creates an empty set, whose choices follow from `seed`.
+    pub fn new(seed: u64) -> Self {
+        RareStates {
             draws: Draws::new(seed, Domain::Branch, 0),
             indexes: BTreeMap::new(),
             kept: Vec::new(),
@@ -40,7 +37,7 @@ impl Corpus {
     }
 
     /// Adds a run with the states it reached and their first times. Returns the number of new states.
-    pub fn add(&mut self, plan: FaultPlan, states: &BTreeMap<u32, u64>) -> usize {
+    pub fn add(&mut self, plan: P, states: &BTreeMap<u32, u64>) -> usize {
         let (plan, before) = (Arc::new(plan), self.kept.len());
         for (&state, &at_ns) in states {
             let index = *self.indexes.entry(state).or_insert(self.kept.len());
@@ -60,17 +57,43 @@ impl Corpus {
         self.kept.len() - before
     }
 
-    /// Returns a plan that reaches a rare state and then continues differently, or `None` if the corpus is empty.
-    pub fn variant(&mut self) -> Option<FaultPlan> {
+    /// Picks a rare state. Returns the plan that reaches it, the time at which it does, and a seed for what follows.
+    pub fn pick(&mut self) -> Option<(&P, u64, u64)> {
         let count = self.kept.len();
         let drawn =
             (0..CANDIDATES * count.min(1)).map(|_| self.draws.range(0, count as u64) as usize);
         // No fault can follow a state that came after the horizon.
-        let rank = |kept: &Kept| (kept.at_ns >= kept.plan.horizon_ns, kept.uses);
+        let rank = |kept: &Kept<P>| (kept.at_ns >= (*kept.plan).borrow().horizon_ns, kept.uses);
         let rarest = drawn.min_by_key(|index| rank(&self.kept[*index]))?;
         let kept = &mut self.kept[rarest];
         kept.uses += 1;
-        Some(kept.plan.vary(&self.menu, kept.at_ns, self.draws.bits()))
+        Some((&kept.plan, kept.at_ns, self.draws.bits()))
+    }
+}
+
+/// The [`RareStates`] of plans that come from one [`Menu`].
+#[derive(Clone, Debug)]
+pub struct Corpus {
+    menu: Menu,
+    states: RareStates<FaultPlan>,
+}
+
+impl Corpus {
+    /// Creates an empty corpus, whose variants are generated from `menu` with `seed`.
+    pub fn new(menu: Menu, seed: u64) -> Self {
+        let states = RareStates::new(seed);
+        Corpus { menu, states }
+    }
+
+    /// Adds a run with the states it reached and their first times. Returns the number of new states.
+    pub fn add(&mut self, plan: FaultPlan, states: &BTreeMap<u32, u64>) -> usize {
+        self.states.add(plan, states)
+    }
+
+    /// Returns a plan that reaches a rare state and then continues differently, or `None` if the corpus is empty.
+    pub fn variant(&mut self) -> Option<FaultPlan> {
+        let (plan, at_ns, seed) = self.states.pick()?;
+        Some(plan.vary(&self.menu, at_ns, seed))
     }
 }
 

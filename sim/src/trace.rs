@@ -110,6 +110,18 @@ impl Trace {
         }
     }
 
+    /// Adds an instantaneous operation and its result to the timeline, if one is being recorded.
+    pub fn operation(&mut self, at: u64, lane: u32, describe: impl FnOnce() -> String) {
+        self.timeline(|timeline| {
+            timeline.push(TimelineEvent::Operation {
+                at,
+                until: Some(at),
+                lane,
+                label: describe(),
+            });
+        });
+    }
+
     /// Returns whether a timeline is being recorded.
     pub fn is_drawn(&self) -> bool {
         self.recording.is_some()

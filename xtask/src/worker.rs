@@ -5,6 +5,7 @@
 //! worker that exits with its own error ends the run.
 
 use crate::XtaskError;
+use holdfast_record::coverage::Inventory;
 use holdfast_record::worker::{MutantInfo, ScenarioInfo, Shrunk, Varied};
 use holdfast_record::{Failure, Lane, SeedRecord};
 use serde::de::DeserializeOwned;
@@ -133,6 +134,11 @@ impl Worker {
     /// Lists the planted bugs.
     pub fn mutants(&self) -> Result<Vec<MutantInfo>, XtaskError> {
         self.query(&["mutants"])
+    }
+
+    /// Lists the operations, fault kinds and fault points that the worker can exercise.
+    pub(crate) fn inventory(&self) -> Result<Inventory, XtaskError> {
+        self.query(&["inventory"])
     }
 
     /// Runs the program with `arguments` and reads its standard output as one JSON document.

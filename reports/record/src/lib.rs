@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 pub mod comparison;
+pub mod coverage;
 mod portrait;
 pub mod text;
 pub mod worker;

@@ -5,6 +5,7 @@
 //!
 //! - `seeds list` prints a JSON array of [`ScenarioInfo`];
 //! - `seeds mutants` prints a JSON array of [`MutantInfo`];
+//! - `seeds inventory` prints the [`Inventory`](crate::coverage::Inventory);
 //! - `seeds run SCENARIO --lane LANE --from A --to B [--order reverse] [--mutant NAME] [--stop-on-failure]
 //!   [--black-box]` (checks only externally observable properties) runs the seeds in `[A, B)`, in ascending or reverse
 //!   order, and prints one [`SeedRecord`](crate::SeedRecord) per line, **in that order and flushed after each**, so if

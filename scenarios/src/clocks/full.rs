@@ -4,9 +4,10 @@
 
 use super::{NAME, NUMBERS_BEGIN_ANEW};
 use crate::{
-    Outcome, Run, Switch,
-    cluster::{self, endpoints, menu},
-    record::{full_plan, in_full_lane},
+    FullLane, Run,
+    cluster::{self, endpoints},
+    events::EventMenu,
+    record::own_bug,
 };
 use holdfast_clocks::{
     Mutant,
@@ -17,21 +18,11 @@ use holdfast_node::client::{Client, ClientConfig, ClientError};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, Draws},
-    full::{Settings, World},
-    plan::FaultPlan,
+    full::World,
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// The last three marks are set by the simulator.
-pub(super) const MARKS: &[&str] = &[
-    "old-context-used",
-    "siblings-told",
-    "write-unknown",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
-];
+pub(super) const MARKS: &[&str] = &["old-context-used", "siblings-told", "write-unknown"];
 
 const SECOND: u64 = 1_000_000_000;
 const PEOPLE: u32 = 6;
@@ -40,27 +31,23 @@ const KEYS: u64 = 4;
 const REMEMBERED: usize = 4;
 /// The timeout for one attempt.
 const ATTEMPT: Duration = Duration::from_secs(2);
-const DRAIN: Duration = Duration::from_millis(500);
 /// The first [`Domain::Workload`] entity of the clients' RNG streams.
 const PERSON: u64 = 1 << 36;
 
-/// Runs a seed or a plan.
-pub(super) fn run(run: &Run) -> Outcome {
-    let plan = full_plan(run, |seed| {
-        FaultPlan::draw(seed, &menu(NAME, 30 * SECOND, 40 * SECOND))
-    });
-    let planted = run.mutant.map(|planted| planted.switch);
-    let is_planted = planted == Some(Switch::OfScenario(NUMBERS_BEGIN_ANEW));
-    let mutant = is_planted.then_some(Mutant::NumbersBeginAnew);
-    // One extra client for the checker.
-    let settings = Settings::new(plan, PEOPLE + 1);
-    in_full_lane(NAME, run, settings, MARKS, move |world| {
-        simulate(world, mutant)
-    })
-}
+pub(super) static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 40,
+    marks: MARKS,
+    // One more for the checker.
+    clients: PEOPLE + 1,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND)),
+    events: EventMenu::cluster(&["clocks"]),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    cluster::start_with(&world, mutant, DRAIN);
+async fn simulate(world: World, run: Run) -> u64 {
+    let mutant = own_bug(&run, &[Mutant::NumbersBeginAnew], |_| NUMBERS_BEGIN_ANEW);
+    cluster::start(&world, cluster::plant(mutant), |_, _| {});
     work(world).await
 }
 
@@ -81,6 +68,7 @@ pub(crate) async fn work(world: World) -> u64 {
             all.reads.extend(own.reads);
         }
     }
+    cluster::settle(&world).await;
     let outside = world.clone();
     let judge = world.client("judge", move |host| async move {
         let count = all.writes.len() + all.reads.len();

@@ -9,9 +9,8 @@
 pub(crate) mod full;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
+    FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
-    info::lane,
     record::{Stepped, cpu_ns, in_fast_lane, own_bug},
     zoo::zoo,
 };
@@ -110,7 +109,7 @@ impl Scenario for Clocks {
                     marks: MARKS.iter().map(|mark| mark.to_string()).collect(),
                     mark_every: MARKS.iter().map(|mark| (mark.to_string(), 2)).collect(),
                 },
-                lane(NAME, Lane::Full, 40, full::MARKS),
+                full::FULL.info(),
             ],
         }
     }
@@ -119,9 +118,13 @@ impl Scenario for Clocks {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
         if run.lane == Lane::Full {
-            return full::run(run);
+            return full::FULL.run(run, &[]);
         }
         let began = cpu_ns();
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);

@@ -2,41 +2,32 @@
 
 use super::NAME;
 use crate::{
-    Outcome, Run,
+    FullLane, Run,
     cluster::{self, endpoints},
-    record::{full_plan, in_full_lane, own_bug},
+    events::EventMenu,
+    record::own_bug,
 };
 use bytes::Bytes;
 use holdfast_columns::{api::SQL_PATH, columnar::Mutant};
 use holdfast_host::Host;
 use holdfast_node::{
-    TestHooks,
     client::{Client, ClientConfig, ClientError},
     config::NodeConfig,
     http::{
-        Planted, ProblemKind,
+        ProblemKind,
         client::{Call, Effect},
         idempotency::IDEMPOTENCY_KEY_HEADER,
     },
 };
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Settings, World},
-    plan::FaultPlan,
+    full::World,
 };
 use http::{HeaderName, Method};
 use serde::Deserialize;
 use std::{collections::BTreeMap, time::Duration};
 
-/// The last four marks are set by the simulator and the cluster harness.
-pub(super) const MARKS: &[&str] = &[
-    "earlier-version-read",
-    "sent-again",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
-];
+pub(super) const MARKS: &[&str] = &["earlier-version-read", "sent-again"];
 
 const SECOND: u64 = 1_000_000_000;
 const PEOPLE: u32 = 3;
@@ -46,26 +37,22 @@ const ATTEMPT: Duration = Duration::from_secs(4);
 const SOMEBODY: u64 = 1 << 36;
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS t (person int, batch int, n int) ORDER BY n WITH (history = '100000 days')";
 
-pub(super) fn run(run: &Run) -> Outcome {
-    let plan = full_plan(run, |seed| {
-        FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 90 * SECOND))
-    });
-    let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-    in_full_lane(
-        NAME,
-        run,
-        Settings::new(plan, PEOPLE),
-        MARKS,
-        move |world| simulate(world, mutant),
-    )
-}
+pub(super) static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 40,
+    marks: MARKS,
+    clients: PEOPLE,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 90 * SECOND)),
+    events: EventMenu::cluster(&["columns"]),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let hooks = TestHooks {
-        planted: Planted::default().with(mutant),
-        ..TestHooks::default()
-    };
-    cluster::start(&world, &hooks, Duration::from_millis(500), adapt);
+async fn simulate(world: World, run: Run) -> u64 {
+    cluster::start(
+        &world,
+        cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)),
+        adapt,
+    );
     work(world).await
 }
 

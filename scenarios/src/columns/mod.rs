@@ -9,7 +9,7 @@ pub(crate) mod full;
 mod model;
 mod writer;
 
-use crate::{Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, zoo::zoo};
+use crate::{FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, zoo::zoo};
 use holdfast_columns::columnar::Mutant;
 use holdfast_record::{Lane, worker::ScenarioInfo};
 
@@ -80,10 +80,7 @@ impl Scenario for ColumnStore {
             ]
             .map(str::to_owned)
             .to_vec(),
-            lanes: vec![
-                lane(NAME, Lane::Fast, 200, fast::MARKS),
-                lane(NAME, Lane::Full, 40, full::MARKS),
-            ],
+            lanes: vec![lane(NAME, Lane::Fast, 200, fast::MARKS), full::FULL.info()],
         }
     }
 
@@ -91,10 +88,14 @@ impl Scenario for ColumnStore {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
         match run.lane {
             Lane::Fast => fast::run(run),
-            Lane::Full => full::run(run),
+            Lane::Full => full::FULL.run(run, &[]),
         }
     }
 }

@@ -9,22 +9,18 @@ mod people;
 mod web;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
-    Switch::OfScenario,
-    cluster,
-    info::lane,
-    record::{full_plan, in_full_lane, own_bug},
-    zoo::zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    record::own_bug, zoo::zoo,
 };
 use holdfast_crawl::Mutant;
-use holdfast_node::{TestHooks, config::NodeConfig};
-use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_node::config::NodeConfig;
+use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Settings, World},
+    full::World,
     plan::{FaultKind, FaultPlan, Target},
 };
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 use web::Web;
 
 /// The scenario.
@@ -37,16 +33,11 @@ const CLOCK: u64 = 1 << 46;
 const WEB: u64 = 1 << 47;
 const PEOPLE: u64 = 1 << 48;
 
-/// The last four marks are set by the simulator and the cluster harness.
 const MARKS: &[&str] = &[
     "a-thousand-hosts",
     "another-node-took-over",
     "request-repeated",
     "revisit-not-modified",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 const BUGS: &[Planted] = zoo! {
@@ -87,13 +78,24 @@ const BUGS: &[Planted] = zoo! {
     }
 };
 
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 12,
+    marks: MARKS,
+    // The web, and the owner of the jobs.
+    clients: 2,
+    faults: plan,
+    events: EventMenu::cluster(&["crawl"]).without_restore(),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
 impl Scenario for Crawler {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
             description: "crawler on a cluster: obeys per-host rate limits, records every page once and revisits on schedule".to_owned(),
             finds: ["exceeded per-host rate limits", "pages lost in a crash"].map(str::to_owned).to_vec(),
-            lanes: vec![lane(NAME, Lane::Full, 12, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
@@ -101,18 +103,17 @@ impl Scenario for Crawler {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-        // Two client machines: the web, and the owner of the jobs.
-        let settings = Settings::new(full_plan(run, plan), 2);
-        in_full_lane(NAME, run, settings, MARKS, move |world| {
-            simulate(world, mutant)
-        })
+        FULL.run(run, &[])
     }
 }
 
 fn plan(seed: u64) -> FaultPlan {
-    let mut plan = FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 600 * SECOND));
+    let mut plan = cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 600 * SECOND));
     cluster::spare_clients(&mut plan);
     let mut draws = Draws::new(seed, Domain::Workload, CLOCK);
     if draws.chance(0.3) {
@@ -123,12 +124,12 @@ fn plan(seed: u64) -> FaultPlan {
     plan
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let hooks = TestHooks {
-        planted: holdfast_node::http::Planted::default().with(mutant),
-        ..TestHooks::default()
-    };
-    cluster::start(&world, &hooks, Duration::from_millis(500), adapt);
+async fn simulate(world: World, run: Run) -> u64 {
+    cluster::start(
+        &world,
+        cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)),
+        adapt,
+    );
     work(world).await
 }
 

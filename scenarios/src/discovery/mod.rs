@@ -18,17 +18,13 @@ mod outsiders;
 mod people;
 mod stage;
 
-use crate::{
-    Outcome, Run, Scenario,
-    cluster::name,
-    info::lane,
-    record::{full_plan, in_full_lane},
-};
+use crate::{FullLane, Outcome, Run, Scenario, cluster::name, events::EventMenu};
+use futures_util::future::LocalBoxFuture;
 use holdfast_node::TestHooks;
-use holdfast_record::{Lane, worker::ScenarioInfo};
-use holdfast_sim::{full::Settings, plan::FaultPlan};
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_sim::full::World;
 use stage::Stage;
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 use tokio::sync::Notify;
 
 /// The scenario.
@@ -72,8 +68,17 @@ pub const MARKS: &[&str] = &[
 
 /// The number of clients that store and read blobs.
 const PEOPLE: u32 = 3;
-/// The simulated time allowed after the end of the plan before a run is stopped.
-const LAST: Duration = Duration::from_secs(30 * 60);
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: DEFAULT_SEEDS,
+    marks: MARKS,
+    // The users, up to two dishonest providers, the forger, the operator and the checker.
+    clients: PEOPLE + 5,
+    faults: choose::plan,
+    events: EventMenu::MACHINES,
+    simulate: start,
+};
 
 impl Scenario for Discovery {
     fn info(&self) -> ScenarioInfo {
@@ -90,12 +95,16 @@ impl Scenario for Discovery {
             ]
             .map(String::from)
             .into(),
-            lanes: vec![lane(NAME, Lane::Full, DEFAULT_SEEDS, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        run_plan(full_plan(run, choose::plan), run)
+        FULL.run(run, &[])
     }
 }
 
@@ -105,19 +114,13 @@ struct Mutants {
     node: Option<holdfast_node::Mutant>,
 }
 
-fn run_plan(plan: FaultPlan, run: &Run) -> Outcome {
+fn start(world: World, run: Run) -> LocalBoxFuture<'static, u64> {
     let mutants = Mutants {
         blobs: run.mutant.and_then(|planted| planted.blobs()),
         node: run.mutant.and_then(|planted| planted.node()),
     };
-    let chosen = choose::choose(&plan);
-    // The users, the dishonest providers, the forger, the operator and the checker.
-    let clients = PEOPLE + chosen.dishonest_providers + u32::from(chosen.forges) + 2;
-    let mut settings = Settings::new(plan, clients);
-    settings.limit += LAST;
-    in_full_lane(NAME, run, settings, MARKS, move |world| {
-        simulate(Stage::new(world, chosen), mutants)
-    })
+    let chosen = choose::choose(&world.plan());
+    Box::pin(simulate(Stage::new(world, chosen), mutants))
 }
 
 /// Runs a seed. Returns the number of requests.

@@ -6,9 +6,10 @@
 
 use super::NAME;
 use crate::{
-    Outcome, Run, Switch,
-    cluster::{self, CLIENT_PORT, endpoints, menu, name},
-    record::{full_plan, in_full_lane},
+    FullLane, Run,
+    cluster::{self, CLIENT_PORT, endpoints, name},
+    events::EventMenu,
+    record::own_bug,
 };
 use bytes::Bytes;
 use holdfast_crdt::{Document, Malformed, Place, Reader, StateVector, put_buffer};
@@ -24,14 +25,13 @@ use holdfast_host::{
 use holdfast_node::client::{Client, ClientConfig};
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Settings, World},
+    full::World,
     plan::FaultPlan,
 };
 use serde_json::{Map, Value};
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use tokio_tungstenite::{client_async, tungstenite::Message};
 
-/// The last three marks are set by the simulator.
 pub(super) const MARKS: &[&str] = &[
     "came-again",
     "change-acknowledged",
@@ -39,10 +39,6 @@ pub(super) const MARKS: &[&str] = &[
     "edited-offline",
     "long-text-pasted",
     "seen-from-afar",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 const SECOND: u64 = 1_000_000_000;
@@ -54,7 +50,6 @@ const SETTLING: Duration = Duration::from_secs(45);
 const ATTEMPT: Duration = Duration::from_secs(2);
 /// The idle timeout after which an editor disconnects from a node, as Yjs clients do.
 const SILENCE: Duration = Duration::from_secs(30);
-const DRAIN: Duration = Duration::from_millis(500);
 const NOTES: &str = "notes";
 /// The number of a planted bug in the service. Bugs in the CRDT itself have lower numbers.
 pub(super) const MERGED_NOT_TOLD: u8 = 100;
@@ -70,23 +65,20 @@ const PASTED: (u64, u64) = (20_000, 60_000);
 /// The link bandwidth required for pastes, in bytes per second.
 const WIDE_LINK: u64 = 20_000_000;
 
-/// Runs a seed or a plan.
-pub(super) fn run(run: &Run) -> Outcome {
-    let plan = full_plan(run, |seed| {
-        FaultPlan::draw(seed, &menu(NAME, 30 * SECOND, 60 * SECOND))
-    });
-    // One extra client for the checker.
-    let settings = Settings::new(plan, PEOPLE + PROGRAMS + 1);
-    let planted = run.mutant.map(|planted| planted.switch);
-    let is_planted = planted == Some(Switch::OfScenario(MERGED_NOT_TOLD));
-    let mutant = is_planted.then_some(Mutant::MergedNotTold);
-    in_full_lane(NAME, run, settings, MARKS, move |world| {
-        simulate(world, mutant)
-    })
-}
+pub(super) static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 40,
+    marks: MARKS,
+    // One more for the checker.
+    clients: PEOPLE + PROGRAMS + 1,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 60 * SECOND)),
+    events: EventMenu::cluster(&["document"]),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    cluster::start_with(&world, mutant, DRAIN);
+async fn simulate(world: World, run: Run) -> u64 {
+    let mutant = own_bug(&run, &[Mutant::MergedNotTold], |_| MERGED_NOT_TOLD);
+    cluster::start(&world, cluster::plant(mutant), |_, _| {});
     work(world).await
 }
 
@@ -116,6 +108,7 @@ pub(crate) async fn work(world: World) -> u64 {
         asked.extend(program.await.into_iter().flatten());
     }
     let count = asked.len() as u64 + documents.iter().map(|(_, edits)| edits).sum::<u64>();
+    cluster::settle(&world).await;
     let outside = world.clone();
     let judge = world.client("judge", move |host| async move {
         let documents: Vec<_> = documents.iter().map(|one| content::of(&one.0)).collect();

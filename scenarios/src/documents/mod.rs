@@ -9,7 +9,7 @@
 pub(crate) mod full;
 
 use crate::{
-    Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, record::own_bug, zoo::zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, record::own_bug, zoo::zoo,
 };
 use holdfast_crdt::Mutant;
 use holdfast_documents_scenario::{self as fast, NAME};
@@ -61,7 +61,7 @@ const BUGS: &[Planted] = zoo! {
 impl Scenario for Documents {
     fn info(&self) -> ScenarioInfo {
         let mut info = fast::info();
-        info.lanes.push(lane(NAME, Lane::Full, 40, full::MARKS));
+        info.lanes.push(full::FULL.info());
         info
     }
 
@@ -69,10 +69,14 @@ impl Scenario for Documents {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
         match run.lane {
             Lane::Fast => fast::run(&run.options(), own_bug(run, &Mutant::ALL, |bug| bug as u8)),
-            Lane::Full => full::run(run),
+            Lane::Full => full::FULL.run(run, &[]),
         }
     }
 }

@@ -2,13 +2,13 @@
 //!
 //! Each node has its own memory limit, or none. Their files therefore differ, but their responses and hashes must not.
 
-use super::{Setup, play};
+use super::{CLIENTS, EVENTS, Setup, draw_plan, simulate};
 use crate::{
-    Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, record::own_bug, zoo::zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, record::own_bug, zoo::zoo,
 };
 use holdfast_kv::{EtcdMutant as E, Kv};
 use holdfast_node::{TestHooks, config::NodeConfig};
-use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::{Event, Observer, Output, Replica, StateFiles};
 use holdfast_sim::{draw::Draws, full::World};
 use std::sync::{
@@ -69,6 +69,23 @@ const BUGS: &[Planted] = zoo! {
     }
 };
 
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 30,
+    marks: MARKS,
+    clients: CLIENTS,
+    faults: |seed| draw_plan(NAME, seed),
+    events: EVENTS,
+    simulate: |world, run| {
+        let setup = Setup {
+            mutant: own_bug(&run, &MUTANTS, |bug| bug as u8),
+            configure,
+            equip,
+        };
+        Box::pin(simulate(world, setup))
+    },
+};
+
 impl Scenario for EtcdFiles {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
@@ -77,7 +94,7 @@ impl Scenario for EtcdFiles {
             finds: ["deleted keys that reappear", "snapshots with missing files"]
                 .map(str::to_owned)
                 .to_vec(),
-            lanes: vec![lane(NAME, Lane::Full, 30, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
@@ -85,13 +102,12 @@ impl Scenario for EtcdFiles {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let setup = Setup {
-            mutant: own_bug(run, &MUTANTS, |bug| bug as u8),
-            configure,
-            equip,
-        };
-        play(NAME, MARKS, run, setup)
+        FULL.run(run, &[])
     }
 }
 

@@ -18,24 +18,18 @@ mod writers;
 pub use files::EtcdFiles;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
-    Switch::OfScenario,
-    cluster,
-    info::lane,
-    raft_kv::settings::choose,
-    record::{full_plan, in_full_lane, own_bug},
-    zoo::zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    record::own_bug, zoo::zoo,
 };
 use book::Shared;
 use client::Client;
-use holdfast_host::Host;
 use holdfast_kv::EtcdMutant as E;
 use holdfast_node::{TestHooks, config::NodeConfig};
-use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::Event;
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Returned, Settings, World},
+    full::{Returned, World},
     harness::{Onlooker, observer},
     plan::{FaultKind, FaultPlan, Target},
 };
@@ -56,7 +50,6 @@ const FAULTS: u64 = 1 << 35;
 const SETTINGS: u64 = FAULTS + 1;
 const SOMEBODY: u64 = 1 << 36;
 
-/// The last three marks are set by the simulator.
 const MARKS: &[&str] = &[
     "compacted-read-refused",
     "guest-refused",
@@ -72,10 +65,6 @@ const MARKS: &[&str] = &[
     "watch-fragmented",
     "watch-resumed",
     "watch-told-progress",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 const MUTANTS: [E; 16] = [
@@ -150,6 +139,23 @@ const BUGS: &[Planted] = zoo! {
     }
 };
 
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 30,
+    marks: MARKS,
+    clients: CLIENTS,
+    faults: |seed| draw_plan(NAME, seed),
+    events: EVENTS,
+    simulate: |world, run| {
+        let setup = Setup {
+            mutant: own_bug(&run, &MUTANTS, |bug| bug as u8),
+            configure: |_, _| {},
+            equip: |_, _| {},
+        };
+        Box::pin(simulate(world, setup))
+    },
+};
+
 impl Scenario for Etcd {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
@@ -158,7 +164,7 @@ impl Scenario for Etcd {
             finds: ["watches that miss events", "leases that expire early", "two holders of a lock"]
                 .map(str::to_owned)
                 .to_vec(),
-            lanes: vec![lane(NAME, Lane::Full, 30, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
@@ -166,15 +172,20 @@ impl Scenario for Etcd {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let setup = Setup {
-            mutant: own_bug(run, &MUTANTS, |bug| bug as u8),
-            configure: |_, _| {},
-            equip: |_, _| {},
-        };
-        play(NAME, MARKS, run, setup)
+        FULL.run(run, &[])
     }
 }
+
+/// The clients of the workload, with one recorder for each of up to five nodes, the compactor, the inspector, the
+/// guest and the checker.
+const CLIENTS: u32 = WRITERS + TENANTS + CONTENDERS + WATCHERS + 5 + 4;
+/// A restore would end the recorders' watches.
+const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
 
 /// The node setup that differs between the two scenarios.
 #[derive(Clone, Copy)]
@@ -184,20 +195,10 @@ struct Setup {
     equip: fn(&World, &mut TestHooks),
 }
 
-fn play(name: &'static str, marks: &'static [&'static str], run: &Run, setup: Setup) -> Outcome {
-    let plan = full_plan(run, |seed| draw_plan(name, seed));
-    // Plus one recorder per node, the compactor, the inspector, the guest and the checker.
-    let clients = WRITERS + TENANTS + CONTENDERS + WATCHERS + plan.nodes + 4;
-    let settings = Settings::new(plan, clients);
-    in_full_lane(name, run, settings, marks, move |world| {
-        simulate(world, setup)
-    })
-}
-
 /// Returns a plan with the usual faults, and often two more that affect leases: a partitioned leader and a step of its
 /// wall clock.
 fn draw_plan(name: &str, seed: u64) -> FaultPlan {
-    let mut plan = FaultPlan::draw(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
+    let mut plan = cluster::faults(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
     let mut draws = Draws::new(seed, Domain::Workload, FAULTS);
     if draws.chance(0.5) {
         let (targets, delta_ns) = (
@@ -235,31 +236,21 @@ pub(crate) fn adapt(config: &mut NodeConfig, draws: &mut Draws) {
     config.etcd.publish = draws.chance(0.5);
 }
 
-fn start_nodes(world: &World, setup: Setup, draws: &mut Draws) {
-    let plan = world.plan();
-    let chosen = choose(&plan, None);
-    for node in 0..plan.nodes {
-        let mut config = cluster::config(node, plan.nodes, &chosen);
+fn start_nodes(world: &World, setup: Setup) {
+    let outside = world.clone();
+    let configure = move |node, config: &mut NodeConfig, hooks: &mut TestHooks| {
+        let entity = SETTINGS + 1 + u64::from(node);
+        let mut draws = Draws::new(outside.plan().seed, Domain::Workload, entity);
         config.raft.snapshot_entries = draws.magnitude(30, 200);
         config.raft.keep_entries = draws.magnitude(2, 40);
-        adapt(&mut config, draws);
-        (setup.configure)(&mut config, draws);
-        let outside = world.clone();
-        world.machine(&cluster::name(node), move |host| {
-            live(outside.clone(), host, node, config.clone(), setup)
-        });
-    }
-}
+        adapt(config, &mut draws);
+        (setup.configure)(config, &mut draws);
 
-/// Runs a node's process, with background maintenance, until it fails.
-async fn live(world: World, host: Host, node: u32, config: NodeConfig, setup: Setup) {
-    let mut hooks = TestHooks {
-        planted: holdfast_node::http::Planted::default().with(setup.mutant),
-        observer: Some(observer(&world, node, Snapshots(world.clone()))),
-        ..TestHooks::default()
+        hooks.planted = cluster::plant(setup.mutant);
+        hooks.observer = Some(observer(&outside, node, Snapshots(outside.clone())));
+        (setup.equip)(&outside, hooks);
     };
-    (setup.equip)(&world, &mut hooks);
-    cluster::live_tended(world, host, node, config, hooks).await;
+    cluster::start_processes(world, configure);
 }
 
 /// Starts clients, each on its own machine.
@@ -287,8 +278,13 @@ impl Cast {
 
 async fn simulate(world: World, setup: Setup) -> u64 {
     let mut draws = Draws::new(world.plan().seed, Domain::Workload, SETTINGS);
-    let has_users = draws.chance(0.5);
-    start_nodes(&world, setup, &mut draws);
+    // With etcd users, the operator would need a password.
+    let has_operator = world
+        .events()
+        .iter()
+        .any(|event| event.action.needs_operator());
+    let has_users = draws.chance(0.9) && !has_operator;
+    start_nodes(&world, setup);
     let guest = has_users.then_some(Guest);
     work(world, guest).await
 }
@@ -319,6 +315,7 @@ pub(crate) async fn work(world: World, guest: Option<Guest>) -> u64 {
     for client in busy {
         client.await;
     }
+    cluster::settle(&world).await;
     cast.add("judge", keepers::conclude).await;
     for client in watching {
         client.await;

@@ -9,26 +9,20 @@ mod flagged;
 mod replay;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
+    FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
     cluster,
+    events::EventMenu,
     info::lane,
     person::Person,
-    record::{Stepped, cpu_ns, full_plan, in_fast_lane, in_full_lane, own_bug},
+    record::{Stepped, cpu_ns, in_fast_lane, own_bug},
     zoo::zoo,
 };
 use holdfast_experiment::{Mutant, Report, calibration::CASES};
-use holdfast_node::{TestHooks, http as api};
 use holdfast_record::{Lane, worker::ScenarioInfo};
-use holdfast_sim::{
-    check::Violation,
-    full::{Settings, World},
-    plan::FaultPlan,
-    trace::Trace,
-};
+use holdfast_sim::{check::Violation, full::World, plan::FaultPlan, trace::Trace};
 use http::Method;
 use serde_json::{Value, json};
-use std::time::Duration;
 
 /// The scenario.
 pub struct Experiments;
@@ -40,15 +34,10 @@ const TRIALS: u32 = 1_000;
 const DAYS: u64 = 14;
 
 const FAST_MARKS: &[&str] = &["false-alarm"];
-/// The last four marks are set by the simulator and the cluster harness.
 const MARKS: &[&str] = &[
     "flag-file-applied-meanwhile",
     "guardrail-stopped",
     "sent-again",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 const MUTANTS: [Mutant; 12] = [
@@ -109,13 +98,23 @@ const BUGS: &[Planted] = zoo! {
     }
 };
 
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 30,
+    marks: MARKS,
+    clients: 2,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 150 * SECOND)),
+    events: EventMenu::cluster(&["experiment", "flag"]).without_restore(),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
 impl Scenario for Experiments {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
             description: "experiments: assignments are stable, each event is counted once, and the false positive rate stays within its bound".to_owned(),
             finds: ["units whose variant changes", "reports that do not match the events", "excess false positives"].map(str::to_owned).to_vec(),
-            lanes: vec![lane(NAME, Lane::Fast, CASES.len() as u64, FAST_MARKS), lane(NAME, Lane::Full, 30, MARKS)],
+            lanes: vec![lane(NAME, Lane::Fast, CASES.len() as u64, FAST_MARKS), FULL.info()],
         }
     }
 
@@ -123,17 +122,15 @@ impl Scenario for Experiments {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let mutant = own_bug(run, &MUTANTS, |bug| bug as u8);
-        if run.lane == Lane::Fast {
-            return count_alarms(run.source.seed(), mutant);
+        match run.lane {
+            Lane::Fast => count_alarms(run.source.seed(), own_bug(run, &MUTANTS, |bug| bug as u8)),
+            Lane::Full => FULL.run(run, &[]),
         }
-        let plan = full_plan(run, |seed| {
-            FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 150 * SECOND))
-        });
-        in_full_lane(NAME, run, Settings::new(plan, 2), MARKS, move |world| {
-            simulate(world, mutant)
-        })
     }
 }
 
@@ -171,24 +168,14 @@ fn count_alarms(seed: u64, mutant: Option<Mutant>) -> Outcome {
     )
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let hooks = TestHooks {
-        planted: api::Planted::default().with(mutant),
-        ..TestHooks::default()
-    };
-    // Each node uses a different file size, and so reads the rows in a different order.
-    cluster::start(
-        &world,
-        &hooks,
-        Duration::from_millis(500),
-        |node, config| {
-            (
-                config.experiments.enabled,
-                config.columns.enabled,
-                config.columns.part_bytes,
-            ) = (true, true, 8192 << node);
-        },
-    );
+async fn simulate(world: World, run: Run) -> u64 {
+    let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8));
+    cluster::start(&world, planted, |node, config| {
+        config.experiments.enabled = true;
+        config.columns.enabled = true;
+        // Each node uses a different file size, and so reads the rows in a different order.
+        config.columns.part_bytes = 8192 << node;
+    });
     let (analyst, other) = (analyse(world.clone()), world.clone());
     let product = world.client("product", move |host| async move {
         let mut person = Person::new(other, host, 1);

@@ -7,11 +7,11 @@
 mod browsers;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
+    FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
     cluster::{self, CLIENT_PORT, endpoints, name},
-    info::lane,
-    record::{full_plan, in_full_lane, own_bug},
+    events::EventMenu,
+    record::own_bug,
     zoo::zoo,
 };
 use holdfast_flags::FlagSet;
@@ -21,11 +21,10 @@ use holdfast_flags_service::{
 };
 use holdfast_host::Host;
 use holdfast_node::client::{Call, Client, ClientConfig, ClientError, Effect};
-use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Settings, World},
-    plan::FaultPlan,
+    full::World,
 };
 use http::Method;
 use serde_json::{Value, json};
@@ -45,11 +44,9 @@ const USERS: u64 = 30;
 const ATTEMPT: Duration = Duration::from_secs(3);
 /// The tolerance added to the staleness bound for clock drift.
 const SLACK: Duration = Duration::from_millis(50);
-const DRAIN: Duration = Duration::from_millis(500);
 /// The first [`Domain::Workload`] entity of the RNG streams for editors and programs.
 const SOMEBODY: u64 = 1 << 36;
 
-/// The last three marks are set by the simulator.
 const MARKS: &[&str] = &[
     "change-missed-and-told",
     "flag-off",
@@ -57,10 +54,6 @@ const MARKS: &[&str] = &[
     "newer-version-waited-for",
     "other-editor-was-first",
     "percentage-raised",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 const BUGS: &[Planted] = zoo! {
@@ -95,6 +88,17 @@ const BUGS: &[Planted] = zoo! {
     }
 };
 
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 40,
+    marks: MARKS,
+    // One more for the checker.
+    clients: EDITORS + PROGRAMS + BROWSERS + 1,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND)),
+    events: EventMenu::cluster(&["flag"]),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
 impl Scenario for Flags {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
@@ -108,7 +112,7 @@ impl Scenario for Flags {
             ]
             .map(str::to_owned)
             .to_vec(),
-            lanes: vec![lane(NAME, Lane::Full, 40, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
@@ -116,16 +120,12 @@ impl Scenario for Flags {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let plan = full_plan(run, |seed| {
-            FaultPlan::draw(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND))
-        });
-        let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-        // One extra client for the checker.
-        let settings = Settings::new(plan, EDITORS + PROGRAMS + BROWSERS + 1);
-        in_full_lane(NAME, run, settings, MARKS, move |world| {
-            simulate(world, mutant)
-        })
+        FULL.run(run, &[])
     }
 }
 
@@ -146,8 +146,12 @@ struct Told {
     variant: Option<String>,
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    cluster::start_with(&world, mutant, DRAIN);
+async fn simulate(world: World, run: Run) -> u64 {
+    cluster::start(
+        &world,
+        cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)),
+        |_, _| {},
+    );
     work(world).await
 }
 
@@ -192,6 +196,7 @@ pub(crate) async fn work(world: World) -> u64 {
         heard.extend(browser.await);
     }
     let count = told.len() as u64 + tries;
+    cluster::settle(&world).await;
     let outside = world.clone();
     let judge = world.client("judge", move |host| async move {
         if let Some(newest) = judge(&outside, &host, &applied, tries, &told).await {

@@ -4,18 +4,15 @@
 //! file.
 
 use super::{NAME, sources};
-use crate::{
-    Outcome, Run, cluster,
-    record::{full_plan, in_full_lane},
-};
+use crate::{FullLane, cluster, events::EventMenu};
 use holdfast_gnutella_service::{
     DownloadState, Gnutella, GnutellaSection, Mutant, Role, Settings, Sha1, SourceState,
 };
 use holdfast_host::{Host, read_file, write_durably};
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{self, World},
-    plan::FaultPlan,
+    full::World,
+    plan::{FaultPlan, Menu, Recipe},
 };
 use sha1::Digest;
 use std::{
@@ -27,7 +24,6 @@ use std::{
     time::Duration,
 };
 
-/// The last three marks are set by the simulator.
 pub(super) const MARKS: &[&str] = &[
     "changed-file-refused",
     "fetched-by-push",
@@ -35,9 +31,6 @@ pub(super) const MARKS: &[&str] = &[
     "kept-over-a-restart",
     "liar-named",
     "resumed",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 pub(super) const PORT: u16 = 6346;
@@ -74,19 +67,22 @@ pub(super) struct Stage {
     done: Mutex<BTreeMap<(u32, usize), PathBuf>>,
 }
 
-pub(super) fn run(run: &Run, mutant: Option<Mutant>) -> Outcome {
-    let plan = full_plan(run, |seed| {
-        let mut menu = cluster::menu(NAME, 30 * SECOND, 900 * SECOND);
-        menu.node_counts = vec![4, 5];
-        FaultPlan::draw(seed, &menu)
-    });
-    in_full_lane(
-        NAME,
-        run,
-        full::Settings::new(plan, 3),
-        MARKS,
-        move |world| simulate(world, mutant),
-    )
+pub(super) static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 60,
+    marks: MARKS,
+    clients: 3,
+    faults: faults,
+    events: EventMenu::MACHINES,
+    simulate: |world, run| Box::pin(simulate(world, super::service_bug(&run))),
+};
+
+fn faults(seed: u64) -> FaultPlan {
+    let mut menu = Menu::new(NAME);
+    menu.node_counts = vec![4, 5];
+    menu.recipes.push(Recipe::SyncError);
+    (menu.horizon_ns, menu.liveness_ns) = (30 * SECOND, 900 * SECOND);
+    FaultPlan::draw(seed, &menu)
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {

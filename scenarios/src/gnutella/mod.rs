@@ -7,7 +7,7 @@ mod full;
 mod sources;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
+    FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
     info::lane,
     record::{cpu_ns, failure, own_bug},
@@ -126,7 +126,7 @@ impl Scenario for Gnutella {
             name: NAME.to_owned(),
             description: "Gnutella: searches find available files within their budgets despite churn, flooding and Byzantine nodes".to_owned(),
             finds: ["duplicate queries or queries that outlive their TTL", "files that a search misses", "corrupt downloads"].map(str::to_owned).to_vec(),
-            lanes: vec![lane(NAME, Lane::Fast, 100, trial::MARKS), lane(NAME, Lane::Full, 60, full::MARKS)],
+            lanes: vec![lane(NAME, Lane::Fast, 100, trial::MARKS), full::FULL.info()],
         }
     }
 
@@ -134,12 +134,20 @@ impl Scenario for Gnutella {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
         match run.lane {
             Lane::Fast => run_fast(run),
-            Lane::Full => full::run(run, own_bug(run, &OF_SERVICE, in_service)),
+            Lane::Full => full::FULL.run(run, &[]),
         }
     }
+}
+
+fn service_bug(run: &Run) -> Option<holdfast_gnutella_service::Mutant> {
+    own_bug(run, &OF_SERVICE, in_service)
 }
 
 fn run_fast(run: &Run) -> Outcome {

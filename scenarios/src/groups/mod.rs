@@ -7,36 +7,28 @@
 mod ending;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
+    FullLane, Outcome, Planted, Run, Scenario,
     Switch::Replica,
-    cluster::{self, Life, Nobody, name},
-    info::lane,
-    raft_kv::settings::choose,
-    record::{full_plan, in_full_lane},
+    cluster::{self, Process},
+    events::EventMenu,
     zoo::zoo,
 };
-use holdfast_host::Host;
+use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::{KeyRange, Kv, KvCommand, Put, RangeLimits};
-use holdfast_node::{
-    Node, TestHooks,
-    config::NodeConfig,
-    race::{First, first},
-};
-use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_node::{Node, NodeError, TestHooks, config::NodeConfig};
+use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::{Consistency, Mutant, Outcome as Applied, ReplicaHandle};
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Settings, World},
-    harness::observer,
-    plan::FaultPlan,
+    full::World,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
     future::pending,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
-use tokio::sync::Notify;
 
 /// The scenario.
 pub struct Groups;
@@ -49,11 +41,9 @@ const PROGRAMS: u32 = 4;
 const ATTEMPT: Duration = Duration::from_secs(3);
 /// The time allowed for all replicas to converge after the last fault.
 const SETTLING: Duration = Duration::from_secs(30);
-const DRAIN: Duration = Duration::from_millis(500);
 /// The first [`Domain::Workload`] entity of the programs' RNG streams.
 const PROGRAM: u64 = 1 << 36;
 
-/// The last three marks are set by the simulator.
 const MARKS: &[&str] = &[
     "group-rested",
     "group-woke",
@@ -61,10 +51,6 @@ const MARKS: &[&str] = &[
     "key-unknown",
     "members-followed",
     "went-on-alone",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 const BUGS: &[Planted] = zoo! {
@@ -73,6 +59,17 @@ const BUGS: &[Planted] = zoo! {
             "common shared port bug: a connection is assigned to the wrong group",
             "a replica accepts messages addressed to another group";
     }
+};
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 40,
+    marks: MARKS,
+    // One more for the checker.
+    clients: PROGRAMS + 1,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 40 * SECOND, 60 * SECOND)),
+    events: EventMenu::cluster(&[]).without_restore(),
+    simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
 impl Scenario for Groups {
@@ -88,7 +85,7 @@ impl Scenario for Groups {
             ]
             .map(str::to_owned)
             .to_vec(),
-            lanes: vec![lane(NAME, Lane::Full, 40, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
@@ -96,16 +93,12 @@ impl Scenario for Groups {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let plan = full_plan(run, |seed| {
-            FaultPlan::draw(seed, &cluster::menu(NAME, 40 * SECOND, 60 * SECOND))
-        });
-        let mutant = run.mutant.and_then(|planted| planted.replica());
-        // One extra client for the checker.
-        let settings = Settings::new(plan, PROGRAMS + 1);
-        in_full_lane(NAME, run, settings, MARKS, move |world| {
-            simulate(world, mutant)
-        })
+        FULL.run(run, &[])
     }
 }
 
@@ -127,24 +120,13 @@ impl Handles {
     }
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let plan = world.plan();
-    let chosen = choose(&plan, mutant);
+async fn simulate(world: World, run: Run) -> u64 {
     let handles = Handles::default();
-    for node in 0..plan.nodes {
-        let (outside, handles) = (world.clone(), handles.clone());
-        let config = cluster::config(node, plan.nodes, &chosen);
-        world.machine(&name(node), move |host| {
-            live(
-                outside.clone(),
-                host,
-                node,
-                config.clone(),
-                handles.clone(),
-                mutant,
-            )
-        });
-    }
+    let process = WithGroups {
+        handles: handles.clone(),
+        mutant: run.mutant.and_then(Planted::replica),
+    };
+    cluster::start_processes(&world, process);
     let programs: Vec<_> = (0..PROGRAMS)
         .map(|number| {
             let (outside, handles) = (world.clone(), handles.clone());
@@ -160,6 +142,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         }
     }
     let count = written.iter().map(BTreeMap::len).sum::<usize>() as u64;
+    cluster::settle(&world).await;
     let outside = world.clone();
     let judge = world.client("judge", move |host| async move {
         for (group, keys) in written.iter().enumerate() {
@@ -178,41 +161,30 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
 /// The keys written to each group, and whether each was acknowledged.
 type Written = [BTreeMap<String, bool>; NAMES.len()];
 
-async fn live(
-    outside: World,
-    host: Host,
-    node: u32,
-    config: NodeConfig,
+/// A node that starts the groups once it serves.
+struct WithGroups {
     handles: Handles,
     mutant: Option<Mutant>,
-) {
-    let life = Life::begin(&outside, node);
-    let hooks = TestHooks {
-        observer: Some(observer(&outside, node, Nobody)),
-        mutant,
-        ..TestHooks::default()
-    };
-    loop {
-        let running = match Node::start_with(host.clone(), config.clone(), hooks.clone()).await {
-            Ok(running) => running,
-            Err(error) => return life.cannot_start(&error),
-        };
-        let groups = async {
+}
+
+impl Process for WithGroups {
+    fn configure(&self, _node: u32, _config: &mut NodeConfig, hooks: &mut TestHooks) {
+        hooks.mutant = self.mutant;
+    }
+
+    fn accompany<'a>(
+        &'a self,
+        _host: &'a Host,
+        node: u32,
+        running: &'a Node,
+    ) -> BoxFuture<'a, Result<Infallible, NodeError>> {
+        Box::pin(async move {
             for (group, name) in NAMES.iter().enumerate() {
-                match running.start_group(name, Kv::new()).await {
-                    Ok(replica) => drop(handles.lock().insert((node, group), replica)),
-                    Err(error) => return life.cannot_start(&error),
-                }
+                let replica = running.start_group(name, Kv::new()).await?;
+                self.handles.lock().insert((node, group), replica);
             }
-            pending::<()>().await;
-        };
-        let stop = Arc::new(Notify::new());
-        match first(life.last(&running, &stop), groups).await {
-            // As `engine serve` does.
-            First::One(_) if running.starts_again() => running.shutdown(Duration::ZERO).await,
-            First::One(told) => return life.end(running, told, DRAIN).await,
-            First::Other(()) => return,
-        }
+            pending().await
+        })
     }
 }
 

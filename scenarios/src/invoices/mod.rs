@@ -10,23 +10,18 @@ mod outside;
 mod user;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
-    Switch::OfScenario,
-    cluster,
-    info::lane,
-    record::{full_plan, in_full_lane, own_bug},
-    zoo::zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    record::own_bug, zoo::zoo,
 };
 use holdfast_invoices::{CheckMutant, Mutant, Secret, render::Format};
-use holdfast_node::{TestHooks, config::NodeConfig};
-use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_node::config::NodeConfig;
+use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Settings, World},
+    full::World,
     plan::{FaultKind, FaultPlan, Target},
 };
 use outside::{Outside, SECRET};
-use std::time::Duration;
 
 /// The scenario.
 pub struct Invoices;
@@ -42,7 +37,6 @@ const CLOCK: u64 = 1 << 49;
 const OUTSIDE: u64 = 1 << 50;
 const USER: u64 = 1 << 51;
 
-/// The last four marks are set by the simulator and the cluster harness.
 const MARKS: &[&str] = &[
     "bank-line-matched",
     "charge-answer-lost",
@@ -55,10 +49,6 @@ const MARKS: &[&str] = &[
     "reminder-mailed",
     "subscription-renewed",
     "webhook-repeated",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 /// The number of [`CheckMutant::Disabled`], which follows those of [`Mutant`].
@@ -114,13 +104,24 @@ const BUGS: &[Planted] = zoo! {
     }
 };
 
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 12,
+    marks: MARKS,
+    // Two more: the external services and the checker.
+    clients: USERS + 2,
+    faults: plan,
+    events: EventMenu::cluster(&["invoices"]).without_restore(),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
 impl Scenario for Invoices {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
             description: "invoices on a cluster: gapless numbering, a consistent ledger, and every payment recorded once".to_owned(),
             finds: ["gaps in invoice numbers", "double charges"].map(str::to_owned).to_vec(),
-            lanes: vec![lane(NAME, Lane::Full, 12, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
@@ -128,19 +129,17 @@ impl Scenario for Invoices {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-        let check_mutant = own_bug(run, &[CheckMutant::Disabled], |_| UNCHECKED);
-        // Two extra clients: the external services and the checker.
-        let settings = Settings::new(full_plan(run, plan), USERS + 2);
-        in_full_lane(NAME, run, settings, MARKS, move |world| {
-            simulate(world, mutant, check_mutant)
-        })
+        FULL.run(run, &[])
     }
 }
 
 fn plan(seed: u64) -> FaultPlan {
-    let mut plan = FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 400 * SECOND));
+    let mut plan = cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 400 * SECOND));
     cluster::spare_clients(&mut plan);
     let mut draws = Draws::new(seed, Domain::Workload, CLOCK);
     let mut steps = Vec::new();
@@ -169,14 +168,13 @@ fn plan(seed: u64) -> FaultPlan {
     plan
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>, check_mutant: Option<CheckMutant>) -> u64 {
-    let hooks = TestHooks {
-        planted: holdfast_node::http::Planted::default()
-            .with(mutant)
-            .with(check_mutant),
-        ..TestHooks::default()
-    };
-    cluster::start(&world, &hooks, Duration::from_millis(500), adapt);
+async fn simulate(world: World, run: Run) -> u64 {
+    let planted = cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)).with(own_bug(
+        &run,
+        &[CheckMutant::Disabled],
+        |_| UNCHECKED,
+    ));
+    cluster::start(&world, planted, adapt);
     work(world).await
 }
 
@@ -211,6 +209,7 @@ pub(crate) async fn work(world: World) -> u64 {
         world.clone(),
         notes.iter().map(|notes| notes.requests).sum(),
     );
+    cluster::settle(&world).await;
     let judged = world.client("judge", move |host| async move {
         let verdict = judge::judge(&own, &host, &notes, &outside).await;
         verdict.unwrap_or_else(|(property, message)| own.fail(property, message, None));

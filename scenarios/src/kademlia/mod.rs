@@ -8,7 +8,7 @@ mod full;
 
 pub use holdfast_kademlia_scenario::{Misled, among_sybils};
 
-use crate::{Outcome, Planted, Run, Scenario, info::lane};
+use crate::{FullLane, Outcome, Planted, Run, Scenario};
 use holdfast_kademlia_scenario::{self as fast, NAME};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 
@@ -18,15 +18,18 @@ pub struct Kademlia;
 impl Scenario for Kademlia {
     fn info(&self) -> ScenarioInfo {
         let mut info = fast::info();
-        info.lanes
-            .push(lane(NAME, Lane::Full, full::DEFAULT_SEEDS, full::MARKS));
+        info.lanes.push(full::FULL.info());
         info
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
     }
 
     fn run(&self, run: &Run) -> Outcome {
         match run.lane {
             Lane::Fast => fast::run(&run.options(), run.mutant.and_then(Planted::kademlia)),
-            Lane::Full => full::run(run),
+            Lane::Full => full::FULL.run(run, &[]),
         }
     }
 }

@@ -8,9 +8,10 @@ use super::{
     user::{User, read_along},
 };
 use crate::{
-    Outcome, Run,
+    FullLane, Run,
     cluster::{self, name},
-    record::{full_plan, in_full_lane, own_bug},
+    events::EventMenu,
+    record::own_bug,
 };
 use holdfast_host::Host;
 use holdfast_ledger::{Account, AccountStatus, Transfer, TransferStatus};
@@ -18,8 +19,7 @@ use holdfast_ledger_service::{Client, Evicted, Mutant};
 use holdfast_node::{LedgerTestHooks, TestHooks, config::NodeConfig};
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Settings, World},
-    plan::FaultPlan,
+    full::World,
 };
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use tokio::sync::watch;
@@ -48,7 +48,6 @@ const TIMEOUTS: u64 = 1 << 39;
 /// The fraction of reservations that have a timeout, and its upper bound in seconds.
 const RUNS_OUT: (f64, u64) = (0.3, 8);
 
-/// The last three marks are set by the simulator.
 pub(super) const MARKS: &[&str] = &[
     "asked-again",
     "clerk-refused",
@@ -60,33 +59,29 @@ pub(super) const MARKS: &[&str] = &[
     "transaction-booked",
     "transaction-read-elsewhere",
     "transaction-reversed",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
-/// Runs a seed or a plan.
-pub(super) fn run(run: &Run) -> Outcome {
-    let menu = cluster::menu(NAME, 30 * SECOND, 120 * SECOND);
-    let plan = full_plan(run, |seed| FaultPlan::draw(seed, &menu));
-    let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-    // Three extra clients: a user, a reader and the auditor.
-    let settings = Settings::new(plan, BANKERS + 3);
-    in_full_lane(NAME, run, settings, MARKS, move |world| {
-        simulate(world, mutant)
-    })
-}
+pub(super) static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 40,
+    marks: MARKS,
+    // Three more: a user, a reader and the auditor.
+    clients: BANKERS + 3,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 120 * SECOND)),
+    events: EventMenu::cluster(&["ledger"]),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let hooks = TestHooks {
-        ledger: LedgerTestHooks {
-            mutant,
-            part: Some(PART),
-        },
-        ..TestHooks::default()
+async fn simulate(world: World, run: Run) -> u64 {
+    let ledger = LedgerTestHooks {
+        mutant: own_bug(&run, &Mutant::ALL, |bug| bug as u8),
+        part: Some(PART),
     };
-    cluster::start(&world, &hooks, Duration::ZERO, adapt);
+    let configure = move |node, config: &mut NodeConfig, hooks: &mut TestHooks| {
+        hooks.ledger = ledger;
+        adapt(node, config);
+    };
+    cluster::start_processes(&world, configure);
     work(world).await
 }
 

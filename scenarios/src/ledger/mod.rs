@@ -7,7 +7,7 @@ pub(crate) mod full;
 mod user;
 
 use crate::{
-    Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, record::own_bug, zoo::zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, record::own_bug, zoo::zoo,
 };
 use holdfast_ledger_scenario::{self as fast, NAME};
 use holdfast_ledger_service::Mutant;
@@ -68,7 +68,7 @@ const BUGS: &[Planted] = zoo! {
 impl Scenario for Ledger {
     fn info(&self) -> ScenarioInfo {
         let mut info = fast::info();
-        info.lanes.push(lane(NAME, Lane::Full, 40, full::MARKS));
+        info.lanes.push(full::FULL.info());
         info
     }
 
@@ -76,10 +76,14 @@ impl Scenario for Ledger {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
         match run.lane {
             Lane::Fast => fast::run(&run.options(), own_bug(run, &Mutant::ALL, |bug| bug as u8)),
-            Lane::Full => full::run(run),
+            Lane::Full => full::FULL.run(run, &[]),
         }
     }
 }

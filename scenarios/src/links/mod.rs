@@ -18,27 +18,25 @@ mod site;
 mod stage;
 
 use crate::{
-    Outcome, Run, Scenario,
-    cluster::{self, Life, endpoints, name},
-    info::lane,
-    raft_kv::settings::{self, choose},
-    record::{full_plan, in_full_lane},
+    FullLane, Outcome, Planted, Run, Scenario,
+    cluster::{self, Process, endpoints},
+    events::EventMenu,
     web::Web,
 };
 use errand::{Chosen, LEFT_OUT, MOST_JOBS};
-use holdfast_host::Host;
-use holdfast_node::{Node, TestHooks, config::NodeConfig};
-use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_node::{Node, NodeError, TestHooks, config::NodeConfig};
+use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Settings, World},
+    full::World,
     plan::{FaultKind, FaultPlan, MAX_FAULTS, Menu, Target},
 };
 use holdfast_tables::OutboxBounds;
 use people::Jobs;
 use site::{Sites, WEB_MACHINES};
 use stage::Stage;
-use std::{sync::Arc, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::sync::Notify;
 
 /// The scenario.
@@ -64,7 +62,6 @@ pub const MARKS: &[&str] = &[
     "shut-down-in-order",
     "snapshot-with-tables-installed",
     "snapshot-with-tables-taken",
-    "stopped-by-a-failed-sync",
     "throttled-and-later-alive",
     "trap-left",
     "verdict-alive",
@@ -78,9 +75,6 @@ pub const MARKS: &[&str] = &[
     "verdict-throttled",
     "verdict-unverifiable",
     "web-cut-off",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 /// The timeout for one link. Longer than a lease plus the slowest server's response time, so that a process pause
@@ -88,10 +82,6 @@ pub const MARKS: &[&str] = &[
 pub(crate) const LINK_TIMEOUT: Duration = Duration::from_secs(8);
 /// The maximum disk slowdown factor.
 const SLOWEST_DISK: u32 = 40;
-/// The time allowed for in-flight requests to finish during shutdown.
-const DRAIN: Duration = Duration::from_millis(500);
-/// The [`Domain::Workload`] entity of the RNG stream for the nodes' test hooks.
-const TEST_HOOKS: u64 = 1 << 35;
 /// The entity of the RNG stream for the number of links that a checker buffers.
 const OUTBOX: u64 = 1 << 59;
 /// The entity of the RNG stream for clock steps.
@@ -100,7 +90,7 @@ const CLOCKS: u64 = 1 << 46;
 impl BrokenLinks {
     /// Returns the fault plan for a seed.
     pub fn plan(seed: u64) -> FaultPlan {
-        let mut plan = FaultPlan::draw(seed, &menu());
+        let mut plan = cluster::faults(seed, &menu());
         for fault in &mut plan.faults {
             // Startup reads hundreds of table pages in one disk job, all at the disk's speed at that moment.
             if let FaultKind::SlowDisk { factor, .. } = &mut fault.kind {
@@ -140,6 +130,17 @@ fn set_clocks(plan: &mut FaultPlan) {
     }
 }
 
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 60,
+    marks: MARKS,
+    // The web's machines, the job owners, the reader and the checker.
+    clients: WEB_MACHINES + MOST_JOBS + 2,
+    faults: BrokenLinks::plan,
+    events: EventMenu::cluster(&["link"]).without_restore(),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
 impl Scenario for BrokenLinks {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
@@ -152,12 +153,16 @@ impl Scenario for BrokenLinks {
             ]
             .map(String::from)
             .into(),
-            lanes: vec![lane(NAME, Lane::Full, 60, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        run_plan(full_plan(run, BrokenLinks::plan), run)
+        FULL.run(run, &[])
     }
 }
 
@@ -169,65 +174,19 @@ fn menu() -> Menu {
     menu
 }
 
-/// Runs a plan and checks the result.
-fn run_plan(plan: FaultPlan, run: &Run) -> Outcome {
-    let mutants = Mutants {
-        replica: run.mutant.and_then(|planted| planted.replica()),
-        tables: run.mutant.and_then(|planted| planted.tables()),
-        links: run.mutant.and_then(|planted| planted.links()),
-    };
-    let chosen = errand::choose(&plan);
-    let replicas = choose(&plan, None);
-    // The web's machines, the job owners, the reader, the operator and the checker.
-    let settings = Settings::new(plan, WEB_MACHINES + MOST_JOBS + 3);
-    in_full_lane(NAME, run, settings, MARKS, move |world| {
-        simulate(Stage::new(world), chosen, replicas, mutants)
-    })
-}
-
-#[derive(Clone, Copy)]
-struct Mutants {
-    replica: Option<holdfast_replica::Mutant>,
-    tables: Option<holdfast_tables::Mutant>,
-    links: Option<holdfast_links::Mutant>,
-}
-
 /// Runs a seed. Returns the number of links checked.
-async fn simulate(
-    stage: Stage,
-    chosen: Chosen,
-    replicas: settings::Chosen,
-    mutants: Mutants,
-) -> u64 {
-    let world = stage.world.clone();
+async fn simulate(world: World, run: Run) -> u64 {
     let plan = world.plan();
+    let (stage, chosen) = (Stage::new(world.clone()), errand::choose(&plan));
     let web = Web::simulated_without(plan.seed, chosen.hosts, LEFT_OUT);
     let sites = Sites::new(&stage, &web);
-    let nodes = plan.nodes;
-    let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
-    let mut draws = Draws::new(plan.seed, Domain::Workload, TEST_HOOKS);
-    let snapshot_chunk_bytes = draws.magnitude(2_048, 65_536);
-    let snapshot_window = snapshot_chunk_bytes * draws.range(2, 9);
-    for node in 0..nodes {
-        let hooks = TestHooks {
-            mutant: mutants.replica,
-            tables_mutant: mutants.tables,
-            outbox: outbox(plan.seed),
-            planted: holdfast_node::http::Planted::default().with(mutants.links),
-            observer: Some(stage.observer(node)),
-            witness: Some(stage.replicas.witness(node)),
-            snapshot_chunk_bytes: snapshot_chunk_bytes as usize,
-            snapshot_window,
-            ..TestHooks::default()
-        };
-        let config = config(node, nodes, &chosen, &replicas);
-        let (stage, stops, sites) = (stage.clone(), stops.clone(), sites.clone());
-        world.machine(&name(node), move |host| {
-            let (config, hooks) = (config.clone(), hooks.clone());
-            let (stage, sites) = (stage.clone(), sites.clone());
-            live(stage, host, node, config, hooks, stops.clone(), sites)
-        });
-    }
+    let process = Checker {
+        stage: stage.clone(),
+        sites: sites.clone(),
+        chosen: chosen.clone(),
+        bug: run.mutant,
+    };
+    cluster::start_processes(&world, process);
     sites.serve(&chosen);
     let jobs = Jobs::default();
     let mut errands = chosen.errands.clone();
@@ -248,21 +207,14 @@ async fn simulate(
             people::read_along(stage, host, jobs, done)
         })
     };
-    let endpoints = endpoints(nodes);
-    let operator = {
-        let (stage, endpoints) = (stage.clone(), endpoints.clone());
-        world.client("operator", move |host| {
-            people::operate(stage, host, endpoints, stops)
-        })
-    };
     let mut ended = Vec::new();
     for person in asked {
         ended.extend(person.await.flatten());
     }
     done.notify_one();
     reader.await;
-    operator.await;
-    world.sleep_until(world.horizon()).await;
+    cluster::settle(&world).await;
+    let endpoints = endpoints(plan.nodes);
     let judge = world.client("judge", move |host| async move {
         judge::judge(&stage, &host, endpoints, &chosen, &sites, &ended).await
     });
@@ -283,39 +235,45 @@ fn outbox(seed: u64) -> OutboxBounds {
     }
 }
 
-fn config(node: u32, nodes: u32, chosen: &Chosen, replicas: &settings::Chosen) -> NodeConfig {
-    let mut config = cluster::config(node, nodes, replicas);
-    config.raft.snapshot_entries = chosen.snapshot_entries;
-    config.raft.keep_entries = config.raft.keep_entries.min(chosen.snapshot_entries / 4);
-    config.links.per_host = chosen.per_host;
-    config.links.in_flight = chosen.in_flight;
-    config.links.timeout = LINK_TIMEOUT;
-    config.links.connect_timeout = LINK_TIMEOUT;
-    config.links.lease = chosen.lease;
-    config
+/// A node that checks links, observed by the stage.
+struct Checker {
+    stage: Stage,
+    sites: Sites,
+    chosen: Chosen,
+    bug: Option<&'static Planted>,
 }
 
-/// Runs a node's process from start to exit.
-async fn live(
-    stage: Stage,
-    host: Host,
-    node: u32,
-    config: NodeConfig,
-    hooks: TestHooks,
-    stops: Arc<Vec<Notify>>,
-    sites: Sites,
-) {
-    let world = &stage.world;
-    // Discard the previous process's in-flight requests.
-    sites.observed.client_ended(World::ip(node));
-    stage.process_began(node);
-    let life = Life::begin(world, node);
-    let running = match Node::start_with(host.clone(), config, hooks).await {
-        Ok(running) => running,
-        Err(error) => return life.cannot_start(&error),
-    };
-    stage.replicas.open(node, running.tables().clone());
-    let told = life.last(&running, &stops[node as usize]).await;
-    stage.replicas.close(node);
-    life.end(running, told, DRAIN).await;
+impl Process for Checker {
+    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut TestHooks) {
+        // Discard the previous process's in-flight requests.
+        self.sites.observed.client_ended(World::ip(node));
+        self.stage.process_began(node);
+        self.stage.replicas.close(node);
+
+        let chosen = &self.chosen;
+        config.raft.snapshot_entries = chosen.snapshot_entries;
+        config.raft.keep_entries = config.raft.keep_entries.min(chosen.snapshot_entries / 4);
+        config.links.per_host = chosen.per_host;
+        config.links.in_flight = chosen.in_flight;
+        config.links.timeout = LINK_TIMEOUT;
+        config.links.connect_timeout = LINK_TIMEOUT;
+        config.links.lease = chosen.lease;
+
+        hooks.mutant = self.bug.and_then(Planted::replica);
+        hooks.tables_mutant = self.bug.and_then(Planted::tables);
+        hooks.planted = cluster::plant(self.bug.and_then(Planted::links));
+        hooks.outbox = outbox(self.stage.world.plan().seed);
+        hooks.observer = Some(self.stage.observer(node));
+        hooks.witness = Some(self.stage.replicas.witness(node));
+    }
+
+    fn accompany<'a>(
+        &'a self,
+        _host: &'a Host,
+        node: u32,
+        running: &'a Node,
+    ) -> BoxFuture<'a, Result<Infallible, NodeError>> {
+        self.stage.replicas.open(node, running.tables().clone());
+        Box::pin(std::future::pending())
+    }
 }

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use holdfast_host::Host;
 use holdfast_links::{CheckJob, JobId, LinkResult, Status, time};
 use holdfast_node::{
-    client::{Client, ClientConfig, Retry},
     race::{First, first},
     wire::links::{NewJobRequest, ResultsReply},
 };
@@ -27,18 +26,11 @@ use tokio::sync::Notify;
 const LOOK: Duration = Duration::from_millis(500);
 /// The mean interval between the reader's requests.
 const READER_PAUSE_NS: u64 = 700_000_000;
-/// The mean interval between the operator's actions.
-const OPERATOR_PAUSE_NS: u64 = 4_000_000_000;
-/// The period before the last fault ends in which the operator takes no action.
-const QUIET_PERIOD: Duration = Duration::from_secs(2);
-/// The timeout for one attempt by the operator.
-const ATTEMPT: Duration = Duration::from_secs(1);
 /// The page size. Small, so that pagination happens while results are arriving.
 const PAGE: usize = 40;
 /// Entities of [`Domain::Workload`].
 const PERSON: u64 = 1 << 42;
 const READER: u64 = 1 << 43;
-const OPERATOR: u64 = 1 << 44;
 
 /// A finished job.
 #[derive(Clone, Debug)]
@@ -280,41 +272,6 @@ fn holder(reader: Reader<'_>) -> Result<i64, SqlError> {
         |row| row.get(0),
     )?;
     Ok(held.unwrap_or(0))
-}
-
-/// Operates the cluster: transfers leadership and shuts nodes down gracefully. They are then restarted, as by a
-/// supervisor.
-pub(super) async fn operate(
-    stage: Stage,
-    host: Host,
-    endpoints: Vec<String>,
-    stops: Arc<Vec<Notify>>,
-) {
-    let world = &stage.world;
-    let plan = world.plan();
-    let mut draws = Draws::new(plan.seed, Domain::Workload, OPERATOR);
-    let mut config = ClientConfig::new(endpoints);
-    config.retry = Retry::For(ATTEMPT * 2);
-    config.connect_timeout = ATTEMPT;
-    config.attempt_timeout = ATTEMPT;
-    let client = Client::new(&host, config);
-    let is_active = draws.chance(0.6);
-    while is_active && world.now() + QUIET_PERIOD < world.horizon() {
-        let pause = draws.exponential(OPERATOR_PAUSE_NS);
-        host.sleep(Duration::from_nanos(pause)).await;
-        let node = draws.range(0, u64::from(plan.nodes));
-        let is_transfer = draws.chance(0.7);
-        // Stopping a node is also a fault, and none may occur after the horizon.
-        if world.now() + QUIET_PERIOD >= world.horizon() {
-            return;
-        }
-        if is_transfer {
-            // Ignore the result; a successful transfer is observed as a leader change.
-            let _ = client.transfer_leader(node + 1).await;
-        } else {
-            stops[node as usize].notify_waiters();
-        }
-    }
 }
 
 #[cfg(test)]

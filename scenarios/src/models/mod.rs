@@ -6,23 +6,15 @@ mod history;
 mod people;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
-    Switch::OfScenario,
-    cluster,
-    info::lane,
-    person::Person,
-    record::{full_plan, in_full_lane, own_bug},
-    zoo::zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    person::Person, record::own_bug, zoo::zoo,
 };
 use history::{History, Routes};
 use holdfast_models::Mutant;
-use holdfast_node::{TestHooks, config::NodeConfig, http as api};
+use holdfast_node::config::NodeConfig;
 use holdfast_onnx::Mutant as Evaluator;
-use holdfast_record::{Lane, worker::ScenarioInfo};
-use holdfast_sim::{
-    full::{Settings, World},
-    plan::FaultPlan,
-};
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_sim::full::World;
 use people::{Operator, lock, use_model};
 use std::{
     sync::{Arc, Mutex},
@@ -36,7 +28,6 @@ const NAME: &str = "models";
 const SECOND: u64 = 1_000_000_000;
 const PROGRAMS: u64 = 3;
 
-/// Coverage marks. The simulator itself reports the last three.
 const MARKS: &[&str] = &[
     "canary-answered",
     "shadow-ran",
@@ -45,10 +36,6 @@ const MARKS: &[&str] = &[
     "queue-full",
     "repeated",
     "sent-again",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 const MUTANTS: [Mutant; 11] = [
@@ -122,13 +109,23 @@ const BUGS: &[Planted] = zoo! {
     }
 };
 
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 30,
+    marks: MARKS,
+    clients: 1 + PROGRAMS as u32,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 150 * SECOND)),
+    events: EventMenu::cluster(&["model"]).without_restore(),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
 impl Scenario for Models {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
             description: "model serving: each response comes from exactly the version it reports, across version switches and faults".to_owned(),
             finds: ["responses from the wrong version or request", "requests lost in a batch", "irreproducible predictions"].map(str::to_owned).to_vec(),
-            lanes: vec![lane(NAME, Lane::Full, 30, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
@@ -136,29 +133,22 @@ impl Scenario for Models {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let planted = api::Planted::default()
-            .with(own_bug(run, &MUTANTS, |bug| bug as u8))
-            .with(own_bug(run, &OF_EVALUATOR, in_evaluator));
-        let plan = full_plan(run, |seed| {
-            FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 150 * SECOND))
-        });
-        in_full_lane(
-            NAME,
-            run,
-            Settings::new(plan, 1 + PROGRAMS as u32),
-            MARKS,
-            move |world| simulate(world, planted.clone()),
-        )
+        FULL.run(run, &[])
     }
 }
 
-async fn simulate(world: World, planted: api::Planted) -> u64 {
-    let hooks = TestHooks {
-        planted,
-        ..TestHooks::default()
-    };
-    cluster::start(&world, &hooks, Duration::from_millis(500), adapt);
+async fn simulate(world: World, run: Run) -> u64 {
+    let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8)).with(own_bug(
+        &run,
+        &OF_EVALUATOR,
+        in_evaluator,
+    ));
+    cluster::start(&world, planted, adapt);
     work(world).await
 }
 

@@ -8,29 +8,24 @@
 mod backups;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
+    FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
-    cluster::{self, Life, Nobody, PEER_PORT, endpoints, name},
-    info::lane,
-    raft_kv::settings::choose,
-    record::{full_plan, in_full_lane, own_bug},
+    cluster::{self, PEER_PORT, Process, endpoints, name},
+    events::EventMenu,
+    record::own_bug,
     zoo::zoo,
 };
-use holdfast_host::{Host, race::First, race::first, write_durably};
+use holdfast_host::{BoxFuture, Host, write_durably};
 use holdfast_http::tls::Mutual;
 use holdfast_node::{
-    Mutant, Node, TestHooks,
+    Mutant, Node, NodeError, TestHooks,
     client::{Call, Client, ClientConfig, Condition, Effect},
     config::NodeConfig,
     http::{PeerNetwork, PlainPeers},
 };
-use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::meet;
-use holdfast_sim::{
-    full::{Settings, World},
-    harness::observer,
-    plan::FaultPlan,
-};
+use holdfast_sim::full::World;
 use http::Method;
 use std::{convert::Infallible, path::Path, time::Duration};
 
@@ -51,7 +46,6 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The time within which a leader with a hung disk must be replaced.
 const GIVE_WAY: Duration = Duration::from_secs(20);
 
-/// Coverage marks. The simulator itself reports the last three.
 const MARKS: &[&str] = &[
     "backup-failed",
     "backup-restored",
@@ -59,10 +53,6 @@ const MARKS: &[&str] = &[
     "hung-leader-gave-way",
     "restore-interrupted",
     "stale-backup-taken",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 const MUTANTS: [Mutant; 6] = [
@@ -97,6 +87,17 @@ const BUGS: &[Planted] = zoo! {
     }
 };
 
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 20,
+    marks: MARKS,
+    // Two more: the client that takes backups, and the checker.
+    clients: WRITERS + 2,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND)),
+    events: EventMenu::cluster(&["kv"]).without_restore(),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
 impl Scenario for Operations {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
@@ -108,7 +109,7 @@ impl Scenario for Operations {
             ]
             .map(str::to_owned)
             .to_vec(),
-            lanes: vec![lane(NAME, Lane::Full, 20, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
@@ -116,31 +117,22 @@ impl Scenario for Operations {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let plan = full_plan(run, |seed| {
-            FaultPlan::draw(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND))
-        });
-        let mutant = own_bug(run, &MUTANTS, |bug| bug as u8);
-        // Two more clients: the operator and the checker.
-        let settings = Settings::new(plan, WRITERS + 2);
-        in_full_lane(NAME, run, settings, MARKS, move |world| {
-            simulate(world, mutant)
-        })
+        FULL.run(run, &[])
     }
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let plan = world.plan();
-    let chosen = choose(&plan, None);
-    for node in 0..plan.nodes {
-        let mut config = cluster::config(node, plan.nodes, &chosen);
-        config.kv.history_versions = HISTORY_VERSIONS;
-        config.peer_tls.cluster_key = Some("/etc/cluster.key".into());
-        let outside = world.clone();
-        world.machine(&name(node), move |host| {
-            live(outside.clone(), host, node, config.clone(), mutant)
-        });
-    }
+async fn simulate(world: World, run: Run) -> u64 {
+    let mutant = own_bug(&run, &MUTANTS, |bug| bug as u8);
+    let process = WithKeyFile {
+        world: world.clone(),
+        mutant,
+    };
+    cluster::start_processes(&world, process);
     let writers: Vec<_> = (0..WRITERS)
         .map(|number| {
             let outside = world.clone();
@@ -156,6 +148,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         writes.extend(writer.await.unwrap_or_default());
     }
     let (taken, outside) = (operator.await.unwrap_or_default(), world.clone());
+    cluster::settle(&world).await;
     let judge = world.client("judge", move |host| async move {
         outside.sleep(TIMEOUT).await;
         for node in 0..outside.plan().nodes {
@@ -191,33 +184,38 @@ async fn deploy(world: &World, host: &Host) -> Option<String> {
     written.await.ok()
 }
 
-async fn keep_deployed(world: &World, host: &Host, mut deployed: Option<String>) -> Infallible {
-    loop {
-        host.sleep(Duration::from_millis(500)).await;
-        if deployed != Some(key_file(world.now())) {
-            deployed = deploy(world, host).await;
-        }
-    }
+/// A node whose cluster key file is kept up to date.
+struct WithKeyFile {
+    world: World,
+    mutant: Option<Mutant>,
 }
 
-/// Runs a node's process, as `engine serve` does.
-async fn live(world: World, host: Host, node: u32, config: NodeConfig, mutant: Option<Mutant>) {
-    let life = Life::begin(&world, node);
-    let Some(deployed) = deploy(&world, &host).await else {
-        return;
-    };
-    let hooks = TestHooks {
-        observer: Some(observer(&world, node, Nobody)),
-        node_mutant: mutant,
-        ..TestHooks::default()
-    };
-    match Node::start_with(host.clone(), config, hooks).await {
-        Ok(running) => {
-            let beside = first(running.tend(), keep_deployed(&world, &host, Some(deployed)));
-            let First::One(failure) = first(running.failed(), beside).await;
-            life.end(running, First::One(failure), Duration::ZERO).await;
-        }
-        Err(error) => life.cannot_start(&error),
+impl Process for WithKeyFile {
+    fn configure(&self, _node: u32, config: &mut NodeConfig, hooks: &mut TestHooks) {
+        config.kv.history_versions = HISTORY_VERSIONS;
+        config.peer_tls.cluster_key = Some("/etc/cluster.key".into());
+        hooks.node_mutant = self.mutant;
+    }
+
+    fn prepare<'a>(&'a self, host: &'a Host) -> BoxFuture<'a, Option<()>> {
+        Box::pin(async { deploy(&self.world, host).await.map(drop) })
+    }
+
+    fn accompany<'a>(
+        &'a self,
+        host: &'a Host,
+        _node: u32,
+        _running: &'a Node,
+    ) -> BoxFuture<'a, Result<Infallible, NodeError>> {
+        Box::pin(async {
+            let mut deployed = None;
+            loop {
+                host.sleep(Duration::from_millis(500)).await;
+                if deployed != Some(key_file(self.world.now())) {
+                    deployed = deploy(&self.world, host).await;
+                }
+            }
+        })
     }
 }
 

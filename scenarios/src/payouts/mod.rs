@@ -12,30 +12,19 @@ mod server;
 mod user;
 
 use crate::{
-    Outcome, Planted, Run, Scenario,
-    Switch::OfScenario,
-    cluster,
-    info::lane,
-    record::{full_plan, in_full_lane, own_bug},
-    zoo::zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    record::own_bug, zoo::zoo,
 };
 use bank::Bank;
 use holdfast_node::{
-    TestHooks,
     config::{AuthKey, AuthMode},
     http::ApiKey,
 };
 use holdfast_payouts::{CheckMutant, Mutant};
-use holdfast_record::{Lane, worker::ScenarioInfo};
-use holdfast_sim::{
-    full::{Settings, World},
-    plan::FaultPlan,
-};
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_sim::{full::World, plan::FaultPlan};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
-use std::{
-    sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
-};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 /// The scenario.
 pub struct Payouts;
@@ -47,7 +36,6 @@ const USERS: u32 = 3;
 const BANK: u64 = 1 << 50;
 const USER: u64 = 1 << 51;
 
-/// Coverage marks. The simulator itself reports the last three.
 const MARKS: &[&str] = &[
     "answer-overtaken",
     "batch-booked",
@@ -61,10 +49,6 @@ const MARKS: &[&str] = &[
     "recall-granted",
     "rerouted",
     "returned",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 /// The switch number of [`CheckMutant::Disabled`], following those of [`Mutant`].
@@ -114,13 +98,24 @@ const BUGS: &[Planted] = zoo! {
     }
 };
 
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 6,
+    marks: MARKS,
+    // Two more: the bank and the checker.
+    clients: USERS + 2,
+    faults: plan,
+    events: EventMenu::cluster(&["payouts"]).without_restore(),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
 impl Scenario for Payouts {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
             description: "payouts on a cluster with a simulated bank: each is paid once, and the ledger matches the statements".to_owned(),
             finds: ["duplicate payouts", "payouts that are stuck without an alarm"].map(str::to_owned).to_vec(),
-            lanes: vec![lane(NAME, Lane::Full, 6, MARKS)],
+            lanes: vec![FULL.info()],
         }
     }
 
@@ -128,19 +123,17 @@ impl Scenario for Payouts {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
-        let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-        let check_mutant = own_bug(run, &[CheckMutant::Disabled], |_| UNCHECKED);
-        // Two more clients: the bank and the checker.
-        let settings = Settings::new(full_plan(run, plan), USERS + 2);
-        in_full_lane(NAME, run, settings, MARKS, move |world| {
-            simulate(world, mutant, check_mutant)
-        })
+        FULL.run(run, &[])
     }
 }
 
 fn plan(seed: u64) -> FaultPlan {
-    let mut plan = FaultPlan::draw(seed, &cluster::menu(NAME, 20 * SECOND, 400 * SECOND));
+    let mut plan = cluster::faults(seed, &cluster::menu(NAME, 20 * SECOND, 400 * SECOND));
     cluster::spare_clients(&mut plan);
     plan
 }
@@ -160,14 +153,13 @@ fn key(number: u32) -> ApiKey {
     ApiKey::generate(&mut ChaCha8Rng::seed_from_u64(number.into()))
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>, check_mutant: Option<CheckMutant>) -> u64 {
-    let hooks = TestHooks {
-        planted: holdfast_node::http::Planted::default()
-            .with(mutant)
-            .with(check_mutant),
-        ..TestHooks::default()
-    };
-    cluster::start(&world, &hooks, Duration::from_millis(500), |_, config| {
+async fn simulate(world: World, run: Run) -> u64 {
+    let planted = cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)).with(own_bug(
+        &run,
+        &[CheckMutant::Disabled],
+        |_| UNCHECKED,
+    ));
+    cluster::start(&world, planted, |_, config| {
         let all = |key: ApiKey| AuthKey {
             id: key.id(),
             hash: key.hash(),
@@ -195,6 +187,7 @@ async fn simulate(world: World, mutant: Option<Mutant>, check_mutant: Option<Che
     for user in users.collect::<Vec<_>>() {
         requests += user.await.unwrap_or(0);
     }
+    cluster::settle(&world).await;
     let own = world.clone();
     let judged = world.client("judge", move |host| async move {
         let verdict = judge::judge(&own, &host, &bank).await;

@@ -8,11 +8,7 @@ pub mod real;
 pub(crate) use holdfast_kv_scenario::settings;
 pub use holdfast_kv_scenario::workload;
 
-use crate::{
-    Outcome, Planted, Run, Scenario,
-    info::lane,
-    record::{cpu_ns, full_plan},
-};
+use crate::{FullLane, Outcome, Planted, Run, Scenario};
 use holdfast_kv_scenario::{NAME, fast, menu};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::plan::{FaultPlan, Menu};
@@ -36,7 +32,7 @@ impl RaftKv {
 impl Scenario for RaftKv {
     fn info(&self) -> ScenarioInfo {
         let mut info = holdfast_kv_scenario::info();
-        info.lanes.push(lane(NAME, Lane::Full, 50, full::MARKS));
+        info.lanes.push(full::FULL.info());
         info
     }
 
@@ -51,6 +47,10 @@ impl Scenario for RaftKv {
         }
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
         if run.lane == Lane::Fast {
             let replica_bug = run.mutant.and_then(Planted::replica);
@@ -58,15 +58,7 @@ impl Scenario for RaftKv {
             return holdfast_kv_scenario::run(&run.options(), replica_bug, kv_bug);
         }
 
-        let began = cpu_ns();
-        let mut plan = full_plan(run, |seed| RaftKv::plan(Lane::Full, seed));
-        // Full nodes are checked through requests, so they always get time to recover.
-        if plan.liveness_ns == 0 {
-            plan.liveness_ns = menu(Lane::Full).liveness_ns;
-        }
-        let mut outcome = full::run(plan, run);
-        outcome.record.cpu_ns = cpu_ns() - began;
-        outcome
+        full::FULL.run(run, &[])
     }
 }
 

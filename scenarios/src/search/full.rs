@@ -5,16 +5,16 @@ use super::{
     model::{Change, History, Note, ORDERS, Question, Told, definition},
 };
 use crate::{
-    Outcome, Run,
+    FullLane, Run,
     cluster::{self, endpoints},
-    record::{full_plan, in_full_lane, own_bug},
+    events::EventMenu,
+    record::own_bug,
 };
 use holdfast_host::Host;
 use holdfast_node::{
-    TestHooks,
     client::{Client, ClientConfig, ClientError},
     config::NodeConfig,
-    http::{Planted, ProblemKind},
+    http::ProblemKind,
 };
 use holdfast_search::{
     api::{Create, CreateRequest, Find, FindRequest, Put, Writes, WritesRequest},
@@ -22,21 +22,15 @@ use holdfast_search::{
 };
 use holdfast_sim::{
     draw::{Domain, Draws},
-    full::{Settings, World},
-    plan::FaultPlan,
+    full::World,
 };
 use serde_json::value::RawValue;
 use std::{collections::BTreeMap, time::Duration};
 
-/// Coverage marks. The simulator itself reports the last three.
 pub(super) const MARKS: &[&str] = &[
     "paged-to-the-end",
     "search-unanswered",
     "unanswered-write-found",
-    "stopped-by-a-failed-sync",
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
 ];
 
 const SECOND: u64 = 1_000_000_000;
@@ -47,20 +41,16 @@ const ATTEMPT: Duration = Duration::from_secs(3);
 /// The first [`Domain::Workload`] RNG stream of the clients.
 const SOMEBODY: u64 = 1 << 36;
 
-pub(super) fn run(run: &Run) -> Outcome {
-    let plan = full_plan(run, |seed| {
-        FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 90 * SECOND))
-    });
-    let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-    // One more client: the checker.
-    in_full_lane(
-        NAME,
-        run,
-        Settings::new(plan, PEOPLE + 1),
-        MARKS,
-        move |world| simulate(world, mutant),
-    )
-}
+pub(super) static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 40,
+    marks: MARKS,
+    // One more for the checker.
+    clients: PEOPLE + 1,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 90 * SECOND)),
+    events: EventMenu::cluster(&["search"]),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
 
 /// The clients' observations.
 #[derive(Default)]
@@ -75,12 +65,12 @@ struct Seen {
     told: Vec<(Duration, Told)>,
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
-    let hooks = TestHooks {
-        planted: Planted::default().with(mutant),
-        ..TestHooks::default()
-    };
-    cluster::start(&world, &hooks, Duration::from_millis(500), adapt);
+async fn simulate(world: World, run: Run) -> u64 {
+    cluster::start(
+        &world,
+        cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)),
+        adapt,
+    );
     work(world).await
 }
 
@@ -106,6 +96,7 @@ pub(crate) async fn work(world: World) -> u64 {
         all.known.extend(seen.known);
         all.told.extend(seen.told);
     }
+    cluster::settle(&world).await;
     let (count, outside) = (all.known.len() as u64, world.clone());
     let judged = world.client("judge", move |host| async move {
         if let Err((property, message)) = judge(&outside, &host, all).await {

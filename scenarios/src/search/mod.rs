@@ -8,7 +8,7 @@ pub(crate) mod full;
 mod model;
 mod reader;
 
-use crate::{Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, zoo::zoo};
+use crate::{FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, zoo::zoo};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_search::fulltext::Mutant;
 
@@ -74,10 +74,7 @@ impl Scenario for FullText {
             ]
             .map(str::to_owned)
             .to_vec(),
-            lanes: vec![
-                lane(NAME, Lane::Fast, 200, fast::MARKS),
-                lane(NAME, Lane::Full, 40, full::MARKS),
-            ],
+            lanes: vec![lane(NAME, Lane::Fast, 200, fast::MARKS), full::FULL.info()],
         }
     }
 
@@ -85,10 +82,14 @@ impl Scenario for FullText {
         BUGS
     }
 
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
         match run.lane {
             Lane::Fast => fast::run(run),
-            Lane::Full => full::run(run),
+            Lane::Full => full::FULL.run(run, &[]),
         }
     }
 }

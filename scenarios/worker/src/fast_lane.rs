@@ -3,27 +3,27 @@
 use crate::{Catalog, Outcome, RunOptions};
 use holdfast_record::Lane;
 use holdfast_record::worker::{MutantInfo, ScenarioInfo};
-use holdfast_sim::plan::{FaultPlan, Menu};
+use holdfast_sim::plan::{FaultPlan, Menu, Plan};
 
 /// One scenario's fast lane, without planted bugs. It finishes compiling long before the node crate does.
 #[non_exhaustive]
 pub struct FastLane {
     info: ScenarioInfo,
     run: fn(&RunOptions) -> Outcome,
-    /// See [`Catalog::menu`].
+    /// The menu of its plans, if the search may vary them.
     pub menu: Option<Menu>,
     /// See [`Catalog::planned_clients`].
     pub planned_clients: fn(&FaultPlan) -> u32,
 }
 
 impl FastLane {
-    /// Creates a lane that derives everything from its seed and uses no fault plan.
+    /// Creates a lane whose plans can list the steps of one client, and no faults.
     pub fn new(info: ScenarioInfo, run: fn(&RunOptions) -> Outcome) -> Self {
         FastLane {
             info,
             run,
             menu: None,
-            planned_clients: |_| 0,
+            planned_clients: |_| 1,
         }
     }
 }
@@ -37,8 +37,8 @@ impl Catalog for FastLane {
         Vec::new()
     }
 
-    fn menu(&self, _scenario: &str, _lane: Lane) -> Option<Menu> {
-        self.menu.clone()
+    fn plan(&self, _scenario: &str, _lane: Lane, seed: u64) -> Option<Plan> {
+        Some(FaultPlan::draw(seed, self.menu.as_ref()?).into())
     }
 
     fn planned_clients(&self, _scenario: &str, _lane: Lane, plan: &FaultPlan) -> u32 {

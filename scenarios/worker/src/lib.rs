@@ -14,9 +14,10 @@ pub use black_box::BLACK_BOX;
 pub use cli::main;
 pub use fast_lane::FastLane;
 
+use holdfast_record::coverage::Inventory;
 use holdfast_record::worker::{MutantInfo, ScenarioInfo};
 use holdfast_record::{Lane, SeedRecord, Timeline};
-use holdfast_sim::plan::{FaultPlan, Menu};
+use holdfast_sim::plan::{Event, FaultPlan, Plan};
 
 /// The scenarios linked into a worker. Methods are called only with names that the catalog lists.
 pub trait Catalog {
@@ -26,14 +27,38 @@ pub trait Catalog {
     /// Lists the planted bugs.
     fn mutants(&self) -> Vec<MutantInfo>;
 
-    /// Returns the menu from which a scenario's plans are generated, if the search may vary them.
-    fn menu(&self, scenario: &str, lane: Lane) -> Option<Menu>;
+    /// Lists the operations, fault kinds and fault points that the scenarios can exercise.
+    fn inventory(&self) -> Inventory {
+        Inventory::default()
+    }
+
+    /// Returns the plan of a seed, if the search may vary it.
+    fn plan(&self, scenario: &str, lane: Lane, seed: u64) -> Option<Plan>;
 
     /// Returns the number of clients that a plan's calls can refer to.
     fn planned_clients(&self, scenario: &str, lane: Lane, plan: &FaultPlan) -> u32;
 
+    /// Checks that a lane can perform all of a plan's events.
+    ///
+    /// # Errors
+    /// The field and the problem of the first event that it cannot perform.
+    fn check_events(&self, _scenario: &str, _lane: Lane, events: &[Event]) -> Result<(), String> {
+        reject_events(events)
+    }
+
     /// Runs one seed or plan. The full lane allows only one run per process.
     fn run(&self, scenario: &str, options: RunOptions, mutant: Option<&str>) -> Outcome;
+}
+
+/// The [check](Catalog::check_events) of a lane that performs no events.
+///
+/// # Errors
+/// If there are any.
+pub fn reject_events(events: &[Event]) -> Result<(), String> {
+    match events {
+        [] => Ok(()),
+        _ => Err("events: only the full lane supports events".into()),
+    }
 }
 
 /// The parameters of one run.
@@ -44,6 +69,8 @@ pub struct RunOptions {
     pub lane: Lane,
     /// The seed or plan.
     pub source: Source,
+    /// The events of the plan in `source`.
+    pub events: Vec<Event>,
     /// Whether only the properties in [`BLACK_BOX`] are checked.
     pub black_box: bool,
     /// Whether to record a timeline for the report.
@@ -56,6 +83,7 @@ impl RunOptions {
         RunOptions {
             lane,
             source,
+            events: Vec::new(),
             black_box: false,
             timeline: false,
         }
@@ -72,6 +100,15 @@ pub enum Source {
 }
 
 impl Source {
+    /// Returns the given plan, or else one without faults. It suits a fast lane whose only input is its
+    /// [steps](holdfast_sim::steps).
+    pub fn steps_plan(&self, scenario: &str) -> FaultPlan {
+        match self {
+            Source::Seed(seed) => FaultPlan::quiet(scenario, *seed, 1, 1),
+            Source::Plan(plan) => plan.clone(),
+        }
+    }
+
     /// Returns the seed for all choices that the plan does not fix.
     pub fn seed(&self) -> u64 {
         match self {

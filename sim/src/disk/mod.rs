@@ -19,7 +19,7 @@ pub use cut::CutCounts;
 pub use file::{MAX_FILE, SECTOR};
 
 use crate::{
-    draw::{Domain, Draws},
+    draw::{Domain, Draws, bytes_hash, draw},
     plan::DiskProfile,
 };
 use cut::Cut;
@@ -27,6 +27,7 @@ use file::{File, WriteBack};
 use holdfast_host::{Disk, FileId, OpenMode};
 use names::{Entry, Location, Names};
 use std::{
+    collections::BTreeMap,
     io::{self, Error, ErrorKind},
     path::Path,
 };
@@ -83,8 +84,12 @@ struct Handle {
     holds_lock: bool,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 struct Inode {
+    /// The key of the file's random draws. It depends only on the path under which the file was created and on the
+    /// number of earlier files of that path, so I/O on other files does not affect this one.
+    key: u32,
+    draws: IoDraws,
     file: File,
     locked: bool,
 }
@@ -108,8 +113,11 @@ pub struct SimDisk {
     space: Space,
     slowness: u64,
     elapsed: u64,
-    time: Draws,
-    chances: Draws,
+    /// The draws of directory operations.
+    draws: IoDraws,
+    /// The number of files created so far, by the hash of their path.
+    created: BTreeMap<u64, u64>,
+    /// The number of power cuts so far.
     cuts: u32,
     counts: DiskCounts,
     cut_counts: CutCounts,
@@ -145,8 +153,8 @@ impl SimDisk {
             space: Space::Free,
             slowness: 1,
             elapsed: 0,
-            time: Draws::new(seed, Domain::DiskTime, u64::from(node)),
-            chances: Draws::new(seed, Domain::DiskFault, u64::from(node)),
+            draws: IoDraws::new(seed, node, 0),
+            created: BTreeMap::new(),
             cuts: 0,
             counts: DiskCounts::default(),
             cut_counts: CutCounts::default(),
@@ -158,9 +166,16 @@ impl SimDisk {
 
     /// Reseeds subsequent random draws with the seed offset `seed_offset`.
     pub fn branch(&mut self, seed_offset: u32) {
-        self.seed = crate::draw::draw(self.seed, Domain::Branch, 0, u64::from(seed_offset));
-        self.time.branch(seed_offset);
-        self.chances.branch(seed_offset);
+        self.seed = draw(self.seed, Domain::Branch, 0, u64::from(seed_offset));
+        let files = self
+            .inodes
+            .iter_mut()
+            .flatten()
+            .map(|inode| &mut inode.draws);
+        for draws in files.chain([&mut self.draws]) {
+            draws.time.branch(seed_offset);
+            draws.chances.branch(seed_offset);
+        }
     }
 
     /// Simulates the end of the process: closes its files and releases its locks. Written data is kept.
@@ -198,11 +213,9 @@ impl SimDisk {
         self.names.cut(&cut, &mut counts);
         self.has_litter = true;
         self.free_unreferenced();
-        for (number, inode) in self.inodes.iter_mut().enumerate() {
-            if let Some(inode) = inode
-                && !inode.file.is_settled()
-            {
-                inode.file.cut(&cut, number as u32, &mut counts);
+        for inode in self.inodes.iter_mut().flatten() {
+            if !inode.file.is_settled() {
+                inode.file.cut(&cut, inode.key, &mut counts);
             }
         }
         for (sum, count) in [
@@ -376,7 +389,7 @@ impl SimDisk {
     }
 
     /// Decides whether this operation fails, because of an injected fault or at random.
-    fn fails(&mut self, fault: DiskFault) -> bool {
+    fn fails(&mut self, inode: Option<u32>, fault: DiskFault) -> bool {
         if let Some(index) = self.injected.iter().position(|waiting| *waiting == fault) {
             self.injected.remove(index);
             self.counts.errors += 1;
@@ -390,18 +403,19 @@ impl SimDisk {
             DiskFault::Write => self.profile.write_error,
             DiskFault::Sync => self.profile.sync_error,
         };
-        let failed = self.chances.chance(rate);
+        let failed = self.draws(inode).chances.chance(rate);
         self.counts.errors += u64::from(failed);
         failed
     }
 
     /// Decides how many of the `wanted` bytes are transferred.
-    fn moved(&mut self, wanted: usize) -> usize {
-        if !self.unreliable || wanted < 2 || !self.chances.chance(self.profile.short_io) {
+    fn moved(&mut self, inode: u32, wanted: usize) -> usize {
+        let rate = self.profile.short_io;
+        if !self.unreliable || wanted < 2 || !self.inode(inode).draws.chances.chance(rate) {
             return wanted;
         }
         self.counts.short += 1;
-        self.chances.range(1, wanted as u64) as usize
+        self.inode(inode).draws.chances.range(1, wanted as u64) as usize
     }
 
     fn insert(&mut self, inode: u32, mode: OpenMode) -> io::Result<FileId> {
@@ -441,10 +455,56 @@ impl SimDisk {
             .retain(|inode| inodes[*inode as usize].is_some());
     }
 
-    fn sync_time(&mut self, sectors: u32) -> u64 {
-        self.profile.sync_min_ns
-            + self.time.exponential(self.profile.sync_tail_ns)
+    fn sync_time(&mut self, inode: Option<u32>, sectors: u32) -> u64 {
+        let tail_ns = self.profile.sync_tail_ns;
+        self.draws(inode).time.exponential(tail_ns)
+            + self.profile.sync_min_ns
             + u64::from(sectors) * self.profile.sector_ns
+    }
+
+    /// Returns the draws of a file, or those of directories.
+    fn draws(&mut self, inode: Option<u32>) -> &mut IoDraws {
+        match inode {
+            Some(inode) => &mut self.inode(inode).draws,
+            None => &mut self.draws,
+        }
+    }
+
+    /// Creates an empty file, and returns its inode number.
+    fn create_inode(&mut self, path: &Path) -> u32 {
+        let path = bytes_hash(path.as_os_str().as_encoded_bytes());
+        let earlier = self.created.entry(path).or_default();
+        let key = draw(path, Domain::DiskFault, 0, *earlier) as u32;
+        *earlier += 1;
+        self.inodes.push(Some(Inode {
+            key,
+            draws: IoDraws::new(self.seed, self.node, key),
+            file: File::default(),
+            locked: false,
+        }));
+        self.inodes.len() as u32 - 1
+    }
+
+    fn storage_full(&mut self) -> Error {
+        self.counts.errors += 1;
+        ErrorKind::StorageFull.into()
+    }
+}
+
+/// The random streams of one file.
+#[derive(Clone, Debug)]
+struct IoDraws {
+    time: Draws,
+    chances: Draws,
+}
+
+impl IoDraws {
+    fn new(seed: u64, node: u32, key: u32) -> Self {
+        let entity = u64::from(key) << 32 | u64::from(node);
+        IoDraws {
+            time: Draws::new(seed, Domain::DiskTime, entity),
+            chances: Draws::new(seed, Domain::DiskFault, entity),
+        }
     }
 }
 
@@ -468,10 +528,9 @@ impl Disk for SimDisk {
             }
             (Some(Entry::File(inode)), _) => inode,
             (None, OpenMode::Read | OpenMode::Write) => return Err(ErrorKind::NotFound.into()),
-            (None, _) if self.space == Space::Full => return Err(ErrorKind::StorageFull.into()),
+            (None, _) if self.space == Space::Full => return Err(self.storage_full()),
             (None, OpenMode::Create | OpenMode::CreateNew) => {
-                let inode = self.inodes.len() as u32;
-                self.inodes.push(Some(Inode::default()));
+                let inode = self.create_inode(path);
                 let entry = Some(Entry::File(inode));
                 self.names.change(directory, vec![(name.to_owned(), entry)]);
                 inode
@@ -495,10 +554,10 @@ impl Disk for SimDisk {
         let inode = self.handle(file)?.inode;
         self.counts.reads += 1;
         self.spend(self.profile.read_ns);
-        if self.fails(DiskFault::Read) {
+        if self.fails(Some(inode), DiskFault::Read) {
             return Err(device_error());
         }
-        let wanted = self.moved(buffer.len());
+        let wanted = self.moved(inode, buffer.len());
         Ok(self.inode(inode).file.read(offset, &mut buffer[..wanted]))
     }
 
@@ -507,18 +566,19 @@ impl Disk for SimDisk {
         let inode = self.writable(file)?;
         self.counts.writes += 1;
         self.spend(self.profile.write_ns);
-        if self.fails(DiskFault::Write) {
+        if self.fails(Some(inode), DiskFault::Write) {
             return Err(device_error());
         }
-        let wanted = self.moved(bytes.len());
+        let wanted = self.moved(inode, bytes.len());
         if wanted == 0 {
             return Ok(0);
         }
         let grows = offset.saturating_add(wanted as u64) > self.inode(inode).file.len();
         if grows && self.space == Space::Full {
-            return Err(ErrorKind::StorageFull.into());
+            return Err(self.storage_full());
         }
-        let write_back = match self.unreliable && self.chances.chance(self.profile.write_back) {
+        let rate = self.profile.write_back;
+        let write_back = match self.unreliable && self.inode(inode).draws.chances.chance(rate) {
             true => WriteBack::Happened,
             false => WriteBack::Not,
         };
@@ -538,7 +598,7 @@ impl Disk for SimDisk {
         self.powered()?;
         let inode = self.writable(file)?;
         self.spend(self.profile.write_ns);
-        if self.fails(DiskFault::Write) {
+        if self.fails(Some(inode), DiskFault::Write) {
             return Err(device_error());
         }
         self.unsettle(inode);
@@ -550,9 +610,9 @@ impl Disk for SimDisk {
         let inode = self.handle(file)?.inode;
         self.counts.syncs += 1;
         let sectors = self.inode(inode).file.dirty_sectors();
-        let time = self.sync_time(sectors);
+        let time = self.sync_time(Some(inode), sectors);
         self.spend(time);
-        if !self.fails(DiskFault::Sync) {
+        if !self.fails(Some(inode), DiskFault::Sync) {
             let file = &mut self.inode(inode).file;
             file.sync();
             if file.is_settled() {
@@ -560,9 +620,8 @@ impl Disk for SimDisk {
             }
             return Ok(());
         }
-        let mut chances = self.chances.clone();
-        self.inode(inode).file.fail_sync(|| chances.bits());
-        self.chances = chances;
+        let Inode { file, draws, .. } = self.inode(inode);
+        file.fail_sync(|| draws.chances.bits());
         Err(device_error())
     }
 
@@ -620,7 +679,7 @@ impl Disk for SimDisk {
 
     fn create_dir(&mut self, path: &Path) -> io::Result<()> {
         self.powered()?;
-        let time = self.sync_time(0);
+        let time = self.sync_time(None, 0);
         self.spend(time);
         self.names.create(path)
     }
@@ -629,9 +688,9 @@ impl Disk for SimDisk {
         self.powered()?;
         let directory = self.names.directory(path)?;
         self.counts.syncs += 1;
-        let time = self.sync_time(1);
+        let time = self.sync_time(None, 1);
         self.spend(time);
-        if self.fails(DiskFault::Sync) {
+        if self.fails(None, DiskFault::Sync) {
             self.names.fail_sync(directory);
             return Err(device_error());
         }

@@ -142,6 +142,8 @@ pub(super) struct Side {
     pub(super) ack_timer: bool,
     /// The number of random draws that this end has made.
     pub(super) draws: u64,
+    /// The number of packets that this end has sent.
+    pub(super) packets: u64,
 }
 
 impl Side {
@@ -183,6 +185,7 @@ impl Side {
             },
             ack_timer: false,
             draws: 0,
+            packets: 0,
         }
     }
 

@@ -3,6 +3,7 @@
 use super::{
     connection::{ConnectionKey, Connections, Control, End, Receipt},
     event_queue::{EventQueue, Key},
+    events::Events,
     faults::Order,
     gate::Gate,
     net::{DatagramPort, ListenPort, NOWHERE, Parcel},
@@ -16,14 +17,14 @@ use crate::{
     draw::node_rng,
     link::{LinkCounts, Links},
     marks::Marks,
-    plan::{FaultPlan, Strike},
+    plan::{Fault, FaultPlan, Strike},
     trace::Trace,
 };
 use holdfast_host::{Moment, UnixTime};
 use holdfast_record::Failure;
 use rand_chacha::ChaCha8Rng;
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     io,
     net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::{Arc, Mutex},
@@ -175,8 +176,12 @@ pub(super) struct Node {
     pub(super) listeners: BTreeMap<u16, ListenPort>,
     pub(super) datagrams: BTreeMap<u16, DatagramPort>,
     pub(super) next_port: u16,
-    /// The number of connections that the node has opened.
-    pub(super) connections: u64,
+    /// The number of connections that the node has opened to each address.
+    pub(super) connections: BTreeMap<SocketAddr, u64>,
+    /// Whether this client is performing a step.
+    pub(super) is_in_step: bool,
+    /// The data version that the process reports instead of its own.
+    pub(super) data_version: Option<u32>,
     /// The number of generators requested for each purpose in this incarnation.
     pub(super) generators: BTreeMap<String, u64>,
     /// The number of unfinished tasks of the node's processes.
@@ -229,8 +234,13 @@ pub(super) struct Core {
     pub(super) connections: Connections,
     pub(super) links: Links,
     pub(super) plan: Arc<FaultPlan>,
-    /// The resolved targets of each fault of the plan while it is active.
+    /// The plan's faults, followed by those that triggers have started.
+    pub(super) faults: Vec<Fault>,
+    /// The resolved targets of each fault while it is active.
     pub(super) strikes: Vec<Option<Strike>>,
+    pub(super) events: Events,
+    /// The nodes that have lost a disk, if their number is [limited](World::limit_disk_loss).
+    pub(super) lost_disks: Option<BTreeSet<u32>>,
     /// Orders that are due but not yet executed, and the waker of the task that executes them.
     pub(super) orders: VecDeque<Order>,
     pub(super) marshal: Option<Waker>,
@@ -249,6 +259,8 @@ pub(super) struct Core {
     spawned: u64,
     /// Whether the run has been stopped, regardless of the scenario's progress.
     pub(super) stopped: bool,
+    /// Whether the first violation stops the run.
+    pub(super) stops_at_failure: bool,
     pub(super) scenario: Option<Waker>,
 }
 
@@ -422,6 +434,9 @@ impl Core {
             names: BTreeMap::new(),
             connections: Connections::new(),
             links: Links::new(plan.chance(), plan.nodes, settings.clients, &plan.network),
+            faults: plan.faults.clone(),
+            events: Events::default(),
+            lost_disks: None,
             strikes: vec![None; plan.faults.len()],
             orders: VecDeque::new(),
             marshal: None,
@@ -444,6 +459,7 @@ impl Core {
             effects: Effects::default(),
             spawned: 0,
             stopped: false,
+            stops_at_failure: false,
             scenario: None,
         };
         core.schedule_faults();
@@ -486,7 +502,9 @@ impl Core {
             listeners: BTreeMap::new(),
             datagrams: BTreeMap::new(),
             next_port: Core::FIRST_EPHEMERAL,
-            connections: 0,
+            connections: BTreeMap::new(),
+            is_in_step: false,
+            data_version: None,
             generators: BTreeMap::new(),
             tasks: 0,
             on_panic: OnPanic::default(),

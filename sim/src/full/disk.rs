@@ -39,7 +39,7 @@ impl NodeDisk<'_> {
         }
         // A machine without power cannot panic, so ignore how the job reacted to its errors.
         if power_failed {
-            world.mark("power-failed-in-a-disk-job");
+            world.mark_if_declared("power-failed-in-a-disk-job");
             world.with(|core| core.power_fails_in_job(gate.node, used));
             return None;
         }

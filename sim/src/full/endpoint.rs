@@ -8,6 +8,7 @@ use super::{
     core::Core,
 };
 use crate::draw::{self, Domain};
+use crate::trace::content_hash;
 use bytes::{Buf, Bytes};
 use std::{
     io::{self, ErrorKind, IoSlice},
@@ -29,9 +30,13 @@ impl Core {
         let mut client = Side::new(node, local, remote, Presence::Connecting, self.now);
         client.handle = true;
         let server = Side::new(target, remote, local, Presence::Absent, self.now);
-        let opener = &mut self.nodes[node as usize];
-        opener.connections += 1;
-        let serial = u64::from(node) << 40 | opener.connections;
+        // Connections to other addresses do not affect the serial, and so the random draws of this one.
+        let opened = self.nodes[node as usize]
+            .connections
+            .entry(remote)
+            .or_default();
+        *opened += 1;
+        let serial = content_hash(&(node, target, u32::from(remote.port()), *opened)) >> 8;
         let key = self.connections.insert(serial, [client, server]);
         self.send_control(key, End::Client, Control::Request);
         self.arm_timer(key, End::Client);

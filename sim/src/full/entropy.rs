@@ -20,24 +20,39 @@ use std::{
 };
 
 thread_local! {
-    /// The process whose task is currently running.
-    static CURRENT: RefCell<Option<(World, Arc<Gate>)>> = const { RefCell::new(None) };
+    /// The process whose task is currently running, and the name of that task.
+    static CURRENT: RefCell<Option<(World, Arc<Gate>, &'static str)>> = const { RefCell::new(None) };
 }
 
 /// Runs a step of the process behind `gate`, serving kernel entropy from that process's generator.
-pub(super) fn within<T>(world: &World, gate: &Arc<Gate>, step: impl FnOnce() -> T) -> T {
-    let current = Some((world.clone(), gate.clone()));
+pub(super) fn within<T>(
+    world: &World,
+    gate: &Arc<Gate>,
+    task: &'static str,
+    step: impl FnOnce() -> T,
+) -> T {
+    let current = Some((world.clone(), gate.clone(), task));
     let before = CURRENT.with(|slot| slot.replace(current));
     let result = step();
     CURRENT.with(|slot| slot.replace(before));
     result
 }
 
+/// Returns the machine whose task is currently running.
+pub(super) fn current_machine() -> Option<u32> {
+    CURRENT.with_borrow(|current| current.as_ref().map(|(_, gate, _)| gate.node))
+}
+
+/// Returns the name of the task that is currently running, or an empty name.
+pub(super) fn current_task() -> &'static str {
+    CURRENT.with_borrow(|current| current.as_ref().map_or("", |(.., task)| task))
+}
+
 /// Fills the buffer from the current process's generator. Returns false if no process is running.
 fn fill(buffer: &mut [u8]) -> bool {
     // A thread that is exiting has no current process.
     let current = CURRENT.try_with(|current| current.borrow().clone());
-    let Some((world, gate)) = current.ok().flatten() else {
+    let Some((world, gate, _)) = current.ok().flatten() else {
         return false;
     };
     gate.draw(buffer, || {

@@ -10,7 +10,7 @@ use super::{
     world::World,
 };
 use crate::{
-    disk::DiskFault,
+    disk::{DiskFault, Space},
     draw::{Domain, Draws},
     plan::{Fault, Phase, Step, Strike, display},
 };
@@ -32,6 +32,10 @@ const WAIT_FOR_OPERATIONS: u64 = 20;
 pub(super) enum Order {
     /// A step of the plan.
     Step(Step),
+    /// The event with this index begins.
+    Event(usize),
+    /// A full disk has space again.
+    FreeSpace { node: u32 },
     /// The plan's fork begins.
     Fork(u32),
     /// The safety phase is over.
@@ -56,6 +60,8 @@ pub(super) async fn marshal(world: World) {
                 Phase::Begin => world.fault_begins(step.fault),
                 Phase::End => world.fault_ends(step.fault),
             },
+            Order::Event(index) => world.event_begins(index),
+            Order::FreeSpace { node } => world.disk(node, |disk| disk.set_space(Space::Free)),
             Order::Fork(seed_offset) => world.fork(seed_offset),
             Order::Heal => world.heal(),
             Order::Start { node, incarnation } => {
@@ -93,14 +99,14 @@ impl Core {
         self.order_at(self.plan.horizon_ns, Order::Heal);
     }
 
-    fn order_at(&mut self, at: u64, order: Order) {
+    pub(super) fn order_at(&mut self, at: u64, order: Order) {
         self.event_queue.insert(next_tick(at), Event::Order(order));
     }
 
     /// Hands a due order to the marshal task.
     pub(super) fn order_due(&mut self, order: Order) {
         let (there, planned) = (self.nodes.len(), self.plan.nodes as usize);
-        if there < planned && matches!(order, Order::Step(_)) {
+        if there < planned && matches!(order, Order::Step(_) | Order::Event(_)) {
             let message = format!(
                 "the plan is for {planned} machines, but the scenario created {there}; create `World::plan().nodes` \
                  machines, or set the menu's `node_counts` to the number created"
@@ -211,7 +217,9 @@ impl Core {
         let lost = nodes.iter().enumerate().filter(|(other, state)| {
             *other == node as usize || !state.has_term_since.is_some_and(is_settled)
         });
-        lost.count() * 2 < nodes.len()
+        let ever_lost = self.lost_disks.iter().flatten();
+        let others_ever_lost = ever_lost.filter(|other| **other != node).count();
+        lost.count().max(others_ever_lost + 1) * 2 < nodes.len()
     }
 
     /// Returns whether a fault injected now has any effect. A node that is already down cannot be killed or paused.
@@ -268,7 +276,7 @@ impl World {
 
     fn fault_begins(&self, index: usize) {
         let (fault, strike) = self.with(|core| {
-            let fault = core.plan.faults[index].clone();
+            let fault = core.faults[index].clone();
             let strike = core.plan.strike(&fault, core.leader());
             core.note_strike(&fault, &strike);
             (fault, strike)
@@ -309,14 +317,14 @@ impl World {
             // Partial loss of files is tested only in the fast lane.
             Strike::LoseDisk { nodes, .. } => {
                 for &node in nodes {
-                    if self.with(|core| core.may_lose(node)) {
+                    if self.reserve_disk_loss(node) {
                         self.lose_disk(node);
                     }
                 }
             }
             Strike::ClockStep { nodes, delta_ns } => {
                 if *delta_ns < 0 {
-                    self.mark("wall-clock-went-back");
+                    self.mark_if_declared("wall-clock-went-back");
                 }
                 for &node in nodes {
                     self.clock(node, |clock, _| clock.step(*delta_ns));
@@ -331,23 +339,42 @@ impl World {
         self.with(|core| core.strikes[index] = Some(strike));
     }
 
-    fn lose_disk(&self, node: u32) {
+    /// Allows only a minority of the nodes to lose disks during the whole run. Use it if the nodes hold data that the
+    /// reported terms say nothing about, such as additional Raft groups.
+    pub fn limit_disk_loss(&self) {
+        self.with(|core| core.lost_disks = Some(Default::default()));
+    }
+
+    /// Returns whether the node may lose its disk now. If so, it counts towards the [limit](World::limit_disk_loss).
+    pub fn reserve_disk_loss(&self, node: u32) -> bool {
+        self.with(|core| {
+            let may_lose = core.may_lose(node);
+            if may_lose && let Some(lost) = &mut core.lost_disks {
+                lost.insert(node);
+            }
+            may_lose
+        })
+    }
+
+    /// Kills the node's process and erases its disk. The node stays down until it is restarted.
+    pub fn lose_disk(&self, node: u32) {
         if self.is_running(node) {
             self.end_process(node, Machine::Dead);
         }
         self.disk(node, |disk| disk.replace());
         self.with(|core| core.nodes[node as usize].has_term_since = None);
-        self.mark("disk-lost");
+        self.mark_if_declared("disk-lost");
     }
 
     /// Cuts power either now or, with equal probability, during the machines' next disk operations.
     fn cut_power(&self, fault: &Fault, nodes: &[u32]) {
         if self.with(|core| nodes.len() == core.plan.nodes as usize) {
-            self.mark("all-nodes-lost-power");
+            self.mark_if_declared("all-nodes-lost-power");
         }
         let seed = self.with(|core| core.seed);
         let mut draws = Draws::new(seed, Domain::Instant, u64::from(fault.id));
-        let in_a_job = draws.chance(0.5);
+        // A trigger has already chosen the moment.
+        let in_a_job = draws.chance(0.5) && self.plan().faults.contains(fault);
         let (armed, at_once) = nodes
             .iter()
             .partition::<Vec<u32>, _>(|node| in_a_job && self.is_running(**node));
@@ -376,7 +403,7 @@ impl World {
         };
         match strike {
             Strike::Network(_) => {
-                let fault = self.with(|core| core.plan.faults[index].id);
+                let fault = self.with(|core| core.faults[index].id);
                 self.links(|links| links.heal(fault));
             }
             Strike::Kill(nodes)
@@ -420,7 +447,10 @@ impl World {
         self.links(|links| links.calm());
         let nodes = self.with(|core| core.plan.nodes.min(core.nodes.len() as u32));
         for node in 0..nodes {
-            self.disk(node, |disk| disk.repair());
+            self.disk(node, |disk| {
+                disk.repair();
+                disk.set_space(Space::Free);
+            });
             self.resume(node);
             self.start_if_down(node);
         }

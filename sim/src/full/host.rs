@@ -4,6 +4,7 @@ use super::{
     connection::End,
     core::Timer,
     disk::NodeDisk,
+    entropy,
     gate::Gate,
     net::NOWHERE,
     stream::{SimDatagrams, SimListener, SimStream},
@@ -11,8 +12,8 @@ use super::{
     world::World,
 };
 use holdfast_host::{
-    BoxFuture, Clock, Datagrams, Entropy, Host, Job, Listener, Moment, Network, Sleep, Stream,
-    TaskHandle, Tasks, UnixTime,
+    BoxFuture, Clock, Datagrams, Entropy, Host, Injection, Job, Listener, Moment, Network, Probe,
+    Sleep, Stream, TaskHandle, Tasks, UnixTime,
 };
 use rand_chacha::ChaCha8Rng;
 use std::{
@@ -208,6 +209,39 @@ impl Tasks for Process {
                 }
             }
         })
+    }
+
+    fn probe(&self) -> Option<&dyn Probe> {
+        Some(self)
+    }
+}
+
+impl Probe for Process {
+    fn reach(&self, point: &'static str) -> Injection {
+        // A client may call into a node directly. Such calls are not part of the node's work.
+        if !self.gate.is_alive() || entropy::current_machine() != Some(self.gate.node) {
+            return Injection::None;
+        }
+        let (node, task) = (self.gate.node, entropy::current_task());
+        self.world.with(|core| core.reach_point(node, task, point))
+    }
+
+    fn served(&self, operation: &'static str, status: u16) {
+        self.world.with(|core| core.served(operation, status));
+    }
+
+    fn called(&self, sent_at: Moment, describe: &dyn Fn() -> String) {
+        let node = self.gate.node;
+        self.world.with(|core| {
+            if core.trace.is_drawn() && core.nodes[node as usize].is_in_step {
+                core.log_call(node, core.instant_of(node, sent_at), describe());
+            }
+        });
+    }
+
+    fn data_version(&self) -> Option<u32> {
+        self.world
+            .with(|core| core.nodes[self.gate.node as usize].data_version)
     }
 }
 

@@ -307,7 +307,17 @@ impl Core {
             return false;
         }
         let bytes = (payload + HEADERS) as u64;
-        let deliveries = self.links.transmit(self.now, from, to, bytes);
+        let (Packet::Segment { key, from: end, .. }
+        | Packet::Receipt { key, from: end, .. }
+        | Packet::Control { key, from: end, .. }) = packet;
+        let connection = self
+            .connections
+            .get(key)
+            .expect("only live connections send");
+        let side = &mut connection.sides[end as usize];
+        side.packets += 1;
+        let number = connection.serial + side.packets;
+        let deliveries = self.links.transmit_nth(self.now, from, to, bytes, number);
         for at in deliveries.times() {
             self.event_queue
                 .insert(next_tick(*at), Event::Packet(packet));

@@ -36,7 +36,10 @@ impl Core {
     }
 
     pub(super) fn fail(&mut self, property: &str, message: String, node: Option<u32>) {
-        let at = self.now;
+        self.fail_at(self.now, property, message, node);
+    }
+
+    pub(super) fn fail_at(&mut self, at: u64, property: &str, message: String, node: Option<u32>) {
         self.trace.timeline(|timeline| {
             timeline.push(TimelineEvent::Violation {
                 at,
@@ -51,6 +54,9 @@ impl Core {
             at_ns: at,
             node,
         });
+        if self.stops_at_failure {
+            self.halt();
+        }
     }
 
     /// Records a promised value. Reports a violation of `promise` if the topic already has a different value.
@@ -77,6 +83,10 @@ impl Core {
     /// Ends the run: the scenario is not polled again.
     pub(super) fn stop(&mut self, property: &str, message: &str) {
         self.fail(property, message.to_owned(), None);
+        self.halt();
+    }
+
+    fn halt(&mut self) {
         self.stopped = true;
         let scenario = self.scenario.take();
         self.effects.wake(scenario);

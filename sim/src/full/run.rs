@@ -40,7 +40,7 @@ pub struct Settings {
     pub limit: Duration,
     /// Maximum number of events (packets, timers, faults) before the run is stopped.
     pub max_events: u64,
-    /// The coverage marks that the scenario declares. They must include [`MARKS`].
+    /// The coverage marks that the scenario declares. They may include [`MARKS`].
     pub marks: &'static [&'static str],
     /// Whether undeclared marks are allowed.
     pub any_marks: bool,

@@ -102,7 +102,7 @@ impl Future for ProcessTask {
             return Poll::Ready(());
         };
         let poll = || catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
-        match entropy::within(&this.world, &this.gate, poll) {
+        match entropy::within(&this.world, &this.gate, this.name, poll) {
             Ok(Poll::Pending) => Poll::Pending,
             Ok(Poll::Ready(())) => {
                 self.discard(TaskEnd::Returned);

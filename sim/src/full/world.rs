@@ -6,10 +6,14 @@ use super::{
     host,
     tasks::{self, OnPanic},
 };
-use crate::{clock::NodeClock, disk::SimDisk, link::Links, plan::FaultPlan, trace::Recording};
+use crate::{
+    check::Violation, clock::NodeClock, disk::SimDisk, link::Links, plan::FaultPlan,
+    trace::Recording,
+};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_record::{Failure, Timeline, TimelineEvent};
 use std::{
+    any::Any,
     future::Future,
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
     pin::Pin,
@@ -19,7 +23,7 @@ use std::{
 };
 use tokio::sync::oneshot;
 
-/// The coverage marks that the world itself reports. A scenario with a plan must declare them.
+/// The coverage marks that the world itself reports, if the scenario declares them.
 pub const MARKS: &[&str] = &[
     "all-nodes-lost-power",
     "power-failed-in-a-disk-job",
@@ -41,6 +45,8 @@ pub(super) type Init = Arc<dyn Fn(Host) -> BoxFuture<'static, ()> + Send + Sync>
 #[derive(Clone)]
 pub struct World {
     core: Arc<Mutex<Core>>,
+    /// See [`World::shared`].
+    shared: Arc<Mutex<Vec<Arc<dyn Any + Send + Sync>>>>,
     /// The workload that this handle is for, if the world has several.
     workload: Option<&'static str>,
 }
@@ -49,6 +55,7 @@ impl World {
     pub(super) fn new(core: Core) -> Self {
         World {
             core: Arc::new(Mutex::new(core)),
+            shared: Arc::default(),
             workload: None,
         }
     }
@@ -58,8 +65,8 @@ impl World {
     /// created with it.
     pub fn for_workload(&self, name: &'static str) -> World {
         World {
-            core: self.core.clone(),
             workload: Some(name),
+            ..self.clone()
         }
     }
 
@@ -327,6 +334,11 @@ impl World {
         self.gate(node).is_alive()
     }
 
+    /// Returns the number of times that the node's process has started.
+    pub fn incarnation(&self, node: u32) -> u32 {
+        self.gate(node).incarnation
+    }
+
     /// Returns the number of unfinished tasks of the node's process, including its main task.
     pub fn tasks(&self, node: u32) -> u64 {
         self.with(|core| core.nodes[node as usize].tasks)
@@ -350,8 +362,41 @@ impl World {
     /// Panics if the mark is not declared and the settings do not allow undeclared marks.
     pub fn mark(&self, name: &str) {
         if self.workload.is_none() {
-            self.with(|core| core.marks.hit(name));
+            self.with(|core| {
+                core.marks.hit(name);
+                core.reach_state(name, "", "");
+            });
         }
+    }
+
+    /// Like [`mark`](World::mark), for code that several scenarios share. Ignores a mark that is not declared.
+    pub fn mark_if_declared(&self, name: &str) {
+        if self.with(|core| core.marks.accepts(name)) {
+            self.mark(name);
+        }
+    }
+
+    /// Makes the first violation end the run.
+    pub fn stop_at_first_failure(&self) {
+        self.with(|core| core.stops_at_failure = true);
+    }
+
+    /// Returns the value of type `T` that all holders of this world share, creating it on first use.
+    pub fn shared<T: Any + Default + Send + Sync>(&self) -> Arc<T> {
+        let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let found = shared
+            .iter()
+            .find_map(|value| value.clone().downcast().ok());
+        found.unwrap_or_else(|| {
+            let value = Arc::new(T::default());
+            shared.push(value.clone());
+            value
+        })
+    }
+
+    /// Returns whether this handle is [for one of several workloads](World::for_workload).
+    pub fn is_shared_by_workloads(&self) -> bool {
+        self.workload.is_some()
     }
 
     /// Cuts the node's power after `operations` more disk operations, in the middle of the job that performs the last.
@@ -402,11 +447,24 @@ impl World {
 
     /// Records a property violation at the current time.
     pub fn fail(&self, property: &str, message: String, node: Option<u32>) {
-        let message = match self.workload {
+        let message = self.prefixed(message);
+        self.with(|core| core.fail(property, message, node));
+    }
+
+    /// Records a violation, at its own time if it has one.
+    pub fn report(&self, violation: Violation) {
+        let message = self.prefixed(violation.message);
+        self.with(|core| {
+            let at = violation.at_ns.unwrap_or(core.now);
+            core.fail_at(at, violation.property, message, violation.node);
+        });
+    }
+
+    fn prefixed(&self, message: String) -> String {
+        match self.workload {
             Some(workload) => format!("{workload}: {message}"),
             None => message,
-        };
-        self.with(|core| core.fail(property, message, node));
+        }
     }
 
     /// Returns the violations so far, in order.
@@ -554,6 +612,10 @@ impl World {
                 .collect()
         });
         drop(inits);
+        let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let values = std::mem::take(&mut *shared);
+        drop(shared);
+        drop(values);
     }
 }
 

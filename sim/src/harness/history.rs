@@ -40,6 +40,11 @@ pub(super) struct History {
 }
 
 impl History {
+    /// Notes that a node has lost its disk, and with it the entries that it had applied.
+    pub(super) fn forget(&mut self, node: u32) {
+        self.applied.remove(&node);
+    }
+
     /// Records and checks the state of a node's tables.
     pub(super) fn take(
         &mut self,

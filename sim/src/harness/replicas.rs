@@ -89,7 +89,11 @@ impl Replicas {
     }
 
     /// Returns a witness that compares a node's tables with their earlier states and with those of other nodes.
+    /// Call it before each start of the node, so that it notices a lost disk.
     pub fn witness(&self, node: u32) -> Arc<dyn Witness> {
+        if self.world.disk(node, |disk| disk.files().is_empty()) {
+            self.seen().history.forget(node);
+        }
         Arc::new(TablesWitness {
             replicas: self.clone(),
             node,

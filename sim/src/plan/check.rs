@@ -15,13 +15,13 @@ pub const MAX_FAULTS: usize = 10_000;
 pub const MAX_RUN_NS: u64 = 30 * 24 * 3_600 * 1_000_000_000;
 
 /// Maximum packet or disk delay, in nanoseconds.
-const MAX_DELAY_NS: u64 = 60_000_000_000;
+pub(super) const MAX_DELAY_NS: u64 = 60_000_000_000;
 /// Maximum delay of a duplicate packet, in nanoseconds.
 const MAX_DUPLICATE_NS: u64 = 3_600_000_000_000;
 /// Maximum call number. All earlier calls have to be drawn to reach it.
 const MAX_CALL: u32 = 200_000;
 /// Maximum disk slowdown factor.
-const MAX_FACTOR: u32 = 10_000;
+pub(super) const MAX_FACTOR: u32 = 10_000;
 /// Maximum step or offset of a wall clock, in nanoseconds: one year.
 const MAX_STEP_NS: u64 = 365 * 24 * 3_600 * 1_000_000_000;
 
@@ -78,9 +78,9 @@ impl PlanError {
 }
 
 /// A field and a description of its problem.
-type FieldError = (String, String);
+pub(super) type FieldError = (String, String);
 
-fn require(
+pub(super) fn require(
     holds: bool,
     field: impl Into<String>,
     problem: impl Into<String>,
@@ -91,7 +91,7 @@ fn require(
     }
 }
 
-fn within<T: PartialOrd + std::fmt::Display>(
+pub(super) fn within<T: PartialOrd + std::fmt::Display>(
     value: T,
     low: T,
     high: T,

@@ -8,6 +8,7 @@ mod calls;
 mod check;
 pub(crate) mod display;
 mod draw;
+mod event;
 mod fault;
 mod menu;
 mod profile;
@@ -20,10 +21,11 @@ mod turn;
 pub use crate::compat::plan_aliases::*;
 pub use calls::Calls;
 pub use check::{MAX_FAULTS, MAX_NODES, MAX_RUN_NS, PlanError};
+pub use event::{Action, Event, Plan, Reaction, Trigger};
 pub use fault::{Affliction, Fault, FaultKind, Loss, Outcast, Strike, Target};
 pub use menu::{Menu, Recipe};
 pub use profile::{DiskProfile, NetworkProfile, PacketOrder, PowerCutProfile};
-pub use shrink::{Trial, shrink};
+pub use shrink::{PlanTrial, Trial, shrink, shrink_plan};
 pub use swarm_option::SwarmOption;
 pub use turn::turn;
 
@@ -230,23 +232,41 @@ impl FaultPlan {
 
     /// Serializes the plan as indented JSON.
     pub fn to_json(&self) -> String {
-        let mut json = serde_json::to_string_pretty(self).expect("a plan is plain data");
-        json.push('\n');
-        json
+        to_json(self)
     }
 
     /// Serializes the plan as JSON with one line per field, fault and call.
     pub fn to_short_json(&self) -> String {
-        let mut short = String::new();
-        for line in self.to_json().lines() {
-            match line {
-                "{" => short.push('{'),
-                "  ]" | "  ]," if short.ends_with('}') => short.extend(["\n", line]),
-                "}" | "    {" => short.extend(["\n", line]),
-                _ if line.starts_with("  \"") => short.extend(["\n", line]),
-                _ => short.extend([" ", line.trim_start()]),
-            }
-        }
-        short + "\n"
+        shorten(&self.to_json())
     }
+}
+
+impl Plan {
+    /// Serializes the plan as indented JSON.
+    pub fn to_json(&self) -> String {
+        to_json(self)
+    }
+
+    /// Serializes the plan as JSON with one line per field, fault, event and call.
+    pub fn to_short_json(&self) -> String {
+        shorten(&self.to_json())
+    }
+}
+
+fn to_json(plan: &impl Serialize) -> String {
+    serde_json::to_string_pretty(plan).expect("a plan is plain data") + "\n"
+}
+
+fn shorten(json: &str) -> String {
+    let mut short = String::new();
+    for line in json.lines() {
+        match line {
+            "{" => short.push('{'),
+            "  ]" | "  ]," if short.ends_with('}') => short.extend(["\n", line]),
+            "}" | "    {" => short.extend(["\n", line]),
+            _ if line.starts_with("  \"") => short.extend(["\n", line]),
+            _ => short.extend([" ", line.trim_start()]),
+        }
+    }
+    short + "\n"
 }

@@ -1,10 +1,11 @@
 //! Shrinks a fault plan that violates a property.
 
 use super::{
-    Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, SwarmOption, Target,
+    Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, Plan, SwarmOption, Target,
     usual_drift_bound,
 };
 use holdfast_record::PlannedCall;
+use std::collections::BTreeSet;
 
 /// The number of candidate plans per batch: enough to keep all processors busy, with few wasted runs.
 const WIDTH: usize = 4;
@@ -48,19 +49,36 @@ const UNITS_NS: [u64; 4] = [100_000_000, 10_000_000, 1_000_000, 1_000];
 
 /// Runs plans in any order. Returns the index of the first one that fails in the same way as the original, and its
 /// failure time in simulated nanoseconds. Returns `None` if none fails or time runs out.
+pub type PlanTrial<'a> = dyn FnMut(&[Plan]) -> Option<(usize, u64)> + 'a;
+
+/// A [`PlanTrial`] for plans without events.
 pub type Trial<'a> = dyn FnMut(&[FaultPlan]) -> Option<(usize, u64)> + 'a;
 
-/// Shrinks a plan that violates a property after `failed_at` nanoseconds: fewer faults, nodes and calls, a more
-/// reliable network and disks, and less time. `calls` lists the client calls of its run, and is empty if plans cannot
-/// specify calls.
-///
-/// The result is deterministic for the same trial results.
+/// Like [`shrink_plan`], for a plan without events.
 pub fn shrink(
     plan: &FaultPlan,
     calls: &[PlannedCall],
     failed_at: u64,
     trial: &mut Trial,
 ) -> FaultPlan {
+    let mut trial = |plans: &[Plan]| {
+        let bases: Vec<FaultPlan> = plans.iter().map(|plan| plan.base.clone()).collect();
+        trial(&bases)
+    };
+    shrink_plan(&plan.clone().into(), calls, failed_at, &mut trial).base
+}
+
+/// Shrinks a plan that violates a property after `failed_at` nanoseconds: fewer faults, nodes and calls, a more
+/// reliable network and disks, and less time. `calls` lists the client calls of its run, and is empty if plans cannot
+/// specify calls.
+///
+/// The result is deterministic for the same trial results.
+pub fn shrink_plan(
+    plan: &Plan,
+    calls: &[PlannedCall],
+    failed_at: u64,
+    trial: &mut PlanTrial,
+) -> Plan {
     let mut shrinker = Shrinker {
         plan: plan.clone(),
         failed_at,
@@ -71,35 +89,23 @@ pub fn shrink(
         let mut calls = calls.to_vec();
         calls.sort_by_key(|call| (call.at_ns, call.client));
         calls.retain(|call| call.at_ns <= plan.horizon_ns + plan.liveness_ns);
-        shrinker.attempt_with(
-            EFFORTS[1].courses,
-            vec![FaultPlan {
-                calls: Some(calls),
-                ..shrinker.plan.clone()
-            }],
-        );
+        let pinned = plan.with(|plan| plan.calls = Some(calls));
+        shrinker.attempt_with(EFFORTS[1].courses, vec![pinned]);
     }
     shrinker.end_early(SLACK_NS);
+    shrinker.remove_all_faults();
     shrinker.simplify_swarm_options(1);
     for effort in EFFORTS {
         // Try the lowest limits, so that few calls are needed if the failure depends on a limit.
-        shrinker.attempt_with(
-            effort.courses,
-            vec![FaultPlan {
-                tight: true,
-                ..shrinker.plan.clone()
-            }],
-        );
+        let tight = shrinker.plan.with(|plan| plan.tight = true);
+        shrinker.attempt_with(effort.courses, vec![tight]);
         shrinker.settle(effort);
         if !shrinker.is_long() {
             break;
         }
     }
     shrinker.settle(EFFORTS[0]);
-    shrinker.attempt(vec![FaultPlan {
-        tight: false,
-        ..shrinker.plan.clone()
-    }]);
+    shrinker.attempt(vec![shrinker.plan.with(|plan| plan.tight = false)]);
     shrinker.end_early(0);
     shrinker.round();
     shrinker.plan
@@ -115,9 +121,9 @@ struct Effort {
 }
 
 struct Shrinker<'a, 'b> {
-    plan: FaultPlan,
+    plan: Plan,
     failed_at: u64,
-    trial: &'a mut Trial<'b>,
+    trial: &'a mut PlanTrial<'b>,
 }
 
 impl Shrinker<'_, '_> {
@@ -125,6 +131,7 @@ impl Shrinker<'_, '_> {
     fn settle(&mut self, effort: Effort) {
         for _ in 0..ROUNDS {
             let before = self.plan.clone();
+            self.leave_out_clients(effort.courses);
             self.leave_out_calls(effort);
             self.leave_out_faults(effort);
             self.leave_out_nodes(effort.courses);
@@ -145,13 +152,13 @@ impl Shrinker<'_, '_> {
     /// Returns whether the plan is too long to read comfortably.
     fn is_long(&self) -> bool {
         let calls = self.plan.calls.as_ref().map_or(0, Vec::len);
-        self.plan.faults.len() > SHORT.0 || calls > SHORT.1
+        self.plan.fault_count() > SHORT.0 || calls > SHORT.1
     }
 
     /// Adopts the first of these plans that fails in the same way. Returns its index.
-    fn attempt(&mut self, plans: Vec<FaultPlan>) -> Option<usize> {
-        let is_new = |plan: &FaultPlan| *plan != self.plan && plan.check().is_ok();
-        let (indexes, mut plans): (Vec<usize>, Vec<FaultPlan>) = plans
+    fn attempt(&mut self, plans: Vec<Plan>) -> Option<usize> {
+        let is_new = |plan: &Plan| *plan != self.plan && plan.check().is_ok();
+        let (indexes, mut plans): (Vec<usize>, Vec<Plan>) = plans
             .into_iter()
             .enumerate()
             .filter(|(_, plan)| is_new(plan))
@@ -166,15 +173,13 @@ impl Shrinker<'_, '_> {
     }
 
     /// Like [`attempt`](Shrinker::attempt), but runs each plan with `courses` different seed offsets.
-    fn attempt_with(&mut self, courses: u32, plans: Vec<FaultPlan>) -> Option<usize> {
+    fn attempt_with(&mut self, courses: u32, plans: Vec<Plan>) -> Option<usize> {
         let mut all = Vec::new();
         for plan in plans {
             // Changing only the seed offset does not shrink the plan.
             let step = u32::from(plan != self.plan);
-            all.extend((0..courses).map(|course| FaultPlan {
-                luck: plan.luck.wrapping_add(course * step),
-                ..plan.clone()
-            }));
+            let luck = |course| plan.luck.wrapping_add(course * step);
+            all.extend((0..courses).map(|course| plan.with(|plan| plan.luck = luck(course))));
         }
         self.attempt(all).map(|index| index / courses as usize)
     }
@@ -198,10 +203,11 @@ impl Shrinker<'_, '_> {
     }
 
     /// Returns the plan with a different horizon and recovery time.
-    fn until(&self, horizon_ns: u64, liveness_ns: u64) -> FaultPlan {
+    fn until(&self, horizon_ns: u64, liveness_ns: u64) -> Plan {
         let mut plan = self.plan.clone();
         (plan.horizon_ns, plan.liveness_ns) = (horizon_ns, liveness_ns);
         plan.faults.retain(|fault| fault.at_ns < horizon_ns);
+        plan.events.retain(|event| event.at_ns < horizon_ns);
         for fault in &mut plan.faults {
             fault.until_ns = fault.until_ns.filter(|until| *until < horizon_ns);
         }
@@ -211,20 +217,48 @@ impl Shrinker<'_, '_> {
         plan
     }
 
+    /// Tries the run without any fault, on one node and on all. A logic bug needs no faults, and such runs are the
+    /// fastest and the least sensitive to timing.
+    fn remove_all_faults(&mut self) {
+        let calm = self.plan.with(|plan| {
+            plan.faults.clear();
+            plan.events.clear();
+            SIMPLIFICATIONS.iter().for_each(|simplify| simplify(plan));
+        });
+        let alone = among(&calm, calm.spares + 1);
+        let with_events = calm.with(|plan| plan.events.clone_from(&self.plan.events));
+        self.attempt(vec![alone, calm, with_events]);
+    }
+
     fn leave_out_faults(&mut self, effort: Effort) {
-        let with = |plan: &FaultPlan, faults| FaultPlan {
-            faults,
-            ..plan.clone()
-        };
+        let with = |plan: &Plan, faults| plan.with(|plan| plan.faults = faults);
         self.leave_out(effort, |plan| plan.faults.clone(), with);
+        let with = |plan: &Plan, events| plan.with(|plan| plan.events = events);
+        self.leave_out(effort, |plan| plan.events.clone(), with);
+    }
+
+    /// Removes all calls of as many clients as possible.
+    fn leave_out_clients(&mut self, courses: u32) {
+        let clients = |plan: &Plan| {
+            let clients = plan.calls.iter().flatten().map(|call| call.client);
+            Vec::from_iter(BTreeSet::from_iter(clients))
+        };
+        let with = |plan: &Plan, clients: Vec<u32>| {
+            let is_kept = |call: &PlannedCall| clients.contains(&call.client);
+            plan.with(|plan| {
+                plan.calls
+                    .iter_mut()
+                    .for_each(|calls| calls.retain(is_kept))
+            })
+        };
+        if clients(&self.plan).len() > 1 {
+            self.leave_out(Effort { courses, parts: 4 }, clients, with);
+        }
     }
 
     fn leave_out_calls(&mut self, effort: Effort) {
-        let with = |plan: &FaultPlan, calls| FaultPlan {
-            calls: Some(calls),
-            ..plan.clone()
-        };
-        let calls = |plan: &FaultPlan| plan.calls.clone().unwrap_or_default();
+        let with = |plan: &Plan, calls| plan.with(|plan| plan.calls = Some(calls));
+        let calls = |plan: &Plan| plan.calls.clone().unwrap_or_default();
         self.leave_out(effort, calls, with);
     }
 
@@ -232,8 +266,8 @@ impl Shrinker<'_, '_> {
     fn leave_out<T: Clone>(
         &mut self,
         effort: Effort,
-        list: impl Fn(&FaultPlan) -> Vec<T>,
-        with: impl Fn(&FaultPlan, Vec<T>) -> FaultPlan,
+        list: impl Fn(&Plan) -> Vec<T>,
+        with: impl Fn(&Plan, Vec<T>) -> Plan,
     ) {
         let mut length = list(&self.plan).len();
         while length > 0 && list(&self.plan).len() / length <= effort.parts {
@@ -286,39 +320,19 @@ impl Shrinker<'_, '_> {
         self.attempt_with(courses.max(EFFORTS[1].courses), plans);
         if self.plan.spares > 0 {
             let members = self.plan.nodes - self.plan.spares;
-            let plan = FaultPlan {
-                spares: 0,
-                ..among(&self.plan, members)
-            };
+            let plan = among(&self.plan, members).with(|plan| plan.spares = 0);
             self.attempt(vec![plan]);
         }
     }
 
     /// Makes the network, disks and clocks as reliable as the failure allows.
     fn simplify_environment(&mut self) {
-        let changes: [fn(&mut FaultPlan); 11] = [
-            |plan| plan.network = NetworkProfile::default(),
-            |plan| plan.disk = Default::default(),
-            |plan| plan.clocks.fill(Default::default()),
-            |plan| plan.outcasts.clear(),
-            |plan| plan.upgrade = false,
-            |plan| {
-                plan.drift_bound_ppm = plan
-                    .drift_bound_ppm
-                    .min(max_drift(plan).max(usual_drift_bound()))
-            },
-            |plan| plan.network.loss = 0.0,
-            |plan| plan.network.duplication = 0.0,
-            |plan| plan.network.order = PacketOrder::Sent,
-            |plan| plan.network.variation = 1.0,
-            |plan| plan.network.bytes_per_second = None,
-        ];
         let mut all = self.plan.clone();
-        changes.iter().for_each(|change| change(&mut all));
+        SIMPLIFICATIONS.iter().for_each(|change| change(&mut all));
         if self.attempt(vec![all]).is_some() {
             return;
         }
-        for change in changes {
+        for change in SIMPLIFICATIONS {
             let mut plan = self.plan.clone();
             change(&mut plan);
             self.attempt(vec![plan]);
@@ -330,8 +344,8 @@ impl Shrinker<'_, '_> {
         for index in 0..self.plan.faults.len() {
             let shorter = |part: u64| {
                 let mut plan = self.plan.clone();
-                let fault = &mut plan.faults[index];
-                let lasts = fault.ends(plan.horizon_ns) - fault.at_ns;
+                let fault = &mut plan.base.faults[index];
+                let lasts = fault.ends(plan.base.horizon_ns) - fault.at_ns;
                 fault.until_ns = fault
                     .kind
                     .lasts()
@@ -371,7 +385,7 @@ impl Shrinker<'_, '_> {
     }
 
     /// Returns the plan with all events later than `after` moved earlier by `by`.
-    fn earlier(&self, after: u64, by: u64) -> FaultPlan {
+    fn earlier(&self, after: u64, by: u64) -> Plan {
         let mut plan = self.plan.clone();
         let moved = |at: u64| if at > after { at - by } else { at };
         plan.horizon_ns = moved(plan.horizon_ns);
@@ -381,6 +395,9 @@ impl Shrinker<'_, '_> {
         }
         for call in plan.calls.iter_mut().flatten() {
             call.at_ns = moved(call.at_ns);
+        }
+        for event in &mut plan.events {
+            event.at_ns = moved(event.at_ns);
         }
         plan
     }
@@ -400,12 +417,34 @@ impl Shrinker<'_, '_> {
             for call in plan.calls.iter_mut().flatten() {
                 call.at_ns = round(call.at_ns);
             }
+            for event in &mut plan.events {
+                event.at_ns = round(event.at_ns);
+            }
             plan
         };
         let plans = UNITS_NS.map(rounded);
         self.attempt(plans.to_vec());
     }
 }
+
+/// The changes that make the network, disks and clocks more reliable.
+const SIMPLIFICATIONS: [fn(&mut FaultPlan); 11] = [
+    |plan| plan.network = NetworkProfile::default(),
+    |plan| plan.disk = Default::default(),
+    |plan| plan.clocks.fill(Default::default()),
+    |plan| plan.outcasts.clear(),
+    |plan| plan.upgrade = false,
+    |plan| {
+        plan.drift_bound_ppm = plan
+            .drift_bound_ppm
+            .min(max_drift(plan).max(usual_drift_bound()))
+    },
+    |plan| plan.network.loss = 0.0,
+    |plan| plan.network.duplication = 0.0,
+    |plan| plan.network.order = PacketOrder::Sent,
+    |plan| plan.network.variation = 1.0,
+    |plan| plan.network.bytes_per_second = None,
+];
 
 /// Returns the largest drift of any clock. Nodes configured with a lower bound would fail without a bug.
 fn max_drift(plan: &FaultPlan) -> u32 {
@@ -418,11 +457,13 @@ fn max_drift(plan: &FaultPlan) -> u32 {
 }
 
 /// Returns the plan restricted to its first `nodes` nodes.
-fn among(plan: &FaultPlan, nodes: u32) -> FaultPlan {
+fn among(plan: &Plan, nodes: u32) -> Plan {
     let mut plan = plan.clone();
     plan.nodes = nodes;
     plan.clocks.truncate(nodes as usize);
     plan.outcasts.retain(|outcast| outcast.node < nodes);
+    plan.events
+        .retain(|event| event.action.node().is_none_or(|node| node < nodes));
     let is_there = |target: &Target| !matches!(target, Target::Node(node) if *node >= nodes);
     for fault in &mut plan.faults {
         for targets in targets_mut(&mut fault.kind) {
@@ -475,7 +516,7 @@ fn targets_mut(kind: &mut FaultKind) -> Vec<&mut Vec<Target>> {
 }
 
 /// Returns the times of all events, in order.
-fn times(plan: &FaultPlan) -> Vec<u64> {
+fn times(plan: &Plan) -> Vec<u64> {
     let faults = plan
         .faults
         .iter()
@@ -484,6 +525,7 @@ fn times(plan: &FaultPlan) -> Vec<u64> {
     let mut times: Vec<u64> = faults
         .flatten()
         .chain(calls)
+        .chain(plan.events.iter().map(|event| event.at_ns))
         .chain([plan.horizon_ns])
         .collect();
     times.sort_unstable();

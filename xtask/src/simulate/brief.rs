@@ -1,6 +1,6 @@
 //! The short summary of a simulation, about ten lines, and the HTML overview of the whole run.
 
-use super::{Outcome, Page, Target};
+use super::{Outcome, Page, Target, coverage, outcome::COVERAGE};
 use holdfast_reports::html::{self, Looked, Overview, Shown};
 use holdfast_reports::table::{grouped, short, wrapped};
 use std::collections::BTreeMap;
@@ -45,6 +45,14 @@ impl fmt::Display for Brief<'_> {
         ];
         for (label, items) in lines.iter().filter(|(_, items)| !items.is_empty()) {
             write!(f, "{}", wrapped(&format!("{label:<10}"), items, WIDTH))?;
+        }
+        if let Some(gaps) = &outcome.gaps {
+            let headline = coverage::headline(gaps);
+            writeln!(
+                f,
+                "{:<10}  {headline}; {COVERAGE} lists the rest",
+                "operations"
+            )?;
         }
         for search in &outcome.searches {
             writeln!(f, "{search}")?;

@@ -91,6 +91,7 @@ pub fn merge(root: &Path, directories: &[PathBuf]) -> Result<Outcome, XtaskError
     merged.failures.clear();
     let mut longest = Duration::ZERO;
     for shard in shards {
+        merged.inventory.extend(shard.inventory);
         merged.failures.extend(shard.failures);
         merged.determinism.extend(shard.determinism);
         merged.searches.extend(shard.searches);

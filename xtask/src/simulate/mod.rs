@@ -5,6 +5,7 @@
 //! to the engine and its faults is in the worker.
 
 mod brief;
+mod coverage;
 mod hunt;
 mod junit;
 pub mod merge;
@@ -240,6 +241,7 @@ fn run_stages(
                     .any(|done| done.holds(&target.scenario, target.info.lane))
             });
 
+            outcome.inventory.extend(worker.inventory()?);
             let started = Instant::now();
             let time = arguments.time().map(|time| time.mul_f64(share));
             Hunt::new(&worker, arguments).run(root, &targets, time, &mut outcome)?;

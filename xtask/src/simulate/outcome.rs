@@ -2,9 +2,10 @@
 
 use super::brief::Brief;
 use super::shrink::{Smaller, smaller};
-use super::{Search, Target, reproduce};
+use super::{Search, Target, coverage, reproduce};
 use crate::XtaskError;
 use crate::worker::{Cause, Source, Worker};
+use holdfast_record::coverage::{Gaps, Inventory};
 use holdfast_record::{Lane, SeedRecord, Timeline};
 use holdfast_reports::html;
 use holdfast_reports::summary::{self, Summary};
@@ -91,6 +92,12 @@ pub struct Outcome {
     pub pages: Vec<Page>,
     /// Aggregate statistics.
     pub summary: Summary,
+    /// The operations, faults and fault points that never ran. Absent unless a range of full-lane seeds ran.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gaps: Option<Gaps>,
+    /// Everything that could have run.
+    #[serde(default)]
+    pub(super) inventory: Inventory,
     #[serde(skip)]
     records: Vec<SeedRecord>,
     /// The scenarios and lanes that ran, in order.
@@ -189,6 +196,8 @@ impl Outcome {
             searches: Vec::new(),
             pages: Vec::new(),
             summary: Summary::default(),
+            gaps: None,
+            inventory: Inventory::default(),
             records: Vec::new(),
             targets: Vec::new(),
         }
@@ -333,6 +342,12 @@ impl Outcome {
     pub(super) fn finish(mut self, took: Duration) -> Result<Self, XtaskError> {
         self.seconds = took.as_secs_f64();
         self.summary = summary::aggregate(&self.records)?;
+        let has_full_lane = self.records.iter().any(|record| record.lane == Lane::Full);
+        if has_full_lane && !self.inventory.operations.is_empty() {
+            let gaps = self.gaps.insert(self.inventory.gaps(&self.records));
+            self.folder
+                .write(COVERAGE, coverage::lists(gaps).as_bytes())?;
+        }
         let diverged = self.determinism.iter().any(|d| !d.divergences.is_empty());
         let missing = self.unreached.iter().any(|mark| mark.required);
         self.passed = self.failures.is_empty() && !diverged && !missing;
@@ -356,6 +371,8 @@ impl Outcome {
 
 /// The file name of the HTML overview.
 const OVERVIEW: &str = "index.html";
+/// The file name of the list of everything that never ran.
+pub(super) const COVERAGE: &str = "coverage.txt";
 
 /// Formats the full results as tables.
 impl fmt::Display for Outcome {
@@ -366,6 +383,9 @@ impl fmt::Display for Outcome {
         }
         for search in &self.searches {
             writeln!(f, "{search}")?;
+        }
+        if let Some(gaps) = &self.gaps {
+            write!(f, "{}", coverage::lists(gaps))?;
         }
         self.write_unreached(f)?;
         self.write_failures(f)?;

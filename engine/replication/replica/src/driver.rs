@@ -8,8 +8,8 @@ mod snapshots;
 mod stop;
 
 use crate::{
-    Consistency, DiskHandle, Extras, GroupCommand, Members, Mutant, Observer, Outcome, Rejection,
-    Replica, ReplicaConfig, RequestError, Session, Standing, StartError, StateMachine, Status,
+    Consistency, DiskHandle, Extras, GroupCommand, Members, Mutant, Observer, Outcome, Replica,
+    ReplicaConfig, RequestError, Session, Standing, StartError, StateMachine, Status,
     StorageStatus, Store, StoreError, StoreOptions, Timings,
     disk_task::{self, CallWork, DiskRequest, DiskTask, Work},
     exclusion,

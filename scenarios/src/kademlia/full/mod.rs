@@ -13,15 +13,12 @@ mod life;
 mod people;
 mod stage;
 
-use crate::{Outcome, Run, Source, cluster::name, record::cpu_ns};
+use crate::{FullLane, Run, cluster::name, events::EventMenu};
 use choose::Chosen;
-use holdfast_record::Lane;
-use holdfast_sim::{
-    full::{self, Settings},
-    plan::FaultPlan,
-};
+use futures_util::future::LocalBoxFuture;
+use holdfast_sim::full::World;
 use stage::Stage;
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 use tokio::sync::Notify;
 
 /// The marks that some seed must reach. The last three are set by the simulator.
@@ -56,46 +53,27 @@ pub const MARKS: &[&str] = &[
     "wall-clock-went-back",
 ];
 
-/// The default number of seeds.
-pub(super) const DEFAULT_SEEDS: u64 = 60;
 /// The number of clients.
 const PEOPLE: u32 = 4;
-/// The simulated time allowed after the end of the plan before a run is stopped.
-const LAST: Duration = Duration::from_secs(20 * 60);
 
-/// Runs a seed or a plan.
-pub(super) fn run(run: &Run) -> Outcome {
-    let began = cpu_ns();
-    let mut plan = match &run.source {
-        Source::Seed(seed) => choose::plan(*seed),
-        Source::Plan(plan) => plan.clone(),
-    };
-    plan.lane = Lane::Full;
-    let mut outcome = run_plan(plan, run);
-    outcome.record.cpu_ns = cpu_ns() - began;
-    outcome
-}
+pub(super) static FULL: FullLane = FullLane {
+    name: holdfast_kademlia_scenario::NAME,
+    default_seeds: 60,
+    marks: MARKS,
+    // Three more: the operator, the census and the checker.
+    clients: PEOPLE + 3,
+    faults: choose::plan,
+    events: EventMenu::MACHINES,
+    simulate: start,
+};
 
-fn run_plan(plan: FaultPlan, run: &Run) -> Outcome {
+fn start(world: World, run: Run) -> LocalBoxFuture<'static, u64> {
     let mutants = Mutants {
         core: run.mutant.and_then(|planted| planted.kademlia()),
         driver: run.mutant.and_then(|planted| planted.peers()),
     };
-    let chosen = choose::choose(&plan);
-    // Three extra clients: the operator, the census and the checker.
-    let mut settings = Settings::new(plan, PEOPLE + 3);
-    settings.limit += LAST;
-    settings.timeline = run.timeline;
-    settings.marks = MARKS;
-    let ended = full::run(settings, move |world| {
-        simulate(Stage::new(world, chosen.clone()), chosen, mutants)
-    });
-    let mut record = ended.record();
-    record.operations = ended.output.unwrap_or(0);
-    Outcome {
-        record,
-        timeline: ended.timeline,
-    }
+    let chosen = choose::choose(&world.plan());
+    Box::pin(simulate(Stage::new(world, chosen.clone()), chosen, mutants))
 }
 
 #[derive(Clone, Copy)]

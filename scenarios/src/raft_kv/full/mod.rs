@@ -1,6 +1,6 @@
 //! `raft-kv` in the full lane: complete nodes and HTTP clients.
 //!
-//! [`stage`] observes every node, [`people`] has the clients, watchers and operator, and [`judge`] runs the final
+//! [`stage`] observes every node, [`people`] has the clients, watchers and compactor, and [`judge`] runs the final
 //! checks. Some runs add a final phase: single-node recovery ([`alone`]), an old data directory ([`foreign`]), or an
 //! outdated member list ([`lists`]).
 
@@ -13,31 +13,30 @@ mod rejoin;
 mod stage;
 
 use super::{
-    settings::{Chosen, choose},
+    RaftKv,
+    settings::choose,
     workload::{Lengths, is_command},
 };
 use crate::{
-    Outcome, Run,
-    cluster::{self, Life, endpoints, name},
-    record::{cpu_ns, failure},
+    FullLane, Planted, Run,
+    cluster::{self, Process, endpoints},
+    events::EventMenu,
+    full_lane::UnknownOutcomes,
 };
-use holdfast_host::Host;
-use holdfast_node::{Node, NodeError, TestHooks, config::NodeConfig, race::First};
-use holdfast_record::{Failure, TimelineEvent};
-use holdfast_replica::{Mutant, StartError, StoreError};
+use holdfast_node::{NodeError, TestHooks, config::NodeConfig};
+use holdfast_record::Lane;
+use holdfast_replica::{StartError, StoreError};
 use holdfast_sim::{
     check::{
         Violation,
         kv::{self, Change, Operation},
     },
     draw::{Domain, Draws},
-    full::{self, Settings},
-    plan::FaultPlan,
+    full::World,
 };
-use people::{ask, operate, watch};
+use people::{ask, keep_compacting, watch};
 use stage::{Stage, Watched};
-use std::{sync::Arc, time::Duration};
-use tokio::sync::Notify;
+use std::{sync::atomic::Ordering, time::Duration};
 
 /// Coverage marks: each must occur in some seed. The simulator itself reports the last three.
 pub const MARKS: &[&str] = &[
@@ -56,7 +55,6 @@ pub const MARKS: &[&str] = &[
     "snapshot-taken",
     "stopped-by-a-failed-sync",
     "torn-tail-repaired",
-    "transfer-accepted",
     "watch-began-later",
     "watch-lost-to-compaction",
     "watch-of-some-keys-told",
@@ -83,8 +81,6 @@ const WATCHERS: u32 = 4;
 const ATTEMPT: Duration = Duration::from_secs(1);
 /// The number of election timeouts after the last fault within which every client must be served again.
 const SETTLING: u32 = 5;
-/// The time that a node waits for in-flight requests during shutdown.
-const DRAIN: Duration = Duration::from_millis(500);
 /// The progress notification interval of an idle watch: well below the time left after the last fault.
 const WATCH_PROGRESS: Duration = Duration::from_millis(500);
 
@@ -108,87 +104,46 @@ impl Told {
     }
 }
 
-/// Runs a plan and checks the result.
-pub fn run(plan: FaultPlan, run: &Run) -> Outcome {
-    let mutant = run.mutant.and_then(|planted| planted.replica());
-    let kv_mutant = run.mutant.and_then(|planted| planted.kv());
-    let chosen = choose(&plan, mutant);
-    // Two more clients: the operator and the checker.
-    let mut settings = Settings::new(plan, CLIENTS + WATCHERS + 2);
-    settings.timeline = run.timeline;
-    settings.marks = MARKS;
-    let began = cpu_ns();
-    let black_box = run.black_box;
-    let mut ended = full::run(settings, move |world| {
-        simulate(Stage::new(world, black_box), chosen, (mutant, kv_mutant))
-    });
-    let mut record = ended.record();
-    record.cpu_ns = cpu_ns() - began;
-    if let Some(told) = ended.output {
-        let answered = told.history.iter().filter(|o| o.returned.is_some()).count() as u64;
-        record.operations = answered;
-        record.unknown = told.history.len() as u64 - answered;
-        if record.failure.is_none()
-            && let Err(violation) = told.check()
-        {
-            let failure = failure(&(record.simulated_ns, violation));
-            if let Some(timeline) = &mut ended.timeline {
-                timeline.events.push(broke(&failure));
-                timeline.events.sort_by_key(TimelineEvent::at);
-            }
-            record.failure = Some(failure);
-        }
+pub(super) static FULL: FullLane = FullLane {
+    name: holdfast_kv_scenario::NAME,
+    default_seeds: 50,
+    marks: MARKS,
+    // Two more: the compactor and the checker.
+    clients: CLIENTS + WATCHERS + 2,
+    faults: |seed| RaftKv::plan(Lane::Full, seed),
+    events: EventMenu::cluster(&["kv"]).without_restore(),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let told = observe(Stage::new(world.clone(), run.black_box), run.mutant).await;
+    if let Err(violation) = told.check() {
+        world.report(violation);
     }
-    Outcome {
-        record,
-        timeline: ended.timeline,
-    }
+    let completed = told
+        .history
+        .iter()
+        .filter(|operation| operation.returned.is_some());
+    let completed = completed.count() as u64;
+    let unknown = told.history.len() as u64 - completed;
+    world
+        .shared::<UnknownOutcomes>()
+        .0
+        .store(unknown, Ordering::Relaxed);
+    completed
 }
 
-/// Returns the timeline event for a violation in the history, which is detected only after the run.
-fn broke(failure: &Failure) -> TimelineEvent {
-    TimelineEvent::Violation {
-        at: failure.at_ns,
-        lane: failure.node,
-        property: failure.property.clone(),
-        message: failure.message.clone(),
-    }
-}
-
-async fn simulate(
-    stage: Stage,
-    chosen: Chosen,
-    (mutant, kv_mutant): (Option<Mutant>, Option<holdfast_kv::Mutant>),
-) -> Told {
+/// Runs the nodes and the clients, and collects what they have seen.
+async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Told {
     let world = stage.world.clone();
     let nodes = world.plan().nodes;
-    let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
-    // Small chunks and a small window make a transfer last long enough to overlap with faults. One chunk per one-way
-    // delay gives at least 50 KB/s, or 5 MB/s with long values, so the transfer does not outlast the run.
-    let network = &world.plan().network;
-    let piece_ns = match chosen.lengths == Lengths::LONG {
-        true => 100,
-        false => 10_000,
+    let chosen = choose(&world.plan(), bug.and_then(Planted::replica));
+    let process = Observed {
+        stage: stage.clone(),
+        lengths: chosen.lengths,
+        bug,
     };
-    let least = (network.delay_min_ns + network.delay_tail_ns) / piece_ns;
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, TEST_HOOKS);
-    let snapshot_chunk_bytes = draws.magnitude(least.max(64), 2 * least.max(2_048));
-    let snapshot_window = snapshot_chunk_bytes * draws.range(1, 5);
-    for node in 0..nodes {
-        let hooks = TestHooks {
-            mutant,
-            kv_mutant,
-            observer: Some(stage.observer(node)),
-            snapshot_chunk_bytes: snapshot_chunk_bytes as usize,
-            snapshot_window,
-            ..TestHooks::default()
-        };
-        let (stage, config, stops) = (stage.clone(), config(node, nodes, &chosen), stops.clone());
-        world.machine(&name(node), move |host| {
-            let (config, hooks) = (config.clone(), hooks.clone());
-            live(stage.clone(), host, node, config, hooks, stops.clone())
-        });
-    }
+    cluster::start_processes(&world, process);
     let endpoints = endpoints(nodes);
     let clients: Vec<_> = (0..CLIENTS)
         .map(|number| {
@@ -207,10 +162,10 @@ async fn simulate(
             })
         })
         .collect();
-    let operator = {
+    let compactor = {
         let (stage, endpoints) = (stage.clone(), endpoints.clone());
-        world.client("operator", move |host| {
-            operate(stage, host, endpoints, stops)
+        world.client("compactor", move |host| {
+            keep_compacting(stage, host, endpoints)
         })
     };
     world.until_end().await;
@@ -218,11 +173,12 @@ async fn simulate(
     for client in clients {
         history.extend(client.await.into_iter().flatten());
     }
-    operator.await;
+    compactor.await;
     let timeout = Duration::from_nanos(chosen.settings.raft.election_timeout);
     let settled = (world.horizon() + timeout * SETTLING).as_nanos() as u64;
     let plan = world.plan();
-    let unanswered = match plan.faults.is_empty() && plan.network.loss == 0.0 {
+    let is_calm = plan.faults.is_empty() && world.events().is_empty() && plan.network.loss == 0.0;
+    let unanswered = match is_calm {
         true => never_answered(&history),
         false => None,
     };
@@ -235,6 +191,7 @@ async fn simulate(
     for watcher in watchers {
         watches.extend(watcher.await.into_iter().flatten());
     }
+    cluster::settle(&world).await;
     let judge = {
         let (stage, endpoints) = (stage.clone(), endpoints.clone());
         world.client("judge", move |host| async move {
@@ -314,61 +271,68 @@ fn unserved(history: &[Operation], settled: u64) -> Option<String> {
     })
 }
 
-fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
-    let mut config = cluster::config(node, nodes, chosen);
-    config.limits.watch_progress = WATCH_PROGRESS;
-    config
+/// A node whose replica the stage observes.
+struct Observed {
+    stage: Stage,
+    lengths: Lengths,
+    bug: Option<&'static Planted>,
 }
 
-/// Runs a node's process from startup to exit.
-async fn live(
-    stage: Stage,
-    host: Host,
-    node: u32,
-    mut config: NodeConfig,
-    hooks: TestHooks,
-    stops: Arc<Vec<Notify>>,
-) {
-    let outside = stage.world.clone();
-    config
-        .cluster
-        .peers
-        .retain(|peer, _| stage.is_told(node, *peer as u32 - 1));
-    let life = Life::begin(&outside, node);
-    loop {
-        let running = match Node::start_with(host.clone(), config.clone(), hooks.clone()).await {
-            Ok(running) => running,
-            Err(
-                NodeError::LeftBehind { .. }
+impl Process for Observed {
+    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut TestHooks) {
+        let peers = &mut config.cluster.peers;
+        peers.retain(|peer, _| self.stage.is_told(node, *peer as u32 - 1));
+        config.limits.watch_progress = WATCH_PROGRESS;
+        hooks.mutant = self.bug.and_then(Planted::replica);
+        hooks.kv_mutant = self.bug.and_then(Planted::kv);
+        hooks.observer = Some(self.stage.observer(node));
+
+        // Small chunks and a small window make a transfer last long enough to overlap with faults. One chunk per
+        // one-way delay gives at least 50 KB/s, or 5 MB/s with long values, so the transfer does not outlast the run.
+        let plan = self.stage.world.plan();
+        let byte_ns = if self.lengths == Lengths::LONG {
+            100
+        } else {
+            10_000
+        };
+        let least = (plan.network.delay_min_ns + plan.network.delay_tail_ns) / byte_ns;
+        let mut draws = Draws::new(plan.seed, Domain::Workload, TEST_HOOKS);
+        let chunk_bytes = draws.magnitude(least.max(64), 2 * least.max(2_048));
+        hooks.snapshot_chunk_bytes = chunk_bytes as usize;
+        hooks.snapshot_window = chunk_bytes * draws.range(1, 5);
+    }
+
+    fn expects_start_error(&self, error: &NodeError) -> bool {
+        let is_left_behind = matches!(
+            error,
+            NodeError::LeftBehind { .. }
                 | NodeError::Replica(StartError::Store {
                     error: StoreError::Refused(_),
                     ..
-                }),
-            ) => {
-                return outside.mark("left-behind");
-            }
-            Err(
-                NodeError::StillThere { .. }
-                | NodeError::RecoveryRefused
-                | NodeError::OtherData { .. }
-                | NodeError::Called { .. },
-            ) => return,
-            Err(error) => return life.cannot_start(&error),
-        };
-        let told = life.last(&running, &stops[node as usize]).await;
-        if running.starts_again() {
-            running.shutdown(Duration::ZERO).await;
-            continue;
+                })
+        );
+        if is_left_behind {
+            self.stage.world.mark("left-behind");
         }
+        is_left_behind
+            || matches!(
+                error,
+                NodeError::StillThere { .. }
+                    | NodeError::RecoveryRefused
+                    | NodeError::OtherData { .. }
+                    | NodeError::Called { .. }
+            )
+    }
+
+    fn expects_failure(&self, reason: &str) -> bool {
+        let world = &self.stage.world;
         // Data is never rolled back before a run's final phase.
-        let is_bug =
-            |why: &str| why.contains("was committed here") && outside.now() < outside.horizon();
-        return match told {
-            First::One(why) if why.contains("engine cluster recover") && !is_bug(&why) => {
-                outside.mark("left-behind");
-            }
-            told => life.end(running, told, DRAIN).await,
-        };
+        let is_bug = reason.contains("was committed here") && world.now() < world.horizon();
+        let is_left_behind = reason.contains("engine cluster recover") && !is_bug;
+        if is_left_behind {
+            world.mark("left-behind");
+        }
+        is_left_behind
     }
 }
 

@@ -18,17 +18,14 @@ use holdfast_record::{PlannedCall, TimelineEvent};
 use holdfast_sim::{
     check::kv::{Answer, Call, Operation},
     draw::{Domain, Draws},
-    plan::{Calls, SwarmOption},
+    plan::Calls,
 };
-use std::{ops::Range, sync::Arc, time::Duration};
-use tokio::sync::Notify;
+use std::{ops::Range, time::Duration};
 
 /// A client's mean delay between calls. Including latency, this gives about 100 calls per second in total.
 const PAUSE_NS: u64 = 45_000_000;
 /// The operator's mean delay between actions.
-const OPERATOR_PAUSE_NS: u64 = 3_000_000_000;
-/// The period before the end of the last fault in which the operator no longer disrupts nodes.
-const QUIET_PERIOD: Duration = Duration::from_secs(2);
+const OPERATOR_PAUSE_NS: u64 = 5_000_000_000;
 /// The mean lifetime of a watch on a key range before it is replaced.
 const WATCH_NS: u64 = 8_000_000_000;
 /// The time for which a client retries.
@@ -321,14 +318,8 @@ pub(super) fn hear(told: &mut holdfast_sim::check::kv::Watch, item: WatchItem) -
     }
 }
 
-/// Runs the operator: transfers leadership, compacts, and shuts nodes down gracefully. Stopped nodes are restarted, as
-/// by a supervisor.
-pub(super) async fn operate(
-    stage: Stage,
-    host: Host,
-    endpoints: Vec<String>,
-    stops: Arc<Vec<Notify>>,
-) {
+/// Compacts the history from time to time.
+pub(super) async fn keep_compacting(stage: Stage, host: Host, endpoints: Vec<String>) {
     let world = &stage.world;
     let plan = world.plan();
     let lane = plan.nodes + CLIENTS + super::WATCHERS;
@@ -341,30 +332,14 @@ pub(super) async fn operate(
     while !world.is_quiescing() {
         let pause = draws.exponential(OPERATOR_PAUSE_NS);
         host.sleep(Duration::from_nanos(pause)).await;
-        let node = draws.range(0, u64::from(plan.nodes));
-        let action = draws.range(0, 10);
-        // Stopping a node counts as a fault, so it is not done after the horizon or in a fault-free plan.
-        let is_safe = !plan.faults.is_empty() && world.now() + QUIET_PERIOD < world.horizon();
-        let result = match action {
-            0..3 if is_safe && !plan.has(SwarmOption::NoHandovers) => {
-                world.note(lane, || format!("transfer leadership to node {}", node + 1));
-                let asked = client.transfer_leader(node + 1).await;
-                asked.map(|()| world.mark("transfer-accepted"))
-            }
-            3..5 if is_safe => {
-                world.note(lane, || format!("shut node {} down", node + 1));
-                stops[node as usize].notify_waiters();
-                Ok(())
-            }
-            _ => compact(&stage, &client, lane, draws.magnitude(1, 4_000)).await,
-        };
+        let result = compact(&stage, &client, lane, draws.magnitude(1, 4_000)).await;
         if let Err(error) = result
             && error.is_definite()
             && !http::is_passing_moment(&error)
         {
             world.fail(
                 "refusal",
-                format!("an operator request was rejected: {error}"),
+                format!("a compaction was rejected: {error}"),
                 None,
             );
         }

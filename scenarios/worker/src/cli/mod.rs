@@ -37,6 +37,8 @@ enum Command {
     List,
     /// Print the planted bugs as JSON.
     Mutants,
+    /// Print the operations, fault kinds and fault points as JSON.
+    Inventory,
     /// Run seeds and print one JSON record per line.
     Run(RunArgs),
     /// Shrink a failing seed or plan to a small plan that violates the same property.
@@ -125,6 +127,7 @@ fn dispatch(catalog: &dyn Catalog, command: Command) -> Result<(), String> {
     match command {
         Command::List => print_line(&catalog.scenarios()),
         Command::Mutants => print_line(&catalog.mutants()),
+        Command::Inventory => print_line(&catalog.inventory()),
         Command::Run(args) => run(catalog, &args),
         Command::Shrink { run, seconds } => {
             print_line(&shrink::smaller(&run, Duration::from_secs(seconds))?)
@@ -188,6 +191,7 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
     let one = |lane, source| RunOptions {
         lane,
         source,
+        events: Vec::new(),
         black_box: args.black_box,
         timeline: args.timeline.is_some(),
     };
@@ -195,8 +199,13 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
         let plan = runner::load(path)?;
         let lane = args.lane.unwrap_or(plan.lane);
         check_clients(&plan, catalog.planned_clients(&args.scenario, lane, &plan))
+            .and_then(|()| catalog.check_events(&args.scenario, lane, &plan.events))
             .map_err(|problem| format!("{}: {problem}", path.display()))?;
-        return report(catalog, one(lane, Source::Plan(plan)), args).map(drop);
+        let options = RunOptions {
+            events: plan.events,
+            ..one(lane, Source::Plan(plan.base))
+        };
+        return report(catalog, options, args).map(drop);
     }
     if let Some(seed) = args.seed {
         return report(catalog, one(lane, Source::Seed(seed)), args).map(drop);

@@ -2,7 +2,7 @@
 
 use super::RunArgs;
 use holdfast_record::{Lane, SeedRecord, Timeline};
-use holdfast_sim::plan::FaultPlan;
+use holdfast_sim::plan::Plan;
 use std::{
     io::Write,
     path::{Path, PathBuf},
@@ -23,7 +23,7 @@ pub enum Source<'a> {
     /// A plan file.
     File(&'a Path),
     /// A plan.
-    Plan(&'a FaultPlan),
+    Plan(&'a Plan),
 }
 
 impl Runner {
@@ -98,18 +98,18 @@ impl Runner {
 }
 
 /// Reads a plan from a file, or from standard input if its name is `-`.
-pub fn load(path: &Path) -> Result<FaultPlan, String> {
+pub fn load(path: &Path) -> Result<Plan, String> {
     if path != Path::new("-") {
-        return FaultPlan::load(path).map_err(|error| error.to_string());
+        return Plan::load(path).map_err(|error| error.to_string());
     }
     let json = std::io::read_to_string(std::io::stdin()).map_err(|error| error.to_string())?;
-    FaultPlan::from_json("standard input", &json).map_err(|error| error.to_string())
+    Plan::from_json("standard input", &json).map_err(|error| error.to_string())
 }
 
 /// Reads the fault plan from a timeline.
-pub fn plan_of(timeline: &Timeline) -> Result<FaultPlan, String> {
+pub fn plan_of(timeline: &Timeline) -> Result<Plan, String> {
     if timeline.plan.is_empty() {
         return Err("this run has no fault plan".into());
     }
-    FaultPlan::from_json("the run's plan", &timeline.plan).map_err(|error| error.to_string())
+    Plan::from_json("the run's plan", &timeline.plan).map_err(|error| error.to_string())
 }

@@ -10,7 +10,7 @@ use holdfast_record::{
 };
 use holdfast_sim::{
     first::{count, first},
-    plan::{FaultPlan, shrink, turn},
+    plan::{Plan, shrink_plan, turn},
 };
 use std::{
     collections::BTreeSet,
@@ -41,7 +41,7 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
     let limit = began.elapsed().as_secs_f64() * SLOWER + LEAST_SECONDS;
     let (plan, calls) = (plan_of(&timeline)?, timeline.calls);
     let runs = AtomicUsize::new(0);
-    let small = shrink(&plan, &calls, failure.at_ns, &mut |plans| {
+    let small = shrink_plan(&plan, &calls, failure.at_ns, &mut |plans| {
         first(plans.len(), |place| {
             let left = until.checked_duration_since(Instant::now())?;
             runs.fetch_add(1, Ordering::Relaxed);
@@ -60,7 +60,7 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
         turn,
         cpu_ms,
         struck_nodes: struck_nodes(&runner, &small, limit)?,
-        faults: (plan.faults.len(), small.faults.len()),
+        faults: (plan.fault_count(), small.fault_count()),
         calls: (
             calls.len(),
             small.calls.as_ref().map_or(calls.len(), Vec::len),
@@ -71,7 +71,7 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
 }
 
 /// Runs a plan and counts the nodes that its faults affect.
-fn struck_nodes(runner: &Runner, plan: &FaultPlan, limit: f64) -> Result<usize, String> {
+fn struck_nodes(runner: &Runner, plan: &Plan, limit: f64) -> Result<usize, String> {
     let (_, timeline) = runner.describe(Source::Plan(plan), 2 * limit.ceil() as u64)?;
     let struck = timeline.events.into_iter().flat_map(|event| match event {
         TimelineEvent::Fault { lanes, .. } => lanes,
@@ -93,7 +93,7 @@ fn cpu_ms() -> Option<u64> {
 /// Finds the turning point of a failure. Each trial may take `limit` seconds. Returns `None` if none is found in time.
 fn turning_point(
     runner: &Runner,
-    plan: &FaultPlan,
+    plan: &Plan,
     failure: &Failure,
     (limit, until): (f64, Instant),
     runs: &AtomicUsize,
@@ -107,7 +107,8 @@ fn turning_point(
                 return false;
             }
             runs.fetch_add(1, Ordering::Relaxed);
-            let record = runner.run(Source::Plan(&forks[place]), seconds);
+            let fork = plan.with(|plan| plan.base = forks[place].clone());
+            let record = runner.run(Source::Plan(&fork), seconds);
             let broken = record.ok().and_then(|record| record.failure);
             broken.is_some_and(|broken| broken.is_like(failure))
         })

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use holdfast_host::{Host, Stream, tokio_host};
 use holdfast_http::rt::{HostIo, HostTimer};
 use holdfast_record::{Lane, SeedRecord, Timeline};
-use holdfast_sim::plan::FaultPlan;
+use holdfast_sim::plan::{FaultPlan, Plan};
 use http::{Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
@@ -38,7 +38,7 @@ const LASTS_NS: u64 = 10_000_000_000;
 
 struct Explorer {
     runner: Runner,
-    first: FaultPlan,
+    first: Plan,
     folder: PathBuf,
 }
 
@@ -59,7 +59,7 @@ pub fn explore(args: &RunArgs, port: u16, folder: &Path) -> Result<(), String> {
         (None, None) => {
             let mut plan = FaultPlan::quiet(&args.scenario, 0, NODES, LASTS_NS);
             (plan.lane, plan.liveness_ns) = (lane, 0);
-            plan
+            plan.into()
         }
     };
     let explorer = Arc::new(Explorer {
@@ -129,7 +129,7 @@ impl Explorer {
                 };
                 let body = body.to_bytes();
                 let done = tokio::task::spawn_blocking(move || {
-                    let plan = FaultPlan::from_json("the plan", &String::from_utf8_lossy(&body));
+                    let plan = Plan::from_json("the plan", &String::from_utf8_lossy(&body));
                     let plan = plan.map_err(|error| error.to_string())?;
                     match path.as_str() {
                         "/play" => self.play(&plan),
@@ -151,13 +151,13 @@ impl Explorer {
     }
 
     /// Runs a plan. Returns its record and timeline as JSON.
-    fn play(&self, plan: &FaultPlan) -> Result<String, String> {
+    fn play(&self, plan: &Plan) -> Result<String, String> {
         let (record, timeline) = self.runner.describe(Source::Plan(plan), RUN_SECONDS)?;
         serde_json::to_string(&Played { record, timeline }).map_err(|error| error.to_string())
     }
 
     /// Saves a plan to a new file. Returns the command that replays it, as JSON.
-    fn save(&self, plan: &FaultPlan) -> Result<String, String> {
+    fn save(&self, plan: &Plan) -> Result<String, String> {
         let wrong = |error: std::io::Error| format!("{}: {error}", self.folder.display());
         std::fs::create_dir_all(&self.folder).map_err(wrong)?;
         let file = |number: u32| self.folder.join(format!("{}-{number}.json", plan.scenario));

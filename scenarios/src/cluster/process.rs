@@ -1,0 +1,204 @@
+//! Runs a node's process as `engine serve` does, and checks why it exits.
+
+use super::{Cluster, Phase, config, name, operator_key};
+use crate::raft_kv::settings::choose;
+use futures_util::future::{BoxFuture, pending};
+use holdfast_host::Host;
+use holdfast_node::{
+    Node, NodeError, TestHooks,
+    config::{AuthKey, AuthMode, NodeConfig},
+    race::{First, first},
+};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+    harness::{Onlooker, observer},
+    plan::Action,
+};
+use std::{convert::Infallible, sync::Arc, time::Duration};
+use tokio::sync::Notify;
+
+/// The time that a node waits for requests in flight during a graceful shutdown.
+const DRAIN: Duration = Duration::from_millis(500);
+/// The [`Domain::Workload`] entity for the sizes of snapshot transfers.
+const TRANSFERS: u64 = u64::MAX - 16;
+
+/// The parts of a node's process that differ between scenarios.
+pub(crate) trait Process: Send + Sync + 'static {
+    /// Adjusts the configuration and hooks before each start.
+    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut TestHooks);
+
+    /// Runs before each start. If it returns `None`, the process exits.
+    fn prepare<'a>(&'a self, _host: &'a Host) -> BoxFuture<'a, Option<()>> {
+        Box::pin(async { Some(()) })
+    }
+
+    /// Runs while the node serves. An error counts as a failure to start.
+    fn accompany<'a>(
+        &'a self,
+        _host: &'a Host,
+        _node: u32,
+        _running: &'a Node,
+    ) -> BoxFuture<'a, Result<Infallible, NodeError>> {
+        Box::pin(pending())
+    }
+
+    /// Returns whether the scenario has provoked this failure to start.
+    fn expects_start_error(&self, _error: &NodeError) -> bool {
+        false
+    }
+
+    /// Returns whether the scenario has provoked this failure of a running node.
+    fn expects_failure(&self, _reason: &str) -> bool {
+        false
+    }
+}
+
+impl<F: Fn(u32, &mut NodeConfig, &mut TestHooks) + Send + Sync + 'static> Process for F {
+    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut TestHooks) {
+        self(node, config, hooks);
+    }
+}
+
+/// Lets the simulator track the leader, so that faults can target it.
+struct LeaderTracker;
+
+impl Onlooker for LeaderTracker {}
+
+/// Starts a node on each machine of the plan.
+pub(crate) fn start_processes(world: &World, process: impl Process) {
+    let process: Arc<dyn Process> = Arc::new(process);
+    world.limit_disk_loss();
+    world.shared::<Cluster>().enter(Phase::Faults);
+    let old_versions = world
+        .events()
+        .into_iter()
+        .filter_map(|event| match event.action {
+            Action::Upgrade { from } => Some(from),
+            _ => None,
+        });
+    let old_version = old_versions.min();
+    for node in 0..world.plan().nodes {
+        let (outside, process) = (world.clone(), process.clone());
+        world.machine(&name(node), move |host| {
+            run(outside.clone(), host, node, process.clone())
+        });
+        world.set_data_version(node, old_version);
+    }
+}
+
+fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, TestHooks) {
+    let plan = world.plan();
+    let mut config = config(node, plan.nodes, &choose(&plan, None));
+    let mut hooks = TestHooks {
+        observer: Some(observer(world, node, LeaderTracker)),
+        ..TestHooks::default()
+    };
+    // Small chunks and windows make a snapshot transfer long enough to overlap with faults.
+    let mut draws = Draws::new(plan.seed, Domain::Workload, TRANSFERS);
+    if draws.chance(0.6) {
+        let chunk_bytes = draws.magnitude(4 << 10, 64 << 10);
+        hooks.snapshot_chunk_bytes = chunk_bytes as usize;
+        hooks.snapshot_window = chunk_bytes * draws.range(2, 9);
+    }
+    process.configure(node, &mut config, &mut hooks);
+
+    if config.auth.mode == AuthMode::Keys {
+        let key = world
+            .shared::<Cluster>()
+            .api_key
+            .get_or_init(operator_key)
+            .clone();
+        config.auth.keys.push(AuthKey {
+            id: key.id(),
+            hash: key.hash(),
+            scopes: ["*".parse().expect("a scope")].into(),
+            expires: None,
+            name: "operator".into(),
+        });
+    }
+    (config, hooks)
+}
+
+async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
+    let life = Life::begin(&world, node);
+    let cluster = world.shared::<Cluster>();
+    while process.prepare(&host).await.is_some() {
+        let (config, hooks) = configure(&world, node, &*process);
+        let running = match Node::start_with(host.clone(), config, hooks).await {
+            Ok(running) => running,
+            Err(error) if process.expects_start_error(&error) => return,
+            Err(error) => return life.cannot_start(&error),
+        };
+        let stop = cluster.register(node, running.tables().clone());
+
+        let background = first(running.tend(), process.accompany(&host, node, &running));
+        let lost = first(running.folder_lost(), background);
+        let exit = match first(life.last(&running, &stop), lost).await {
+            First::One(exit) => exit,
+            First::Other(First::One(reason)) => First::One(reason),
+            First::Other(First::Other(First::Other(Err(error)))) => {
+                return life.cannot_start(&error);
+            }
+        };
+        match exit {
+            First::One(_) if running.starts_again() => running.shutdown(Duration::ZERO).await,
+            First::One(reason) if process.expects_failure(&reason) => return,
+            exit => return life.end(running, exit, DRAIN).await,
+        }
+    }
+}
+
+/// Checks the start and exit of a node's process: a failure is a violation unless its disk has failed.
+pub(crate) struct Life<'a> {
+    world: &'a World,
+    node: u32,
+    /// The disk's error count when the process started.
+    errors: u64,
+}
+
+impl<'a> Life<'a> {
+    /// Records the start of the process.
+    pub(crate) fn begin(world: &'a World, node: u32) -> Life<'a> {
+        let errors = world.disk(node, |disk| disk.counts().errors);
+        Life {
+            world,
+            node,
+            errors,
+        }
+    }
+
+    /// Whether the disk has failed since the process started.
+    fn is_faulty(&self) -> bool {
+        let errors = self.world.disk(self.node, |disk| disk.counts().errors);
+        errors > self.errors
+    }
+
+    /// Records that the process could not start.
+    pub(crate) fn cannot_start(&self, error: &NodeError) {
+        if self.is_faulty() {
+            return self.world.mark_if_declared("stopped-by-a-failed-sync");
+        }
+        let message = format!("a node failed to restart after a crash: {error}");
+        self.world.fail("recovery", message, Some(self.node));
+    }
+
+    /// Waits until the node fails or `stop` is notified. Returns the reason for a failure.
+    pub(crate) async fn last(&self, running: &Node, stop: &Notify) -> First<String, ()> {
+        first(running.failed(), stop.notified()).await
+    }
+
+    /// Shuts the node down, or records its failure.
+    pub(crate) async fn end(&self, running: Node, exit: First<String, ()>, drain: Duration) {
+        match exit {
+            First::One(reason) if !self.is_faulty() => {
+                self.world.fail("storage", reason, Some(self.node));
+            }
+            First::One(_) => self.world.mark_if_declared("stopped-by-a-failed-sync"),
+            First::Other(()) => {
+                running.shutdown(drain).await;
+                self.world.mark_if_declared("shut-down-in-order");
+            }
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Everything that the scenarios could exercise, against which a run's coverage is measured.
+
+use crate::events::point_names;
+use holdfast_record::coverage::Inventory;
+
+/// The kinds of fault and operator action, under the names by which records count them.
+const FAULTS: [&str; 33] = [
+    "ambush",
+    "backup",
+    "bridge",
+    "clock_drift",
+    "clock_step",
+    "cut_candidates",
+    "delay",
+    "full_disk",
+    "hold",
+    "injected_error",
+    "isolate",
+    "kill",
+    "late_news",
+    "lose_disk",
+    "loss",
+    "one_way",
+    "packet_duplicated",
+    "packet_held",
+    "packet_lost",
+    "partition",
+    "pause",
+    "power_cut",
+    "read_error",
+    "replace_member",
+    "restart",
+    "restore",
+    "slow_disk",
+    "slow_node",
+    "sync_error",
+    "transfer_leadership",
+    "trigger",
+    "upgrade",
+    "write_error",
+];
+
+/// Returns the node's HTTP operations, the kinds of fault, and the engine's fault points.
+pub fn inventory() -> Inventory {
+    let paths = holdfast_node::OFFERED
+        .iter()
+        .flat_map(|service| service.all_paths());
+    let operations = paths.flat_map(|path| path.operations);
+
+    let mut inventory = Inventory::default();
+    inventory.operations = operations
+        .map(|operation| operation.id.to_owned())
+        .collect();
+    inventory.faults = FAULTS.map(str::to_owned).into();
+    inventory.points = point_names().map(str::to_owned).collect();
+    inventory
+}

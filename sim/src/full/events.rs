@@ -1,0 +1,238 @@
+//! Performs a plan's [events](crate::plan::Event), and records what the run has covered.
+
+use super::{
+    core::{Core, Machine, TICK},
+    faults::Order,
+    world::World,
+};
+use crate::{
+    disk::{DiskFault, Space},
+    plan::{Action, Event, Fault, FaultKind, Phase, Reaction, Step, Target, Trigger},
+    trace::content_hash,
+};
+use holdfast_host::Injection;
+use holdfast_record::TimelineEvent;
+use std::{collections::BTreeMap, time::Duration};
+
+/// The id of the first triggered fault. The plan's own faults have lower ids.
+const FIRST_TRIGGERED_ID: u32 = 1 << 31;
+
+/// The parts of the program that a run has reached.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Coverage {
+    /// The operations that nodes served between the first fault and the horizon, each with its number of successes.
+    pub operations: BTreeMap<&'static str, u64>,
+    /// The number of times that a trigger fired, by fault point.
+    pub points: BTreeMap<&'static str, u64>,
+    /// The time at which each abstract state was first reached. A state is a fault point or mark, with the task, the
+    /// node's role and the number of nodes that are down.
+    pub states: BTreeMap<u32, u64>,
+}
+
+/// The events of a run, and the triggers that are armed.
+#[derive(Default)]
+pub(super) struct Events {
+    pub(super) planned: Vec<Event>,
+    /// The triggers, with `skip` and `times` counting down.
+    armed: Vec<Trigger>,
+    pub(super) coverage: Coverage,
+}
+
+impl World {
+    /// Schedules the events of a [`Plan`](crate::plan::Plan), except for operator actions. Call it once, at the start.
+    pub fn schedule(&self, events: &[Event]) {
+        self.with(|core| {
+            core.events.planned = events.to_vec();
+            let end = core.plan.fork.map_or(u64::MAX, |fork| fork.at_ns);
+            for (index, event) in events.iter().enumerate() {
+                if !event.action.needs_operator() && event.at_ns <= end {
+                    core.order_at(event.at_ns, Order::Event(index));
+                }
+            }
+        });
+    }
+
+    /// Returns the scheduled events, including operator actions.
+    pub fn events(&self) -> Vec<Event> {
+        self.with(|core| core.events.planned.clone())
+    }
+
+    /// Returns what the run has covered so far.
+    pub fn coverage(&self) -> Coverage {
+        self.with(|core| core.events.coverage.clone())
+    }
+
+    /// Counts and describes a fault or operator action that the scenario performs itself.
+    pub fn note_fault(&self, kind: &'static str, nodes: &[u32], detail: impl FnOnce() -> String) {
+        self.with(|core| core.note_fault(kind, nodes, detail));
+    }
+
+    /// Sets the data version that a node reports to its peers. With `None`, it reports its real version.
+    pub fn set_data_version(&self, node: u32, version: Option<u32>) {
+        self.with(|core| core.nodes[node as usize].data_version = version);
+    }
+
+    pub(super) fn event_begins(&self, index: usize) {
+        let action = self.with(|core| core.events.planned[index].action.clone());
+        let effect = match action {
+            Action::On(trigger) => return self.with(|core| core.events.armed.push(trigger)),
+            Action::ReadError { node } => {
+                self.disk(node, |disk| disk.inject(DiskFault::Read));
+                "the next read fails".to_owned()
+            }
+            Action::WriteError { node } => {
+                self.disk(node, |disk| disk.inject(DiskFault::Write));
+                "the next write fails".to_owned()
+            }
+            Action::FullDisk { node, for_ns } => {
+                self.disk(node, |disk| disk.set_space(Space::Full));
+                self.with(|core| core.order_at(core.now + for_ns, Order::FreeSpace { node }));
+                format!("the disk is full for {:.3} s", for_ns as f64 / 1e9)
+            }
+            Action::SlowNode {
+                node,
+                factor,
+                delay_ns,
+            } => {
+                self.disk(node, |disk| disk.set_slowness(factor));
+                self.links(|links| links.slow_down(node, delay_ns));
+                let delay_ms = delay_ns as f64 / 1e6;
+                format!(
+                    "from now on, the disk is {factor} times as slow and packets take {delay_ms:.1} ms longer"
+                )
+            }
+            _ => unreachable!("operator actions are not scheduled"),
+        };
+
+        let node = action.node().expect("these actions name a node");
+        self.with(|core| {
+            let name = core.nodes[node as usize].name.clone();
+            core.note_fault(action.name(), &[node], || format!("{name}: {effect}"));
+        });
+    }
+}
+
+impl Core {
+    fn note_fault(&mut self, kind: &'static str, nodes: &[u32], detail: impl FnOnce() -> String) {
+        self.count_fault(kind);
+        let at = self.now;
+        self.trace.timeline(|timeline| {
+            timeline.push(TimelineEvent::Fault {
+                at,
+                until: None,
+                lanes: nodes.to_vec(),
+                fault: kind.to_owned(),
+                detail: detail(),
+            });
+        });
+    }
+
+    /// Returns whether faults are still being injected.
+    fn is_in_safety_phase(&self) -> bool {
+        let end = self.plan.fork.map_or(u64::MAX, |fork| fork.at_ns + 1);
+        self.now < self.plan.horizon_ns.min(end)
+    }
+
+    /// Records that a node has responded to a request.
+    pub(super) fn served(&mut self, operation: &'static str, status: u16) {
+        if self.is_in_safety_phase() && !self.counts.faults.is_empty() {
+            let successes = self.events.coverage.operations.entry(operation);
+            *successes.or_default() += u64::from(status < 400);
+        }
+    }
+
+    /// Records the abstract state in which `place` is reached, for guided search.
+    pub(super) fn reach_state(&mut self, place: &str, task: &str, role: &str) {
+        let nodes = self.nodes.iter().take(self.plan.nodes as usize);
+        let down = nodes
+            .filter(|node| node.machine != Machine::Running)
+            .count();
+        let state = content_hash(&(place, task, role, down.min(2))) as u32;
+        self.events.coverage.states.entry(state).or_insert(self.now);
+    }
+
+    /// Fires the first trigger that is due when `task` on `node` reaches `point`.
+    pub(super) fn reach_point(&mut self, node: u32, task: &str, point: &'static str) -> Injection {
+        if node >= self.plan.nodes || !self.is_in_safety_phase() {
+            return Injection::None;
+        }
+        self.reach_state(point, task, self.nodes[node as usize].role.0);
+
+        let mut due = None;
+        for trigger in &mut self.events.armed {
+            if trigger.point != point || !task.starts_with(&trigger.task) || trigger.times == 0 {
+                continue;
+            }
+            if trigger.skip > 0 {
+                trigger.skip -= 1;
+            } else if due.is_none() {
+                trigger.times -= 1;
+                due = Some(trigger.then);
+            }
+        }
+        due.map_or(Injection::None, |then| self.react(node, task, point, then))
+    }
+
+    fn react(&mut self, node: u32, task: &str, point: &'static str, then: Reaction) -> Injection {
+        *self.events.coverage.points.entry(point).or_default() += 1;
+        let name = self.nodes[node as usize].name.clone();
+        let place = || format!("{name}: task `{task}` reaches `{point}`");
+        let (after_ns, for_ns) = then.timing();
+        let targets = vec![Target::Node(node)];
+
+        let kind = match then {
+            Reaction::Fail => {
+                self.note_fault("injected_error", &[node], || {
+                    format!("{}, which fails", place())
+                });
+                return Injection::Error;
+            }
+            Reaction::Delay { .. } => {
+                let delay = Duration::from_nanos(for_ns.min(self.plan.horizon_ns - self.now));
+                let detail = || format!("{}, and sleeps for {:.3} s", place(), delay.as_secs_f64());
+                self.note_fault("delay", &[node], detail);
+                return Injection::Delay(delay);
+            }
+            Reaction::Kill { .. } => FaultKind::Kill { targets },
+            Reaction::PowerCut { .. } => FaultKind::PowerCut { targets },
+            Reaction::Blackout { .. } => FaultKind::PowerCut {
+                targets: vec![Target::All],
+            },
+            Reaction::Pause { .. } => FaultKind::Pause { targets },
+            Reaction::Partition { .. } => FaultKind::Partition { side: targets },
+        };
+        self.note_fault("trigger", &[node], place);
+        self.add_fault(self.now + after_ns, for_ns.max(TICK), kind);
+        if after_ns == 0 {
+            Injection::Delay(Duration::from_nanos(4 * TICK))
+        } else {
+            Injection::None
+        }
+    }
+
+    /// Schedules a triggered fault, unless it would start after the safety phase.
+    fn add_fault(&mut self, at_ns: u64, for_ns: u64, kind: FaultKind) {
+        if at_ns + TICK >= self.plan.horizon_ns {
+            return;
+        }
+        let index = self.faults.len();
+        let fault = Fault {
+            id: FIRST_TRIGGERED_ID + (index - self.plan.faults.len()) as u32,
+            at_ns,
+            until_ns: Some(at_ns + for_ns),
+            kind,
+        };
+        let end = fault.ends(self.plan.horizon_ns);
+        for (at_ns, phase) in [(at_ns, Phase::Begin), (end, Phase::End)] {
+            let step = Step {
+                at_ns,
+                phase,
+                fault: index,
+            };
+            self.order_at(at_ns, Order::Step(step));
+        }
+        self.faults.push(fault);
+        self.strikes.push(None);
+    }
+}

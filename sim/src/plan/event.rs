@@ -1,0 +1,455 @@
+//! Events of the full lane: faults that wait for a fault point, disk errors, and operator actions.
+
+use super::{
+    FaultPlan,
+    check::{FieldError, MAX_DELAY_NS, MAX_FACTOR, MAX_FAULTS, MAX_RUN_NS, require, within},
+};
+use serde::{
+    Deserialize, Deserializer, Serialize,
+    de::{DeserializeSeed, IntoDeserializer, MapAccess, Visitor, value::MapAccessDeserializer},
+};
+use std::{
+    borrow::Borrow,
+    fmt,
+    ops::{Deref, DerefMut},
+};
+
+/// The maximum number of times that a trigger fires.
+const MAX_TIMES: u32 = 1_000;
+
+/// A [`FaultPlan`] with [`Event`]s. In a file, `events` is one more field of the fault plan.
+///
+/// ```
+/// use holdfast_sim::plan::{Action, FaultPlan, Plan, Reaction, Trigger};
+///
+/// // Kill the first node that acknowledges a change after one second, and restart it a second later.
+/// let mut plan = Plan::from(FaultPlan::quiet("flags", 7, 3, 5_000_000_000));
+/// let kill = Reaction::Kill { after_ns: 10_000, for_ns: 1_000_000_000 };
+/// plan.add_event(1_000_000_000, Action::On(Trigger::new("acknowledge", kill)));
+///
+/// assert_eq!(Plan::from_json("plan", &plan.to_json()).ok(), Some(plan));
+/// ```
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Plan {
+    /// The network, disks, clocks, timed faults and calls.
+    #[serde(flatten)]
+    pub base: FaultPlan,
+    /// The events, in time order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub events: Vec<Event>,
+}
+
+/// An action and its start time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Event {
+    /// The start time, which must be in the safety phase.
+    pub at_ns: u64,
+    /// The action.
+    pub action: Action,
+}
+
+/// The action of an [`Event`]. The world performs faults. The scenario performs
+/// [operator actions](Action::needs_operator), one at a time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the variants describe their fields")]
+pub enum Action {
+    /// Arms a trigger, until the end of the safety phase.
+    On(Trigger),
+    /// The next read from the node's disk fails.
+    ReadError { node: u32 },
+    /// The next write to the node's disk fails.
+    WriteError { node: u32 },
+    /// The node's files cannot grow for `for_ns`.
+    FullDisk { node: u32, for_ns: u64 },
+    /// For the rest of the run, the node's disk is `factor` times slower, and its packets take `delay_ns` longer.
+    SlowNode {
+        node: u32,
+        factor: u32,
+        delay_ns: u64,
+    },
+    /// The operator shuts the node down gracefully, and it restarts.
+    Restart { node: u32 },
+    /// The operator transfers leadership to the node.
+    TransferLeadership { node: u32 },
+    /// The operator removes the member, erases its disk, and adds it again. It catches up as a learner.
+    ReplaceMember { node: u32 },
+    /// The operator takes a backup of all groups from the node, and verifies it.
+    Backup { node: u32 },
+    /// Before the final checks, the operator takes a backup from the node, erases all disks, and restores the cluster.
+    Restore { node: u32 },
+    /// All nodes report the data version `from`, until the operator has restarted them in turn.
+    Upgrade { from: u32 },
+}
+
+/// A fault that starts when a node reaches a fault point; see [`holdfast_host::Probe`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Trigger {
+    /// The name of the fault point.
+    pub point: String,
+    /// The prefix of the names of the tasks that count. If empty, all tasks count.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub task: String,
+    /// The number of times that the point is reached before the trigger first fires.
+    #[serde(default, skip_serializing_if = "super::is_zero")]
+    pub skip: u32,
+    /// The number of consecutive times that it fires.
+    #[serde(default = "once")]
+    pub times: u32,
+    /// The effect on the task or node that has reached the point.
+    pub then: Reaction,
+}
+
+/// The effect of a [`Trigger`]. A fault starts `after_ns` after the point is reached and lasts `for_ns`. If `after_ns`
+/// is zero, the task does not get past the point before the fault starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the enum describes the fields")]
+pub enum Reaction {
+    /// The task sleeps.
+    Delay { for_ns: u64 },
+    /// The operation fails.
+    Fail,
+    /// The process is killed.
+    Kill { after_ns: u64, for_ns: u64 },
+    /// The machine loses power.
+    PowerCut { after_ns: u64, for_ns: u64 },
+    /// All machines lose power.
+    Blackout { after_ns: u64, for_ns: u64 },
+    /// The process is paused.
+    Pause { after_ns: u64, for_ns: u64 },
+    /// The node is partitioned from the other nodes.
+    Partition { after_ns: u64, for_ns: u64 },
+}
+
+fn once() -> u32 {
+    1
+}
+
+impl Trigger {
+    /// Creates a trigger that fires once, the next time that any task reaches `point`.
+    pub fn new(point: &str, then: Reaction) -> Self {
+        Trigger {
+            point: point.to_owned(),
+            task: String::new(),
+            skip: 0,
+            times: 1,
+            then,
+        }
+    }
+}
+
+impl Action {
+    /// Returns the name used in plans and reports.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Action::On(_) => "trigger",
+            Action::ReadError { .. } => "read_error",
+            Action::WriteError { .. } => "write_error",
+            Action::FullDisk { .. } => "full_disk",
+            Action::SlowNode { .. } => "slow_node",
+            Action::Restart { .. } => "restart",
+            Action::TransferLeadership { .. } => "transfer_leadership",
+            Action::ReplaceMember { .. } => "replace_member",
+            Action::Backup { .. } => "backup",
+            Action::Restore { .. } => "restore",
+            Action::Upgrade { .. } => "upgrade",
+        }
+    }
+
+    /// Returns whether the scenario must perform this action, because the world does not know the nodes' program.
+    pub fn needs_operator(&self) -> bool {
+        use Action::*;
+        !matches!(
+            self,
+            On(_) | ReadError { .. } | WriteError { .. } | FullDisk { .. } | SlowNode { .. }
+        )
+    }
+
+    /// Returns the node that the action names, if any.
+    pub fn node(&self) -> Option<u32> {
+        match *self {
+            Action::On(_) | Action::Upgrade { .. } => None,
+            Action::ReadError { node }
+            | Action::WriteError { node }
+            | Action::FullDisk { node, .. }
+            | Action::SlowNode { node, .. }
+            | Action::Restart { node }
+            | Action::TransferLeadership { node }
+            | Action::ReplaceMember { node }
+            | Action::Backup { node }
+            | Action::Restore { node } => Some(node),
+        }
+    }
+
+    /// Returns whether the run differs before the action's time too.
+    fn affects_start(&self) -> bool {
+        matches!(self, Action::Upgrade { .. })
+    }
+
+    fn check(&self, field: impl Fn(&str) -> String) -> Result<(), FieldError> {
+        match self {
+            Action::On(trigger) => {
+                within(trigger.times, 1, MAX_TIMES, field("on.times"))?;
+                let (after_ns, for_ns) = trigger.then.timing();
+                within(after_ns, 0, MAX_RUN_NS, field("on.then"))?;
+                within(for_ns, 0, MAX_RUN_NS, field("on.then"))
+            }
+            Action::FullDisk { for_ns, .. } => {
+                within(*for_ns, 1, MAX_RUN_NS, field("full_disk.for_ns"))
+            }
+            Action::SlowNode {
+                factor, delay_ns, ..
+            } => {
+                within(*factor, 1, MAX_FACTOR, field("slow_node.factor"))?;
+                within(*delay_ns, 0, MAX_DELAY_NS, field("slow_node.delay_ns"))
+            }
+            Action::Upgrade { from } => within(*from, 1, u8::MAX.into(), field("upgrade.from")),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Reaction {
+    /// Returns the delay before the effect and its duration, in nanoseconds.
+    pub(crate) fn timing(self) -> (u64, u64) {
+        match self {
+            Reaction::Fail => (0, 0),
+            Reaction::Delay { for_ns } => (0, for_ns),
+            Reaction::Kill { after_ns, for_ns }
+            | Reaction::PowerCut { after_ns, for_ns }
+            | Reaction::Blackout { after_ns, for_ns }
+            | Reaction::Pause { after_ns, for_ns }
+            | Reaction::Partition { after_ns, for_ns } => (after_ns, for_ns),
+        }
+    }
+}
+
+impl Plan {
+    /// Adds an event, keeping the list in time order.
+    pub fn add_event(&mut self, at_ns: u64, action: Action) {
+        self.events.push(Event { at_ns, action });
+        self.events.sort_by_key(|event| event.at_ns);
+    }
+
+    /// Returns the number of faults and events.
+    pub fn fault_count(&self) -> usize {
+        self.faults.len() + self.events.len()
+    }
+
+    /// Returns a copy that `change` has modified.
+    #[must_use]
+    pub fn with(&self, change: impl FnOnce(&mut Plan)) -> Plan {
+        let mut plan = self.clone();
+        change(&mut plan);
+        plan
+    }
+
+    /// Returns a plan that equals this one until `at_ns`, and then has the faults and events of `other`, of which the
+    /// first starts `gap_ns` later. Both plans must have the same number of nodes.
+    #[must_use]
+    pub fn spliced(&self, at_ns: u64, gap_ns: u64, other: &Plan) -> Plan {
+        let faults = other.faults.iter().map(|fault| fault.at_ns);
+        let first = faults
+            .chain(other.events.iter().map(|event| event.at_ns))
+            .min();
+        let moved = |time: u64| time - first.unwrap_or(0) + at_ns + gap_ns;
+
+        let mut plan = self.clone();
+        plan.faults.retain(|fault| fault.at_ns <= at_ns);
+        plan.events
+            .retain(|event| event.at_ns <= at_ns || event.action.affects_start());
+        let horizon = plan.horizon_ns;
+        let fitting = other.faults.iter().take(MAX_FAULTS - plan.faults.len());
+        for fault in fitting.filter(|fault| moved(fault.at_ns) < horizon) {
+            let until = fault.until_ns.map(moved).filter(|until| *until < horizon);
+            // Clocks must stay within the drift that this plan's nodes tolerate.
+            if !matches!(fault.kind, super::FaultKind::ClockDrift { .. }) {
+                plan.add(moved(fault.at_ns), until, fault.kind.clone());
+            }
+        }
+        for event in &other.events {
+            if moved(event.at_ns) < horizon && !event.action.affects_start() {
+                plan.add_event(moved(event.at_ns), event.action.clone());
+            }
+        }
+        plan
+    }
+
+    /// Validates the plan. On failure, returns the field and a description of the problem.
+    pub fn check(&self) -> Result<(), (String, String)> {
+        self.base.check()?;
+        within(self.events.len(), 0, MAX_FAULTS, "events")?;
+
+        let mut latest = 0;
+        for (index, event) in self.events.iter().enumerate() {
+            let field = |name: &str| format!("events[{index}].action.{name}");
+            let time = format!("events[{index}].at_ns");
+            within(event.at_ns, latest, self.horizon_ns - 1, time)?;
+            latest = event.at_ns;
+            if let Some(node) = event.action.node() {
+                let problem = format!("node {node}, but the plan has {} nodes", self.nodes);
+                require(node < self.nodes, field(event.action.name()), problem)?;
+            }
+            event.action.check(field)?;
+        }
+        Ok(())
+    }
+}
+
+impl From<FaultPlan> for Plan {
+    fn from(base: FaultPlan) -> Self {
+        Plan {
+            base,
+            events: Vec::new(),
+        }
+    }
+}
+
+impl Deref for Plan {
+    type Target = FaultPlan;
+
+    fn deref(&self) -> &FaultPlan {
+        &self.base
+    }
+}
+
+impl Borrow<FaultPlan> for Plan {
+    fn borrow(&self) -> &FaultPlan {
+        &self.base
+    }
+}
+
+impl DerefMut for Plan {
+    fn deref_mut(&mut self) -> &mut FaultPlan {
+        &mut self.base
+    }
+}
+
+// `#[serde(flatten)]` would accept unknown fields and lose the positions of errors.
+impl<'de> Deserialize<'de> for Plan {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Plan, D::Error> {
+        deserializer.deserialize_map(PlanVisitor)
+    }
+}
+
+struct PlanVisitor;
+
+impl<'de> Visitor<'de> for PlanVisitor {
+    type Value = Plan;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a fault plan")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Plan, A::Error> {
+        let mut fields = BaseFields { map, events: None };
+        let base = FaultPlan::deserialize(MapAccessDeserializer::new(&mut fields))?;
+        let events = fields.events.unwrap_or_default();
+        Ok(Plan { base, events })
+    }
+}
+
+/// Passes on all fields of a plan except `events`, which it keeps.
+struct BaseFields<A> {
+    map: A,
+    events: Option<Vec<Event>>,
+}
+
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for BaseFields<A> {
+    type Error = A::Error;
+
+    fn next_key_seed<K: DeserializeSeed<'de>>(
+        &mut self,
+        seed: K,
+    ) -> Result<Option<K::Value>, A::Error> {
+        while let Some(key) = self.map.next_key::<String>()? {
+            if key != "events" {
+                return seed.deserialize(key.into_deserializer()).map(Some);
+            }
+            if self.events.replace(self.map.next_value()?).is_some() {
+                return Err(serde::de::Error::duplicate_field("events"));
+            }
+        }
+        Ok(None)
+    }
+
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, A::Error> {
+        self.map.next_value_seed(seed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::Menu;
+
+    const SECOND: u64 = 1_000_000_000;
+
+    fn with_events(seed: u64) -> Plan {
+        let mut menu = Menu::new("events");
+        menu.node_counts = vec![3];
+        let mut plan = Plan::from(FaultPlan::draw(seed, &menu));
+        plan.add_event(seed * SECOND, Action::Backup { node: 2 });
+        plan.add_event(
+            50 * SECOND,
+            Action::On(Trigger::new("commit", Reaction::Fail)),
+        );
+        plan
+    }
+
+    #[test]
+    fn errors_in_events_name_their_field_and_line() {
+        let json = with_events(1).to_short_json();
+        let line = json
+            .lines()
+            .position(|line| line.contains("backup"))
+            .unwrap()
+            + 1;
+        let error = |from: &str, to: &str| {
+            let parsed = Plan::from_json("p", &json.replace(from, to));
+            parsed.expect_err(to).to_string()
+        };
+
+        assert_eq!(
+            error(r#""backup": { "node": 2"#, r#""backup": { "node": 3"#),
+            format!("p: events[0].action.backup: node 3, but the plan has 3 nodes (line {line})")
+        );
+        assert!(error("backup", "backupp").starts_with(&format!("p:{line}:")));
+        assert!(error(r#""events""#, r#""event""#).contains("unknown field `event`"));
+        assert!(error(r#""times": 1"#, r#""times": 0"#).contains("events[1].action.on.times"));
+    }
+
+    #[test]
+    fn a_plan_without_events_is_a_fault_plan() {
+        let base = with_events(1).base;
+        assert_eq!(Plan::from(base.clone()).to_json(), base.to_json());
+        assert!(FaultPlan::from_json("p", &with_events(1).to_json()).is_err());
+    }
+
+    #[test]
+    fn a_spliced_plan_keeps_its_beginning() {
+        const AT: u64 = 20 * SECOND;
+        for seed in 1..40 {
+            let (first, second) = (with_events(seed), with_events(seed + 1));
+            let spliced = first.spliced(AT, 5, &second);
+
+            assert_eq!(spliced.check(), Ok(()));
+            let early = |plan: &Plan| {
+                plan.with(|plan| {
+                    plan.faults.retain(|fault| fault.at_ns <= AT);
+                    plan.events.retain(|event| event.at_ns <= AT);
+                })
+            };
+            assert_eq!(early(&spliced), early(&first));
+            assert_ne!(spliced, first);
+        }
+    }
+}

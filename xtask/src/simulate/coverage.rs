@@ -1,0 +1,53 @@
+//! Prints what a run did not exercise.
+
+use holdfast_record::coverage::Gaps;
+use holdfast_reports::{summary::WIDTH, table::wrapped};
+
+/// Returns one line with the number of operations that ran under faults.
+pub(super) fn headline(gaps: &Gaps) -> String {
+    let ran = gaps.operations - gaps.never_ran.len();
+    let succeeded = ran - gaps.never_succeeded.len();
+    format!(
+        "{ran} of {} HTTP operations ran under faults, {succeeded} successfully",
+        gaps.operations
+    )
+}
+
+/// Returns the headline, and the lists of everything that never ran.
+pub(super) fn lists(gaps: &Gaps) -> String {
+    let mut text = format!("coverage: {}\n", headline(gaps));
+    for (label, items) in [
+        ("operations that never ran", &gaps.never_ran),
+        ("operations that only failed", &gaps.never_succeeded),
+        ("faults never injected", &gaps.faults),
+        ("fault points never triggered", &gaps.points),
+    ] {
+        if !items.is_empty() {
+            text += &wrapped(label, items, WIDTH);
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use holdfast_record::coverage::Inventory;
+
+    #[test]
+    fn gaps_distinguish_operations_that_never_ran_from_those_that_only_failed() {
+        let record = r#"{"scenario": "s", "lane": "full", "seed": 4, "nodes": 3, "simulated_ns": 9, "cpu_ns": 1,
+            "messages": 7, "operations": 5, "unknown": 0, "faults": {"kill": 1, "pause": 0},
+            "marks": {"operation:get": 2, "operation:put": 0, "point:commit": 1}, "trace_hash": "", "failure": null}"#;
+        let inventory = r#"{"operations": ["get", "put", "list"], "faults": ["kill", "pause"], "points": ["commit", "read"]}"#;
+        let inventory: Inventory = serde_json::from_str(inventory).unwrap();
+
+        let gaps = inventory.gaps(&[serde_json::from_str(record).unwrap()]);
+        assert_eq!(
+            headline(&gaps),
+            "2 of 3 HTTP operations ran under faults, 1 successfully"
+        );
+        assert_eq!([gaps.never_ran, gaps.never_succeeded], [["list"], ["put"]]);
+        assert_eq!([gaps.faults, gaps.points], [["pause"], ["read"]]);
+    }
+}
