@@ -132,7 +132,8 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
         };
         let stop = cluster.register(node, running.tables().clone());
 
-        let background = first(running.tend(), process.accompany(&host, node, &running));
+        let endless = first(running.tend(), protect_small_groups(&world, &running));
+        let background = first(endless, process.accompany(&host, node, &running));
         let lost = first(running.folder_lost(), background);
         let exit = match first(life.last(&running, &stop), lost).await {
             First::One(exit) => exit,
@@ -145,6 +146,25 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
             First::One(_) if running.starts_again() => running.shutdown(Duration::ZERO).await,
             First::One(reason) if process.expects_failure(&reason) => return,
             exit => return life.end(running, exit, DRAIN).await,
+        }
+    }
+}
+
+/// Protects the disks of the initial members of a group that was created while other nodes were unreachable. Until
+/// those join, one lost disk can cost that group its quorum, from which only `engine cluster recover` helps.
+async fn protect_small_groups(world: &World, running: &Node) -> Infallible {
+    let mut cluster = running.replica().cluster();
+    loop {
+        let groups = cluster.borrow_and_update().groups.clone();
+        for members in groups.into_values().map(|group| group.founders) {
+            if members.len() < world.plan().nodes as usize {
+                members
+                    .iter()
+                    .for_each(|id| world.protect_disk(*id as u32 - 1));
+            }
+        }
+        if cluster.changed().await.is_err() {
+            return pending().await;
         }
     }
 }

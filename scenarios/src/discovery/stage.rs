@@ -58,9 +58,9 @@ struct Known {
     sequence: Option<i64>,
     /// The start number of the observed process.
     start: u32,
-    /// The disk's error count at the last observation without this list.
+    /// The disk's error count when the previous list was first observed. This list was saved after that.
     errors_before: u64,
-    /// The disk's error count at the last observation.
+    /// The disk's error count when this list was first observed.
     errors: u64,
 }
 
@@ -232,18 +232,18 @@ impl Stage {
         let start = self.start_of(node);
         let mut seen = self.seen();
         let before = seen.known.get(&node).copied().unwrap_or_default();
-        seen.known.insert(
-            node,
-            Known {
-                sequence,
-                start,
-                errors_before: match sequence == before.sequence {
-                    true => before.errors_before,
-                    false => before.errors,
-                },
-                errors,
-            },
-        );
+        let (errors_before, errors_since) = if sequence == before.sequence {
+            (before.errors_before, before.errors)
+        } else {
+            (before.errors, errors)
+        };
+        let known = Known {
+            sequence,
+            start,
+            errors_before,
+            errors: errors_since,
+        };
+        seen.known.insert(node, known);
         drop(seen);
         // A list that could not be saved may be lost on restart.
         let must_know = before.start == start || before.errors_before == errors;

@@ -256,3 +256,23 @@ fn the_seed_decides_and_a_clone_goes_on_alike() {
         assert_eq!(ends(seed), ends(seed));
     }
 }
+
+#[test]
+fn work_on_other_files_does_not_change_a_file_s_draws() {
+    let profile = profile(1.0, 1.0, 1.0, 1.0);
+    let outcome = |others: &[&str]| {
+        let mut disk = SimDisk::new(7, 0, &profile);
+        let mut sync_ns = 0;
+        for name in others.iter().chain(&["f"]) {
+            let file = disk.open(path(name), OpenMode::CreateNew).unwrap();
+            disk.write_at(file, 0, &[1; 16 * SECTOR]).unwrap();
+            disk.take_elapsed();
+            disk.sync(file).unwrap();
+            sync_ns = disk.take_elapsed();
+            disk.write_at(file, 0, &[2; 16 * SECTOR]).unwrap();
+        }
+        disk.power_cut();
+        (sync_ns, read(&mut disk, "f").unwrap())
+    };
+    assert_eq!(outcome(&["a", "b"]), outcome(&[]));
+}

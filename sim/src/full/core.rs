@@ -178,6 +178,8 @@ pub(super) struct Node {
     pub(super) next_port: u16,
     /// The number of connections that the node has opened to each address.
     pub(super) connections: BTreeMap<SocketAddr, u64>,
+    /// Whether the node must keep its disk.
+    pub(super) is_disk_protected: bool,
     /// Whether this client is performing a step.
     pub(super) is_in_step: bool,
     /// The data version that the process reports instead of its own.
@@ -503,6 +505,7 @@ impl Core {
             datagrams: BTreeMap::new(),
             next_port: Core::FIRST_EPHEMERAL,
             connections: BTreeMap::new(),
+            is_disk_protected: false,
             is_in_step: false,
             data_version: None,
             generators: BTreeMap::new(),

@@ -220,6 +220,7 @@ impl Core {
         let ever_lost = self.lost_disks.iter().flatten();
         let others_ever_lost = ever_lost.filter(|other| **other != node).count();
         lost.count().max(others_ever_lost + 1) * 2 < nodes.len()
+            && !nodes[node as usize].is_disk_protected
     }
 
     /// Returns whether a fault injected now has any effect. A node that is already down cannot be killed or paused.
@@ -343,6 +344,11 @@ impl World {
     /// reported terms say nothing about, such as additional Raft groups.
     pub fn limit_disk_loss(&self) {
         self.with(|core| core.lost_disks = Some(Default::default()));
+    }
+
+    /// Exempts a node from the loss of its disk for the rest of the run.
+    pub fn protect_disk(&self, node: u32) {
+        self.with(|core| core.nodes[node as usize].is_disk_protected = true);
     }
 
     /// Returns whether the node may lose its disk now. If so, it counts towards the [limit](World::limit_disk_loss).

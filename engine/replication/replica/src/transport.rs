@@ -319,6 +319,11 @@ impl Outboxes {
         self.queues.insert(peer, Outbox { queue: send, bytes });
     }
 
+    /// Returns whether messages can be sent to a peer.
+    pub fn has_peer(&self, peer: NodeId) -> bool {
+        self.queues.contains_key(&peer)
+    }
+
     /// Returns the last known address of a peer.
     pub fn address(&self, peer: NodeId) -> Option<String> {
         let hint = self.hints.get(peer);

@@ -98,6 +98,14 @@ impl<S: StateMachine> Driver<S> {
         if cluster.since <= self.replica.state().members().followed() {
             return;
         }
+        // A new member may have started this group from an old state of the first group, which lacked the current leader.
+        // It cannot learn the address from this group's log, because it must respond to receive that log.
+        for (peer, address) in &cluster.members {
+            if !address.is_empty() && !self.outboxes.has_peer(*peer) {
+                self.outboxes.note(*peer, address);
+            }
+        }
+
         let now = self.host.now();
         self.replica.wake(now.as_nanos());
         if self.replica.raft().role() != Role::Leader || now < followed.again_at {
