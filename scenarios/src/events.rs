@@ -45,7 +45,7 @@ const POINTS: [Point; 16] = [
     point("read", Supports::DelayAndFailure, 5),
     point("log-write", Supports::Delay, 2),
     point("log-synced", Supports::Delay, 2),
-    point("apply", Supports::Delay, 3),
+    point("apply", Supports::Delay, 5),
     point("backup", Supports::Delay, 1),
     point("campaign", Supports::Nothing, 1),
     point("elected", Supports::Nothing, 1),
@@ -54,6 +54,16 @@ const POINTS: [Point; 16] = [
     point("snapshot-needed", Supports::Nothing, 1),
     point("snapshot-taken", Supports::Nothing, 1),
     point("snapshot-installed", Supports::Nothing, 2),
+];
+
+/// The points after which a node writes several files or records that must stay consistent with each other.
+const PRECEDE_WRITES: [&str; 6] = [
+    "apply",
+    "log-write",
+    "log-conflict",
+    "snapshot-needed",
+    "snapshot-taken",
+    "snapshot-installed",
 ];
 
 /// Returns the names of the engine's fault points.
@@ -146,12 +156,18 @@ impl EventMenu {
             .flat_map(|point| std::iter::repeat_n(point, point.weight));
         let point = *draws.pick(&Vec::from_iter(weighted));
 
+        let is_torn = PRECEDE_WRITES.contains(&point.name) && draws.chance(0.4);
         let (then, max_times) = match draws.range(0, 5) {
             0 | 1 if point.supports == Supports::DelayAndFailure => (Reaction::Fail, 6),
-            0..=2 if point.supports >= Supports::Delay => {
+            0..=2 if point.supports >= Supports::Delay && !is_torn => {
                 let for_ns = draws.magnitude(MS, 3 * SECOND);
                 // Short delays come in long series.
                 (Reaction::Delay { for_ns }, (3 * SECOND / for_ns).min(40))
+            }
+            _ if is_torn => {
+                let operations = draws.magnitude(1, 60) as u32 - 1;
+                let for_ns = draws.magnitude(10 * MS, SECOND);
+                (Reaction::PowerCutDuringIo { operations, for_ns }, 6)
             }
             _ => (node_fault(draws), 2),
         };
@@ -199,10 +215,11 @@ impl EventMenu {
 fn node_fault(draws: &mut Draws) -> Reaction {
     let after_ns = u64::from(draws.chance(0.6)) * draws.magnitude(10 * US, 50 * MS);
     let for_ns = draws.magnitude(10 * MS, 3 * SECOND);
-    match draws.range(0, 8) {
+    match draws.range(0, 9) {
         0 | 1 => Reaction::Kill { after_ns, for_ns },
         2 | 3 => Reaction::PowerCut { after_ns, for_ns },
         4 => Reaction::Blackout { after_ns, for_ns },
+        8 => Reaction::LoseDisk { after_ns, for_ns },
         // These must outlast an election timeout to cause a failover.
         5 => Reaction::Pause {
             after_ns,

@@ -10,7 +10,7 @@ use holdfast_record::{
     Lane, SeedRecord, Timeline,
     worker::{Shrunk, Varied},
 };
-use holdfast_sim::plan::FaultPlan;
+use holdfast_sim::plan::{Action, FaultKind, FaultPlan, Loss, Plan, Target};
 use std::{path::Path, process::Command};
 
 fn seeds(arguments: &[&str]) -> SeedRecord {
@@ -40,9 +40,13 @@ fn a_plan_of_the_full_lane_is_replayed_in_the_full_lane() {
     again.cpu_ns = first.cpu_ns;
     assert_eq!(again, first);
 
+    // Only the full lane has events.
+    let mut without_events = Plan::load(&plan).expect("a plan");
+    without_events.events.clear();
+    std::fs::write(&plan, without_events.to_json()).expect("a plan to keep");
     let elsewhere = seeds(&[&run[..], &["--replay", &plan_name, "--lane", "fast"]].concat());
     assert_eq!(elsewhere.lane, Lane::Fast);
-    let written = FaultPlan::from_json("p", &timeline(&story).plan).expect("a plan");
+    let written = Plan::from_json("p", &timeline(&story).plan).expect("a plan");
     assert_eq!(written.lane, Lane::Fast, "where it ran last");
 }
 
@@ -59,8 +63,7 @@ fn a_seed_of_the_link_checker_is_the_same_in_two_processes() {
 
 #[test]
 fn what_stands_in_every_node_of_the_full_lane_sees_a_commit_by_counting() {
-    // Starts at a seed that is known to find it.
-    let found = (25..85).find_map(|seed: u64| {
+    let found = (0..200).find_map(|seed: u64| {
         let seed = seed.to_string();
         let mutant = "commit-old-term-by-counting";
         let run = ["run", "raft-kv", "--lane", "full", "--seed", &seed];
@@ -76,30 +79,32 @@ fn what_stands_in_every_node_of_the_full_lane_sees_a_commit_by_counting() {
 #[test]
 fn a_failure_is_told_in_a_few_calls() {
     let mutant = ["--mutant", "sessions-not-in-snapshot"];
-    let plan =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("regressions/sessions-not-in-snapshot.json");
-    let worker = |arguments: &[&str], plan: &Path| {
+    let worker = |arguments: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
-        command
-            .args(arguments)
-            .args(mutant)
-            .arg("--replay")
-            .arg(plan);
-        let output = command.output().expect("the worker starts");
+        let output = command.args(arguments).args(mutant).output();
+        let output = output.expect("the worker starts");
         assert!(output.status.success(), "{output:?}");
         output.stdout
     };
-    let shrunk = worker(&["shrink", "raft-kv", "--seconds", "60"], &plan);
+    let property = |source: &[&str]| {
+        let record = worker(&[&["run", "raft-kv"], source].concat());
+        let record: SeedRecord = serde_json::from_slice(&record).expect("a record");
+        record.failure.map(|failure| failure.property)
+    };
+    let mut seeds = (0..100).map(|seed: u64| seed.to_string());
+    let seed = seeds.find(|seed| property(&["--seed", seed]).is_some());
+    let seed = seed.expect("some seed fails");
+
+    let shrunk = worker(&["shrink", "raft-kv", "--seconds", "60", "--seed", &seed]);
     let shrunk: Shrunk = serde_json::from_slice(&shrunk).expect("a shrunk plan");
     assert!(shrunk.faults.1 <= 5 && shrunk.calls.1 <= 10, "{shrunk:?}");
     let small = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(small.path(), &shrunk.plan).expect("it is written");
-    let property = |plan: &Path| {
-        let record: SeedRecord =
-            serde_json::from_slice(&worker(&["run", "raft-kv"], plan)).expect("a record");
-        record.failure.expect("it fails").property
-    };
-    assert_eq!(property(small.path()), property(&plan));
+    let small = small.path().to_string_lossy();
+    assert_eq!(
+        property(&["--replay", &small]),
+        property(&["--seed", &seed])
+    );
 }
 
 /// A shrunk plan is kept as a regression, so it has to pass once its bug is mended.
@@ -140,6 +145,63 @@ fn varied_plans_reach_states_that_their_seeds_did_not() {
             .failed
             .is_some()
     );
+}
+
+#[test]
+fn guided_search_in_the_full_lane_does_not_depend_on_the_number_of_jobs() {
+    let records = ["0", "1", "2", "3"]
+        .map(|seed| seeds(&["run", "groups", "--lane", "full", "--seed", seed]));
+    let mut file = tempfile::NamedTempFile::new().expect("a file");
+    serde_json::to_writer(&mut file, &records).expect("it is written");
+    let vary = |jobs: &str| -> Varied {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
+        command.args([
+            "vary", "groups", "--lane", "full", "--millis", "600000", "--jobs", jobs,
+        ]);
+        let output = command.arg("--records").arg(file.path()).output();
+        serde_json::from_slice(&output.expect("the worker starts").stdout).expect("a result")
+    };
+    let alone = vary("1");
+    assert_eq!((alone.runs, &alone.failed), (4, &None));
+    assert_eq!(vary("3"), alone);
+}
+
+#[test]
+fn a_lost_disk_and_every_operator_action_take_effect() {
+    const SECOND: u64 = 1_000_000_000;
+    let mut plan = Plan::from(FaultPlan::quiet("clocks", 1, 3, 30 * SECOND));
+    plan.lane = Lane::Full;
+    let (targets, loss) = (vec![Target::Node(1)], Loss::Everything);
+    plan.add(
+        20 * SECOND,
+        Some(21 * SECOND),
+        FaultKind::LoseDisk { targets, loss },
+    );
+    let actions = [
+        Action::Upgrade { from: 16 },
+        Action::Restart { node: 0 },
+        Action::TransferLeadership { node: 2 },
+        Action::ReplaceMember { node: 1 },
+        Action::Backup { node: 2 },
+        Action::Restore { node: 0 },
+    ];
+    for (action, second) in actions.iter().zip(2..) {
+        plan.add_event(second * SECOND, action.clone());
+    }
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&file, plan.to_json()).expect("it is written");
+
+    let record = seeds(&["run", "clocks", "--replay", &file.path().to_string_lossy()]);
+    assert_eq!(record.failure, None);
+    let inventory = holdfast_scenarios::inventory();
+    for kind in actions.iter().map(Action::name).chain(["lose_disk"]) {
+        assert!(
+            record.faults.contains_key(kind),
+            "{kind}: {:?}",
+            record.faults
+        );
+        assert!(inventory.faults.contains(kind), "{kind}");
+    }
 }
 
 #[test]

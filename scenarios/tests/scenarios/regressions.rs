@@ -1,143 +1,139 @@
-//! Every plan in `regressions/` that is named after a planted bug finds it, and finds nothing where nothing is planted. All other plans
-//! there pass.
+//! Every planted bug is found within a budget of seeds, and every plan of a fixed bug passes.
 //!
-//! Plans are kept as they were drawn. `applied-index-apart` and `folders-from-hearsay` need a rare moment, so they repeat their faults. Each can also
-//! be given to `cargo xtask simulate --replay`. No plan says what befalls an overlay, or what comes after the last fault: such
-//! bugs are kept by seeds, in `regressions/seeds.json`. Those that a scenario declares itself are found by seed 0, unless that
-//! file names another.
+//! `regressions/properties.json` names the property that each planted bug must violate. `regressions/seeds.json` is only a
+//! cache of seeds that did: when a code change makes one stale, the search goes on from seed 0. Run this test with
+//! `HOLDFAST_UPDATE_SEEDS=1` to refresh it.
 //!
-//! The engine changes, and with it what else happens in a run. So a plan may be played with another seed offset, and a seed may be followed
-//! by the next ones, a few times.
+//! A bug that random plans find too rarely has a plan of its own name. Its seeds are seed offsets for that plan.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
     reason = "a worker is a process, and a test reads the plans that are kept beside it"
 )]
 
-use holdfast_record::SeedRecord;
-use holdfast_scenarios::{Planted, Switch, mutants};
-use holdfast_sim::plan::FaultPlan;
+use holdfast_record::{Failure, Lane, SeedRecord};
+use holdfast_scenarios::{Planted, mutants};
+use holdfast_sim::{first::first, plan::Plan};
+use serde::de::DeserializeOwned;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Command,
-    sync::{
-        Mutex,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::Mutex,
 };
 
+/// The number of seeds within which a bug must be found.
+fn budget(lane: Lane) -> u64 {
+    match lane {
+        Lane::Fast => 2_000,
+        Lane::Full => 400,
+    }
+}
+
 fn file(name: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-        .join("regressions")
-        .join(format!("{name}.json"))
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("regressions/{name}.json"))
 }
 
-/// The seeds of bugs that have no plan.
-fn seeds() -> BTreeMap<String, u64> {
-    let json = std::fs::read_to_string(file("seeds")).expect("a file of seeds");
-    serde_json::from_str(&json).expect("a seed for each name")
+fn by_bug<T: DeserializeOwned>(name: &str) -> BTreeMap<String, T> {
+    serde_json::from_slice(&std::fs::read(file(name)).unwrap()).unwrap()
 }
 
-/// The most runs to find a bug.
-const TRIES: u64 = 40;
+fn failure_of(command: &mut Command) -> Option<Failure> {
+    let output = command.output().expect("the worker starts");
+    assert!(output.status.success(), "{command:?}: {output:?}");
+    let record: SeedRecord = serde_json::from_slice(&output.stdout).expect("one record");
+    record.failure
+}
 
-/// Runs a bug's plan or seed in a worker, with the bug or without it. `again` is how often it was run before.
-fn run(planted: &Planted, seed: Option<&u64>, again: u64, is_planted: bool) -> SeedRecord {
+fn worker(scenario: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
-    let lane = planted.lane.to_string();
-    command.args(["run", planted.scenario, "--lane", &lane]);
-    if is_planted {
-        command.args(["--mutant", planted.name]);
-    }
-    let output = match seed {
-        Some(seed) => command
-            .args(["--seed", &(seed + again).to_string()])
-            .output(),
-        None => {
-            let plan = std::fs::read(file(planted.name)).expect("a plan");
-            let mut plan: FaultPlan = serde_json::from_slice(&plan).expect("a plan");
-            plan.luck += again as u32;
-            let mut other = tempfile::NamedTempFile::new().expect("a file");
-            serde_json::to_writer(&mut other, &plan).expect("it is written");
-            command.arg("--replay").arg(other.path()).output()
-        }
-    };
-    let output = output.expect("the worker starts");
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{}: {errors}", planted.name);
-    serde_json::from_slice(&output.stdout).expect("one record")
+    command.args(["run", scenario]);
+    command
 }
 
-/// The scenarios, lanes and seeds that were run without a bug. Many bugs share one.
-type Cleared = Mutex<BTreeSet<(&'static str, String, u64)>>;
+/// Runs a seed of the bug's scenario with these further arguments.
+fn run(bug: &Planted, seed: u64, arguments: &[&str]) -> Option<Failure> {
+    let mut command = worker(bug.scenario);
+    command
+        .args(["--lane", &bug.lane.to_string()])
+        .args(arguments);
+    if !file(bug.name).exists() {
+        return failure_of(command.args(["--seed", &seed.to_string()]));
+    }
 
-/// What is wrong with what is kept of a bug.
-fn faults(planted: &Planted, seed: Option<&u64>, cleared: &Cleared) -> Vec<String> {
-    let name = planted.name;
-    if seed.is_some() == file(name).exists() {
-        return vec![format!("{name} has no plan and no seed, or both")];
-    }
-    let mut faults = Vec::new();
-    let is_first = |seed: &u64| {
-        let place = (planted.scenario, planted.lane.to_string(), *seed);
-        cleared.lock().expect("no panic under it").insert(place)
-    };
-    if seed.is_none_or(is_first) {
-        let clean = run(planted, seed, 0, false);
-        if let Some(failure) = &clean.failure {
-            faults.push(format!("{name}: nothing is planted: {failure:?}"));
-        }
-        if clean.trace_hash != run(planted, seed, 0, false).trace_hash {
-            faults.push(format!("{name}: two runs differ"));
+    let mut plan = Plan::load(&file(bug.name)).unwrap_or_else(|error| panic!("{error}"));
+    plan.luck += seed as u32;
+    let varied = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&varied, plan.to_json()).unwrap();
+    failure_of(command.arg("--replay").arg(varied.path()))
+}
+
+/// Returns a seed on which the bug violates `property`.
+fn find(bug: &Planted, property: &str, cached: Option<u64>) -> Result<u64, String> {
+    let mut others = BTreeSet::new();
+    for seed in cached.into_iter().chain(0..budget(bug.lane)) {
+        match run(bug, seed, &["--mutant", bug.name]) {
+            Some(failure) if failure.property == property => return Ok(seed),
+            failure => others.extend(failure.map(|failure| failure.property)),
         }
     }
-    match (0..TRIES).find(|again| run(planted, seed, *again, true).failure.is_some()) {
-        None => faults.push(format!("{name} is not found")),
-        Some(0) => {}
-        Some(again) => println!("{name}: found after {again} retries; update its seed or plan"),
-    }
-    faults
+    Err(format!(
+        "{}: no seed violates `{property}`; seeds violate {others:?}",
+        bug.name
+    ))
 }
 
 #[test]
-fn each_plan_or_seed_finds_its_bug_and_nothing_else() {
-    let (seeds, mutants) = (seeds(), mutants());
-    let (next, cleared) = (AtomicUsize::new(0), Cleared::default());
-    let look = || {
-        let mut wrong = Vec::new();
-        while let Some(planted) = mutants.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let first = matches!(planted.switch, Switch::OfScenario(_)).then_some(&0);
-            wrong.extend(faults(planted, seeds.get(planted.name).or(first), &cleared));
-        }
-        wrong
-    };
-    let wrong: Vec<String> = std::thread::scope(|scope| {
-        let threads = std::thread::available_parallelism().map_or(1, usize::from);
-        let threads: Vec<_> = (0..threads).map(|_| scope.spawn(look)).collect();
-        let ends = threads.into_iter().map(|thread| thread.join());
-        ends.flat_map(|end| end.expect("it looks to the end"))
-            .collect()
+fn each_planted_bug_violates_its_property_within_the_budget() {
+    let (bugs, properties, cache) = (mutants(), by_bug::<String>("properties"), by_bug("seeds"));
+    let names = BTreeSet::from_iter(bugs.iter().map(|bug| bug.name));
+    assert_eq!(
+        BTreeSet::from_iter(properties.keys().map(String::as_str)),
+        names
+    );
+
+    let (found, problems) = (Mutex::new(BTreeMap::new()), Mutex::new(Vec::new()));
+    let checked = Mutex::new(BTreeSet::new());
+    first(bugs.len(), |index| {
+        let bug = bugs[index];
+        let problem = match find(bug, &properties[bug.name], cache.get(bug.name).copied()) {
+            Ok(seed) => {
+                found.lock().unwrap().insert(bug.name, seed);
+                // The bug must be the cause. Many bugs share a seed, which is checked once.
+                let is_new = checked
+                    .lock()
+                    .unwrap()
+                    .insert((bug.scenario, bug.lane, seed));
+                let is_new = is_new || file(bug.name).exists();
+                let failure = is_new.then(|| run(bug, seed, &[])).flatten();
+                failure.map(|failure| {
+                    format!("{}: seed {seed} fails without it: {failure:?}", bug.name)
+                })
+            }
+            Err(problem) => Some(problem),
+        };
+        problems.lock().unwrap().extend(problem);
+        None::<()>
     });
-    assert!(wrong.is_empty(), "{wrong:#?}");
+
+    if std::env::var_os("HOLDFAST_UPDATE_SEEDS").is_some() {
+        let json = serde_json::to_string_pretty(&*found.lock().unwrap()).unwrap();
+        std::fs::write(file("seeds"), json + "\n").unwrap();
+    }
+    let problems = problems.into_inner().unwrap();
+    assert!(problems.is_empty(), "{problems:#?}");
 }
 
 #[test]
-fn plans_of_fixed_bugs_pass() {
-    let folder = std::fs::read_dir(file("seeds").with_file_name("")).expect("a folder");
-    for path in folder.map(|entry| entry.expect("a file").path()) {
-        if path == file("seeds") || mutants().iter().any(|planted| file(planted.name) == path) {
+fn saved_plans_pass() {
+    let directory = std::fs::read_dir(file("seeds").with_file_name("")).unwrap();
+    for path in directory.map(|entry| entry.unwrap().path()) {
+        if path == file("seeds") || path == file("properties") {
             continue;
         }
-        let plan = FaultPlan::load(&path).unwrap_or_else(|error| panic!("{error}"));
-        let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
-        let output = command
-            .args(["run", &plan.scenario, "--replay"])
-            .arg(&path)
-            .output();
-        let record: SeedRecord =
-            serde_json::from_slice(&output.expect("the worker starts").stdout).expect("one record");
-        assert_eq!(record.failure, None, "{}", path.display());
+        let plan = Plan::load(&path).unwrap_or_else(|error| panic!("{error}"));
+        let failure = failure_of(worker(&plan.scenario).arg("--replay").arg(&path));
+        assert_eq!(failure, None, "{}", path.display());
     }
 }
 

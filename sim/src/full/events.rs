@@ -2,12 +2,12 @@
 
 use super::{
     core::{Core, Machine, TICK},
-    faults::Order,
+    faults::{Order, WAIT_FOR_JOB_NS},
     world::World,
 };
 use crate::{
     disk::{DiskFault, Space},
-    plan::{Action, Event, Fault, FaultKind, Phase, Reaction, Step, Target, Trigger},
+    plan::{Action, Event, Fault, FaultKind, Loss, Phase, Reaction, Step, Target, Trigger},
     trace::content_hash,
 };
 use holdfast_host::Injection;
@@ -178,7 +178,7 @@ impl Core {
         *self.events.coverage.points.entry(point).or_default() += 1;
         let name = self.nodes[node as usize].name.clone();
         let place = || format!("{name}: task `{task}` reaches `{point}`");
-        let (after_ns, for_ns) = then.timing();
+        let (mut after_ns, for_ns) = then.timing();
         let targets = vec![Target::Node(node)];
 
         let kind = match then {
@@ -196,6 +196,18 @@ impl Core {
             }
             Reaction::Kill { .. } => FaultKind::Kill { targets },
             Reaction::PowerCut { .. } => FaultKind::PowerCut { targets },
+            Reaction::PowerCutDuringIo { operations, .. } => {
+                // The fault cuts the power if the disk stays idle, and restarts the machine in any case.
+                after_ns = WAIT_FOR_JOB_NS;
+                if self.now + after_ns + TICK < self.plan.horizon_ns {
+                    self.nodes[node as usize].crash_after = Some(operations.into());
+                }
+                FaultKind::PowerCut { targets }
+            }
+            Reaction::LoseDisk { .. } => FaultKind::LoseDisk {
+                targets,
+                loss: Loss::Everything,
+            },
             Reaction::Blackout { .. } => FaultKind::PowerCut {
                 targets: vec![Target::All],
             },

@@ -21,7 +21,7 @@ use std::{
 };
 
 /// Maximum time in nanoseconds that a power cut waits for its machine to start a disk job.
-const WAIT_FOR_JOB_NS: u64 = 50_000_000;
+pub(super) const WAIT_FOR_JOB_NS: u64 = 50_000_000;
 /// Nanoseconds after which a term that a process has reported is certain to be durable.
 const SETTLED_NS: u64 = 500_000_000;
 /// Maximum number of disk operations before a power cut takes effect. Lower counts are more likely.

@@ -121,6 +121,10 @@ pub enum Reaction {
     Kill { after_ns: u64, for_ns: u64 },
     /// The machine loses power.
     PowerCut { after_ns: u64, for_ns: u64 },
+    /// The machine loses power in the middle of its disk I/O, after this many more operations.
+    PowerCutDuringIo { operations: u32, for_ns: u64 },
+    /// The process is killed and its disk is erased, if a majority of the disks stays intact.
+    LoseDisk { after_ns: u64, for_ns: u64 },
     /// All machines lose power.
     Blackout { after_ns: u64, for_ns: u64 },
     /// The process is paused.
@@ -222,9 +226,10 @@ impl Reaction {
     pub(crate) fn timing(self) -> (u64, u64) {
         match self {
             Reaction::Fail => (0, 0),
-            Reaction::Delay { for_ns } => (0, for_ns),
+            Reaction::Delay { for_ns } | Reaction::PowerCutDuringIo { for_ns, .. } => (0, for_ns),
             Reaction::Kill { after_ns, for_ns }
             | Reaction::PowerCut { after_ns, for_ns }
+            | Reaction::LoseDisk { after_ns, for_ns }
             | Reaction::Blackout { after_ns, for_ns }
             | Reaction::Pause { after_ns, for_ns }
             | Reaction::Partition { after_ns, for_ns } => (after_ns, for_ns),

@@ -178,8 +178,8 @@ impl Shrinker<'_, '_> {
         for plan in plans {
             // Changing only the seed offset does not shrink the plan.
             let step = u32::from(plan != self.plan);
-            let luck = |course| plan.luck.wrapping_add(course * step);
-            all.extend((0..courses).map(|course| plan.with(|plan| plan.luck = luck(course))));
+            let offset = |course| plan.luck.wrapping_add(course * step);
+            all.extend((0..courses).map(|course| plan.with(|plan| plan.luck = offset(course))));
         }
         self.attempt(all).map(|index| index / courses as usize)
     }

@@ -93,6 +93,14 @@ fn a_kill_comes_at_the_point_or_just_after_it() {
 }
 
 #[test]
+fn power_fails_in_the_job_after_the_point() {
+    let (operations, for_ns) = (2, 5 * SECOND_NS / 2);
+    let plan = on_send(Reaction::PowerCutDuringIo { operations, for_ns }, |_| {});
+    let send_and_write = |host: Host| async { send(host.clone()).await && write(host).await };
+    assert_eq!(successes(plan, send_and_write), [1, 2, 6, 7, 8, 9, 10, 11]);
+}
+
+#[test]
 fn a_delay_holds_only_its_task() {
     let for_ns = 2 * SECOND_NS;
     let plan = on_send(Reaction::Delay { for_ns }, |_| {});
