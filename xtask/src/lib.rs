@@ -23,6 +23,7 @@ pub mod explore;
 pub mod fuzz;
 pub mod lint;
 pub mod maelstrom;
+pub mod mutate;
 pub mod pool;
 pub mod simulate;
 pub mod test;

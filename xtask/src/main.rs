@@ -4,7 +4,7 @@ use clap::{Parser, Subcommand};
 use std::process::ExitCode;
 use xtask::{
     Verdict, XtaskError, bench, bugs, chaos, check, compare, conformance, dist, explore, fuzz,
-    lint, maelstrom, simulate, test, workspace_root,
+    lint, maelstrom, mutate, simulate, test, workspace_root,
 };
 
 #[derive(Parser)]
@@ -27,6 +27,7 @@ enum Command {
     Explore(explore::Arguments),
     Chaos(chaos::Arguments),
     Bugs(bugs::Arguments),
+    Mutate(mutate::Arguments),
     Check(check::Arguments),
     Maelstrom(maelstrom::Arguments),
     Test(test::Arguments),
@@ -59,6 +60,7 @@ fn run(command: Command) -> Result<Verdict, XtaskError> {
         Command::Explore(arguments) => explore::run(&root, &arguments),
         Command::Chaos(arguments) => chaos::run(&root, &arguments),
         Command::Bugs(arguments) => bugs::run(&root, &arguments),
+        Command::Mutate(arguments) => mutate::run(&root, &arguments),
         Command::Check(arguments) => check::run(&root, &arguments),
         Command::Maelstrom(arguments) => maelstrom::run(&root, &arguments),
         Command::Test(arguments) => test::run(&root, &arguments),

@@ -1,0 +1,163 @@
+//! `cargo xtask mutate`: measures how many mechanical mutants of the engine the simulator detects.
+//!
+//! Planted bugs are written together with the checks that find them. Mutants are not, so the survivors show which inputs and
+//! checks a scenario lacks.
+
+mod compile;
+mod find;
+mod lanes;
+mod mutant;
+mod process;
+mod report;
+mod rewrite;
+// Only its text is used. Declaring it lets rustfmt and clippy check it.
+#[cfg(test)]
+mod switch;
+mod tree;
+mod trial;
+
+use crate::{Output, Verdict, XtaskError, cargo, pool};
+use compile::Builder;
+use holdfast_record::Lane;
+use mutant::Mutant;
+use process::Runner;
+use report::{Report, Totals, Trial};
+use std::path::Path;
+use std::time::Duration;
+use tree::Tree;
+
+/// Run scenarios on a sample of mechanical mutants of the code that they test, and list the survivors
+///
+/// A mutant negates a comparison or moves its boundary, swaps `&&` and `||`, drops a statement or ignores an error.
+/// scenarios/sources.json lists the code that each lane tests. All mutants are compiled into one build of a copy of the
+/// workspace, behind a run-time switch. The working tree is not modified.
+///
+/// Seeds 0, 1, 2, ... first run without a mutant, and must pass. Each mutant then runs on those that reach it, in every
+/// chosen lane that tests its file. A violated property, a crash or a hang kills it. Exits with code 1 if a mutant survives
+/// or is never reached. A mutant that changes no trace is listed separately, because it may be equivalent to the original.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Arguments {
+    /// The scenarios to run
+    #[arg(value_name = "SCENARIO", required = true)]
+    scenarios: Vec<String>,
+    /// Run only this lane: `fast` or `full`
+    #[arg(long, value_name = "LANE")]
+    lane: Option<Lane>,
+    /// Number of mutants to sample
+    #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
+    mutants: u32,
+    /// Seed of the sample
+    #[arg(long, value_name = "SEED", default_value_t = 0)]
+    sample: u64,
+    /// CPU time of the seeds for one mutant, shared among its lanes
+    #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..))]
+    cpu_seconds: u64,
+    /// Mutate only files whose path starts with this prefix (repeatable)
+    #[arg(long, value_name = "PATH_PREFIX")]
+    only: Vec<String>,
+    /// Run only these mutants (comma-separated). The sample is still compiled, so that its build can be reused
+    #[arg(long, value_name = "ID", value_delimiter = ',')]
+    id: Vec<String>,
+    /// Number of parallel workers [default: one per CPU]
+    #[arg(long, value_name = "N")]
+    jobs: Option<usize>,
+    /// Print one JSON document instead of a list
+    #[arg(long)]
+    json: bool,
+}
+
+/// Runs the command.
+pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
+    let output = Output::of(arguments.json);
+    let lanes = lanes::select(root, &arguments.scenarios, arguments.lane)?;
+    let tree = Tree::read(root)?;
+    let population = tree.mutants(&lanes, &arguments.only)?;
+    let mut mutants = choose(&population, arguments)?;
+
+    let builder = Builder::lock(root, output)?;
+    let programs = builder.build(&tree, &lanes, &mut mutants)?;
+    if arguments.id.is_empty() {
+        mutants.truncate(arguments.mutants as usize);
+    } else if let Some(id) = missing_id(&mutants, arguments) {
+        return Err(XtaskError::Usage(format!("mutant `{id}` does not compile")));
+    } else {
+        mutants.retain(|mutant| arguments.id.contains(&mutant.id));
+    }
+    mutants.sort_by_key(|mutant| (&mutant.file, mutant.line));
+
+    let runners = lanes.iter().zip(&programs);
+    let runners = Vec::from_iter(runners.map(|(tested, program)| Runner { tested, program }));
+    let trials = run_trials(&mutants, &runners, arguments)?;
+    let report = Report {
+        population: population.len(),
+        sample: arguments.sample,
+        cpu_seconds: arguments.cpu_seconds,
+        totals: Totals::of(&trials),
+        mutants: trials,
+    };
+    match output {
+        Output::Text => print!("\n{report}"),
+        Output::Json => println!("{}", crate::json(&report)),
+    }
+    Ok(Verdict::of(
+        report.totals.survived + report.totals.never_reached == 0,
+    ))
+}
+
+/// Returns the mutants to compile: the sample, some more to replace those that do not compile, and those named by `--id`.
+fn choose<'a>(
+    population: &'a [Mutant],
+    arguments: &Arguments,
+) -> Result<Vec<&'a Mutant>, XtaskError> {
+    if population.is_empty() {
+        return Err(XtaskError::Usage(
+            "no mutants found: `--only` must match code that scenarios/sources.json lists for these scenarios".into(),
+        ));
+    }
+
+    let count = arguments.mutants as usize;
+    let mut chosen = mutant::sample(population, arguments.sample, count + count / 10 + 2);
+    for named in population {
+        if arguments.id.contains(&named.id) && !chosen.iter().any(|other| other.id == named.id) {
+            chosen.push(named);
+        }
+    }
+    match missing_id(&chosen, arguments) {
+        Some(id) => Err(XtaskError::Usage(format!(
+            "mutant `{id}` not found: its code has changed, or these scenarios do not test it"
+        ))),
+        None => Ok(chosen),
+    }
+}
+
+fn missing_id<'a>(mutants: &[&Mutant], arguments: &'a Arguments) -> Option<&'a String> {
+    (arguments.id.iter()).find(|id| !mutants.iter().any(|mutant| mutant.id == **id))
+}
+
+fn run_trials<'a>(
+    mutants: &[&'a Mutant],
+    runners: &[Runner<'_>],
+    arguments: &Arguments,
+) -> Result<Vec<Trial<'a>>, XtaskError> {
+    let output = Output::of(arguments.json);
+    let parallel = arguments.jobs.unwrap_or_else(cargo::processors);
+    let share = |mutant: &Mutant| {
+        let lanes = (runners.iter()).filter(|runner| runner.tested.covers(&mutant.file));
+        Duration::from_secs(arguments.cpu_seconds) / lanes.count() as u32
+    };
+
+    output.note("running the seeds without a mutant");
+    let baselines = pool::map(&Vec::from_iter(runners), parallel, |runner| {
+        let covered = (mutants.iter()).filter(|mutant| runner.tested.covers(&mutant.file));
+        let budget = covered.map(|mutant| share(mutant)).max();
+        trial::baseline(runner, budget.unwrap_or_default())
+    })?;
+    let batches = Vec::from_iter(baselines.into_iter().flatten());
+
+    pool::map(mutants, parallel, |mutant| {
+        let outcome = trial::run(mutant, &batches, share(mutant))?;
+        let trial = Trial { mutant, outcome };
+        output.note(&trial.to_string());
+        Ok(trial)
+    })
+}

@@ -1,0 +1,129 @@
+//! The results of a run, as JSON and as text.
+
+use super::mutant::Mutant;
+use super::trial::Outcome;
+use serde::Serialize;
+use std::fmt;
+
+/// The results for all mutants, as printed by `--json`.
+#[derive(Serialize)]
+pub(super) struct Report<'a> {
+    /// The number of mutants from which the sample was drawn.
+    pub population: usize,
+    pub sample: u64,
+    pub cpu_seconds: u64,
+    #[serde(flatten)]
+    pub totals: Totals,
+    pub mutants: Vec<Trial<'a>>,
+}
+
+#[derive(Default, Serialize)]
+pub(super) struct Totals {
+    pub killed: usize,
+    pub survived: usize,
+    pub no_effect: usize,
+    pub never_reached: usize,
+}
+
+#[derive(Serialize)]
+pub(super) struct Trial<'a> {
+    #[serde(flatten)]
+    pub mutant: &'a Mutant,
+    #[serde(flatten)]
+    pub outcome: Outcome,
+}
+
+impl Totals {
+    pub(super) fn of(trials: &[Trial<'_>]) -> Totals {
+        let mut totals = Totals::default();
+        for trial in trials {
+            match trial.outcome {
+                Outcome::Killed { .. } => totals.killed += 1,
+                Outcome::Survived { .. } => totals.survived += 1,
+                Outcome::NoEffect { .. } => totals.no_effect += 1,
+                Outcome::NeverReached => totals.never_reached += 1,
+            }
+        }
+        totals
+    }
+}
+
+impl fmt::Display for Trial<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Mutant { id, file, line, .. } = self.mutant;
+        write!(out, "{id}  {file}:{line}  {}: ", self.mutant.kind.name())?;
+        match &self.outcome {
+            Outcome::Killed { cpu_seconds, by } => write!(
+                out,
+                "killed after {cpu_seconds:.1} s by {} {} seed {} ({})",
+                by.scenario, by.lane, by.seed, by.property
+            ),
+            Outcome::Survived { changed_traces } => {
+                write!(out, "survived (changed traces: {changed_traces})")
+            }
+            Outcome::NoEffect { was_triggered } if *was_triggered => write!(out, "no effect"),
+            Outcome::NoEffect { .. } => {
+                write!(
+                    out,
+                    "no effect (no seed had the boundary value or the error)"
+                )
+            }
+            Outcome::NeverReached => write!(out, "never reached"),
+        }
+    }
+}
+
+impl Report<'_> {
+    fn section(
+        &self,
+        out: &mut fmt::Formatter<'_>,
+        title: &str,
+        includes: fn(&Outcome) -> bool,
+    ) -> fmt::Result {
+        let trials = Vec::from_iter(self.mutants.iter().filter(|trial| includes(&trial.outcome)));
+        if trials.is_empty() {
+            return Ok(());
+        }
+
+        writeln!(out, "{title}:")?;
+        for trial in trials {
+            writeln!(out, "  {trial}")?;
+            writeln!(out, "      - {}", trial.mutant.before)?;
+            writeln!(out, "      + {}", trial.mutant.after)?;
+        }
+        writeln!(out)
+    }
+}
+
+impl fmt::Display for Report<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.section(out, "Never reached", |outcome| {
+            matches!(outcome, Outcome::NeverReached)
+        })?;
+        self.section(
+            out,
+            "No effect on any trace (possibly equivalent)",
+            |outcome| matches!(outcome, Outcome::NoEffect { .. }),
+        )?;
+        self.section(out, "Survived", |outcome| {
+            matches!(outcome, Outcome::Survived { .. })
+        })?;
+
+        let totals = &self.totals;
+        writeln!(
+            out,
+            "{} of {} mutants killed within {} CPU seconds each: {} survived, {} had no effect, {} never reached",
+            totals.killed,
+            self.mutants.len(),
+            self.cpu_seconds,
+            totals.survived,
+            totals.no_effect,
+            totals.never_reached
+        )?;
+        writeln!(
+            out,
+            "This is sample {} of {} possible mutants. To run one again, add `--id ID` to the same command.",
+            self.sample, self.population
+        )
+    }
+}
