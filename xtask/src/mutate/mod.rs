@@ -71,7 +71,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
     let lanes = lanes::select(root, &arguments.scenarios, arguments.lane)?;
     let tree = Tree::read(root)?;
-    let population = tree.mutants(&lanes, &arguments.only)?;
+    let population = tree.mutants(&lanes, &arguments.only);
     let mut mutants = choose(&population, arguments)?;
 
     let builder = Builder::lock(root, output)?;

@@ -39,11 +39,7 @@ impl Tree {
     }
 
     /// Returns all mutants of the files that `lanes` cover. If `prefixes` are given, a file's path must start with one.
-    pub(super) fn mutants(
-        &self,
-        lanes: &[TestedLane],
-        prefixes: &[String],
-    ) -> Result<Vec<Mutant>, XtaskError> {
+    pub(super) fn mutants(&self, lanes: &[TestedLane], prefixes: &[String]) -> Vec<Mutant> {
         let is_wanted = |file: &&String| {
             lanes.iter().any(|lane| lane.covers(file))
                 && (prefixes.is_empty() || prefixes.iter().any(|prefix| file.starts_with(prefix)))
@@ -51,11 +47,16 @@ impl Tree {
 
         let mut mutants = Vec::new();
         for file in self.files.keys().filter(is_wanted) {
-            mutants.extend(find::mutants(file, &self.text(file)).map_err(|error| {
-                XtaskError::Usage(format!("{file}:{}: {error}", error.span().start().line))
-            })?);
+            match find::mutants(file, &self.text(file)) {
+                Ok(found) => mutants.extend(found),
+                // syn rejects some valid code. If the code is invalid, the build reports it.
+                Err(error) => {
+                    let line = error.span().start().line;
+                    eprintln!("warning: skipping {file}: cannot parse line {line}: {error}");
+                }
+            }
         }
-        Ok(mutants)
+        mutants
     }
 
     /// Makes `directory` a copy of the tree with these mutants. Files that are already correct keep their modification time.
