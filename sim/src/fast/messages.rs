@@ -141,6 +141,7 @@ impl<W: Workload> Cluster<W> {
                     attempt,
                     call,
                     floor,
+                    received_at: mono,
                 };
                 running.waiting.insert(request.number, waiting);
             }
@@ -169,6 +170,7 @@ impl<W: Workload> Cluster<W> {
             attempt,
             call,
             floor,
+            ..
         } = waiting;
         let applied = running.replica.state().applied();
         if matches!(outcome, Ok(None)) && applied < floor {

@@ -141,6 +141,8 @@ pub(super) struct Waiting<C> {
     pub call: C,
     /// The minimum index that a linearizable read must observe: the commit index when it was received.
     pub floor: Index,
+    /// The node's monotonic time when it was received.
+    pub received_at: u64,
 }
 
 impl<W: Workload> Node<W> {
@@ -217,6 +219,28 @@ impl<W: Workload> Cluster<W> {
             running.replica.handle_timeout(mono);
         }
         self.drain(node);
+        self.check(self.check_request_timeout(node, mono));
+    }
+
+    /// Checks, after a timer, that no request is older than the timeout. Clients have their own timeouts, so they would
+    /// not notice a request that the replica has lost.
+    fn check_request_timeout(&self, node: u32, now: u64) -> Result<(), Violation> {
+        let running = self.nodes[node as usize].running.as_ref();
+        let Some(oldest) = running.and_then(|running| running.waiting.values().next()) else {
+            return Ok(());
+        };
+        let (age, timeout) = (
+            now - oldest.received_at,
+            self.setup.settings.request_timeout,
+        );
+        if age <= timeout {
+            return Ok(());
+        }
+        let message = format!(
+            "expected a response to {} within {timeout} ns; it is still pending after {age} ns",
+            oldest.call
+        );
+        Err(Violation::new("request-timeout", message).at(node))
     }
 
     /// Processes the replica's outputs, then checks its state.
@@ -482,6 +506,17 @@ impl<W: Workload> Cluster<W> {
                 let committed = raft.term_at(commit);
                 self.checker
                     .committed_by_leader(u64::from(node) + 1, term, committed)
+            }
+            _ => Ok(()),
+        });
+        // Without an entry of its own term, an idle leader could not commit older entries or serve reads.
+        let last_term = raft.term_at(last);
+        let checked = checked.and_then(|()| match leads {
+            Some(_) if last_term != Some(term) => {
+                let message = format!(
+                    "expected the leader's log to end in its term {term}, got {last_term:?}"
+                );
+                Err(Violation::new("leader-entry", message).at(node))
             }
             _ => Ok(()),
         });
