@@ -13,7 +13,7 @@ use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
     harness::{Onlooker, observer},
-    plan::Action,
+    plan::{Action, Event},
 };
 use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::sync::Notify;
@@ -68,7 +68,10 @@ impl Onlooker for LeaderTracker {}
 /// Starts a node on each machine of the plan.
 pub(crate) fn start_processes(world: &World, process: impl Process) {
     let process: Arc<dyn Process> = Arc::new(process);
-    world.limit_disk_loss();
+    let replaces = |event: &Event| matches!(event.action, Action::ReplaceMember { .. });
+    if world.events().iter().any(replaces) {
+        world.limit_disk_loss();
+    }
     world.shared::<Cluster>().enter(Phase::Faults);
     let old_versions = world
         .events()
@@ -132,7 +135,7 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
         };
         let stop = cluster.register(node, running.tables().clone());
 
-        let endless = first(running.tend(), protect_small_groups(&world, &running));
+        let endless = first(running.tend(), protect_groups(&world, &running));
         let background = first(endless, process.accompany(&host, node, &running));
         let lost = first(running.folder_lost(), background);
         let exit = match first(life.last(&running, &stop), lost).await {
@@ -150,13 +153,14 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
     }
 }
 
-/// Protects the disks of the initial members of a group that was created while other nodes were unreachable. Until
-/// those join, one lost disk can cost that group its quorum, from which only `engine cluster recover` helps.
-async fn protect_small_groups(world: &World, running: &Node) -> Infallible {
+/// Keeps lost disks from costing an additional group its quorum, which the simulator cannot see. A group that was
+/// created while a node was unreachable lacks that member at first, so its initial members must keep their disks.
+async fn protect_groups(world: &World, running: &Node) -> Infallible {
     let mut cluster = running.replica().cluster();
     loop {
         let groups = cluster.borrow_and_update().groups.clone();
         for members in groups.into_values().map(|group| group.founders) {
+            world.limit_disk_loss();
             if members.len() < world.plan().nodes as usize {
                 members
                     .iter()

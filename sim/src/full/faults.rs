@@ -340,10 +340,12 @@ impl World {
         self.with(|core| core.strikes[index] = Some(strike));
     }
 
-    /// Allows only a minority of the nodes to lose disks during the whole run. Use it if the nodes hold data that the
+    /// Allows only a minority of the nodes to lose disks during the rest of the run. Use it if the nodes hold data that the
     /// reported terms say nothing about, such as additional Raft groups.
     pub fn limit_disk_loss(&self) {
-        self.with(|core| core.lost_disks = Some(Default::default()));
+        self.with(|core| {
+            core.lost_disks.get_or_insert_default();
+        });
     }
 
     /// Exempts a node from the loss of its disk for the rest of the run.
