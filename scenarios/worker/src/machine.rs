@@ -1,7 +1,24 @@
 //! A machine with one process and one disk, which can lose power at any disk operation.
 
+mod log;
+mod workload;
+
+pub use log::{StepLog, abbreviate, mismatch};
+pub use workload::{Stop, Workload};
+
+use crate::{
+    Outcome,
+    record::{Stepped, in_fast_lane},
+};
 use holdfast_record::TimelineEvent;
-use holdfast_sim::{disk::SimDisk, draw::Draws, marks::Marks, plan::DiskProfile, trace::Trace};
+use holdfast_sim::{
+    check::Violation,
+    disk::SimDisk,
+    draw::Draws,
+    marks::Marks,
+    plan::{DiskProfile, FaultPlan},
+    trace::Trace,
+};
 
 /// The machine, with the run's random source, marks and trace.
 #[non_exhaustive]
@@ -18,6 +35,8 @@ pub struct Machine {
     pub marks: Marks,
     /// The trace of the run.
     pub trace: Trace,
+    /// The calls of the run. [`Machine::finish`] adds them to the trace.
+    pub log: StepLog,
 }
 
 impl Machine {
@@ -29,16 +48,31 @@ impl Machine {
         marks: &'static [&'static str],
         lane: Option<&str>,
     ) -> Machine {
+        let trace = match lane {
+            Some(lane) => Trace::with_timeline(seed, vec![lane.to_owned()]),
+            None => Trace::new(seed),
+        };
         Machine {
             draws,
             disk: SimDisk::new(seed, 0, profile),
             cuts: 0,
             now: 0,
             marks: Marks::new(marks),
-            trace: match lane {
-                Some(lane) => Trace::with_timeline(seed, vec![lane.to_owned()]),
-                None => Trace::new(seed),
-            },
+            log: StepLog::new(&trace),
+            trace,
+        }
+    }
+
+    fn advance_to(&mut self, now: u64) {
+        self.now = now;
+        self.log.move_to(now, 0);
+    }
+
+    /// With this probability, makes the power fail within the next `max_operations` disk operations.
+    fn schedule_cut(&mut self, probability: f64, max_operations: u64) {
+        let operations = self.draws.magnitude(1, max_operations) - 1;
+        if self.draws.chance(probability) {
+            self.disk.cut_after(operations);
         }
     }
 
@@ -62,11 +96,34 @@ impl Machine {
             self.disk.power_cut();
             self.cuts += 1;
             self.note("power-cut");
+            self.log.call(|| "power cut".to_owned());
         } else {
             self.disk.keep_power();
             self.disk.kill();
             self.note("killed");
+            self.log.call(|| "the process is killed".to_owned());
         }
+    }
+
+    /// Records the result of the run. `began` is the [CPU time](crate::record::cpu_ns) at its start.
+    pub fn finish(
+        mut self,
+        plan: &FaultPlan,
+        began: u64,
+        operations: u64,
+        broken: Option<Violation>,
+    ) -> Outcome {
+        self.log.finish(&mut self.trace, broken.as_ref());
+        let ended = Stepped {
+            now: self.now,
+            operations,
+            marks: self.marks.counts(),
+            trace: self.trace,
+            broken,
+        };
+        let mut outcome = in_fast_lane(&plan.scenario, plan, began, ended);
+        outcome.record.faults.insert("power_cut".into(), self.cuts);
+        outcome
     }
 }
 
