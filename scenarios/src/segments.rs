@@ -6,8 +6,8 @@
 use crate::{
     Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
-    machine::Machine,
-    record::{Stepped, cpu_ns, in_fast_lane, own_bug},
+    machine::{Machine, Stop, Workload, abbreviate, mismatch},
+    record::{cpu_ns, own_bug},
     zoo::zoo,
 };
 use holdfast_host::{Disk, OpenMode};
@@ -17,9 +17,9 @@ use holdfast_record::{
 };
 use holdfast_segments::{Manifest, Mutant, Options, Segment, Segments, SegmentsError, Version};
 use holdfast_sim::{
-    check::Violation,
     draw::{Domain, Draws},
     plan::{DiskProfile, FaultPlan},
+    steps::Steps,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,11 +30,10 @@ use std::{
 pub struct SegmentFiles;
 
 const NAME: &str = "segments";
-const STEP_NS: u64 = 1_000_000;
 const STORE: &str = "store";
 const IDENTITY: u64 = 7;
 /// The maximum segment size: several blocks.
-const MOST_BYTES: u64 = 100_000;
+const MAX_BYTES: u64 = 100_000;
 
 const MARKS: &[&str] = &[
     "damaged",
@@ -97,29 +96,17 @@ impl Scenario for SegmentFiles {
     fn run(&self, run: &Run) -> Outcome {
         let began = cpu_ns();
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
-        let seed = run.source.seed();
-        let mut world = World::new(seed, mutant, run.timeline);
-        let steps = world.machine.draws.magnitude(50, 400);
-        let plan = FaultPlan::quiet(NAME, seed, 1, steps * STEP_NS);
-        let broken = world.run(steps).err();
-        let ended = Stepped {
-            now: world.machine.now,
-            operations: world.commits,
-            marks: world.machine.marks.counts(),
-            trace: world.machine.trace,
-            broken,
-        };
-        let mut outcome = in_fast_lane(NAME, &plan, began, ended);
-        outcome.record.faults = BTreeMap::from([("power_cut".to_owned(), world.machine.cuts)]);
-        outcome
+        let plan = run.source.steps_plan(NAME);
+        let mut world = World::new(&plan, mutant, run.timeline.then_some(STORE));
+        let count = world.machine.draws.magnitude(40, 300) as u32;
+        let broken = world.run(Steps::new(&plan, count)).err();
+        world.machine.finish(&plan, began, world.commits, broken)
     }
 }
 
 struct World {
     machine: Machine,
     options: Options,
-    /// `None` between a process exit and the next start.
-    store: Option<Segments>,
     /// The contents of every segment ever written.
     contents: BTreeMap<Segment, Vec<u8>>,
     /// The last committed version, and one whose commit did not complete.
@@ -128,20 +115,99 @@ struct World {
     /// The retained versions by number, and those whose retention is unknown.
     kept: BTreeMap<u64, Manifest>,
     unsure_kept: BTreeSet<u64>,
-    /// The versions held by readers.
-    readers: Vec<Version>,
+    /// The disk's error count when the process started.
+    errors_at_start: u64,
+    /// Whether this process has continued after operations failed for lack of power.
+    has_survived_cut: bool,
     commits: u64,
 }
 
-type Checked = Result<(), Violation>;
+struct Process {
+    store: Segments,
+    /// The versions held by readers.
+    readers: Vec<Version>,
+}
 
-fn broken(property: &'static str, message: impl Into<String>) -> Checked {
-    Err(Violation::new(property, message.into()).at(0))
+/// Returns the start of a file's name, which identifies it in descriptions.
+fn short(file_name: &str) -> &str {
+    let is_segment = file_name.starts_with("segment-");
+    let start = file_name.get(..14).filter(|_| is_segment);
+    start.unwrap_or(file_name)
+}
+
+fn name(segment: &Segment) -> String {
+    short(&segment.file_name()).to_owned()
+}
+
+fn describe(version: &Manifest) -> String {
+    let Manifest {
+        number,
+        note,
+        segments,
+    } = version;
+    format!(
+        "version {number} with {} and note {note:?}",
+        names(segments)
+    )
+}
+
+fn names<'a>(segments: impl IntoIterator<Item = &'a Segment>) -> String {
+    abbreviate(segments.into_iter().map(name))
+}
+
+impl Workload for World {
+    type Process = Process;
+
+    const STEP_NS: u64 = 1_000_000;
+    const CUT_IN_STEP: f64 = 0.15;
+
+    fn machine(&mut self) -> &mut Machine {
+        &mut self.machine
+    }
+
+    fn start(&mut self) -> Result<Process, Stop> {
+        if self.machine.draws.chance(0.1) && !self.machine.disk.awaits_cut() {
+            self.open_with_corrupt_version_list()?;
+        }
+
+        self.errors_at_start = self.machine.disk.counts().errors;
+        self.has_survived_cut = false;
+        self.machine.log.call(|| "open the store".to_owned());
+        let opened = Segments::open(&mut self.machine.disk, self.options.clone());
+        if self.machine.disk.power_failed() {
+            self.machine.note("power-cut-in-a-start");
+            return Err(Stop::Failed("the power has failed".to_owned()));
+        }
+        self.machine.disk.keep_power();
+
+        let mut store = opened.map_err(|error| match error {
+            SegmentsError::Disk(_) => Stop::from(error),
+            _ => Stop::Broken("recovery", format!("expected an open store, got: {error}")),
+        })?;
+        self.check_versions(&store)?;
+        self.check_files(&mut store)?;
+        let readers = Vec::new();
+        Ok(Process { store, readers })
+    }
+
+    fn step(&mut self, process: &mut Process) -> Result<(), Stop> {
+        match self.machine.draws.range(0, 10) {
+            0..5 => self.commit(process),
+            5 => self.keep(&mut process.store),
+            6 => self.damage(&mut process.store),
+            _ => self.read(process),
+        }
+    }
+
+    /// A store may reject all changes once a disk operation has failed.
+    fn handle_failure(&mut self, _error: &str) -> bool {
+        self.has_survived_cut || self.machine.disk.counts().errors > self.errors_at_start
+    }
 }
 
 impl World {
-    fn new(seed: u64, mutant: Option<Mutant>, is_drawn: bool) -> World {
-        let mut draws = Draws::new(seed, Domain::Workload, 0);
+    fn new(plan: &FaultPlan, mutant: Option<Mutant>, lane: Option<&str>) -> World {
+        let mut draws = Draws::new(plan.seed, Domain::Workload, 0);
         let profile = DiskProfile {
             short_io: if draws.chance(0.5) { 0.05 } else { 0.0 },
             write_back: if draws.chance(0.5) { 0.2 } else { 0.0 },
@@ -149,103 +215,36 @@ impl World {
             ..DiskProfile::default()
         };
         World {
-            machine: Machine::new(seed, draws, &profile, MARKS, is_drawn.then_some("store")),
+            machine: Machine::new(plan.chance(), draws, &profile, MARKS, lane),
             options: Options {
                 directory: PathBuf::from(STORE),
                 identity: IDENTITY,
                 mutant,
             },
-            store: None,
             contents: BTreeMap::new(),
             committed: Manifest::default(),
             unsure: None,
             kept: BTreeMap::new(),
             unsure_kept: BTreeSet::new(),
-            readers: Vec::new(),
+            errors_at_start: 0,
+            has_survived_cut: false,
             commits: 0,
         }
     }
 
-    fn run(&mut self, steps: u64) -> Checked {
-        for _ in 0..steps {
-            self.machine.now += STEP_NS;
-            let Some(mut store) = self.store.take() else {
-                self.start()?;
-                continue;
-            };
-            if self.machine.draws.chance(0.15) {
-                let left = self.machine.draws.magnitude(1, 60) - 1;
-                self.machine.disk.cut_after(left);
-            }
-            let done = match self.machine.draws.range(0, 10) {
-                0..5 => self.commit(&mut store)?,
-                5 => self.keep(&mut store),
-                6 => self.damage(&mut store)?,
-                _ => {
-                    self.read(&mut store)?;
-                    true
-                }
-            };
-            match done && !self.machine.disk.power_failed() {
-                true => {
-                    self.machine.disk.keep_power();
-                    self.store = Some(store);
-                }
-                false => self.end(),
-            }
-        }
-        self.machine.disk.keep_power();
-        self.end();
-        for _ in 0..100 {
-            self.start()?;
-            if self.store.is_some() {
-                return Ok(());
-            }
-        }
-        broken("recovery", "the store failed to open after 100 restarts")
-    }
-
-    /// Terminates the process.
-    fn end(&mut self) {
-        self.readers.clear();
-        self.machine.end();
-    }
-
-    /// Starts the process, possibly cutting the power during startup, and checks the recovered state.
-    fn start(&mut self) -> Checked {
-        self.end();
-        self.spoil_state()?;
-        if self.machine.draws.chance(0.35) {
-            let left = self.machine.draws.magnitude(1, 30) - 1;
-            self.machine.disk.cut_after(left);
-        }
-        let opened = Segments::open(&mut self.machine.disk, self.options.clone());
-        if self.machine.disk.power_failed() {
-            self.machine.note("power-cut-in-a-start");
-            return Ok(());
-        }
-        self.machine.disk.keep_power();
-        match opened {
-            Ok(store) => self.check(store),
-            // An fsync failed. The process will be restarted.
-            Err(SegmentsError::Disk(_)) => Ok(()),
-            Err(error) => broken("recovery", format!("the store failed to open: {error}")),
-        }
-    }
-
-    /// Checks that the store contains all acknowledged data and nothing else.
-    fn check(&mut self, mut store: Segments) -> Checked {
+    /// Checks that a store has recovered the current and the retained versions.
+    fn check_versions(&mut self, store: &Segments) -> Result<(), Stop> {
         let found = store.current();
-        if Some(&*found) == self.unsure.as_ref() {
+        let log = &mut self.machine.log;
+        log.result(|| format!("version {}", found.number));
+        if Some(&*found) == self.unsure.take().as_ref() {
             self.committed = Manifest::clone(&found);
         } else if *found != self.committed {
-            let message = format!(
-                "found version {}, but version {} was committed",
-                found.number, self.committed.number
-            );
-            return broken("recovery", message);
+            let [expected, got] = [&self.committed, &*found].map(describe);
+            let message = format!("expected {expected} after a restart, got {got}");
+            return Err(Stop::Broken("recovery", message));
         }
-        self.unsure = None;
+
         let kept: BTreeMap<_, _> = store
             .kept()
             .map(|kept| (kept.number, Manifest::clone(kept)))
@@ -257,305 +256,304 @@ impl World {
             }
         }
         if kept != self.kept {
-            return broken(
-                "recovery",
-                format!(
-                    "retained versions are {:?}, expected {:?}",
-                    kept.keys(),
-                    self.kept.keys()
-                ),
-            );
+            let [expected, got] =
+                [&self.kept, &kept].map(|all| Vec::from_iter(all.values().map(describe)));
+            let message = format!("the retained versions: {}", mismatch(&expected, &got));
+            return Err(Stop::Broken("recovery", message));
         }
-        let mut expected = BTreeSet::new();
-        for version in self.kept.values().chain([&self.committed]) {
-            expected.extend(version.segments.iter().copied());
-        }
-        for segment in &expected {
-            self.compare(&mut store, *segment)?;
-        }
-        let mut names: BTreeSet<_> = expected.iter().map(Segment::file_name).collect();
-        let there = self
-            .machine
-            .disk
-            .list(Path::new(STORE))
-            .expect("there is power");
-        names.extend(
-            there
-                .iter()
-                .rfind(|name| name.starts_with("state-"))
-                .cloned(),
-        );
-        if !there.iter().eq(&names) {
-            return broken(
-                "drafts-left",
-                format!("found files {there:?}, expected {names:?}"),
-            );
-        }
-        self.machine
-            .trace
-            .record(self.machine.now, 0, 1, found.number, there.len() as u64);
-        self.store = Some(store);
         Ok(())
     }
 
-    /// Compares a segment with what was written.
-    fn compare(&mut self, store: &mut Segments, segment: Segment) -> Checked {
-        let content = &self.contents[&segment];
-        let from = self.machine.draws.range(0, segment.length + 1);
-        let length = self.machine.draws.range(0, MOST_BYTES) as usize;
-        let read = (|| {
-            let reader = store.read(&mut self.machine.disk, segment)?;
-            let read = reader.read(&mut self.machine.disk, from, length);
-            let checked = reader.check(&mut self.machine.disk);
-            reader.close(&mut self.machine.disk);
-            checked?;
-            read
-        })();
-        let end = (from as usize + length).min(content.len());
-        match read {
-            _ if self.machine.disk.power_failed() => Ok(()),
-            Ok(read) if read == content[from as usize..end] => Ok(()),
-            Ok(_) => broken(
-                "storage",
-                format!(
-                    "the contents of {} differ from what was written",
-                    segment.file_name()
-                ),
-            ),
-            Err(error) => broken("storage", error.to_string()),
+    /// Checks that the directory contains all acknowledged data and nothing else.
+    fn check_files(&mut self, store: &mut Segments) -> Result<(), Stop> {
+        let versions = self.kept.values().chain([&self.committed]);
+        let segments = BTreeSet::from_iter(versions.flat_map(|version| version.segments.clone()));
+        for segment in &segments {
+            self.compare(store, *segment)?;
         }
+
+        let found = self.machine.disk.list(Path::new(STORE))?;
+        let newest_list = found.iter().rfind(|name| name.starts_with("state-"));
+        let mut expected: BTreeSet<_> = segments.iter().map(Segment::file_name).collect();
+        expected.extend(newest_list.cloned());
+        if !found.iter().eq(&expected) {
+            let expected = Vec::from_iter(expected.iter().map(|file| short(file)));
+            let got = Vec::from_iter(found.iter().map(|file| short(file)));
+            let difference = mismatch(&expected, &got);
+            let message = format!("the files after a restart: {difference}");
+            return Err(Stop::Broken("drafts-left", message));
+        }
+
+        let Machine { trace, now, .. } = &mut self.machine;
+        trace.record(*now, 0, 1, self.committed.number, found.len() as u64);
+        Ok(())
+    }
+
+    /// Compares a random part of a segment with what was written.
+    fn compare(&mut self, store: &mut Segments, segment: Segment) -> Result<(), Stop> {
+        let Machine { disk, draws, .. } = &mut self.machine;
+        let from = draws.range(0, segment.length + 1);
+        let length = draws.range(0, MAX_BYTES) as usize;
+        let read = store.read(disk, segment).and_then(|reader| {
+            let read = reader.read(disk, from, length);
+            let checked = reader.check(disk);
+            reader.close(disk);
+            checked.and(read)
+        });
+
+        let expected = &self.contents[&segment][from as usize..];
+        let expected = &expected[..length.min(expected.len())];
+        let problem = match read {
+            _ if disk.power_failed() => return Ok(()),
+            Ok(read) if read == expected => return Ok(()),
+            Ok(read) => mismatch(expected, &read),
+            Err(error) => format!("expected {} bytes, got: {error}", expected.len()),
+        };
+        let message = format!("{} from byte {from}: {problem}", name(&segment));
+        Err(Stop::Broken("storage", message))
     }
 
     fn write(&mut self, store: &mut Segments, content: &[u8]) -> Result<Segment, SegmentsError> {
-        let mut writer = store.create(&mut self.machine.disk)?;
-        let piece = self.machine.draws.magnitude(1, MOST_BYTES) as usize;
-        for piece in content.chunks(piece) {
-            if let Err(error) = writer.write(&mut self.machine.disk, piece) {
-                store.abandon(&mut self.machine.disk, writer);
+        let Machine { disk, draws, .. } = &mut self.machine;
+        let piece_bytes = draws.magnitude(1, MAX_BYTES) as usize;
+        let mut writer = store.create(disk)?;
+        for piece in content.chunks(piece_bytes) {
+            if let Err(error) = writer.write(disk, piece) {
+                store.abandon(disk, writer);
                 return Err(error.into());
             }
         }
-        store.finish(&mut self.machine.disk, writer)
+        store.finish(disk, writer)
     }
 
-    /// Commits a mix of existing and new segments. Returns whether the process can continue.
-    fn commit(&mut self, store: &mut Segments) -> Result<bool, Violation> {
+    /// Commits a mix of existing and new segments.
+    fn commit(&mut self, process: &mut Process) -> Result<(), Stop> {
+        let store = &mut process.store;
+        let Machine { draws, log, .. } = &mut self.machine;
+        let contents = Vec::from_iter((0..draws.range(0, 4)).map(|_| draw_content(draws)));
+        let note = draws.bits().to_le_bytes().to_vec();
+        let is_pinned = draws.chance(0.3);
         // Retry a failed commit.
-        let mut segments = match &self.unsure {
-            Some(failed) => failed.segments.clone(),
-            None => store.current().segments.clone(),
-        };
-        segments.retain(|_| self.machine.draws.chance(0.8));
-        for _ in 0..self.machine.draws.range(0, 4) {
-            let (length, first) = (
-                self.machine.draws.magnitude(1, MOST_BYTES) - 1,
-                self.machine.draws.bits(),
-            );
-            let byte =
-                |at: u64| (first ^ at.wrapping_mul(0x9e37_79b9)).to_le_bytes()[at as usize % 4];
-            let content: Vec<u8> = (0..length).map(byte).collect();
-            match self.write(store, &content) {
-                Ok(segment) => {
-                    self.contents.insert(segment, content);
-                    segments.push(segment);
-                }
-                // Nothing has been acknowledged yet.
-                Err(_) => return Ok(self.go_on()),
-            }
+        let base = self.unsure.as_ref().unwrap_or(&self.committed);
+        let (mut segments, dropped): (Vec<Segment>, Vec<Segment>) =
+            base.segments.iter().partition(|_| draws.chance(0.8));
+        log.call(|| {
+            let lengths = Vec::from_iter(contents.iter().map(Vec::len));
+            let dropped = names(&dropped);
+            format!("commit: add segments of {lengths:?} bytes, drop {dropped}")
+        });
+
+        for content in contents {
+            let segment = match self.write(store, &content) {
+                Ok(segment) => segment,
+                Err(error) => return self.tolerate(&error),
+            };
+            self.machine.log.result(|| name(&segment));
+            self.contents.insert(segment, content);
+            segments.push(segment);
         }
         segments.sort_unstable();
         segments.dedup();
+
         let new = Manifest {
             number: store.current().number + 1,
-            note: self.machine.draws.bits().to_le_bytes().to_vec(),
+            note,
             segments,
         };
-        Ok(
-            match store.commit(
-                &mut self.machine.disk,
-                new.segments.clone(),
-                new.note.clone(),
-            ) {
-                Ok(version) => {
-                    self.commits += 1;
-                    (self.committed, self.unsure) = (new, None);
-                    if self.machine.draws.chance(0.3) {
-                        self.readers.push(version);
-                    }
-                    true
-                }
-                Err(SegmentsError::Failed) => false,
-                Err(SegmentsError::Unknown(segment)) => {
-                    broken("storage", format!("{segment} was written but is missing"))?;
-                    false
-                }
-                Err(_) => {
-                    self.unsure = Some(new);
-                    self.go_on()
-                }
-            },
-        )
+        let Machine { disk, log, .. } = &mut self.machine;
+        match store.commit(disk, new.segments.clone(), new.note.clone()) {
+            Ok(version) => {
+                let pin = if is_pinned {
+                    ", pinned by a reader"
+                } else {
+                    ""
+                };
+                log.result(|| format!("version {}{pin}", version.number));
+                process.readers.extend(is_pinned.then_some(version));
+                self.commits += 1;
+                self.committed = new;
+                self.unsure = None;
+                Ok(())
+            }
+            Err(error @ SegmentsError::Failed) => Err(error.into()),
+            Err(SegmentsError::Unknown(segment)) => {
+                let message = format!("expected a commit, got that {segment} is unknown");
+                Err(Stop::Broken("storage", message))
+            }
+            Err(error) => {
+                self.unsure = Some(new);
+                self.tolerate(&error)
+            }
+        }
     }
 
-    /// Returns whether the process may try to continue after an error, which it may unless the power has failed.
-    fn go_on(&mut self) -> bool {
-        if self.machine.disk.power_failed() {
-            return false;
+    /// Lets the process continue after an error that a failed fsync explains.
+    fn tolerate(&mut self, error: &SegmentsError) -> Result<(), Stop> {
+        let message = error.to_string();
+        if self.machine.disk.power_failed() || !self.handle_failure(&message) {
+            return Err(Stop::Failed(message));
         }
         self.machine.note("sync-failed");
-        true
+        self.machine.log.result(|| format!("error: {message}"));
+        Ok(())
     }
 
     /// Retains the current version, or releases a retained one.
-    fn keep(&mut self, store: &mut Segments) -> bool {
-        let released = self
-            .kept
-            .keys()
-            .next()
-            .copied()
-            .filter(|_| self.machine.draws.chance(0.6));
+    fn keep(&mut self, store: &mut Segments) -> Result<(), Stop> {
+        let Machine {
+            disk, draws, log, ..
+        } = &mut self.machine;
+        let oldest = self.kept.keys().next().copied();
+        let released = oldest.filter(|_| draws.chance(0.6));
         let current = store.current();
         let number = released.unwrap_or(current.number);
-        let done = match released {
-            Some(number) => store.release(&mut self.machine.disk, number),
-            None => store.keep(&mut self.machine.disk, &current),
+        let verb = released.map_or("retain", |_| "release");
+        log.call(|| format!("{verb} version {number}"));
+
+        let result = match released {
+            Some(number) => store.release(disk, number),
+            None => store.keep(disk, &current),
         };
-        match (done, released) {
-            (Ok(()), Some(number)) => drop(self.kept.remove(&number)),
-            (Ok(()), None) => {
-                self.kept.insert(number, Manifest::clone(&current));
-                self.machine.note("version-kept");
-            }
-            (Err(SegmentsError::Failed), _) => return false,
-            (Err(_), _) => {
-                self.unsure_kept.insert(number);
+        if let Err(error) = result {
+            if !matches!(error, SegmentsError::Failed) {
                 // The model adopts the state found at the next start.
-                return false;
+                self.unsure_kept.insert(number);
             }
+            return Err(error.into());
         }
-        true
+
+        if released.is_some() {
+            self.kept.remove(&number);
+        } else {
+            self.kept.insert(number, Manifest::clone(&current));
+            self.machine.note("version-kept");
+        }
+        Ok(())
     }
 
     /// Reads a version that may have been replaced since.
-    fn read(&mut self, store: &mut Segments) -> Checked {
-        if self.readers.is_empty() {
+    fn read(&mut self, process: &mut Process) -> Result<(), Stop> {
+        let Process { store, readers } = process;
+        if readers.is_empty() {
             return Ok(());
         }
-        let reader = self.machine.draws.range(0, self.readers.len() as u64) as usize;
-        let version = self.readers[reader].clone();
-        if version.number < store.current().number {
+        let Machine { draws, log, .. } = &mut self.machine;
+        let reader = draws.range(0, readers.len() as u64) as usize;
+        let is_last_read = draws.chance(0.5);
+        let number = readers[reader].number;
+        let segments = readers[reader].segments.clone();
+        log.call(|| format!("read pinned version {number}: {}", names(&segments)));
+
+        if number < store.current().number {
             self.machine.note("read-after-removal");
         }
-        for segment in version.segments.clone() {
+        for segment in segments {
             self.compare(store, segment)?;
         }
-        if self.machine.draws.chance(0.5) {
-            drop(version);
-            self.readers.swap_remove(reader);
+        if is_last_read {
+            readers.swap_remove(reader);
             store.let_go(&mut self.machine.disk);
+            self.machine.log.result(|| "unpinned".to_owned());
         }
         Ok(())
     }
 
     /// Corrupts a byte of a segment, checks that the error names the file, and rewrites it as if from another member's
     /// copy.
-    fn damage(&mut self, store: &mut Segments) -> Result<bool, Violation> {
+    fn damage(&mut self, store: &mut Segments) -> Result<(), Stop> {
         let segments = store.current().segments.clone();
         if segments.is_empty() {
-            return Ok(true);
+            return Ok(());
         }
-        let segment = *self.machine.draws.pick(&segments);
-        let path = Path::new(STORE).join(segment.file_name());
-        let at = 8 + self.machine.draws.range(0, segment.length + 4);
-        if self
-            .machine
-            .disk
-            .rot(&path, at, 1 << self.machine.draws.range(0, 8))
-            .is_err()
-        {
-            return Ok(true);
+        let Machine {
+            disk, draws, log, ..
+        } = &mut self.machine;
+        let segment = *draws.pick(&segments);
+        let name = segment.file_name();
+        let offset = 8 + draws.range(0, segment.length + 4);
+        let path = Path::new(STORE).join(&name);
+        if disk.rot(&path, offset, 1 << draws.range(0, 8)).is_err() {
+            return Ok(());
+        }
+
+        log.call(|| {
+            format!(
+                "corrupt byte {offset} of {}, verify it and rewrite it",
+                short(&name)
+            )
+        });
+        let checked = store.read(disk, segment).and_then(|reader| {
+            let checked = reader.check(disk);
+            reader.close(disk);
+            checked
+        });
+        let is_named =
+            matches!(&checked, Err(SegmentsError::Damaged { file, .. }) if *file == name);
+        // An empty segment has nothing to read.
+        if !is_named && segment.length > 0 && !disk.power_failed() {
+            let message = format!("expected {name} to be reported as corrupt, got {checked:?}");
+            return Err(Stop::Broken("storage", message));
         }
         self.machine.note("damaged");
-        let checked = store
-            .read(&mut self.machine.disk, segment)
-            .and_then(|reader| {
-                let checked = reader.check(&mut self.machine.disk);
-                reader.close(&mut self.machine.disk);
-                checked
-            });
-        let is_named = matches!(&checked, Err(SegmentsError::Damaged { file, .. }) if *file == segment.file_name());
-        // An empty segment has nothing to read.
-        if !is_named && segment.length > 0 && !self.machine.disk.power_failed() {
-            broken(
-                "storage",
-                format!("corruption in {} was not detected", segment.file_name()),
-            )?;
-        }
+
         let content = self.contents[&segment].clone();
         while !matches!(self.write(store, &content), Ok(written) if written == segment) {
             // Restore the power and retry the repair.
+            self.has_survived_cut |= self.machine.disk.power_failed();
             self.machine.disk.keep_power();
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Corrupts the newest version list for one start. It must be reported, not skipped.
-    fn spoil_state(&mut self) -> Checked {
-        if self.committed.number == 0 || !self.machine.draws.chance(0.1) {
+    fn open_with_corrupt_version_list(&mut self) -> Result<(), Stop> {
+        if self.committed.number == 0 {
             return Ok(());
         }
-        let names = self
-            .machine
-            .disk
-            .list(Path::new(STORE))
-            .expect("there is power");
-        let is_state = |name: &&String| name.starts_with("state-") && !name.ends_with(".tmp");
-        let Some(newest) = names.iter().rfind(is_state).cloned() else {
-            return broken("recovery", "the version list is missing");
+        let Machine {
+            disk, draws, log, ..
+        } = &mut self.machine;
+        let names = disk.list(Path::new(STORE))?;
+        let is_list = |name: &&String| name.starts_with("state-") && !name.ends_with(".tmp");
+        let Some(newest) = names.iter().rfind(is_list) else {
+            let message = format!("expected a version list, got the files {names:?}");
+            return Err(Stop::Broken("recovery", message));
         };
-        let path = Path::new(STORE).join(&newest);
-        let file = self
-            .machine
-            .disk
-            .open(&path, OpenMode::Read)
-            .expect("there is power");
-        let length = self.machine.disk.len(file).expect("there is power");
-        self.machine.disk.close(file);
+        let path = Path::new(STORE).join(newest);
+        let file = disk.open(&path, OpenMode::Read)?;
+        let length = disk.len(file)?;
+        disk.close(file);
         if length == 0 {
-            return broken("recovery", format!("{newest} is empty"));
+            let message = format!("expected a version list in {newest}, got an empty file");
+            return Err(Stop::Broken("recovery", message));
         }
-        let (at, mask) = (
-            self.machine.draws.range(0, length),
-            1 << self.machine.draws.range(0, 8),
-        );
-        self.machine
-            .disk
-            .rot(&path, at, mask)
-            .expect("it is that long");
-        let opened = Segments::open(&mut self.machine.disk, self.options.clone());
-        match opened {
-            Err(SegmentsError::Damaged { file, .. }) if file == newest => {
-                self.unspoil(&path, at, mask)
-            }
-            // An fsync failed before the file was read.
-            Err(SegmentsError::Disk(_)) => self.unspoil(&path, at, mask),
-            Err(error) => broken(
-                "recovery",
-                format!("{newest} is corrupt, but a different error was returned: {error}"),
-            ),
-            Ok(_) => broken(
-                "recovery",
-                format!("{newest} is corrupt and was silently skipped"),
-            ),
-        }
-    }
 
-    fn unspoil(&mut self, path: &Path, at: u64, mask: u8) -> Checked {
-        self.machine
-            .disk
-            .rot(path, at, mask)
-            .expect("nobody has removed it");
-        self.machine.disk.kill();
+        let offset = draws.range(0, length);
+        let mask = 1 << draws.range(0, 8);
+        log.call(|| format!("open the store while byte {offset} of {newest} is corrupt"));
+        disk.rot(&path, offset, mask)?;
+        let got = match Segments::open(disk, self.options.clone()) {
+            Err(SegmentsError::Damaged { file, .. }) if file == *newest => None,
+            // An fsync failed before the file was read.
+            Err(SegmentsError::Disk(_)) => None,
+            Err(error) => Some(error.to_string()),
+            Ok(store) => Some(format!("a store at version {}", store.current().number)),
+        };
+        if let Some(got) = got {
+            let message = format!("expected {newest} to be reported as corrupt, got {got}");
+            return Err(Stop::Broken("recovery", message));
+        }
+
+        log.result(|| "rejected".to_owned());
+        disk.rot(&path, offset, mask)?;
+        disk.kill();
         Ok(())
     }
+}
+
+fn draw_content(draws: &mut Draws) -> Vec<u8> {
+    let length = draws.magnitude(1, MAX_BYTES) - 1;
+    let first = draws.bits();
+    let byte = |at: u64| (first ^ at.wrapping_mul(0x9e37_79b9)).to_le_bytes()[at as usize % 4];
+    (0..length).map(byte).collect()
 }

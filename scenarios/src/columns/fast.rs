@@ -2,13 +2,13 @@
 
 use super::{
     NAME,
-    model::{FOLDER, Question, State, add_column, ask, name},
+    model::{FOLDER, Filter, State, add_column, name, run_query, show},
     writer::Writer,
 };
 use crate::{
     Outcome, Run,
-    machine::{Machine, held_bytes},
-    record::{Stepped, cpu_ns, in_fast_lane, own_bug},
+    machine::{Machine, Stop, Workload, held_bytes, mismatch},
+    record::{cpu_ns, own_bug},
 };
 use holdfast_columns::{
     Tables,
@@ -21,10 +21,10 @@ use holdfast_columns::{
 use holdfast_host::{UnixTime, write_durably};
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_sim::{
-    check::{Violation, panics::without_panic},
     disk::SimDisk,
     draw::{Domain, Draws},
     plan::{DiskProfile, FaultPlan},
+    steps::Steps,
 };
 use std::path::Path;
 
@@ -44,52 +44,25 @@ pub(super) const MARKS: &[&str] = &[
 const STEP_NS: u64 = 100_000_000;
 const NOW: UnixTime = UnixTime::from_nanos(0);
 
-/// The reason a step did not complete.
-pub(super) enum Stop {
-    /// A storage failure, which terminates the process.
-    Failed(String),
-    Broken(&'static str, String),
-}
-
-impl<E: std::error::Error> From<E> for Stop {
-    fn from(error: E) -> Stop {
-        Stop::Failed(error.to_string())
-    }
-}
-
-/// Runs a seed.
+/// Runs one seed or plan.
 pub(super) fn run(run: &Run) -> Outcome {
-    let (began, seed) = (cpu_ns(), run.source.seed());
-    let mut world = World::new(
-        seed,
-        own_bug(run, &Mutant::ALL, |bug| bug as u8),
-        run.timeline.then_some(FOLDER),
-    );
-    let steps = world.machine.draws.magnitude(150, 500);
-    let (broken, operations) = (without_panic(|| world.run(steps)).err(), world.newest());
-    let Machine {
-        now, marks, trace, ..
-    } = world.machine;
-    in_fast_lane(
-        NAME,
-        &FaultPlan::quiet(NAME, seed, 1, steps * STEP_NS),
-        began,
-        Stepped {
-            now,
-            operations,
-            marks: marks.counts(),
-            trace,
-            broken,
-        },
-    )
+    let began = cpu_ns();
+    let plan = run.source.steps_plan(NAME);
+    let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
+    let mut world = World::new(&plan, mutant, run.timeline.then_some(FOLDER));
+    let count = world.machine.draws.magnitude(150, 500) as u32;
+    let broken = world.run(Steps::new(&plan, count)).err();
+    let operations = world.newest();
+    world.machine.finish(&plan, began, operations, broken)
 }
 
 /// The state that is lost when the process exits.
 pub(super) struct Process {
     pub tables: Tables,
-    pub writers: Vec<Writer>,
+    /// The open transactions. Each keeps its slot, so that removing a step does not affect the others.
+    pub writers: [Option<Writer>; 3],
     /// Versions that queries have opened and will read later.
-    readers: Vec<(Table, u64)>,
+    readers: [Option<(Table, u64)>; 3],
     planned: Option<Merge>,
     merged: Option<Merged>,
 }
@@ -107,11 +80,69 @@ pub(super) struct World {
     /// The committed transactions, with their versions.
     pub committed: Vec<(Command, u64)>,
     pub next_id: i64,
+    /// The number of transactions begun.
+    pub transactions: u64,
+}
+
+impl Workload for World {
+    type Process = Process;
+
+    const STEP_NS: u64 = STEP_NS;
+    const CUT_IN_STEP: f64 = 0.05;
+
+    fn machine(&mut self) -> &mut Machine {
+        &mut self.machine
+    }
+
+    fn start(&mut self) -> Result<Process, Stop> {
+        let Machine { disk, log, .. } = &mut self.machine;
+        log.call(|| "open the tables and replay the log".to_owned());
+        let mut tables = Tables::open(disk, self.options.clone())?;
+        let applied = tables.applied();
+        log.result(|| format!("recovered entry {applied} of {}", self.log.len()));
+        if applied < self.persisted {
+            let persisted = self.persisted;
+            let message = format!("expected the {persisted} persisted entries, got {applied}");
+            return Err(Stop::Broken("recovery", message));
+        }
+
+        tables.apply(disk, NOW, &self.log[applied as usize..])?;
+        let table = tables
+            .store
+            .catalog()
+            .find(&name())?
+            .1
+            .view(&name(), None)?;
+        self.check_version(&table, self.newest(), &[Filter::all()])?;
+        Ok(Process {
+            tables,
+            writers: Default::default(),
+            readers: Default::default(),
+            planned: None,
+            merged: None,
+        })
+    }
+
+    fn step(&mut self, process: &mut Process) -> Result<(), Stop> {
+        match self.machine.draws.range(0, 100) {
+            ..35 => self.write(process),
+            35..38 => self.repeat(process),
+            38..52 => self.merge(process),
+            52..58 => (0..3).try_for_each(|_| self.merge(process)),
+            58..64 => self.persist(&mut process.tables),
+            64 => self.copy(process),
+            65 => {
+                self.machine.log.call(|| "expire old versions".to_owned());
+                Ok(self.propose(&Command::Tick, process)?.map(drop)?)
+            }
+            _ => self.read(process),
+        }
+    }
 }
 
 impl World {
-    fn new(seed: u64, mutant: Option<Mutant>, lane: Option<&str>) -> World {
-        let mut draws = Draws::new(seed, Domain::Workload, 0);
+    fn new(plan: &FaultPlan, mutant: Option<Mutant>, lane: Option<&str>) -> World {
+        let mut draws = Draws::new(plan.seed, Domain::Workload, 0);
         let mut sometimes = |rate| if draws.chance(0.4) { rate } else { 0.0 };
         let profile = DiskProfile {
             short_io: sometimes(0.05),
@@ -121,12 +152,16 @@ impl World {
         };
         let [part_bytes, buffer_bytes, group_rows] = [(2000, 40_000), (200, 20_000), (4, 40)]
             .map(|(least, most)| draws.magnitude(least, most) as usize);
-        let sizes = Sizes {
+        let mut sizes = Sizes {
             part_bytes,
             buffer_bytes,
             group_rows,
             fan: draws.range(2, 5) as usize,
         };
+        if plan.tight {
+            sizes.buffer_bytes = 200;
+            sizes.fan = 2;
+        }
         let (mut schema, history_ns) = (
             Schema::default(),
             STEP_NS * draws.pick(&[0, 10, 40, 40, 1000]),
@@ -154,7 +189,8 @@ impl World {
             history_ns,
             committed: Vec::new(),
             next_id: 0,
-            machine: Machine::new(seed, draws, &profile, MARKS, lane),
+            transactions: 0,
+            machine: Machine::new(plan.chance(), draws, &profile, MARKS, lane),
         };
         let mut draft = Draft::default();
         draft
@@ -168,94 +204,12 @@ impl World {
         self.history.len() as u64 - 1
     }
 
-    fn run(&mut self, steps: u64) -> Result<(), Violation> {
-        let mut process = None;
-        for _ in 0..steps {
-            self.machine.now += STEP_NS;
-            if self.machine.draws.chance(0.05) {
-                self.machine
-                    .disk
-                    .cut_after(self.machine.draws.magnitude(1, 60) - 1);
-            }
-            let errors = self.machine.disk.counts().errors;
-            let done = match &mut process {
-                Some(process) => self.step(process),
-                None => self.start().map(|started| process = Some(started)),
-            };
-            match done {
-                Err(Stop::Broken(property, message)) => {
-                    return Err(Violation::new(property, message).at(0));
-                }
-                _ if self.machine.disk.power_failed() => {}
-                Ok(()) if self.machine.draws.chance(0.99) => {
-                    self.machine.disk.keep_power();
-                    continue;
-                }
-                Err(Stop::Failed(why)) if self.machine.disk.counts().errors == errors => {
-                    return Err(Violation::new(
-                        "storage",
-                        format!("failure without an injected disk fault: {why}"),
-                    )
-                    .at(0));
-                }
-                Ok(()) | Err(Stop::Failed(_)) => {}
-            }
-            process = None;
-            self.machine.end();
-        }
+    fn persist(&mut self, tables: &mut Tables) -> Result<(), Stop> {
+        let Machine { disk, log, .. } = &mut self.machine;
+        log.call(|| format!("persist up to entry {}", tables.applied()));
+        tables.persist(disk, NOW)?;
+        self.persisted = tables.applied();
         Ok(())
-    }
-
-    fn start(&mut self) -> Result<Process, Stop> {
-        let mut tables = Tables::open(&mut self.machine.disk, self.options.clone())?;
-        if tables.applied() < self.persisted {
-            return Err(Stop::Broken(
-                "recovery",
-                format!(
-                    "the tables recovered at entry {}, but {} entries were persisted",
-                    tables.applied(),
-                    self.persisted
-                ),
-            ));
-        }
-        tables.apply(
-            &mut self.machine.disk,
-            NOW,
-            &self.log[tables.applied() as usize..],
-        )?;
-        let table = tables
-            .store
-            .catalog()
-            .find(&name())?
-            .1
-            .view(&name(), None)?;
-        self.judge(
-            &table,
-            &self.history[self.newest() as usize].clone(),
-            &Question::all(),
-        )?;
-        Ok(Process {
-            tables,
-            writers: Vec::new(),
-            readers: Vec::new(),
-            planned: None,
-            merged: None,
-        })
-    }
-
-    fn step(&mut self, process: &mut Process) -> Result<(), Stop> {
-        match self.machine.draws.range(0, 100) {
-            ..35 => self.write(process),
-            35..38 => self.repeat(process),
-            38..58 => self.merge(process),
-            58..64 => Ok(process
-                .tables
-                .persist(&mut self.machine.disk, NOW)
-                .map(|()| self.persisted = process.tables.applied())?),
-            64 => self.copy(process),
-            65 => Ok(self.propose(&Command::Tick, process)?.map(drop)?),
-            _ => self.read(process),
-        }
     }
 
     fn append(&mut self, command: &Command) {
@@ -284,34 +238,33 @@ impl World {
 
     /// Advances a merge by one step.
     fn merge(&mut self, process: &mut Process) -> Result<(), Stop> {
+        let Machine {
+            disk, draws, log, ..
+        } = &mut self.machine;
+        let store = &mut process.tables.store;
         if let Some(merged) = process.merged.take() {
-            process
-                .tables
-                .store
-                .finish_merge(&mut self.machine.disk, merged)?;
+            log.call(|| "finish the merge".to_owned());
+            store.finish_merge(disk, merged)?;
             self.machine.note("merged");
         } else if let Some(merge) = process.planned.take() {
-            process.merged = Some(merge.run(&mut DiskFiles::new(
-                &mut self.machine.disk,
-                Path::new(FOLDER),
-            ))?);
+            log.call(|| "write the merged file".to_owned());
+            process.merged = Some(merge.run(&mut DiskFiles::new(disk, Path::new(FOLDER)))?);
         } else {
-            let urge = *self
-                .machine
-                .draws
-                .pick(&[Urge::Usual, Urge::Usual, Urge::Optimize(1)]);
-            process.planned = Merge::plan(
-                process.tables.store.catalog(),
-                urge,
-                self.options.sizes,
-                self.options.mutant,
-            );
+            let urge = *draws.pick(&[Urge::Usual, Urge::Usual, Urge::Optimize(1)]);
+            log.call(|| format!("plan a merge ({urge:?})"));
+            let StoreOptions { sizes, mutant, .. } = self.options;
+            process.planned = Merge::plan(store.catalog(), urge, sizes, mutant);
+            if process.planned.is_none() {
+                log.result(|| "nothing to merge".to_owned());
+            }
         }
         Ok(())
     }
 
     /// Installs the files of another replica, which uses different file sizes.
     fn copy(&mut self, process: &mut Process) -> Result<(), Stop> {
+        let log = &mut self.machine.log;
+        log.call(|| "install a snapshot of another replica".to_owned());
         let mut disk = SimDisk::new(0, 1, &DiskProfile::default());
         let mut other = Tables::open(
             &mut disk,
@@ -322,13 +275,12 @@ impl World {
             },
         )?;
         other.apply(&mut disk, NOW, &self.log)?;
-        if other.content_hash(&mut disk, NOW)?
-            != process.tables.content_hash(&mut self.machine.disk, NOW)?
-        {
-            return Err(Stop::Broken(
-                "convergence",
-                "another replica reached a different state from the same log".into(),
-            ));
+        let expected = other.content_hash(&mut disk, NOW)?;
+        let got = process.tables.content_hash(&mut self.machine.disk, NOW)?;
+        if got != expected {
+            let difference = mismatch(&expected, &got);
+            let message = format!("the content hash of a replica with the same log: {difference}");
+            return Err(Stop::Broken("convergence", message));
         }
         let sent = held_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
         write_durably(&mut self.machine.disk, Path::new(FOLDER), "received", &sent)?;
@@ -342,68 +294,75 @@ impl World {
         Ok(())
     }
 
-    /// Opens a version, or queries one that was opened earlier.
+    /// Queries a version that was opened earlier, or opens one and queries it now or later.
     fn read(&mut self, process: &mut Process) -> Result<(), Stop> {
-        if process.readers.len() < 3 {
-            let version = self
-                .newest()
-                .saturating_sub(self.machine.draws.magnitude(1, 20) - 1);
-            let is_kept = self
-                .times
-                .get(version as usize + 1)
-                .is_none_or(|replaced| replaced + self.history_ns > self.machine.now);
-            match process
-                .tables
-                .store
-                .catalog()
-                .find(&name())?
-                .1
-                .view(&name(), Some(Moment::Version(version)))
-            {
-                Err(error) if error.kind == ErrorKind::Version && !is_kept => {
-                    self.machine.note("version-expired")
-                }
-                table => process.readers.push((table?, version)),
-            }
-            return Ok(());
+        let draws = &mut self.machine.draws;
+        let filters = [Filter::all(), Filter::draw(draws), Filter::draw(draws)];
+        let slot = draws.range(0, process.readers.len() as u64) as usize;
+        let age = draws.magnitude(1, 20) - 1;
+        let is_deferred = draws.chance(0.6);
+        if let Some((table, version)) = process.readers[slot].take() {
+            return self.check_version(&table, version, &filters);
         }
-        let (table, version) = process
-            .readers
-            .remove(self.machine.draws.range(0, 3) as usize);
+
+        let version = self.newest().saturating_sub(age);
+        let replaced = self.times.get(version as usize + 1);
+        let is_kept = replaced.is_none_or(|at| at + self.history_ns > self.machine.now);
+        self.machine.log.call(|| format!("open version {version}"));
+        let versions = process.tables.store.catalog().find(&name())?.1;
+        match versions.view(&name(), Some(Moment::Version(version))) {
+            Err(error) if error.kind == ErrorKind::Version && !is_kept => {
+                self.machine.log.result(|| "expired".to_owned());
+                self.machine.note("version-expired");
+            }
+            table if is_deferred => process.readers[slot] = Some((table?, version)),
+            table => self.check_version(&table?, version, &filters)?,
+        }
+        Ok(())
+    }
+
+    fn check_version(
+        &mut self,
+        table: &Table,
+        version: u64,
+        filters: &[Filter],
+    ) -> Result<(), Stop> {
         if version < self.newest() {
             self.machine.note("earlier-version-read");
         }
+        self.machine.log.call(|| format!("query version {version}"));
         let state = self.history[version as usize].clone();
-        [
-            Question::all(),
-            Question::draw(&mut self.machine.draws),
-            Question::draw(&mut self.machine.draws),
-        ]
-        .iter()
-        .try_for_each(|question| self.judge(&table, &state, question))
+        filters
+            .iter()
+            .try_for_each(|filter| self.check_query(table, &state, filter))
     }
 
-    pub fn judge(&mut self, table: &Table, state: &State, question: &Question) -> Result<(), Stop> {
-        let ((found, skipped), expected) = (
-            ask(&mut self.machine.disk, table, &question.sql("*"))?,
-            state.answer(question),
-        );
+    /// Compares the rows that match a filter with those of the model.
+    pub fn check_query(
+        &mut self,
+        table: &Table,
+        state: &State,
+        filter: &Filter,
+    ) -> Result<(), Stop> {
+        let sql = filter.sql("*");
+        let (found, skipped) = run_query(&mut self.machine.disk, table, &sql)?;
+        let log = &mut self.machine.log;
+        log.result(|| format!("{} rows where {filter}", found.len()));
         if skipped > 0 {
             self.machine.note("row-group-skipped");
         }
-        let Some(at) =
-            (0..found.len().max(expected.len())).find(|at| found.get(*at) != expected.get(*at))
-        else {
+
+        let expected = state.select(filter);
+        let mut rows = 0..found.len().max(expected.len());
+        let Some(at) = rows.find(|at| found.get(*at) != expected.get(*at)) else {
             return Ok(());
         };
-        Err(Stop::Broken(
-            "model",
-            format!(
-                "row {at} of `{}` is {:?}, expected {:?}",
-                question.sql("*"),
-                found.get(at),
-                expected.get(at)
-            ),
-        ))
+        let [expected, found] =
+            [expected, found].map(|rows| rows.get(at).map_or("no row".into(), show));
+        let message = format!(
+            "row {} of `{sql}`: expected {expected}, got {found}",
+            at + 1
+        );
+        Err(Stop::Broken("model", message))
     }
 }

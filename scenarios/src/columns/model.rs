@@ -9,7 +9,7 @@ use holdfast_columns::{
 };
 use holdfast_host::Disk;
 use holdfast_sim::draw::Draws;
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, fmt, path::Path};
 
 pub(super) const FOLDER: &str = "tables";
 /// The columns. The last one is repeatedly added and dropped.
@@ -22,6 +22,21 @@ pub(super) const COLUMNS: [(&str, Type); 5] = [
 ];
 
 pub(super) type Row = Vec<Value>;
+
+/// Formats a row as SQL does.
+pub(super) fn show(row: &Row) -> String {
+    let cell = |(value, (_, ty)): (&Value, (&str, Type))| {
+        if value.is_null() {
+            "NULL".to_owned()
+        } else {
+            ty.show(value).to_string()
+        }
+    };
+    format!(
+        "({})",
+        Vec::from_iter(row.iter().zip(COLUMNS).map(cell)).join(", ")
+    )
+}
 
 pub(super) fn name() -> Name {
     Name::new(Name::PUBLIC, "t")
@@ -61,10 +76,10 @@ impl State {
             .for_each(|row| row.resize(self.width, missing.clone()));
     }
 
-    pub fn answer(&self, question: &Question) -> Vec<Row> {
+    pub fn select(&self, filter: &Filter) -> Vec<Row> {
         self.rows
             .values()
-            .filter(|row| question.holds(row))
+            .filter(|row| filter.holds(row))
             .cloned()
             .collect()
     }
@@ -87,25 +102,25 @@ pub(super) fn draw_value(draws: &mut Draws, column: usize) -> Value {
 
 /// A condition on one column. A null stands for `IS NULL`.
 #[derive(Clone, Debug)]
-pub(super) struct Question {
+pub(super) struct Filter {
     column: usize,
     operator: &'static str,
     value: Value,
 }
 
-impl Question {
+impl Filter {
     /// Returns a condition that matches all rows.
-    pub fn all() -> Question {
-        Question {
+    pub fn all() -> Filter {
+        Filter {
             column: 0,
             operator: ">=",
             value: 0.into(),
         }
     }
 
-    pub fn draw(draws: &mut Draws) -> Question {
+    pub fn draw(draws: &mut Draws) -> Filter {
         let column = draws.range(1, 4) as usize;
-        Question {
+        Filter {
             column,
             operator: draws.pick::<&str>(&["=", "=", "<", ">", ">=", "<>"]),
             value: draw_value(draws, column),
@@ -125,13 +140,18 @@ impl Question {
     }
 
     pub fn sql(&self, selected: &str) -> String {
+        format!("SELECT {selected} FROM t WHERE {self} ORDER BY id")
+    }
+}
+
+impl fmt::Display for Filter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (name, ty) = COLUMNS[self.column];
-        let test = if self.value.is_null() {
-            "IS NULL".to_owned()
+        if self.value.is_null() {
+            write!(f, "{name} IS NULL")
         } else {
-            format!("{} '{}'", self.operator, ty.show(&self.value))
-        };
-        format!("SELECT {selected} FROM t WHERE {name} {test} ORDER BY id")
+            write!(f, "{name} {} '{}'", self.operator, ty.show(&self.value))
+        }
     }
 }
 
@@ -144,7 +164,11 @@ impl sql::Catalog for Only<'_> {
 }
 
 /// Runs a query on one table. Returns the rows and the number of skipped row groups.
-pub(super) fn ask(disk: &mut dyn Disk, table: &Table, sql: &str) -> sql::Result<(Vec<Row>, u64)> {
+pub(super) fn run_query(
+    disk: &mut dyn Disk,
+    table: &Table,
+    sql: &str,
+) -> sql::Result<(Vec<Row>, u64)> {
     let (statements, environment) = (parse(sql, Dialect::Postgres)?, Environment::default());
     let [(Statement::Query(select), _)] = &statements[..] else {
         unreachable!("only queries are expected");

@@ -1,12 +1,13 @@
 //! Transactions and their expected effects on the model.
 
 use super::{
-    fast::{Process, Stop, World},
-    model::{COLUMNS, Question, Row, State, add_column, ask, draw_value, name},
+    fast::{Process, World},
+    model::{COLUMNS, Filter, Row, State, add_column, draw_value, name, run_query},
 };
+use crate::machine::{Machine, Stop, abbreviate};
 use holdfast_columns::{
-    columnar::{Command, Draft, Inserted, Key, Packer, Schema, Step},
-    sql::{Batch, ErrorKind, Name, Value},
+    columnar::{Command, Done, Draft, Inserted, Key, Packer, Schema, Step},
+    sql::{self, Batch, ErrorKind, Name, Value},
 };
 
 /// The effect of a step on the model.
@@ -17,6 +18,8 @@ enum Effect {
 }
 
 pub(super) struct Writer {
+    /// The transaction's number in descriptions.
+    number: u64,
     draft: Draft,
     /// The version at which the transaction began, and that state with its own changes applied.
     base: u64,
@@ -25,7 +28,7 @@ pub(super) struct Writer {
 }
 
 /// Applies an effect. Returns false if a row to be deleted no longer exists.
-fn carry_out(state: &mut State, effect: &Effect) -> bool {
+fn apply(state: &mut State, effect: &Effect) -> bool {
     match effect {
         Effect::Insert(rows) => state
             .rows
@@ -39,34 +42,45 @@ fn carry_out(state: &mut State, effect: &Effect) -> bool {
 impl World {
     /// Runs one step of a new or open transaction, and sometimes commits it.
     pub(super) fn write(&mut self, process: &mut Process) -> Result<(), Stop> {
-        let at = self.machine.draws.range(0, 3) as usize;
-        let mut writer = match at < process.writers.len() {
-            true => process.writers.remove(at),
-            false => Writer {
+        let slot = self.machine.draws.range(0, 3) as usize;
+        let commits = self.machine.draws.chance(0.5);
+        let is_doomed = self.machine.draws.chance(0.05);
+        let mut writer = if let Some(writer) = process.writers[slot].take() {
+            writer
+        } else {
+            self.transactions += 1;
+            Writer {
+                number: self.transactions,
                 draft: Draft::new(process.tables.store.catalog().clone()),
                 base: self.newest(),
                 own: self.history[self.newest() as usize].clone(),
                 effects: Vec::new(),
-            },
+            }
         };
+
         let effect = match self.machine.draws.range(0, 40) {
             ..22 => self.insert(&mut writer, process)?,
             22..39 => self.delete(&mut writer)?,
             _ => self.alter(&mut writer)?,
         };
-        carry_out(&mut writer.own, &effect);
+        apply(&mut writer.own, &effect);
         writer.effects.push(effect);
-        match self.machine.draws.chance(0.5) && !writer.draft.is_empty() {
-            true => self.commit(writer, process)?,
-            false => process.writers.push(writer),
+
+        if commits && !writer.draft.is_empty() {
+            let extra_step = is_doomed.then(|| Step::Drop(Name::new(Name::PUBLIC, "none")));
+            return self.commit(writer, extra_step, process);
         }
+        process.writers[slot] = Some(writer);
         Ok(())
     }
 
     fn insert(&mut self, writer: &mut Writer, process: &mut Process) -> Result<Effect, Stop> {
-        let (draws, width) = (&mut self.machine.draws, writer.own.width);
+        let Machine { draws, log, .. } = &mut self.machine;
+        let width = writer.own.width;
+        let is_inline = draws.chance(0.7);
         let ids = self.next_id..self.next_id + draws.magnitude(1, 40) as i64;
         self.next_id = ids.end;
+        log.call(|| format!("transaction {}: insert ids {ids:?}", writer.number));
         let rows: Vec<Row> = ids
             .map(|id| {
                 [id.into()]
@@ -75,7 +89,7 @@ impl World {
                     .collect()
             })
             .collect();
-        if draws.chance(0.7) {
+        if is_inline {
             writer
                 .draft
                 .step(Step::Insert(name(), Inserted::Rows(rows.clone())))?;
@@ -98,10 +112,15 @@ impl World {
                 bytes: piece.to_vec(),
                 ends_file: (number + 1) * length >= file.len(),
             };
-            for _ in 0..1 + u32::from(self.machine.draws.chance(0.2)) {
+            self.propose(&piece, process)??;
+            if self.machine.draws.chance(0.2) {
+                self.machine
+                    .log
+                    .result(|| format!("chunk {number} sent twice"));
                 self.propose(&piece, process)??;
             }
         }
+        self.machine.log.result(|| "uploaded as a file".to_owned());
         self.machine.note("uploaded");
         writer
             .draft
@@ -110,8 +129,8 @@ impl World {
     }
 
     fn delete(&mut self, writer: &mut Writer) -> Result<Effect, Stop> {
-        let (question, table) = (
-            Question::draw(&mut self.machine.draws),
+        let (filter, table) = (
+            Filter::draw(&mut self.machine.draws),
             writer
                 .draft
                 .catalog()
@@ -119,13 +138,19 @@ impl World {
                 .1
                 .view(&name(), None)?,
         );
-        self.judge(&table, &writer.own, &question)?;
-        let (mut found, _) = ask(&mut self.machine.disk, &table, &question.sql("id, _row"))?;
+        let log = &mut self.machine.log;
+        log.call(|| format!("transaction {}: delete some matching rows", writer.number));
+        self.check_query(&table, &writer.own, &filter)?;
+        let (mut found, _) = run_query(&mut self.machine.disk, &table, &filter.sql("id, _row"))?;
         found.drain(
             ..found
                 .len()
                 .saturating_sub(self.machine.draws.magnitude(1, 60) as usize),
         );
+        let ids = found.iter().map(|row| row[0].int().to_string());
+        self.machine
+            .log
+            .result(|| format!("deleted ids {}", abbreviate(ids)));
         if !found.is_empty() {
             writer.draft.step(Step::Delete(
                 name(),
@@ -146,84 +171,80 @@ impl World {
             Schema::clone(writer.draft.catalog().find(&name())?.1.schema()),
             draw_value(&mut self.machine.draws, 4),
         );
-        match schema.columns.len() == COLUMNS.len() {
-            true => drop(schema.columns.pop()),
-            false => add_column(&mut schema, missing.clone(), self.options.mutant),
+        let log = &mut self.machine.log;
+        let number = writer.number;
+        if schema.columns.len() == COLUMNS.len() {
+            log.call(|| format!("transaction {number}: drop column extra"));
+            schema.columns.pop();
+        } else {
+            log.call(|| format!("transaction {number}: add column extra, default {missing:?}"));
+            add_column(&mut schema, missing.clone(), self.options.mutant);
         }
         writer.draft.step(Step::Redefine(name(), schema))?;
         Ok(Effect::Alter(missing))
     }
 
-    fn commit(&mut self, writer: Writer, process: &mut Process) -> Result<(), Stop> {
-        let (version, key) = (
-            self.newest() + 1,
-            Key {
-                name: self.log.len().to_string(),
-                fingerprint: 0,
-            },
-        );
-        let (mut state, mut transaction) = (
-            self.history[version as usize - 1].clone(),
-            writer.draft.finish(Some(key), 0),
-        );
-        let fits = state.altered <= writer.base
-            && writer
-                .effects
-                .iter()
-                .all(|effect| carry_out(&mut state, effect));
-        state.altered = if writer
-            .effects
+    /// Commits a transaction. `failing_step` is appended to it, and must make it fail as a whole.
+    fn commit(
+        &mut self,
+        writer: Writer,
+        failing_step: Option<Step>,
+        process: &mut Process,
+    ) -> Result<(), Stop> {
+        let is_doomed = failing_step.is_some();
+        self.machine.log.call(|| {
+            let suffix = if is_doomed {
+                ", with a last step that fails"
+            } else {
+                ""
+            };
+            format!("transaction {}: commit{suffix}", writer.number)
+        });
+        let version = self.newest() + 1;
+        let mut state = self.history[version as usize - 1].clone();
+        let effects = &writer.effects;
+        let fits =
+            state.altered <= writer.base && effects.iter().all(|effect| apply(&mut state, effect));
+        if effects
             .iter()
             .any(|effect| matches!(effect, Effect::Alter(_)))
         {
-            version
-        } else {
-            state.altered
+            state.altered = version;
+        }
+
+        let key = Key {
+            name: self.log.len().to_string(),
+            fingerprint: 0,
         };
-        let is_doomed = self.machine.draws.chance(0.05);
-        transaction
-            .steps
-            .extend(is_doomed.then(|| Step::Drop(Name::new(Name::PUBLIC, "none"))));
-        let oldest = process
-            .tables
-            .store
-            .catalog()
-            .find(&name())?
-            .1
-            .versions()
-            .next()
-            .map_or(0, |oldest| oldest.number);
-        let is_expired = writer.base < oldest
-            && transaction
-                .steps
-                .iter()
-                .any(|step| matches!(step, Step::Delete(..)));
-        let (command, succeeds) = (
-            Command::Commit(transaction),
-            fits && !is_doomed && !is_expired,
-        );
+        let mut transaction = writer.draft.finish(Some(key), 0);
+        transaction.steps.extend(failing_step);
+        let table = process.tables.store.catalog().find(&name())?.1;
+        let oldest = table.versions().next().map_or(0, |oldest| oldest.number);
+        let is_delete = |step: &Step| matches!(step, Step::Delete(..));
+        let is_expired = writer.base < oldest && transaction.steps.iter().any(is_delete);
+        let succeeds = fits && !is_doomed && !is_expired;
+
         // Update the model first: the command is in the log even if the process crashes while applying it.
+        let command = Command::Commit(transaction);
         if succeeds {
             self.history.push(state);
             self.times.push(self.machine.now);
             self.committed.push((command.clone(), version));
         }
-        match self.propose(&command, process)? {
-            Ok(done) if succeeds && done.version == version && !done.is_replayed => {}
+        let outcome = self.propose(&command, process)?;
+        self.machine.log.result(|| describe(&outcome));
+        let expected = match &outcome {
+            Ok(done) if succeeds && done.version == version && !done.is_replayed => return Ok(()),
             Err(error) if !succeeds && (is_doomed || error.kind == ErrorKind::Conflict) => {
-                self.machine.note("refused")
+                self.machine.note("refused");
+                return Ok(());
             }
-            other => {
-                return Err(Stop::Broken(
-                    "isolation",
-                    format!(
-                        "a transaction that must {} ended with {other:?}",
-                        if succeeds { "commit" } else { "fail" }
-                    ),
-                ));
-            }
-        }
-        Ok(())
+            _ if succeeds => format!("new version {version}"),
+            _ if is_doomed => "an error".to_owned(),
+            _ => "a conflict".to_owned(),
+        };
+        let message = format!("expected {expected}, got {}", describe(&outcome));
+        Err(Stop::Broken("isolation", message))
     }
 
     /// Resends a committed transaction.
@@ -233,12 +254,25 @@ impl World {
         }
         let (command, version) = self.machine.draws.pick(&self.committed).clone();
         self.machine.note("sent-again");
-        match self.propose(&command, process)? {
-            Ok(done) if done.is_replayed && done.version == version => Ok(()),
-            other => Err(Stop::Broken(
-                "exactly-once",
-                format!("a retry of the transaction of version {version} ended with {other:?}"),
-            )),
+        self.machine
+            .log
+            .call(|| format!("resend the commit of version {version}"));
+
+        let outcome = self.propose(&command, process)?;
+        let got = describe(&outcome);
+        self.machine.log.result(|| got.clone());
+        if outcome.is_ok_and(|done| done.is_replayed && done.version == version) {
+            return Ok(());
         }
+        let message = format!("expected replayed version {version}, got {got}");
+        Err(Stop::Broken("exactly-once", message))
+    }
+}
+
+fn describe(outcome: &sql::Result<Done>) -> String {
+    match outcome {
+        Ok(done) if done.is_replayed => format!("replayed version {}", done.version),
+        Ok(done) => format!("new version {}", done.version),
+        Err(error) => format!("the error: {error}"),
     }
 }

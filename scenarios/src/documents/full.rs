@@ -9,28 +9,39 @@ use crate::{
     FullLane, Run,
     cluster::{self, CLIENT_PORT, endpoints, name},
     events::EventMenu,
+    machine::mismatch,
     record::own_bug,
 };
 use bytes::Bytes;
-use holdfast_crdt::{Document, Malformed, Place, Reader, StateVector, put_buffer};
+use futures_util::{SinkExt, StreamExt, future::join};
+use holdfast_crdt::{Document, Malformed, Place, Reader, StateVector, put_buffer, put_number};
 use holdfast_documents::{
     Change, Mutant,
     api::{Edit, EditRequest, Get, GetRequest},
     content,
 };
 use holdfast_host::{
-    Host,
+    Host, Stream,
     race::{First, first},
 };
-use holdfast_node::client::{Client, ClientConfig};
+use holdfast_node::{
+    client::{Client, ClientConfig},
+    http::ProblemKind,
+};
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
     plan::FaultPlan,
 };
 use serde_json::{Map, Value};
-use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
-use tokio_tungstenite::{client_async, tungstenite::Message};
+use std::{
+    collections::BTreeMap,
+    net::SocketAddr,
+    sync::{Mutex, MutexGuard},
+    time::Duration,
+};
+use tokio::sync::mpsc;
+use tokio_tungstenite::{WebSocketStream, client_async, tungstenite::Message};
 
 pub(super) const MARKS: &[&str] = &[
     "came-again",
@@ -42,7 +53,7 @@ pub(super) const MARKS: &[&str] = &[
 ];
 
 const SECOND: u64 = 1_000_000_000;
-const PEOPLE: u32 = 6;
+const EDITORS: u32 = 6;
 const PROGRAMS: u32 = 2;
 /// The time allowed for convergence after the last fault. Longer than the timeout for a silent node.
 const SETTLING: Duration = Duration::from_secs(45);
@@ -53,9 +64,9 @@ const SILENCE: Duration = Duration::from_secs(30);
 const NOTES: &str = "notes";
 /// The number of a planted bug in the service. Bugs in the CRDT itself have lower numbers.
 pub(super) const MERGED_NOT_TOLD: u8 = 100;
-/// The first [`Domain::Workload`] entity of the RNG streams for editors and programs.
-const PERSON: u64 = 1 << 36;
-/// The first entity of the RNG streams for pastes.
+/// The first [`Domain::Workload`] entity of the RNG streams for the editors' connections.
+const CONNECTIONS: u64 = 1 << 36;
+/// The entity of the RNG stream that enables pastes.
 const PASTES: u64 = 1 << 37;
 /// The fraction of seeds with pastes, and the fraction of edits that are pastes in those seeds.
 const PASTING: (f64, f64) = (0.3, 0.8);
@@ -70,7 +81,7 @@ pub(super) static FULL: FullLane = FullLane {
     default_seeds: 40,
     marks: MARKS,
     // One more for the checker.
-    clients: PEOPLE + PROGRAMS + 1,
+    clients: EDITORS + PROGRAMS + 1,
     faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 60 * SECOND)),
     events: EventMenu::cluster(&["document"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
@@ -84,152 +95,213 @@ async fn simulate(world: World, run: Run) -> u64 {
 
 /// Runs the clients and their checks. Returns the number of operations.
 pub(crate) async fn work(world: World) -> u64 {
-    let people: Vec<_> = (0..PEOPLE)
-        .map(|number| {
-            let person = Person::new(&world, number);
-            world.client(&format!("person-{}", number + 1), move |host| {
-                person.edit(host)
-            })
+    let editor = |number| {
+        let editor = Editor::new(&world, number);
+        world.client(&format!("editor-{}", number + 1), move |host| {
+            editor.run(host)
         })
-        .collect();
-    let programs: Vec<_> = (0..PROGRAMS)
-        .map(|number| {
-            let outside = world.clone();
-            world.client(&format!("program-{}", number + 1), move |host| {
-                change(outside, host, number)
-            })
+    };
+    let program = |number| {
+        let outside = world.clone();
+        world.client(&format!("program-{}", number + 1), move |host| {
+            change(outside, host, number)
         })
-        .collect();
-    let (mut documents, mut asked) = (Vec::new(), BTreeMap::new());
-    for person in people {
-        documents.extend(person.await);
+    };
+    let editors = Vec::from_iter((0..EDITORS).map(editor));
+    let programs = Vec::from_iter((0..PROGRAMS).map(program));
+
+    let mut replicas = Vec::new();
+    for editor in editors {
+        replicas.extend(editor.await);
     }
+    let mut inserts = BTreeMap::new();
     for program in programs {
-        asked.extend(program.await.into_iter().flatten());
+        inserts.extend(program.await.into_iter().flatten());
     }
-    let count = asked.len() as u64 + documents.iter().map(|(_, edits)| edits).sum::<u64>();
+    let count = inserts.len() as u64 + replicas.iter().map(|replica| replica.edits).sum::<u64>();
+
     cluster::settle(&world).await;
     let outside = world.clone();
-    let judge = world.client("judge", move |host| async move {
-        let documents: Vec<_> = documents.iter().map(|one| content::of(&one.0)).collect();
-        judge(&outside, &host, &documents, &asked).await;
+    let checker = world.client("checker", move |host| async move {
+        let contents = Vec::from_iter(
+            replicas
+                .iter()
+                .map(|replica| content::of(&replica.document)),
+        );
+        for node in 0..outside.plan().nodes {
+            if let Err((property, message)) = check_node(&host, node, &contents, &inserts).await {
+                return outside.fail(property, message, Some(node));
+            }
+        }
     });
-    judge.await;
+    checker.await;
     count
 }
 
-/// An editor, whose copy of the document outlives its connections.
-struct Person {
-    world: World,
-    number: u32,
-    draws: Draws,
-    /// The RNG for pastes, if this seed has any.
-    pastes: Option<Draws>,
+/// An editor's copy of the document, which outlives its connections.
+#[derive(Default)]
+struct Replica {
     document: Document,
     edits: u64,
-    /// The node that it is connected to, and the number of awareness updates it has sent.
-    node: u32,
-    calls: u8,
+    /// The node that the editor is connected to.
+    node: Option<u32>,
 }
 
-impl Person {
-    fn new(world: &World, number: u32) -> Person {
-        Person {
+/// A client that edits in steps, while it keeps a connection to some node.
+struct Editor {
+    world: World,
+    number: u32,
+    replica: Mutex<Replica>,
+}
+
+impl Editor {
+    fn new(world: &World, number: u32) -> Editor {
+        Editor {
             world: world.clone(),
             number,
-            draws: Draws::new(
-                world.plan().seed,
-                Domain::Workload,
-                PERSON + u64::from(number),
-            ),
-            pastes: pastes(&world.plan(), number),
-            document: Document::default(),
-            edits: 0,
-            node: 0,
-            calls: 0,
+            replica: Mutex::default(),
         }
     }
 
+    fn replica(&self) -> MutexGuard<'_, Replica> {
+        self.replica.lock().expect("no panic under this lock")
+    }
+
     /// Edits until the last fault has ended, then only receives updates for a while.
-    async fn edit(mut self, host: Host) -> (Document, u64) {
+    async fn run(self, host: Host) -> Replica {
+        let (sender, updates) = mpsc::unbounded_channel();
+        join(self.edit(&sender), self.stay_connected(&host, updates)).await;
+        std::mem::take(&mut self.replica())
+    }
+
+    async fn edit(&self, updates: &mpsc::UnboundedSender<Vec<u8>>) {
+        let has_pastes = has_pastes(&self.world.plan());
+        let mut steps = self.world.steps(20..3_000);
+        while let Some(mut draws) = steps.next().await {
+            let is_paste = draws.chance(PASTING.1) && has_pastes;
+            let mut replica = self.replica();
+            let length = replica.document.length(&"text".into());
+            let (at, deleted, inserted) = if is_paste {
+                self.world.mark("long-text-pasted");
+                // The paste replaces the existing text, so that the document stays short.
+                (
+                    0,
+                    length,
+                    "x".repeat(draws.range(PASTED.0, PASTED.1) as usize),
+                )
+            } else {
+                draw_edit(&mut draws, length)
+            };
+
+            let text = Place::from("text");
+            let mut edit = replica.document.edit(u64::from(self.number) + 1);
+            let edited = edit
+                .delete(&text, at, deleted)
+                .and_then(|()| edit.write(&text, at, &inserted));
+            edited.expect("the range is within the text");
+            let update = edit.finish();
+            replica.edits += 1;
+
+            self.world.log_call(self.world.now(), || {
+                let new = if is_paste {
+                    format!("{} characters", inserted.len())
+                } else {
+                    format!("{inserted:?}")
+                };
+                let destination = replica.node.map_or("offline".to_owned(), name);
+                format!("replace {deleted} characters at {at} with {new} -> {destination}")
+            });
+            match (replica.node, update) {
+                // The receiver is gone only after the last connection.
+                (Some(_), Some(update)) => drop(updates.send(update)),
+                (Some(_), None) => {}
+                (None, _) => self.world.mark("edited-offline"),
+            }
+        }
+    }
+
+    async fn stay_connected(&self, host: &Host, mut updates: mpsc::UnboundedReceiver<Vec<u8>>) {
+        let plan = self.world.plan();
+        let mut draws = Draws::new(
+            plan.seed,
+            Domain::Workload,
+            CONNECTIONS + u64::from(self.number),
+        );
         let end = self.world.horizon() + SETTLING;
+        let mut connections = 0;
         while self.world.now() < end {
-            let node = self.draws.range(0, self.world.plan().nodes.into()) as u32;
+            let node = draws.range(0, plan.nodes.into()) as u32;
             let address = SocketAddr::new(World::ip(node), CLIENT_PORT);
             let target = format!("ws://{address}/v1/documents/{NOTES}");
             let connected = host.timeout(ATTEMPT, async {
                 let stream = host.network.connect(address).await.ok()?;
                 client_async(target, stream).await.ok()
             });
+
             if let Ok(Some((socket, _))) = connected.await {
-                self.node = node;
-                self.talk(&host, socket, end).await;
+                // The initial synchronization includes the updates that the last connection did not send.
+                while updates.try_recv().is_ok() {}
+                connections += 1;
+                self.replica().node = Some(node);
+                let presence = self.presence(node, connections);
+                self.exchange(host, socket, presence, &mut updates).await;
+                self.replica().node = None;
                 self.world.mark("came-again");
             }
-            if self.world.now() < self.world.horizon() && self.draws.chance(0.3) {
-                self.change();
-                self.world.mark("edited-offline");
-            }
-            host.sleep(Duration::from_millis(self.draws.range(50, 1_000)))
+            host.sleep(Duration::from_millis(draws.range(50, 1_000)))
                 .await;
         }
-        (self.document, self.edits)
     }
 
-    async fn talk(
-        &mut self,
+    /// Exchanges messages until the connection fails or the run ends.
+    async fn exchange(
+        &self,
         host: &Host,
-        mut socket: tokio_tungstenite::WebSocketStream<holdfast_host::Stream>,
-        end: Duration,
+        mut socket: WebSocketStream<Stream>,
+        presence: Bytes,
+        updates: &mut mpsc::UnboundedReceiver<Vec<u8>>,
     ) {
-        use futures_util::{SinkExt, StreamExt};
-        let mut say = vec![
-            message(&[0, 0], &self.document.state_vector().encode()),
-            self.here(),
-        ];
-        let mut heard = self.world.now();
-        while self.world.now() < end && self.world.now() < heard + SILENCE {
-            for message in say.drain(..) {
+        let known = self.replica().document.state_vector();
+        let mut outbox = vec![message(&[0, 0], &known.encode()), presence];
+        let end = self.world.horizon() + SETTLING;
+        let mut received_at = self.world.now();
+        loop {
+            for message in outbox.drain(..) {
                 let sent = host.timeout(ATTEMPT, socket.send(Message::binary(message)));
                 if !matches!(sent.await, Ok(Ok(()))) {
                     return;
                 }
             }
-            let pause = Duration::from_millis(self.draws.range(20, 1_500));
-            match first(socket.next(), host.sleep(pause)).await {
-                First::One(Some(Ok(message))) if message.is_binary() => {
-                    heard = self.world.now();
-                    say.extend(self.hear(&message.into_data()));
+            let deadline = self.world.sleep_until(end.min(received_at + SILENCE));
+            match first(first(socket.next(), updates.recv()), deadline).await {
+                First::One(First::One(Some(Ok(message)))) if message.is_binary() => {
+                    received_at = self.world.now();
+                    outbox.extend(
+                        self.handle(&message.into_data())
+                            .expect("a node's message decodes"),
+                    );
                 }
-                First::One(Some(Ok(_))) => {}
-                First::One(_) => return,
-                First::Other(()) if self.world.now() < self.world.horizon() => {
-                    say.extend(self.change().map(|update| message(&[0, 2], &update)));
-                }
-                First::Other(()) => {}
+                First::One(First::One(Some(Ok(_)))) => {}
+                First::One(First::Other(Some(update))) => outbox.push(message(&[0, 2], &update)),
+                _ => return,
             }
         }
     }
 
     /// Returns an awareness message with one entry: this editor's id, its clock, and its node as JSON.
-    fn here(&mut self) -> Bytes {
-        self.calls += 1;
-        let node = self.node.to_string();
-        message(
-            &[1],
-            &[
-                &[1, self.number as u8 + 1, self.calls, node.len() as u8],
-                node.as_bytes(),
-            ]
-            .concat(),
-        )
+    fn presence(&self, node: u32, clock: u64) -> Bytes {
+        let mut entry = vec![1, self.number as u8 + 1];
+        put_number(&mut entry, clock);
+        put_buffer(&mut entry, node.to_string().as_bytes());
+        message(&[1], &entry)
     }
 
     /// Records a mark if an awareness message includes an editor on another node.
-    fn see(&self, mut people: Reader<'_>) -> Result<(), Malformed> {
-        for _ in 0..people.number()? {
-            let (_, _, node) = (people.number()?, people.number()?, people.text()?);
-            if node != "null" && node != self.node.to_string() {
+    fn handle_presence(&self, mut entries: Reader<'_>) -> Result<(), Malformed> {
+        let own = self.replica().node.map(|node| node.to_string());
+        for _ in 0..entries.number()? {
+            let (_, _, node) = (entries.number()?, entries.number()?, entries.text()?);
+            if node != "null" && Some(node) != own.as_deref() {
                 self.world.mark("seen-from-afar");
             }
         }
@@ -237,71 +309,50 @@ impl Person {
     }
 
     /// Handles a y-websocket message. Returns the response, if any.
-    fn hear(&mut self, said: &[u8]) -> Option<Bytes> {
-        let mut reader = Reader(said);
-        match reader.number().expect("the node writes it") {
+    fn handle(&self, received: &[u8]) -> Result<Option<Bytes>, Malformed> {
+        let mut reader = Reader(received);
+        match reader.number()? {
             0 => {}
             1 => {
-                let people = Reader(reader.buffer().expect("the node writes it"));
-                self.see(people).expect("the node writes it");
-                return None;
+                return self
+                    .handle_presence(Reader(reader.buffer()?))
+                    .map(|()| None);
             }
-            _ => return None,
+            _ => return Ok(None),
         }
-        let step = reader.number().expect("the node writes it");
-        let body = reader.buffer().expect("the node writes it");
+        let step = reader.number()?;
+        let body = reader.buffer()?;
+        let document = &mut self.replica().document;
         if step == 0 {
-            let known = StateVector::decode(body).expect("the node writes it");
-            return Some(message(&[0, 1], &self.document.encode(&known)));
+            let known = StateVector::decode(body)?;
+            return Ok(Some(message(&[0, 1], &document.encode(&known))));
         }
-        if let Err(error) = self.document.apply(body) {
-            self.world.fail(
-                "refusal",
-                format!("cannot apply an update from a node: {error}"),
-                None,
-            );
+        if let Err(error) = document.apply(body) {
+            let message = format!("expected a valid update from the node, got: {error}");
+            self.world.fail("refusal", message, None);
         }
-        None
-    }
-
-    fn change(&mut self) -> Option<Vec<u8>> {
-        let text = Place::from("text");
-        let length = u64::from(self.document.length(&text));
-        if let Some(pastes) = &mut self.pastes
-            && pastes.chance(PASTING.1)
-        {
-            self.world.mark("long-text-pasted");
-            let long = "x".repeat(pastes.range(PASTED.0, PASTED.1) as usize);
-            let mut edit = self.document.edit(u64::from(self.number) + 1);
-            // The paste replaces the existing text, so that the document stays short.
-            let all = edit.delete(&text, 0, length as u32);
-            all.and_then(|()| edit.write(&text, 0, &long))
-                .expect("it is within its length");
-            self.edits += 1;
-            return edit.finish();
-        }
-        let at = self.draws.range(0, length + 1) as u32;
-        let some = self.draws.range(0, (length - u64::from(at)).min(4) + 1) as u32;
-        let mut edit = self.document.edit(u64::from(self.number) + 1);
-        let edited = match self.draws.chance(0.3) {
-            true => edit.delete(&text, at, some),
-            false => edit.write(&text, at, ["a", "lamp", "ö", "🙂"][self.edits as usize % 4]),
-        };
-        edited.expect("it is within its length");
-        self.edits += 1;
-        edit.finish()
+        Ok(None)
     }
 }
 
-/// Returns an editor's RNG for pastes. Only some seeds with high-bandwidth links have pastes.
-fn pastes(plan: &FaultPlan, number: u32) -> Option<Draws> {
-    let is_wide = plan
-        .network
-        .bytes_per_second
-        .is_none_or(|rate| rate >= WIDE_LINK);
-    let is_so = Draws::new(plan.seed, Domain::Workload, PASTES).chance(PASTING.0);
-    (is_wide && is_so)
-        .then(|| Draws::new(plan.seed, Domain::Workload, PASTES + 1 + u64::from(number)))
+/// Draws a position in a text of this length, the number of units to delete there, and the text to insert.
+fn draw_edit(draws: &mut Draws, length: u32) -> (u32, u32, String) {
+    let at = draws.range(0, u64::from(length) + 1) as u32;
+    if draws.chance(0.3) {
+        return (
+            at,
+            (length - at).min(draws.range(1, 5) as u32),
+            String::new(),
+        );
+    }
+    (at, 0, (*draws.pick(&["a", "lamp", "ö", "🙂"])).to_owned())
+}
+
+/// Returns whether editors paste long texts. Only some seeds with high-bandwidth links have pastes.
+fn has_pastes(plan: &FaultPlan) -> bool {
+    let bandwidth = plan.network.bytes_per_second;
+    let is_wide = bandwidth.is_none_or(|rate| rate >= WIDE_LINK);
+    is_wide && Draws::new(plan.seed, Domain::Workload, PASTES).chance(PASTING.0)
 }
 
 fn message(kind: &[u8], body: &[u8]) -> Bytes {
@@ -312,14 +363,15 @@ fn message(kind: &[u8], body: &[u8]) -> Bytes {
 
 /// Inserts numbers into an array through API requests. Returns whether each was acknowledged.
 async fn change(world: World, host: Host, number: u32) -> BTreeMap<u64, bool> {
-    let entity = PERSON + u64::from(PEOPLE + number);
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, entity);
     let mut config = ClientConfig::single_attempt(endpoints(world.plan().nodes));
-    (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
+    config.connect_timeout = ATTEMPT;
+    config.attempt_timeout = ATTEMPT;
     let client = Client::new(&host, config);
-    let mut asked = BTreeMap::new();
-    while world.now() < world.horizon() {
-        let value = asked.len() as u64 * u64::from(PROGRAMS) + u64::from(number);
+
+    let mut inserts = BTreeMap::new();
+    let mut steps = world.steps(10..2_000);
+    while steps.next().await.is_some() {
+        let value = u64::from(steps.number() * PROGRAMS + number);
         let request = EditRequest {
             name: NOTES.to_owned(),
             changes: vec![
@@ -335,73 +387,81 @@ async fn change(world: World, host: Host, number: u32) -> BTreeMap<u64, bool> {
             ],
         };
         let is_acknowledged = client.ask::<Edit>(&request).await.is_ok();
-        asked.insert(value, is_acknowledged);
-        world.mark(match is_acknowledged {
-            true => "change-acknowledged",
-            false => "change-unknown",
+        inserts.insert(value, is_acknowledged);
+        world.mark(if is_acknowledged {
+            "change-acknowledged"
+        } else {
+            "change-unknown"
         });
-        host.sleep(Duration::from_millis(draws.range(10, 2_000)))
-            .await;
     }
-    asked
+    inserts
 }
 
-/// Checks the final documents of all editors and nodes.
-async fn judge(
-    world: &World,
+/// Compares a node's final document with those of the editors, and with the programs' inserts.
+async fn check_node(
     host: &Host,
-    people: &[Map<String, Value>],
-    asked: &BTreeMap<u64, bool>,
-) {
-    for node in 0..world.plan().nodes {
-        let client = Client::new(
-            host,
-            ClientConfig::new(vec![format!("{}:{CLIENT_PORT}", name(node))]),
-        );
-        let request = GetRequest {
-            name: NOTES.to_owned(),
-            consistency: Default::default(),
-            version: None,
-        };
-        let content = match client.ask::<Get>(&request).await {
-            Ok(reply) => reply.content,
-            Err(error) => {
-                let message =
-                    format!("a document cannot be read long after the last fault: {error}");
-                return world.fail("liveness", message, Some(node));
-            }
-        };
-        if let Some(person) = people.iter().position(|person| *person != content) {
-            let message = format!(
-                "client {} has {:?}, but the node has {content:?}",
-                person + 1,
-                people[person]
-            );
-            return world.fail("convergence", message, Some(node));
+    node: u32,
+    editors: &[Map<String, Value>],
+    inserts: &BTreeMap<u64, bool>,
+) -> Result<(), (&'static str, String)> {
+    let config = ClientConfig::new(vec![format!("{}:{CLIENT_PORT}", name(node))]);
+    let request = GetRequest {
+        name: NOTES.to_owned(),
+        consistency: Default::default(),
+        version: None,
+    };
+    let content = match Client::new(host, config).ask::<Get>(&request).await {
+        Ok(reply) => reply.content,
+        // Nothing was ever written.
+        Err(error) if error.problem_kind() == Some(ProblemKind::NotFound) => Map::new(),
+        Err(error) => {
+            let message =
+                format!("expected to read the document long after the last fault, got: {error}");
+            return Err(("liveness", message));
         }
-        let found = content.get("array").and_then(Value::as_array);
-        let found: Vec<u64> = found
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_u64)
-            .collect();
-        let counted = content
-            .get("$counters")
-            .map_or(0, |all| all["array"].as_u64().unwrap_or(0));
-        if counted != found.len() as u64 {
-            let message = format!(
-                "the counter is {counted}, but the document has {} values",
-                found.len()
-            );
-            return world.fail("exactly-once", message, Some(node));
-        }
-        for (value, is_acknowledged) in asked {
-            let times = found.iter().filter(|found| *found == value).count();
-            if times > 1 || *is_acknowledged && times == 0 {
-                let message =
-                    format!("{value} occurs {times} times (acknowledged: {is_acknowledged})");
-                return world.fail("exactly-once", message, Some(node));
-            }
+    };
+    for (editor, number) in editors.iter().zip(1..) {
+        let mut roots = content.keys().chain(editor.keys());
+        if let Some(root) = roots.find(|root| content.get(*root) != editor.get(*root)) {
+            let [expected, got] = [&content, editor]
+                .map(|content| content.get(root).unwrap_or(&Value::Null).to_string());
+            let difference = mismatch(&format_args!("{expected}"), &format_args!("{got}"));
+            return Err((
+                "convergence",
+                format!("`{root}` of editor-{number}, compared with the node: {difference}"),
+            ));
         }
     }
+
+    let found = content.get("array").and_then(Value::as_array);
+    let found: Vec<u64> = found
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_u64)
+        .collect();
+    let counted = content
+        .get("$counters")
+        .map_or(0, |all| all["array"].as_u64().unwrap_or(0));
+    if counted != found.len() as u64 {
+        let message = format!(
+            "expected the counter to be {}, the length of the array, got {counted}",
+            found.len()
+        );
+        return Err(("exactly-once", message));
+    }
+    for (value, is_acknowledged) in inserts {
+        let times = found.iter().filter(|found| *found == value).count();
+        if times > 1 || *is_acknowledged && times == 0 {
+            let expected = if *is_acknowledged {
+                "once"
+            } else {
+                "at most once"
+            };
+            return Err((
+                "exactly-once",
+                format!("expected {value} in the array {expected}, got it {times} times"),
+            ));
+        }
+    }
+    Ok(())
 }

@@ -2,13 +2,13 @@
 
 use super::{
     INDEX, NAME,
-    model::{History, Note, ORDERS, Question, Told, definition},
+    model::{History, Note, ORDERS, Pages, Query, definition},
     reader::Reader,
 };
 use crate::{
     Outcome, Run,
-    machine::{Machine, held_bytes},
-    record::{Stepped, cpu_ns, in_fast_lane, own_bug},
+    machine::{Machine, Stop, Workload, abbreviate, held_bytes, mismatch},
+    record::{cpu_ns, own_bug},
 };
 use holdfast_host::{Disk, UnixTime, read_file, write_durably};
 use holdfast_replica::{DiskCommand, DiskMachine};
@@ -20,10 +20,10 @@ use holdfast_search::{
     },
 };
 use holdfast_sim::{
-    check::{Violation, panics::without_panic},
     disk::SimDisk,
     draw::{Domain, Draws},
     plan::{DiskProfile, FaultPlan},
+    steps::Steps,
     trace::content_hash,
 };
 use std::path::Path;
@@ -46,45 +46,23 @@ const NOW: UnixTime = UnixTime::from_nanos(0);
 /// Longer than any run, in milliseconds.
 const FOR_EVER: i64 = 1 << 40;
 
-/// The reason why a step did not complete.
-enum Stop {
-    /// A storage failure, which terminates the process.
-    Failed(String),
-    Broken(&'static str, String),
-}
-
-impl<E: std::error::Error> From<E> for Stop {
-    fn from(error: E) -> Stop {
-        Stop::Failed(error.to_string())
-    }
-}
-
-/// Runs one seed.
+/// Runs one seed or plan.
 pub(super) fn run(run: &Run) -> Outcome {
-    let (began, seed) = (cpu_ns(), run.source.seed());
-    let mut world = World::new(
-        seed,
-        own_bug(run, &Mutant::ALL, |bug| bug as u8),
-        run.timeline.then_some(FOLDER),
+    let began = cpu_ns();
+    let plan = run.source.steps_plan(NAME);
+    let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
+    let mut world = World::new(&plan, mutant, run.timeline.then_some(FOLDER));
+    let count = world.machine.draws.magnitude(80, 400) as u32;
+
+    let history = format!("{}ms", world.history_ns / 1_000_000);
+    world.append(
+        &Command::Create(INDEX.into(), definition(&history)),
+        Vec::new(),
     );
-    let steps = world.machine.draws.magnitude(80, 400);
-    let broken = without_panic(|| world.run(steps)).err();
-    let Machine {
-        now, marks, trace, ..
-    } = world.machine;
-    let ended = Stepped {
-        now,
-        operations: world.history.newest(),
-        marks: marks.counts(),
-        trace,
-        broken,
-    };
-    in_fast_lane(
-        NAME,
-        &FaultPlan::quiet(NAME, seed, 1, steps * STEP_NS),
-        began,
-        ended,
-    )
+    let broken = world.run(Steps::new(&plan, count)).err();
+    world
+        .machine
+        .finish(&plan, began, world.history.newest(), broken)
 }
 
 /// The state that is lost when the process exits.
@@ -108,13 +86,76 @@ struct World {
     history_ns: u64,
     /// The number of distinct document ids.
     ids: u64,
-    readers: Vec<Reader>,
+    /// The open readers. Each keeps its slot, so that removing a step does not affect the others.
+    readers: [Option<Reader>; 5],
     is_damaged: bool,
 }
 
+impl Workload for World {
+    type Process = Process;
+
+    const STEP_NS: u64 = STEP_NS;
+    const CUT_IN_STEP: f64 = 0.1;
+
+    fn machine(&mut self) -> &mut Machine {
+        &mut self.machine
+    }
+
+    fn start(&mut self) -> Result<Process, Stop> {
+        for reader in self.readers.iter_mut().flatten() {
+            reader.view = None;
+        }
+        let Machine { disk, log, .. } = &mut self.machine;
+        log.call(|| "open the indexes and replay the log".to_owned());
+        let mut indexes = Indexes::open(disk, self.options.clone())?;
+        let applied = indexes.applied();
+        log.result(|| format!("recovered entry {applied} of {}", self.log.len()));
+        if applied < self.persisted {
+            let persisted = self.persisted;
+            let message = format!("expected the {persisted} persisted entries, got {applied}");
+            return Err(Stop::Broken("recovery", message));
+        }
+
+        self.catch_up(&mut indexes)?;
+        let mut everything = Reader::new(Pages::new(Query::All, "_doc"));
+        everything.pages.version = self.history.newest();
+        self.turn_page(&mut indexes, &mut everything, 10)?;
+        Ok(Process {
+            indexes,
+            begun: None,
+            merged: None,
+        })
+    }
+
+    fn step(&mut self, process: &mut Process) -> Result<(), Stop> {
+        match self.machine.draws.range(0, 200) {
+            0..55 => self.write_batch(process),
+            55..80 => self.merge(process),
+            80..95 => (0..3).try_for_each(|_| self.merge(process)),
+            95..105 => self.persist(&mut process.indexes),
+            105..107 => self.copy(process),
+            107 => self.spoil(),
+            _ => self.read(&mut process.indexes),
+        }
+    }
+
+    /// Replaces the disk once the process has reported a file that was corrupted on purpose.
+    fn handle_failure(&mut self, error: &str) -> bool {
+        if !self.is_damaged || !error.contains("is corrupt") {
+            return false;
+        }
+        self.machine.note("damage-found");
+        self.machine.log.call(|| "replace the disk".to_owned());
+        self.machine.disk = SimDisk::new(self.machine.draws.bits(), 0, &self.profile);
+        self.is_damaged = false;
+        self.persisted = 0;
+        true
+    }
+}
+
 impl World {
-    fn new(seed: u64, mutant: Option<Mutant>, lane: Option<&str>) -> World {
-        let mut draws = Draws::new(seed, Domain::Workload, 0);
+    fn new(plan: &FaultPlan, mutant: Option<Mutant>, lane: Option<&str>) -> World {
+        let mut draws = Draws::new(plan.seed, Domain::Workload, 0);
         let mut sometimes = |rate| if draws.chance(0.4) { rate } else { 0.0 };
         let profile = DiskProfile {
             short_io: sometimes(0.05),
@@ -124,7 +165,7 @@ impl World {
         };
         let [cache_bytes, buffer_bytes, small_bytes] =
             [1 << 22, 1 << 18, 1 << 14].map(|most| draws.magnitude(256, most) as usize);
-        let store = StoreOptions {
+        let mut store = StoreOptions {
             cache_bytes,
             buffer_bytes,
             small_bytes,
@@ -132,6 +173,10 @@ impl World {
             mutant,
             ..StoreOptions::new(FOLDER.into(), 7)
         };
+        if plan.tight {
+            store.buffer_bytes = 256;
+            store.fan = 2;
+        }
         World {
             options: IndexesOptions { store, mends: true },
             log: Vec::new(),
@@ -140,105 +185,35 @@ impl World {
             replaced: Vec::new(),
             history_ns: STEP_NS * draws.pick(&[0, 10, 10, 40, 1000]),
             ids: draws.magnitude(10, 1500),
-            readers: Vec::new(),
+            readers: Default::default(),
             is_damaged: false,
-            machine: Machine::new(seed, draws, &profile, MARKS, lane),
+            machine: Machine::new(plan.chance(), draws, &profile, MARKS, lane),
             profile,
         }
     }
 
-    fn run(&mut self, steps: u64) -> Result<(), Violation> {
-        self.append(
-            &Command::Create(
-                INDEX.into(),
-                definition(&format!("{}ms", self.history_ns / 1_000_000)),
-            ),
-            Vec::new(),
-        );
-        let mut process = None;
-        for _ in 0..steps {
-            self.machine.now += STEP_NS;
-            if self.machine.draws.chance(0.1) {
-                self.machine
-                    .disk
-                    .cut_after(self.machine.draws.magnitude(1, 60) - 1);
-            }
-            let errors = self.machine.disk.counts().errors;
-            let done = match &mut process {
-                Some(process) => self.step(process),
-                None => self.start().map(|started| process = Some(started)),
-            };
-            let is_cut = self.machine.disk.power_failed();
-            match done {
-                Err(Stop::Broken(property, message)) => {
-                    return Err(Violation::new(property, message).at(0));
-                }
-                _ if is_cut => {}
-                Ok(()) if self.machine.draws.chance(0.99) => {
-                    self.machine.disk.keep_power();
-                    continue;
-                }
-                Err(Stop::Failed(why)) if self.is_damaged && why.contains("is corrupt") => {
-                    self.replace_disk()
-                }
-                Err(Stop::Failed(why)) if self.machine.disk.counts().errors == errors => {
-                    return Err(Violation::new(
-                        "storage",
-                        format!("failure without an injected disk fault: {why}"),
-                    )
-                    .at(0));
-                }
-                Ok(()) | Err(Stop::Failed(_)) => {}
-            }
-            process = None;
-            self.readers
-                .iter_mut()
-                .for_each(|reader| reader.view = None);
-            self.machine.end();
+    fn write_batch(&mut self, process: &mut Process) -> Result<(), Stop> {
+        if process.begun.is_some() || process.merged.is_some() {
+            self.machine.note("written-during-merge");
         }
+        let count = self.machine.draws.magnitude(1, self.ids / 4 + 2);
+        let (writes, effects): (Vec<_>, _) = (0..count).map(|_| self.write()).unzip();
+        let log = &mut self.machine.log;
+        log.call(|| format!("write {}", abbreviate(writes.iter().map(describe))));
+
+        self.append(&Command::Write(writes), effects);
+        self.catch_up(&mut process.indexes)?;
+        let log = &mut self.machine.log;
+        log.result(|| format!("version {}", self.history.newest()));
         Ok(())
     }
 
-    fn start(&mut self) -> Result<Process, Stop> {
-        let mut indexes = Indexes::open(&mut self.machine.disk, self.options.clone())?;
-        if indexes.applied() < self.persisted {
-            return Err(Stop::Broken(
-                "recovery",
-                format!(
-                    "the indexes recovered at entry {}, but {} entries were persisted",
-                    indexes.applied(),
-                    self.persisted
-                ),
-            ));
-        }
-        self.catch_up(&mut indexes).map(|_| Process {
-            indexes,
-            begun: None,
-            merged: None,
-        })
-    }
-
-    fn step(&mut self, process: &mut Process) -> Result<(), Stop> {
-        let indexes = &mut process.indexes;
-        match self.machine.draws.range(0, 200) {
-            0..55 => {
-                if process.begun.is_some() || process.merged.is_some() {
-                    self.machine.note("written-during-merge");
-                }
-                let (writes, effects) = (0..self.machine.draws.magnitude(1, self.ids / 4 + 2))
-                    .map(|_| self.write())
-                    .unzip();
-                self.append(&Command::Write(writes), effects);
-                self.catch_up(indexes).map(drop)
-            }
-            55..95 => self.merge(process),
-            95..105 => Ok(indexes
-                .persist(&mut self.machine.disk, NOW)
-                .map(|()| self.persisted = indexes.applied())?),
-            105..107 => self.copy(process),
-            107 => self.spoil(),
-            _ => self.read(indexes),
-        }
+    fn persist(&mut self, indexes: &mut Indexes) -> Result<(), Stop> {
+        let Machine { disk, log, .. } = &mut self.machine;
+        log.call(|| format!("persist up to entry {}", indexes.applied()));
+        indexes.persist(disk, NOW)?;
+        self.persisted = indexes.applied();
+        Ok(())
     }
 
     fn append(&mut self, command: &Command, effects: Vec<Option<Effect>>) {
@@ -268,13 +243,9 @@ impl World {
                 .map(|written| Some(written.as_ref().ok()?.effect))
                 .collect();
             if effects != *expected {
-                return Err(Stop::Broken(
-                    "register",
-                    format!(
-                        "entry {} has effects {effects:?}, expected {expected:?}",
-                        command.index
-                    ),
-                ));
+                let difference = mismatch(expected, &effects);
+                let message = format!("the effects of entry {}: {difference}", command.index);
+                return Err(Stop::Broken("register", message));
             }
         }
         Ok(done)
@@ -319,16 +290,22 @@ impl World {
 
     /// Runs the next of a merge's three steps.
     fn merge(&mut self, process: &mut Process) -> Result<(), Stop> {
-        let disk = &mut self.machine.disk;
+        let Machine { disk, log, .. } = &mut self.machine;
         if let Some(merged) = process.merged.take() {
+            log.call(|| "finish the merge".to_owned());
             process
                 .indexes
                 .work(disk, |store, disk| store.finish_merge(disk, merged))?;
             self.machine.note("merged");
         } else if let Some(merge) = process.begun.take() {
+            log.call(|| "write the merged segment".to_owned());
             process.merged = Some(merge.run(disk));
         } else {
+            log.call(|| "begin a merge".to_owned());
             process.begun = process.indexes.work(disk, Store::begin_merge)?;
+            if process.begun.is_none() {
+                log.result(|| "nothing to merge".to_owned());
+            }
         }
         Ok(())
     }
@@ -336,6 +313,8 @@ impl World {
     /// Replaces the replica's files with those of another replica, which applied the whole log at once and so has
     /// different segments.
     fn copy(&mut self, process: &mut Process) -> Result<(), Stop> {
+        let log = &mut self.machine.log;
+        log.call(|| "install a snapshot of another replica".to_owned());
         let mut disk = SimDisk::new(0, 1, &DiskProfile::default());
         let mut other = Indexes::open(
             &mut disk,
@@ -353,13 +332,12 @@ impl World {
                 .map(|(command, _)| command.clone())
                 .collect::<Vec<_>>(),
         )?;
-        if other.content_hash(&mut disk, NOW)?
-            != process.indexes.content_hash(&mut self.machine.disk, NOW)?
-        {
-            return Err(Stop::Broken(
-                "convergence",
-                "another replica reached a different state from the same log".into(),
-            ));
+        let expected = other.content_hash(&mut disk, NOW)?;
+        let got = process.indexes.content_hash(&mut self.machine.disk, NOW)?;
+        if got != expected {
+            let difference = mismatch(&expected, &got);
+            let message = format!("the content hash of a replica with the same log: {difference}");
+            return Err(Stop::Broken("convergence", message));
         }
         let sent = held_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
         write_durably(&mut self.machine.disk, Path::new(FOLDER), "received", &sent)?;
@@ -375,7 +353,9 @@ impl World {
 
     /// Flips a bit in a file. Afterwards, every query must return a correct result or report the corruption.
     fn spoil(&mut self) -> Result<(), Stop> {
-        let Machine { disk, draws, .. } = &mut self.machine;
+        let Machine {
+            disk, draws, log, ..
+        } = &mut self.machine;
         let names: Vec<String> = disk
             .list(Path::new(FOLDER))?
             .into_iter()
@@ -385,32 +365,23 @@ impl World {
             let path = Path::new(FOLDER).join(draws.pick(&names));
             let length = read_file(disk, &path, u64::MAX)?.len() as u64;
             self.is_damaged = true;
+            log.call(|| format!("flip a bit in {}", path.display()));
             disk.rot(&path, draws.range(8, length), 1 << draws.range(0, 8))?;
         }
         Ok(())
     }
 
-    fn replace_disk(&mut self) {
-        self.machine.note("damage-found");
-        self.machine.disk = SimDisk::new(self.machine.draws.bits(), 0, &self.profile);
-        (self.is_damaged, self.persisted) = (false, 0);
-    }
-
     fn new_reader(&mut self, indexes: &mut Indexes) -> Result<Reader, Stop> {
-        let (draws, newest) = (&mut self.machine.draws, self.history.newest());
-        let told = Told {
-            version: newest,
-            ..Told::new(Question::draw(draws, 3, 2), draws.pick::<&str>(&ORDERS))
-        };
-        let mut reader = Reader {
-            told,
-            pin: None,
-            view: None,
-            after: Vec::new(),
-        };
+        let Machine { draws, log, .. } = &mut self.machine;
+        let newest = self.history.newest();
+        let query = Query::draw(draws, 3, 2);
+        let mut reader = Reader::new(Pages::new(query, draws.pick::<&str>(&ORDERS)));
+        reader.pages.version = newest;
+
         match draws.range(0, 4) {
-            0 => reader.told.version = newest.saturating_sub(draws.magnitude(1, newest + 2)),
+            0 => reader.pages.version = newest.saturating_sub(draws.magnitude(1, newest + 2)),
             1 => {
+                log.call(|| format!("pin version {newest}"));
                 self.append(&Command::Pin(INDEX.into(), FOR_EVER), Vec::new());
                 reader.pin = self.catch_up(indexes)?.pins.pop();
             }
@@ -419,68 +390,92 @@ impl World {
         Ok(reader)
     }
 
-    /// Fetches the next page for one reader.
+    /// Fetches the next page for a new or an existing reader.
     fn read(&mut self, indexes: &mut Indexes) -> Result<(), Stop> {
-        let place = self.machine.draws.range(0, 5) as usize;
-        let mut reader = if place < self.readers.len() {
-            self.readers.remove(place)
-        } else {
-            self.new_reader(indexes)?
+        let draws = &mut self.machine.draws;
+        let slot = draws.range(0, self.readers.len() as u64) as usize;
+        let keeps_view = draws.chance(0.3);
+        let continues = draws.chance(0.75);
+        let mut reader = match self.readers[slot].take() {
+            Some(reader) => reader,
+            None => self.new_reader(indexes)?,
         };
-        let replaced = self.replaced.get(reader.told.version as usize).copied();
-        let is_old = replaced.is_some_and(|at| at + self.history_ns <= self.machine.now);
-        let Machine { disk, draws, .. } = &mut self.machine;
-        let (kept, size) = (
-            reader.view.take().filter(|_| draws.chance(0.3)),
-            draws.magnitude(1, 4 + 3 * reader.told.hits.len() as u64) as usize,
-        );
-        let turned = indexes.work(disk, |store, disk| {
-            let view = match (kept, reader.pin) {
-                (Some(view), _) => view,
-                (_, Some(pin)) => store.pinned(disk, pin)?.0.remove(0),
-                _ => store.view(disk, INDEX, replaced.map(|_| reader.told.version))?,
-            };
-            reading(disk, || reader.turn_page(view, size))
-        });
-        match turned {
-            Err(error) if error.kind == ErrorKind::Expired && is_old && reader.pin.is_none() => {
-                self.machine.note("version-expired");
-                return Ok(());
-            }
-            Err(error) if error.kind != ErrorKind::Storage => {
-                return Err(Stop::Broken("refusal", error.message));
-            }
-            turned => turned?,
-        }
-        self.history
-            .judge(&reader.told)
-            .map_err(|message| Stop::Broken("model", message))?;
-        let scores: Vec<u32> = reader
-            .told
-            .hits
-            .iter()
-            .map(|(_, score, _)| score.to_bits())
-            .collect();
-        self.machine.trace.record(
-            self.machine.now,
-            0,
-            1,
-            reader.told.version,
-            content_hash(&scores),
-        );
-        if replaced.is_some() {
-            self.machine.note(if is_old && reader.pin.is_some() {
-                "pinned-beyond-history"
-            } else {
-                "earlier-version-read"
-            });
-        }
-        if !reader.told.is_whole && self.machine.draws.chance(0.75) {
-            self.readers.push(reader);
+        reader.view.take_if(|_| !keeps_view);
+
+        let max_size = 4 + 3 * reader.pages.hits.len() as u64;
+        let size = self.machine.draws.magnitude(1, max_size) as usize;
+        let has_more = self.turn_page(indexes, &mut reader, size)?;
+        if has_more && continues {
+            self.readers[slot] = Some(reader);
         } else if let Some(pin) = reader.pin {
+            self.machine.log.result(|| "unpinned".to_owned());
             self.append(&Command::Unpin(Some(vec![pin])), Vec::new());
             self.catch_up(indexes)?;
         }
         Ok(())
     }
+
+    /// Fetches and checks a page. Returns whether the reader can fetch another.
+    fn turn_page(
+        &mut self,
+        indexes: &mut Indexes,
+        reader: &mut Reader,
+        size: usize,
+    ) -> Result<bool, Stop> {
+        let version = reader.pages.version;
+        let replaced = self.replaced.get(version as usize).copied();
+        let is_old = replaced.is_some_and(|at| at + self.history_ns <= self.machine.now);
+        let Machine { disk, log, .. } = &mut self.machine;
+        log.call(|| {
+            let Pages {
+                query, order, hits, ..
+            } = &reader.pages;
+            let skipped = hits.len();
+            format!("search {query} by {order} at version {version}, {size} hits after {skipped}")
+        });
+
+        let turned = indexes.work(disk, |store, disk| {
+            let view = match (reader.view.take(), reader.pin) {
+                (Some(view), _) => view,
+                (_, Some(pin)) => store.pinned(disk, pin)?.0.remove(0),
+                _ => store.view(disk, INDEX, replaced.map(|_| version))?,
+            };
+            reading(disk, || reader.turn_page(view, size))
+        });
+        match turned {
+            Err(error) if error.kind == ErrorKind::Expired && is_old && reader.pin.is_none() => {
+                log.result(|| "expired".to_owned());
+                self.machine.note("version-expired");
+                return Ok(false);
+            }
+            Err(error) if error.kind != ErrorKind::Storage => {
+                let message = format!("expected a page of version {version}, got: {error}");
+                return Err(Stop::Broken("refusal", message));
+            }
+            turned => turned?,
+        }
+        log.result(|| reader.pages.to_string());
+        let checked = self.history.check(&reader.pages);
+        checked.map_err(|message| Stop::Broken("model", message))?;
+
+        let scores = Vec::from_iter(reader.pages.hits.iter().map(|hit| hit.1.to_bits()));
+        let Machine { trace, now, .. } = &mut self.machine;
+        trace.record(*now, 0, 1, version, content_hash(&scores));
+        if is_old && reader.pin.is_some() {
+            self.machine.note("pinned-beyond-history");
+        } else if replaced.is_some() {
+            self.machine.note("earlier-version-read");
+        }
+        Ok(!reader.pages.is_whole)
+    }
+}
+
+fn describe(write: &Write) -> String {
+    let verb = match write.action {
+        Action::Put(_) => "put",
+        Action::Create(_) => "create",
+        Action::Update(..) => "update",
+        Action::Delete => "delete",
+    };
+    format!("{verb} {}", write.id.as_deref().unwrap_or_default())
 }

@@ -2,7 +2,7 @@
 
 use super::{
     INDEX, NAME,
-    model::{Change, History, Note, ORDERS, Question, Told, definition},
+    model::{Change, History, Note, ORDERS, Pages, Query, definition},
 };
 use crate::{
     FullLane, Run,
@@ -20,12 +20,16 @@ use holdfast_search::{
     api::{Create, CreateRequest, Find, FindRequest, Put, Writes, WritesRequest},
     fulltext::Mutant,
 };
-use holdfast_sim::{
-    draw::{Domain, Draws},
-    full::World,
-};
+use holdfast_sim::{draw::Draws, full::World};
 use serde_json::value::RawValue;
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 pub(super) const MARKS: &[&str] = &[
     "paged-to-the-end",
@@ -34,19 +38,17 @@ pub(super) const MARKS: &[&str] = &[
 ];
 
 const SECOND: u64 = 1_000_000_000;
-const PEOPLE: u32 = 4;
+const CLIENTS: u32 = 4;
 const IDS: u64 = 30;
 /// The request timeout.
 const ATTEMPT: Duration = Duration::from_secs(3);
-/// The first [`Domain::Workload`] RNG stream of the clients.
-const SOMEBODY: u64 = 1 << 36;
 
 pub(super) static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
     // One more for the checker.
-    clients: PEOPLE + 1,
+    clients: CLIENTS + 1,
     faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 90 * SECOND)),
     events: EventMenu::cluster(&["search"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
@@ -58,11 +60,9 @@ struct Seen {
     /// Acknowledged changes with their versions.
     written: Vec<(u64, Change)>,
     /// Changes whose outcome is unknown.
-    unanswered: Vec<Change>,
-    /// The versions returned to clients, with the time of each response.
-    known: Vec<(Duration, u64)>,
-    /// Search results, with the time of each request.
-    told: Vec<(Duration, Told)>,
+    unknown: Vec<Change>,
+    /// The search results.
+    results: Vec<Pages>,
 }
 
 async fn simulate(world: World, run: Run) -> u64 {
@@ -82,29 +82,32 @@ pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
 
 /// Runs the clients and their checks. Returns the number of operations.
 pub(crate) async fn work(world: World) -> u64 {
-    let person = |number| {
-        let outside = world.clone();
-        world.client(&format!("person-{}", number + 1), move |host| {
-            Person::new(outside, host, number).work()
+    let newest = Arc::new(AtomicU64::new(0));
+    let start = |number| {
+        let (outside, newest) = (world.clone(), newest.clone());
+        world.client(&format!("client-{}", number + 1), move |host| {
+            Searcher::new(outside, &host, newest).run()
         })
     };
     let mut all = Seen::default();
-    for person in (0..PEOPLE).map(person).collect::<Vec<_>>() {
-        let seen = person.await.unwrap_or_default();
+    for client in Vec::from_iter((0..CLIENTS).map(start)) {
+        let seen = client.await.unwrap_or_default();
         all.written.extend(seen.written);
-        all.unanswered.extend(seen.unanswered);
-        all.known.extend(seen.known);
-        all.told.extend(seen.told);
+        all.unknown.extend(seen.unknown);
+        all.results.extend(seen.results);
     }
+
     cluster::settle(&world).await;
-    let (count, outside) = (all.known.len() as u64, world.clone());
-    let judged = world.client("judge", move |host| async move {
-        if let Err((property, message)) = judge(&outside, &host, all).await {
+    let count = all.written.len() + all.results.len();
+    let outside = world.clone();
+    let checker = world.client("checker", move |host| async move {
+        let newest = newest.load(Ordering::Relaxed);
+        if let Err((property, message)) = check(&outside, &host, all, newest).await {
             outside.fail(property, message, None);
         }
     });
-    judged.await;
-    count
+    checker.await;
+    count as u64
 }
 
 async fn create(client: &Client) -> Result<(), ClientError> {
@@ -119,10 +122,10 @@ async fn create(client: &Client) -> Result<(), ClientError> {
     }
 }
 
-fn request(told: &Told, size: u64) -> FindRequest {
+fn request(pages: &Pages, size: u64) -> FindRequest {
     let (q, sort, size) = (
-        Some(told.question.to_string()),
-        Some(told.order.to_owned()),
+        Some(pages.query.to_string()),
+        Some(pages.order.to_owned()),
         Some(size as usize),
     );
     FindRequest {
@@ -138,17 +141,17 @@ fn request(told: &Told, size: u64) -> FindRequest {
 async fn turn_page(
     client: &Client,
     request: &mut FindRequest,
-    told: &mut Told,
+    pages: &mut Pages,
 ) -> Result<(), ClientError> {
     let page = client.ask::<Find>(request).await?;
-    (told.version, told.total, told.is_whole) = (page.version, page.total, page.after.is_none());
-    told.tags = page
+    (pages.version, pages.total, pages.is_whole) = (page.version, page.total, page.after.is_none());
+    pages.tags = page
         .facets
         .into_values()
         .flatten()
         .map(|facet| (facet.value, facet.documents))
         .collect();
-    told.hits.extend(
+    pages.hits.extend(
         page.hits
             .into_iter()
             .map(|hit| (hit.id, hit.score, hit.document.to_string())),
@@ -157,193 +160,186 @@ async fn turn_page(
     Ok(())
 }
 
-struct Person {
+struct Searcher {
     world: World,
-    host: Host,
-    draws: Draws,
     /// One client per node.
     clients: Vec<Client>,
+    /// The highest version that any client has observed.
+    newest: Arc<AtomicU64>,
     seen: Seen,
 }
 
-impl Person {
-    fn new(world: World, host: Host, number: u32) -> Person {
+impl Searcher {
+    fn new(world: World, host: &Host, newest: Arc<AtomicU64>) -> Searcher {
         let client = |endpoint| {
             let mut config = ClientConfig::single_attempt(vec![endpoint]);
-            (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
-            Client::new(&host, config)
+            config.connect_timeout = ATTEMPT;
+            config.attempt_timeout = ATTEMPT;
+            Client::new(host, config)
         };
-        let draws = Draws::new(
-            world.plan().seed,
-            Domain::Workload,
-            SOMEBODY + u64::from(number),
-        );
-        Person {
+        Searcher {
             clients: endpoints(world.plan().nodes)
                 .into_iter()
                 .map(client)
                 .collect(),
             world,
-            host,
-            draws,
+            newest,
             seen: Seen::default(),
         }
     }
 
-    async fn work(mut self) -> Seen {
-        let mut has_index = false;
-        while self.world.now() < self.world.horizon() {
-            self.host
-                .sleep(Duration::from_millis(self.draws.range(5, 500)))
-                .await;
-            if !has_index {
-                has_index = create(self.draws.pick(&self.clients)).await.is_ok();
-                continue;
+    async fn run(mut self) -> Seen {
+        for client in self.clients.iter().cycle() {
+            if self.world.now() >= self.world.horizon() {
+                return self.seen;
             }
-            self.write().await;
-            if self.draws.chance(0.5) {
-                self.read().await;
+            if create(client).await.is_ok() {
+                break;
+            }
+            self.world.sleep(Duration::from_millis(250)).await;
+        }
+
+        let mut steps = self.world.steps(5..500);
+        while let Some(mut draws) = steps.next().await {
+            let searches = draws.chance(0.5);
+            self.write(&mut draws).await;
+            if searches && let Err((property, message)) = self.search(&mut draws).await {
+                self.world.fail(property, message, None);
             }
         }
         self.seen
     }
 
-    async fn write(&mut self) {
-        let (id, note) = (
-            format!("n{}", self.draws.range(0, IDS)),
-            self.draws.chance(0.75).then(|| Note::draw(&mut self.draws)),
-        );
-        let put = note
-            .iter()
-            .map(|note| Put {
-                id: id.clone(),
-                document: RawValue::from_string(note.json()).expect("it is JSON"),
-            })
-            .collect();
+    async fn write(&mut self, draws: &mut Draws) {
+        let id = format!("n{}", draws.range(0, IDS));
+        let note = draws.chance(0.75).then(|| Note::draw(draws));
+        let put = note.iter().map(|note| Put {
+            id: id.clone(),
+            document: RawValue::from_string(note.json()).expect("it is JSON"),
+        });
         let request = WritesRequest {
             index: INDEX.into(),
-            put,
+            put: put.collect(),
             delete: note.is_none().then(|| id.clone()).into_iter().collect(),
         };
-        match self.draws.pick(&self.clients).ask::<Writes>(&request).await {
-            Ok(reply) => {
-                let Some(version) = reply.version else {
-                    return self
-                        .world
-                        .fail("refusal", format!("{:?}", reply.refused), None);
-                };
-                self.seen.known.push((self.world.now(), version));
-                self.seen
-                    .written
-                    .extend((note.is_some() || reply.deleted > 0).then_some((version, (id, note))));
-            }
-            Err(error) => self
-                .seen
-                .unanswered
-                .extend((!error.is_definite()).then_some((id, note))),
+
+        let reply = match draws.pick(&self.clients).ask::<Writes>(&request).await {
+            Ok(reply) => reply,
+            Err(error) if error.is_definite() => return,
+            Err(_) => return self.seen.unknown.push((id, note)),
+        };
+        let Some(version) = reply.version else {
+            let message = format!("expected {id} to be written, got {:?}", reply.refused);
+            return self.world.fail("refusal", message, None);
+        };
+        self.newest.fetch_max(version, Ordering::Relaxed);
+        if note.is_some() || reply.deleted > 0 {
+            self.seen.written.push((version, (id, note)));
         }
     }
 
-    async fn read(&mut self) {
-        let (asked, mut told) = (
-            self.world.now(),
-            Told::new(
-                Question::draw(&mut self.draws, 2, 2),
-                self.draws.pick::<&str>(&ORDERS),
-            ),
-        );
-        let mut request = request(&told, self.draws.range(3, 15));
-        while !told.is_whole {
-            match turn_page(self.draws.pick(&self.clients), &mut request, &mut told).await {
-                Ok(()) => self.seen.known.push((self.world.now(), told.version)),
-                Err(error)
-                    if error
-                        .problem_kind()
-                        .is_some_and(|kind| kind.status().is_client_error()) =>
-                {
-                    return self
-                        .world
-                        .fail("refusal", format!("{}: {error}", told.question), None);
+    /// Fetches all pages of a random query.
+    async fn search(&mut self, draws: &mut Draws) -> Result<(), Broken> {
+        let observed = self.newest.load(Ordering::Relaxed);
+        let mut pages = Pages::new(Query::draw(draws, 2, 2), draws.pick::<&str>(&ORDERS));
+        let mut request = request(&pages, draws.range(3, 15));
+        while !pages.is_whole {
+            if let Err(error) = turn_page(draws.pick(&self.clients), &mut request, &mut pages).await
+            {
+                let kind = error.problem_kind();
+                if kind.is_some_and(|kind| kind.status().is_client_error()) {
+                    return Err((
+                        "refusal",
+                        format!("expected hits for {}, got: {error}", pages.query),
+                    ));
                 }
-                Err(_) => return self.world.mark("search-unanswered"),
+                self.world.mark("search-unanswered");
+                return Ok(());
             }
-            self.seen.told.push((asked, told.clone()));
-            self.host
-                .sleep(Duration::from_millis(self.draws.range(0, 200)))
+            check_recent(&pages, observed)?;
+            self.newest.fetch_max(pages.version, Ordering::Relaxed);
+            self.seen.results.push(pages.clone());
+            self.world
+                .sleep(Duration::from_millis(draws.range(0, 200)))
                 .await;
         }
         self.world.mark("paged-to-the-end");
+        Ok(())
     }
+}
+
+/// Checks that a search reflects the version that was observed before it began.
+fn check_recent(pages: &Pages, observed: u64) -> Result<(), Broken> {
+    if pages.version >= observed {
+        return Ok(());
+    }
+    let message = format!(
+        "expected a search to see at least version {observed}, which was observed before it, got version {}",
+        pages.version
+    );
+    Err(("real-time-order", message))
 }
 
 type Broken = (&'static str, String);
 
-async fn everything(client: &Client, version: Option<u64>) -> Result<Told, Broken> {
-    let mut told = Told::new(Question::All, "_doc");
+async fn everything(client: &Client, version: Option<u64>) -> Result<Pages, Broken> {
+    let mut pages = Pages::new(Query::All, "_doc");
     let turned = turn_page(
         client,
         &mut FindRequest {
             version,
-            ..request(&told, IDS)
+            ..request(&pages, IDS)
         },
-        &mut told,
+        &mut pages,
     )
     .await;
-    turned.map(|()| told).map_err(|error| {
+    turned.map(|()| pages).map_err(|error| {
         (
             "liveness",
-            format!("the index cannot be read long after the last fault: {error}"),
+            format!("expected to read the index long after the last fault, got: {error}"),
         )
     })
 }
 
-async fn judge(world: &World, host: &Host, mut seen: Seen) -> Result<(), Broken> {
+/// Reconstructs the change behind each version, and checks all search results against them.
+async fn check(world: &World, host: &Host, mut seen: Seen, newest: u64) -> Result<(), Broken> {
     let client = Client::new(host, ClientConfig::new(endpoints(world.plan().nodes)));
     // Create the index if no client managed to. The next step detects a failure.
     let _ = create(&client).await;
-    let (asked, last) = (world.now(), everything(&client, None).await?);
-    let written: BTreeMap<u64, Change> = seen.written.iter().cloned().collect();
-    if written.len() < seen.written.len() {
-        return Err((
-            "register",
-            "two changes were acknowledged with the same version".to_owned(),
-        ));
+    let last = everything(&client, None).await?;
+    check_recent(&last, newest)?;
+
+    let mut written = BTreeMap::new();
+    for (version, change) in &seen.written {
+        if let Some((other, _)) = written.insert(*version, change) {
+            let id = &change.0;
+            let message = format!("expected one change in version {version}, got {other} and {id}");
+            return Err(("register", message));
+        }
     }
+
     let mut history = History::default();
     for version in 1..=last.version {
         if let Some(change) = written.get(&version) {
-            history.0.push(change.clone());
+            history.0.push(Change::clone(change));
             continue;
         }
-        let told = everything(&client, Some(version)).await?;
+        let pages = everything(&client, Some(version)).await?;
         let explains = |change: &Change| {
-            History([&history.0[..], std::slice::from_ref(change)].concat())
-                .judge(&told)
-                .is_ok()
+            let changes = [&history.0[..], std::slice::from_ref(change)].concat();
+            History(changes).check(&pages).is_ok()
         };
-        let place = seen
-            .unanswered
-            .iter()
-            .position(explains)
-            .ok_or_else(|| ("never-put", format!("no write explains version {version}")))?;
-        history.0.push(seen.unanswered.remove(place));
+        let Some(place) = seen.unknown.iter().position(explains) else {
+            let ids = Vec::from_iter(seen.unknown.iter().map(|(id, _)| id));
+            let message = format!(
+                "expected version {version} to result from a write to one of {ids:?}, got {pages}"
+            );
+            return Err(("never-put", message));
+        };
+        history.0.push(seen.unknown.remove(place));
         world.mark("unanswered-write-found");
     }
-    for (asked, told) in seen.told.iter().chain([&(asked, last)]) {
-        if let Some((at, version)) = seen
-            .known
-            .iter()
-            .find(|(at, version)| at <= asked && *version > told.version)
-        {
-            return Err((
-                "real-time-order",
-                format!(
-                    "version {version} was observed at {at:?}, but a search at {asked:?} saw version {}",
-                    told.version
-                ),
-            ));
-        }
-        history.judge(told).map_err(|message| ("model", message))?;
-    }
-    Ok(())
+
+    let mut results = seen.results.iter().chain([&last]);
+    results.try_for_each(|pages| history.check(pages).map_err(|message| ("model", message)))
 }

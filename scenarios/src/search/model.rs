@@ -1,6 +1,7 @@
 //! The reference model: documents, queries, and results computed by a scan. It shares no code with the index.
 
 use holdfast_sim::draw::Draws;
+use holdfast_worker::machine::{abbreviate, mismatch};
 use serde_json::json;
 use std::{collections::BTreeMap, fmt};
 
@@ -63,7 +64,7 @@ impl Note {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Question {
+pub(super) enum Query {
     All,
     /// One word, or a phrase, in a field.
     Words(usize, Vec<&'static str>),
@@ -71,32 +72,32 @@ pub(super) enum Question {
     Tag(&'static str),
     Sizes(u64, u64),
     /// Clauses with `+`, `-` or no sign, and a boost.
-    Group(Vec<(&'static str, Question)>, u64),
+    Group(Vec<(&'static str, Query)>, u64),
 }
 
-impl Question {
+impl Query {
     /// Generates a random query on the first `fields` fields.
-    pub fn draw(draws: &mut Draws, fields: u64, depth: u32) -> Question {
+    pub fn draw(draws: &mut Draws, fields: u64, depth: u32) -> Query {
         let field = if draws.chance(0.7) {
             0
         } else {
             draws.range(0, fields) as usize
         };
         match draws.range(0, 16 + 8 * u64::from(depth)) {
-            0..9 => Question::Words(field, vec![word(draws)]),
-            9..12 => Question::Words(field, (0..draws.range(2, 4)).map(|_| word(draws)).collect()),
-            12 => Question::Prefix(draws.pick::<&str>(&["s", "sa", "w", "tö"])),
-            13 => Question::Tag(draws.pick::<&str>(&TAGS)),
-            14 => Question::Sizes(draws.range(0, 15), draws.range(5, 25)),
-            15 => Question::All,
+            0..9 => Query::Words(field, vec![word(draws)]),
+            9..12 => Query::Words(field, (0..draws.range(2, 4)).map(|_| word(draws)).collect()),
+            12 => Query::Prefix(draws.pick::<&str>(&["s", "sa", "w", "tö"])),
+            13 => Query::Tag(draws.pick::<&str>(&TAGS)),
+            14 => Query::Sizes(draws.range(0, 15), draws.range(5, 25)),
+            15 => Query::All,
             _ => {
                 let clauses = (0..draws.range(1, 5)).map(|_| {
                     (
                         *draws.pick(&["", "", "", "", "+", "-"]),
-                        Question::draw(draws, fields, depth - 1),
+                        Query::draw(draws, fields, depth - 1),
                     )
                 });
-                Question::Group(clauses.collect(), draws.range(1, 4))
+                Query::Group(clauses.collect(), draws.range(1, 4))
             }
         }
     }
@@ -113,21 +114,21 @@ impl Question {
                 .collect()
         };
         match self {
-            Question::All => constant(1.0, &|_| true),
-            Question::Prefix(prefix) => constant(1.0, &|note| {
+            Query::All => constant(1.0, &|_| true),
+            Query::Prefix(prefix) => constant(1.0, &|note| {
                 note.words(0).any(|word| word.starts_with(prefix))
             }),
-            Question::Sizes(from, to) => constant(1.0, &|note| {
+            Query::Sizes(from, to) => constant(1.0, &|note| {
                 note.size.is_some_and(|size| (*from..*to).contains(&size))
             }),
-            Question::Tag(tag) => {
+            Query::Tag(tag) => {
                 let has = |note: &Note| note.tag == Some(tag);
                 constant(
                     idf(count(&has), count(&|note| note.tag.is_some())) / 2.2,
                     &has,
                 )
             }
-            Question::Words(field, words) => {
+            Query::Words(field, words) => {
                 let all = count(&|note| !note.texts[*field].is_empty());
                 let average = notes.iter().flat_map(|note| note.words(*field)).count() as f64 / all;
                 let weight: f64 = words
@@ -153,10 +154,10 @@ impl Question {
                 };
                 notes.iter().map(score).collect()
             }
-            Question::Group(clauses, boost) => {
+            Query::Group(clauses, boost) => {
                 let scored: Vec<_> = clauses
                     .iter()
-                    .map(|(sign, question)| (*sign, question.scores(notes)))
+                    .map(|(sign, query)| (*sign, query.scores(notes)))
                     .collect();
                 let score = |note: usize| {
                     let each = || scored.iter().map(|(sign, scores)| (*sign, scores[note]));
@@ -173,20 +174,20 @@ impl Question {
     }
 }
 
-impl fmt::Display for Question {
+impl fmt::Display for Query {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Question::All => write!(f, "*:*"),
-            Question::Words(field, words) => {
+            Query::All => write!(f, "*:*"),
+            Query::Words(field, words) => {
                 write!(f, "{}:\"{}\"", FIELDS[*field], words.join(" "))
             }
-            Question::Prefix(prefix) => write!(f, "text:{prefix}*"),
-            Question::Tag(tag) => write!(f, "tag:{tag}"),
-            Question::Sizes(from, to) => write!(f, "size:[{from} TO {to}}}"),
-            Question::Group(clauses, boost) => {
+            Query::Prefix(prefix) => write!(f, "text:{prefix}*"),
+            Query::Tag(tag) => write!(f, "tag:{tag}"),
+            Query::Sizes(from, to) => write!(f, "size:[{from} TO {to}}}"),
+            Query::Group(clauses, boost) => {
                 let clauses: Vec<String> = clauses
                     .iter()
-                    .map(|(sign, question)| format!("{sign}{question}"))
+                    .map(|(sign, query)| format!("{sign}{query}"))
                     .collect();
                 write!(f, "({})^{boost}", clauses.join(" "))
             }
@@ -199,8 +200,8 @@ pub(super) const ORDERS: [&str; 5] = ["_score", "_score", "_doc", "tag,size:desc
 
 /// The result pages that a client has received for a query.
 #[derive(Clone, Debug)]
-pub(super) struct Told {
-    pub question: Question,
+pub(super) struct Pages {
+    pub query: Query,
     pub order: &'static str,
     pub version: u64,
     pub total: u64,
@@ -212,10 +213,10 @@ pub(super) struct Told {
     pub is_whole: bool,
 }
 
-impl Told {
-    pub fn new(question: Question, order: &'static str) -> Told {
-        Told {
-            question,
+impl Pages {
+    pub fn new(query: Query, order: &'static str) -> Pages {
+        Pages {
+            query,
             order,
             version: 0,
             total: 0,
@@ -223,6 +224,13 @@ impl Told {
             tags: BTreeMap::new(),
             is_whole: false,
         }
+    }
+}
+
+impl fmt::Display for Pages {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let hits = abbreviate(self.hits.iter().map(|(id, ..)| id.clone()));
+        write!(f, "{} matches, hits so far {hits}", self.total)
     }
 }
 
@@ -254,31 +262,33 @@ impl History {
     }
 
     /// Compares a search result with a scan.
-    pub fn judge(&self, told: &Told) -> Result<(), String> {
+    pub fn check(&self, pages: &Pages) -> Result<(), String> {
         let wrong = |what: String| {
             Err(format!(
                 "{} sorted by {} at version {}: {what}",
-                told.question, told.order, told.version
+                pages.query, pages.order, pages.version
             ))
         };
-        let (ids, notes) = self.at(told.version);
+        let (ids, notes) = self.at(pages.version);
         let mut matches: Vec<(usize, f64)> = (0..)
-            .zip(told.question.scores(&notes))
+            .zip(pages.query.scores(&notes))
             .filter_map(|(place, score)| Some((place, score?)))
             .collect();
         let mut tags = BTreeMap::new();
         for tag in matches.iter().filter_map(|(place, _)| notes[*place].tag) {
             *tags.entry(tag.to_owned()).or_default() += 1;
         }
-        if told.total != matches.len() as u64 || told.tags != tags {
+        if pages.total != matches.len() as u64 {
             return wrong(format!(
-                "got {} matches with {:?}, expected {} with {tags:?}",
-                told.total,
-                told.tags,
-                matches.len()
+                "expected {} matches, got {}",
+                matches.len(),
+                pages.total
             ));
         }
-        for (id, score, json) in &told.hits {
+        if pages.tags != tags {
+            return wrong(format!("matches by tag: {}", mismatch(&tags, &pages.tags)));
+        }
+        for (id, score, json) in &pages.hits {
             match matches
                 .iter_mut()
                 .find(|(place, _)| ids[*place] == id && notes[*place].json() == *json)
@@ -288,37 +298,42 @@ impl History {
                     *exact = (*score).into()
                 }
                 Some((_, exact)) => {
-                    return wrong(format!("{id} has score {score}, expected {exact}"));
+                    return wrong(format!("expected score {exact:.6} for {id}, got {score}"));
                 }
                 None => {
-                    return wrong(format!(
-                        "{id} was returned as {json}, which does not match at this version"
-                    ));
+                    let place = ids.iter().position(|known| known == id);
+                    return wrong(match place.map(|place| notes[place].json()) {
+                        None => format!("expected no document {id}, got {json}"),
+                        Some(own) if own == *json => {
+                            format!("expected {id} not to match, got {json}")
+                        }
+                        Some(own) => format!("expected {id} to be {own}, got {json}"),
+                    });
                 }
             }
         }
         // A match on a later page may score higher within the rounding error.
         for (_, score) in matches
             .iter_mut()
-            .filter(|(place, _)| told.hits.iter().all(|(id, ..)| id != ids[*place]))
+            .filter(|(place, _)| pages.hits.iter().all(|(id, ..)| id != ids[*place]))
         {
             *score *= 1.0 - 3e-5;
         }
-        sort(&mut matches, &notes, told.order);
+        sort(&mut matches, &notes, pages.order);
         let wanted: Vec<&str> = matches
             .iter()
             .map(|(place, _)| ids[*place])
-            .take(if told.is_whole {
+            .take(if pages.is_whole {
                 usize::MAX
             } else {
-                told.hits.len()
+                pages.hits.len()
             })
             .collect();
-        let found: Vec<&str> = told.hits.iter().map(|(id, ..)| id.as_str()).collect();
+        let found: Vec<&str> = pages.hits.iter().map(|(id, ..)| id.as_str()).collect();
         if found == wanted {
             Ok(())
         } else {
-            wrong(format!("the pages contain {found:?}, expected {wanted:?}"))
+            wrong(format!("hits: {}", mismatch(&wanted, &found)))
         }
     }
 }

@@ -1,13 +1,13 @@
 //! Pages through a search result in the fast lane, interleaved with other operations.
 
-use super::model::Told;
+use super::model::Pages;
 use holdfast_search::fulltext::{
     Asking, By, Error, Key, Mismatch, Missing, Page, Search, Sort, View, lucene::Syntax,
 };
 use std::{slice::from_ref, sync::Arc};
 
 pub(super) struct Reader {
-    pub told: Told,
+    pub pages: Pages,
     /// The pin that retains its version, if any.
     pub pin: Option<u64>,
     /// The view used for the last page. It is lost when the process exits.
@@ -16,16 +16,25 @@ pub(super) struct Reader {
 }
 
 impl Reader {
+    pub fn new(pages: Pages) -> Reader {
+        Reader {
+            pages,
+            pin: None,
+            view: None,
+            after: Vec::new(),
+        }
+    }
+
     pub fn turn_page(&mut self, view: Arc<View>, size: usize) -> Result<(), Error> {
         let asking = Asking {
             mismatch: Mismatch::FieldsForgiven,
             ..Asking::new(&view.definition, 0)
         };
         let query = asking
-            .parse(Syntax::Classic, &self.told.question.to_string())
+            .parse(Syntax::Classic, &self.pages.query.to_string())
             .map_err(|error| error.to_string())?
             .query;
-        let sort = self.told.order.split(',').map(|level| match level {
+        let sort = self.pages.order.split(',').map(|level| match level {
             "_score" => Sort {
                 by: By::Score,
                 is_descending: true,
@@ -64,13 +73,13 @@ impl Reader {
             .groups("tag", &search.matches(from_ref(&query))?)?
             .into_iter()
             .filter(|(tag, _)| *tag != Key::Missing);
-        self.told.tags = tags
+        self.pages.tags = tags
             .map(|(tag, documents)| (tag.to_string(), documents.len() as u64))
             .collect();
-        (self.told.total, self.told.is_whole) = (found.total, found.hits.len() < size);
+        (self.pages.total, self.pages.is_whole) = (found.total, found.hits.len() < size);
         for hit in found.hits {
             let document = search.document(hit.address)?;
-            self.told
+            self.pages
                 .hits
                 .push((document.id, hit.score, document.source));
             self.after = hit.keys;
