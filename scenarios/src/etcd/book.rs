@@ -79,10 +79,10 @@ pub struct Watch {
     pub node: u32,
     /// Always has a start revision, even if the node chose it.
     pub request: WatchCreateRequest,
-    pub told: Vec<Told>,
+    pub received: Vec<Notification>,
 }
 
-pub enum Told {
+pub enum Notification {
     /// The events of one response, and the highest compaction sent by then.
     Events(Vec<Event>, i64),
     Progress(i64),

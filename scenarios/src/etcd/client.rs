@@ -1,13 +1,20 @@
 //! A client with a gRPC connection to each node.
 
-use super::book::{Answered, Asked, Shared};
-use crate::cluster::CLIENT_PORT;
+use super::{
+    book::{Answered, Asked, Shared},
+    describe::brief,
+};
+use crate::cluster::{CLIENT_PORT, name, time_since_faults};
 use bytes::Bytes;
 use holdfast_etcd::{Call, Code, Error, Message, messages::*};
 use holdfast_host::Host;
 use holdfast_http::grpc::{Channel, Status};
-use holdfast_sim::{draw::Draws, full::World};
-use std::{net::SocketAddr, time::Duration};
+use holdfast_sim::{
+    draw::Draws,
+    full::{ClientSteps, World},
+    plan::Action,
+};
+use std::{fmt::Debug, net::SocketAddr, time::Duration};
 
 /// The call timeouts during and after the faults.
 const ATTEMPT: Duration = Duration::from_millis(800);
@@ -25,6 +32,7 @@ pub struct Client {
     /// The user name for logging in, which is also the password.
     user: Option<&'static str>,
     channels: Vec<Option<Channel>>,
+    is_in_step: bool,
 }
 
 fn error_of(status: Status) -> Error {
@@ -68,10 +76,28 @@ impl Client {
         Client {
             channels: vec![None; world.plan().nodes as usize],
             user: Some(ROOT),
+            is_in_step: false,
             world,
             host,
             book,
             draws,
+        }
+    }
+
+    /// Waits for the next step and adopts its random stream. Returns `false` if there is none.
+    pub async fn next_step(&mut self, steps: &mut ClientSteps) -> bool {
+        let draws = steps.next().await;
+        self.is_in_step = draws.is_some();
+        if let Some(draws) = draws {
+            self.draws = draws;
+        }
+        self.is_in_step
+    }
+
+    /// Adds a call to the description of the run, if it is part of a step.
+    pub fn log(&self, began: Duration, describe: impl FnOnce() -> String) {
+        if self.is_in_step {
+            self.world.log_call(began, describe);
         }
     }
 
@@ -119,7 +145,7 @@ impl Client {
 
     /// Fails the run if the time allowed for recovery has passed.
     pub fn may_wait(&self, property: &'static str, message: impl FnOnce() -> String) -> Option<()> {
-        let is_early = self.world.now() < self.world.horizon() + SETTLING;
+        let is_early = time_since_faults(&self.world) < SETTLING;
         (!self.has_failed()).then_some(())?;
         self.check(is_early, property, || {
             format!("long after the last fault: {}", message())
@@ -128,8 +154,28 @@ impl Client {
 
     /// Fails the run unless the error is due to a fault or is in `expected`.
     pub fn tolerate(&self, error: &Error, expected: &[Error]) {
-        let is_fine = is_open(error) || wants_login(error) || expected.contains(error);
-        self.check(is_fine, "refusal", || format!("{error:?}"));
+        let is_fine = is_open(error) || wants_login(error) || self.is_due_to_operator(error);
+        self.check(is_fine || expected.contains(error), "refusal", || {
+            let allowed =
+                String::from_iter(expected.iter().map(|error| format!(" or `{}`", error.text)));
+            format!(
+                "expected success{allowed}, got {:?} `{}`",
+                error.code, error.text
+            )
+        });
+    }
+
+    /// A leader rejects the requests that a follower forwards while it transfers leadership, and those of a removed
+    /// member. The rejection has no reason, so the follower reports an overload. The request has had no effect.
+    fn is_due_to_operator(&self, error: &Error) -> bool {
+        let changes_roles =
+            |action: &Action| action.needs_operator() && !matches!(action, Action::Backup { .. });
+        *error == Error::TOO_MANY_REQUESTS
+            && self
+                .world
+                .events()
+                .iter()
+                .any(|event| changes_roles(&event.action))
     }
 
     /// Records that a revision was observed.
@@ -166,14 +212,11 @@ impl Client {
             let Some(user) = user else {
                 return Ok(channel);
             };
-            let (name, password) = (user.to_owned(), user.to_owned());
-            match exchange(
-                &channel,
-                Call::AUTHENTICATE,
-                &Credentials { name, password },
-            )
-            .await
-            {
+            let credentials = Credentials {
+                name: user.to_owned(),
+                password: user.to_owned(),
+            };
+            match exchange(&channel, Call::AUTHENTICATE, &credentials).await {
                 Ok(answer) => Ok(channel.with("token", &answer.token)),
                 Err(error) if error == Error::AUTH_NOT_ENABLED => Ok(channel),
                 Err(error) => Err(error),
@@ -186,7 +229,7 @@ impl Client {
     }
 
     /// Makes one call to a node.
-    pub async fn call<Q: Message, A: Message + Default>(
+    pub async fn call<Q: Message + Debug, A: Message + Debug + Default>(
         &mut self,
         node: u32,
         call: Call<Q, A>,
@@ -195,7 +238,7 @@ impl Client {
         self.call_within(self.attempt(), node, call, request).await
     }
 
-    pub async fn call_within<Q: Message, A: Message + Default>(
+    pub async fn call_within<Q: Message + Debug, A: Message + Debug + Default>(
         &mut self,
         time: Duration,
         node: u32,
@@ -203,8 +246,20 @@ impl Client {
         request: &Q,
     ) -> Result<A, Error> {
         let channel = self.channel(node).await?;
+        let began = self.world.now();
         let answer = self.host.timeout(time, exchange(&channel, call, request));
         let answer = answer.await.unwrap_or(Err(Error::TIMED_OUT));
+        self.log(began, || {
+            let result = answer
+                .as_ref()
+                .map_or_else(|error| error.text.to_string(), brief);
+            format!(
+                "{:?} {} -> {}: {result}",
+                call.method,
+                brief(request),
+                name(node)
+            )
+        });
         if (answer.as_ref()).is_err_and(|error| is_open(error) || wants_login(error)) {
             self.hang_up(node);
         }
@@ -212,7 +267,7 @@ impl Client {
     }
 
     /// Makes one call to a random node. An error must be in `expected` or due to a fault.
-    pub async fn try_any<Q: Message, A: Message + Default>(
+    pub async fn try_any<Q: Message + Debug, A: Message + Debug + Default>(
         &mut self,
         call: Call<Q, A>,
         request: &Q,

@@ -3,12 +3,13 @@
 use super::{
     book::EMPTY,
     client::{Client, ROOT, only, revision_of},
+    describe::brief,
     model::{covers, pair_of},
     watchers::Stream,
     writers::{KEYS, key, put},
 };
 use holdfast_etcd::{Call, Error, Message, messages::*};
-use std::{ops::Range, time::Duration};
+use std::{fmt::Debug, ops::Range, time::Duration};
 
 const GUEST: &str = "guest";
 /// The numbers of the keys that the guest may read, and of those that it may write.
@@ -16,7 +17,11 @@ const READABLE: Range<i64> = 1..5;
 const WRITABLE: Range<i64> = 3..6;
 
 /// Retries a call until it has been applied. Returns the revision of its response, if there is one.
-async fn insist<Q: Message>(client: &mut Client, call: Call<Q, Done>, request: Q) -> Option<i64> {
+async fn insist<Q: Message + Debug>(
+    client: &mut Client,
+    call: Call<Q, Done>,
+    request: Q,
+) -> Option<i64> {
     let repeated = [Error::USER_EXISTS, Error::ROLE_EXISTS];
     while client.is_busy() {
         match client.try_any(call, &request, &repeated).await {
@@ -113,7 +118,7 @@ impl Guest {
         }
     }
 
-    async fn ask(&mut self, node: u32) {
+    async fn send(&mut self, node: u32) {
         let (txn, is_allowed) = self.request();
         let client = &mut self.client;
         if is_allowed {
@@ -127,7 +132,11 @@ impl Guest {
             Ok(answer) => {
                 let is_early = revision_of(&answer.header) <= self.open_until;
                 client.check(is_early, "permissions", || {
-                    format!("node {} served the guest's unauthorized {txn:?}", node + 1)
+                    format!(
+                        "expected node-{} to deny the guest's {}, got a response",
+                        node + 1,
+                        brief(&txn)
+                    )
                 });
             }
             Err(error) if error == Error::PERMISSION_DENIED => client.world.mark("guest-refused"),
@@ -154,7 +163,8 @@ impl Guest {
                 let is_fine = may_read || pair.mod_revision <= self.open_until;
                 self.client.check(is_fine, "permissions", || {
                     format!(
-                        "node {} sent the guest an unauthorized event for {pair:?}",
+                        "expected no event that the guest may not read, got {} from node-{}",
+                        brief(pair),
                         node + 1
                     )
                 })?;
@@ -171,13 +181,13 @@ pub async fn visit(mut client: Client) -> Option<()> {
         open_until,
         is_known: true,
     };
-    while guest.client.is_busy() {
-        guest.client.pause(200).await;
+    let mut steps = guest.client.world.steps(1..200);
+    while guest.client.next_step(&mut steps).await {
         guest.is_known = guest.client.draws.chance(0.85);
         guest.client.become_user(guest.is_known.then_some(GUEST));
         let node = guest.client.any_node();
         for _ in 0..2 {
-            guest.ask(node).await;
+            guest.send(node).await;
         }
         guest.watch(node).await;
     }

@@ -5,7 +5,8 @@
 //! was observed before its request was sent.
 
 use super::{
-    book::{Answered, Book, EMPTY, Told, Watch},
+    book::{Answered, Book, EMPTY, Notification, Watch},
+    describe::{brief, difference, event_difference, list},
     leases::{ELECTION, LOCK},
     model::{Keys, States, covers, deletion, pair_of, strip, successor},
     writers::PREFIX,
@@ -19,19 +20,6 @@ type Verdict = Result<(), (&'static str, String)>;
 
 fn ensure(holds: bool, property: &'static str, message: impl FnOnce() -> String) -> Verdict {
     holds.then_some(()).ok_or_else(|| (property, message()))
-}
-
-/// Formats events briefly.
-fn words(events: &[Event]) -> String {
-    let word = |event: &Event| {
-        let (pair, is_put) = (pair_of(event), event.kind == EventType::PUT);
-        let (verb, key) = (
-            if is_put { "put" } else { "delete" },
-            pair.key.escape_ascii(),
-        );
-        format!("{verb} {key} at {}", pair.mod_revision)
-    };
-    format!("[{}]", Vec::from_iter(events.iter().map(word)).join(", "))
 }
 
 /// Returns the key that has waited longest for a lock or in an election.
@@ -50,9 +38,9 @@ struct History<'a> {
     events: Vec<Vec<Event>>,
 }
 
-pub fn judge(world: &World, book: &Book) -> Verdict {
-    let told = || book.revisions.iter().map(|revision| &revision.events[..]);
-    let states = States::of(told());
+pub fn check(world: &World, book: &Book) -> Verdict {
+    let received = || book.revisions.iter().map(|revision| &revision.events[..]);
+    let states = States::of(received());
     let completed = |(events, base): (&[Event], i64)| {
         let before = states.at(base).expect("it was played");
         let complete = |event: &Event| Event {
@@ -61,7 +49,7 @@ pub fn judge(world: &World, book: &Book) -> Verdict {
         };
         events.iter().map(complete).collect()
     };
-    let events = told().zip(EMPTY..).map(completed).collect();
+    let events = received().zip(EMPTY..).map(completed).collect();
     let history = History {
         world,
         book,
@@ -126,44 +114,51 @@ impl History<'_> {
             || {
                 let known = asked.after;
                 format!(
-                    "node {node} responded from revision {base} after revision {known} was observed: {:?}",
-                    asked.txn
+                    "expected at least revision {known}, which was already observed, got revision {base} from node-{node} for {}",
+                    brief(&asked.txn)
                 )
             },
         )?;
         let (right, events) = self.states.play(asked, base).unzip();
         ensure(right.as_ref() == Some(&answer), "model", || {
+            let problem = match &right {
+                Some(right) => difference(right, &answer),
+                None => format!("expected an error, got {}", brief(&answer)),
+            };
             format!(
-                "node {node} returned {answer:?} at revision {revision}, expected {right:?}, for {:?}",
-                asked.txn
+                "node-{node} at revision {revision}: {problem}, for {}",
+                brief(&asked.txn)
             )
         })?;
-        let (events, told) = (events.unwrap_or_default(), self.events_at(revision));
-        let is_its_own = !has_changed || (events == told && claimed.insert(revision));
+        let (events, received) = (events.unwrap_or_default(), self.events_at(revision));
+        let is_its_own = !has_changed || (events == received && claimed.insert(revision));
         ensure(is_its_own, "linearizability", || {
-            format!(
-                "node {node} acknowledged {}, but watchers received {}",
-                words(&events),
-                words(told)
-            )
+            if events == received {
+                return format!(
+                    "expected one request for revision {revision}, got two with {}",
+                    list(&events)
+                );
+            }
+            let problem = event_difference(&events, received);
+            format!("the events of revision {revision}, which node-{node} acknowledged: {problem}")
         })
     }
 
     /// Checks that an unanswered request explains a revision. Values are unique, so each request can put its value at
     /// most once.
     fn check_unanswered(&self, revision: i64, spent: &mut BTreeSet<usize>) -> Verdict {
-        let told = self.events_at(revision);
+        let received = self.events_at(revision);
         let cause = self.book.unanswered.iter().position(|asked| {
             let played = || self.states.play(asked, revision - 1);
-            asked.after < revision && played().is_some_and(|(_, events)| events == told)
+            asked.after < revision && played().is_some_and(|(_, events)| events == received)
         });
-        let only_deletes = told.iter().all(|event| event.kind == EventType::DELETE);
+        let only_deletes = received.iter().all(|event| event.kind == EventType::DELETE);
         let has_cause = cause.is_some_and(|cause| only_deletes || spent.insert(cause));
         self.world.mark("unanswered-write-happened");
         ensure(has_cause, "never-put", || {
             format!(
-                "no request that may have succeeded produces {}",
-                words(told)
+                "expected revision {revision} to result from a request that may have succeeded, got {}",
+                list(received)
             )
         })
     }
@@ -187,16 +182,15 @@ impl History<'_> {
 
     /// Checks that a revision deletes all keys of one lease, and not prematurely.
     fn check_revocation(&self, revision: i64) -> Verdict {
-        let told = self.events_at(revision);
-        let id = told[0].prev_kv.as_ref().map_or(0, |old| old.lease);
+        let received = self.events_at(revision);
+        let id = received[0].prev_kv.as_ref().map_or(0, |old| old.lease);
         let before = self.states.at(revision - 1).expect("it was played");
         let own = before.values().filter(|pair| pair.lease == id);
         let right = Vec::from_iter(own.map(|pair| deletion(pair, revision)));
-        ensure(id != 0 && told == right, "lease-keys", || {
+        ensure(id != 0 && received == right, "lease-keys", || {
             format!(
-                "revoking lease {id} produced {}, expected {}",
-                words(told),
-                words(&right)
+                "the revocation of lease {id}: {}",
+                event_difference(&right, received)
             )
         })?;
         self.check_end(
@@ -214,7 +208,7 @@ impl History<'_> {
         self.world.mark("lease-expired");
         ensure(at >= lease.promised, "lease-time", || {
             format!(
-                "lease {id} was gone at {at:?}, but was guaranteed until {:?}",
+                "expected lease {id} to last until {:.3?}, got its end by {at:.3?}",
                 lease.promised
             )
         })
@@ -242,13 +236,13 @@ impl History<'_> {
     fn check_watch(&self, watch: &Watch) -> Verdict {
         let (request, node) = (&watch.request, watch.node + 1);
         let mut next = request.start_revision;
-        for told in &watch.told {
-            let (events, last, compacting) = match told {
-                Told::Events(events, compacting) => {
+        for received in &watch.received {
+            let (events, last, compacting) = match received {
+                Notification::Events(events, compacting) => {
                     let last = events.last().expect("it has events");
                     (&events[..], pair_of(last).mod_revision, *compacting)
                 }
-                Told::Progress(revision) => (&[][..], *revision, 0),
+                Notification::Progress(revision) => (&[][..], *revision, 0),
             };
             let mut due = self.due(request, next, last);
             for (due, event) in due.iter_mut().zip(events) {
@@ -258,9 +252,11 @@ impl History<'_> {
                 }
             }
             ensure(events == due, "watch", || {
-                let (got, due) = (words(events), words(&due));
+                let (id, problem) = (request.watch_id, event_difference(&due, events));
                 format!(
-                    "for revisions {next} to {last}, node {node} sent {got}, expected {due}, for {request:?}"
+                    "watch {id} on node-{node}, after revision {} and up to {last}: {problem}, for {}",
+                    next - 1,
+                    brief(request)
                 )
             })?;
             next = next.max(last + 1);
@@ -277,8 +273,11 @@ impl History<'_> {
                 "one-holder",
                 || {
                     let (key, revision) = (&turn.key, turn.revision);
+                    let expected = first.map_or("none".into(), |first| brief(&first.key));
                     format!(
-                        "{key:?} became the holder at revision {revision}, but {first:?} was first in the queue"
+                        "the holder of {} at revision {revision}: expected {expected}, got {}",
+                        turn.queue,
+                        brief(key)
                     )
                 },
             )?;
@@ -287,14 +286,15 @@ impl History<'_> {
                 self.world.mark("lock-waited-for");
             }
         }
-        for (revision, told) in &self.book.leaders {
+        for (revision, received) in &self.book.leaders {
             let first = self
                 .states
                 .at(*revision)
                 .and_then(|keys| first_in(keys, ELECTION));
-            ensure(first == Some(told), "one-holder", || {
+            ensure(first == Some(received), "one-holder", || {
                 format!(
-                    "{told:?} was reported as leader at revision {revision}, expected {first:?}"
+                    "the leader at revision {revision}: {}",
+                    difference(&first, &Some(received))
                 )
             })?;
         }

@@ -3,14 +3,15 @@
 use super::{
     book::EMPTY,
     client::{Client, only, revision_of},
+    describe::brief,
 };
 use bytes::Bytes;
 use holdfast_etcd::{Call, Error, messages::*};
 
 /// Compacts up to revisions that are already recorded, usually at a delete.
 pub async fn compact(mut client: Client) {
-    while client.is_busy() {
-        client.pause(3_000).await;
+    let mut steps = client.world.steps(1..3_000);
+    while client.next_step(&mut steps).await {
         let (back, wants_deletion) = (client.between(0, 20), client.draws.chance(0.8));
         let revision = {
             let mut book = client.book.open();
@@ -19,7 +20,9 @@ pub async fn compact(mut client: Client) {
                 !wants_deletion || events.iter().any(|event| event.kind == EventType::DELETE)
             };
             let first = book.compacting.max(EMPTY) + 1;
-            let Some(revision) = (first..=book.recorded() - back).rfind(fits) else {
+            // Without enough revisions, compact up to the last one that fits.
+            let last_fitting = |back| (first..=book.recorded() - back).rfind(fits);
+            let Some(revision) = last_fitting(back).or_else(|| last_fitting(0)) else {
                 continue;
             };
             book.compacting = revision;
@@ -36,33 +39,32 @@ pub async fn compact(mut client: Client) {
 /// Compares a node's hash up to a revision with those of other nodes. Returns its compaction revision.
 async fn compare_hash(client: &mut Client, node: u32, revision: i64) -> Option<i64> {
     let expected = [Error::COMPACTED, Error::FUTURE_REVISION];
-    let told = (client.call(node, Call::HASH_KV, &HashKvRequest { revision })).await;
-    let told = told
+    let reply = (client.call(node, Call::HASH_KV, &HashKvRequest { revision })).await;
+    let reply = reply
         .inspect_err(|error| client.tolerate(error, &expected))
         .ok()?;
-    let place = (revision, told.compact_revision);
+    let place = (revision, reply.compact_revision);
     let (hash, other) = *client
         .book
         .open()
         .hashes
         .entry(place)
-        .or_insert((told.hash, node));
+        .or_insert((reply.hash, node));
     if other != node {
         client.world.mark("hashes-compared");
     }
-    client.check(hash == told.hash, "equal-state", || {
+    client.check(hash == reply.hash, "equal-state", || {
         let (node, other) = (node + 1, other + 1);
-        format!(
-            "nodes {node} and {other} have different hashes at revision and compaction {place:?}"
-        )
+        let (compacted, got) = (reply.compact_revision, reply.hash);
+        format!("revision {revision}, compacted at {compacted}: expected hash {hash} as on node-{other}, got {got} on node-{node}")
     })?;
-    Some(told.compact_revision)
+    Some(reply.compact_revision)
 }
 
 /// Periodically compares the hashes of all nodes.
 pub async fn inspect(mut client: Client) {
-    while client.is_busy() {
-        client.pause(1_500).await;
+    let mut steps = client.world.steps(1..1_500);
+    while client.next_step(&mut steps).await {
         let revision = client.book.open().newest.max(EMPTY);
         for node in 0..client.world.plan().nodes {
             compare_hash(&mut client, node, revision).await;
@@ -80,15 +82,23 @@ fn everything() -> RangeRequest {
 
 /// Returns a node's revision if it has no leases and no keys attached to a lease.
 async fn at_rest(client: &mut Client, node: u32) -> Result<i64, String> {
-    let failed = |error: Error| format!("node {}: {error}", node + 1);
+    let failed = |error: Error| format!("expected a response from node-{}, got: {error}", node + 1);
     let leases = client.call(node, Call::LEASE_LEASES, &Empty {}).await;
     let leases = leases.map_err(failed)?.leases;
     let keys = client.call(node, Call::RANGE, &everything()).await;
     let keys = keys.map_err(failed)?;
     match keys.kvs.iter().find(|pair| pair.lease != 0) {
         None if leases.is_empty() => Ok(revision_of(&keys.header)),
-        None => Err(format!("node {} still has {leases:?}", node + 1)),
-        Some(pair) => Err(format!("node {} still has {pair:?}", node + 1)),
+        None => Err(format!(
+            "expected all leases to expire, got {} on node-{}",
+            brief(&leases),
+            node + 1
+        )),
+        Some(pair) => Err(format!(
+            "expected no keys of expired leases, got {} on node-{}",
+            brief(pair),
+            node + 1
+        )),
     }
 }
 
@@ -107,7 +117,7 @@ async fn agreed(client: &mut Client) -> Result<i64, String> {
     match compacted.is_some() && all.iter().all(is_same) {
         true => Ok(revision),
         false => Err(format!(
-            "the nodes disagree on revision or compaction: {all:?}"
+            "expected the same revision, read revision and compaction on all nodes, got {all:?}"
         )),
     }
 }
@@ -122,7 +132,10 @@ pub async fn conclude(mut client: Client) -> Option<()> {
             client.book.open().last = before;
             return Some(());
         }
-        client.may_wait("liveness", || format!("{now:?}"))?;
+        client.may_wait("liveness", || match &now {
+            Ok(revision) => format!("expected no more changes, got revision {revision}"),
+            Err(problem) => problem.clone(),
+        })?;
         before = now.ok();
         client.pause(1_500).await;
     }

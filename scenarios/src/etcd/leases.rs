@@ -6,8 +6,8 @@ use super::{
     writers::{KEYS, key, put},
 };
 use bytes::Bytes;
-use holdfast_etcd::{Call, Error, messages::*};
-use std::time::Duration;
+use holdfast_etcd::{Call, Error, Message, messages::*};
+use std::{fmt::Debug, time::Duration};
 
 pub const LOCK: &str = "lock";
 pub const ELECTION: &str = "election";
@@ -15,14 +15,14 @@ pub const ELECTION: &str = "election";
 /// Records that a lease lasts `ttl` seconds from `sent`. Returns its guaranteed deadline.
 fn promise(client: &Client, id: i64, sent: Duration, ttl: i64) -> Duration {
     let mut book = client.book.open();
-    let lease = book.leases.get_mut(&id).expect("it was asked for");
+    let lease = book.leases.get_mut(&id).expect("it was requested");
     lease.promised = (lease.promised).max(sent + Duration::from_secs(ttl as u64));
     lease.promised
 }
 
 fn note(client: &Client, id: i64, field: fn(&mut Lease) -> &mut Option<Duration>) {
     let (now, mut book) = (client.world.now(), client.book.open());
-    field(book.leases.get_mut(&id).expect("it was asked for")).get_or_insert(now);
+    field(book.leases.get_mut(&id).expect("it was requested")).get_or_insert(now);
 }
 
 fn miss(client: &Client, id: i64) {
@@ -48,7 +48,10 @@ async fn grant(client: &mut Client) -> Option<(i64, Duration)> {
         .await
         .ok()?;
     client.check(granted.ttl >= ttl, "lease-time", || {
-        format!("unexpected response to {request:?}: {granted:?}")
+        format!(
+            "expected lease {id} with a TTL of at least {ttl}, got {}",
+            granted.ttl
+        )
     })?;
     Some((id, promise(client, id, sent, granted.ttl)))
 }
@@ -100,8 +103,8 @@ async fn attach(client: &mut Client, lease: i64) {
 
 /// Acquires leases one after another, and renews each a few times, either early or right at its deadline.
 pub async fn rent(mut client: Client) {
-    while client.is_busy() {
-        client.pause(300).await;
+    let mut steps = client.world.steps(1..300);
+    while client.next_step(&mut steps).await {
         let Some((id, mut end)) = grant(&mut client).await else {
             continue;
         };
@@ -128,7 +131,7 @@ pub async fn rent(mut client: Client) {
 }
 
 /// Waits in a queue, with a timeout. A node deletes a waiter's key when its call is abandoned.
-async fn queue<Q: holdfast_etcd::Message, A: holdfast_etcd::Message + Default>(
+async fn queue<Q: Message + Debug, A: Message + Debug + Default>(
     client: &mut Client,
     lease: i64,
     call: Call<Q, A>,
@@ -195,9 +198,9 @@ async fn campaign(client: &mut Client, lease: i64) -> Option<()> {
     }
     client.pause(700).await;
     let (name, nobody) = (Bytes::from(ELECTION), [Error::ELECTION_NO_LEADER]);
-    if let Ok(told) = (client.try_any(Call::LEADER, &LeaderRequest { name }, &nobody)).await {
-        let revision = revision_of(&told.header);
-        (client.book.open().leaders).push((revision, told.kv.unwrap_or_default()));
+    if let Ok(reply) = (client.try_any(Call::LEADER, &LeaderRequest { name }, &nobody)).await {
+        let revision = revision_of(&reply.header);
+        (client.book.open().leaders).push((revision, reply.kv.unwrap_or_default()));
     }
     release(client, lease);
     let request = ResignRequest { leader: won.leader };
@@ -208,8 +211,8 @@ async fn campaign(client: &mut Client, lease: i64) -> Option<()> {
 /// Queues repeatedly. All contenders switch between the lock and the election at the same times, to keep the queues
 /// long.
 pub async fn contend(mut client: Client) {
-    while client.is_busy() {
-        client.pause(500).await;
+    let mut steps = client.world.steps(1..500);
+    while client.next_step(&mut steps).await {
         let Some((lease, _)) = grant(&mut client).await else {
             continue;
         };

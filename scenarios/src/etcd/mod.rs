@@ -6,6 +6,7 @@
 
 mod book;
 mod client;
+mod describe;
 mod files;
 mod guests;
 mod history;
@@ -244,6 +245,12 @@ fn start_nodes(world: &World, setup: Setup) {
         config.raft.snapshot_entries = draws.magnitude(30, 200);
         config.raft.keep_entries = draws.magnitude(2, 40);
         adapt(config, &mut draws);
+        // With the lowest limits, a few calls suffice to cause a snapshot or to fill a stream.
+        if outside.plan().tight {
+            config.raft.snapshot_entries = 3;
+            config.raft.keep_entries = 1;
+            config.etcd.stream_bytes = 64;
+        }
         (setup.configure)(config, &mut draws);
 
         hooks.planted = cluster::plant(setup.mutant);
@@ -310,19 +317,19 @@ pub(crate) async fn work(world: World, guest: Option<Guest>) -> u64 {
     busy.extend(guest.map(|Guest| cast.add("guest", guests::visit)));
     let mut watching = Vec::from_iter((0..WATCHERS).map(|_| cast.add("watcher", watchers::roam)));
     for node in 0..world.plan().nodes {
-        watching.push(cast.add("scribe", move |client| watchers::record(client, node)));
+        watching.push(cast.add("recorder", move |client| watchers::record(client, node)));
     }
     for client in busy {
         client.await;
     }
     cluster::settle(&world).await;
-    cast.add("judge", keepers::conclude).await;
+    cast.add("checker", keepers::conclude).await;
     for client in watching {
         client.await;
     }
     let book = book.open();
     if world.failures().is_empty()
-        && let Err((property, message)) = history::judge(&world, &book)
+        && let Err((property, message)) = history::check(&world, &book)
     {
         world.fail(property, message, None);
     }

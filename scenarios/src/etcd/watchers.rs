@@ -1,11 +1,13 @@
 //! Watch clients: a recorder for each node, and others that move many watchers from node to node.
 
 use super::{
-    book::{EMPTY, Revision, Told, Watch},
+    book::{EMPTY, Notification, Revision, Watch},
     client::{Client, revision_of},
+    describe::{brief, list},
     model::pair_of,
     writers::some_keys,
 };
+use crate::cluster::name;
 use bytes::Bytes;
 use holdfast_etcd::{Message, Method, messages::*};
 use holdfast_http::grpc::{Replies, Requests};
@@ -13,6 +15,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// The watch id of a progress notification for all watchers of a stream.
 const ALL: i64 = -1;
+/// The number of watchers on a stream that moves from node to node.
+const WATCHES: usize = 5;
 /// The idle time after which a recorder checks that its node is still alive.
 const QUIET: Duration = Duration::from_millis(700);
 
@@ -54,6 +58,9 @@ impl Stream {
                 watch_id,
                 ..request.clone()
             };
+            client.log(client.world.now(), || {
+                format!("Watch {} -> {}", brief(&request), name(node))
+            });
             stream.wanted.insert(watch_id, request.clone());
             stream.send(&WatchRequest {
                 create_request: Some(request),
@@ -68,7 +75,7 @@ impl Stream {
         let _ = self.requests.send(&request.encode_to_vec());
     }
 
-    fn ask_progress(&mut self) {
+    fn request_progress(&mut self) {
         self.send(&WatchRequest {
             progress_request: Some(Empty {}),
             ..WatchRequest::default()
@@ -102,12 +109,22 @@ impl Stream {
     fn note(&mut self, client: &Client, answer: &WatchResponse) -> Option<()> {
         let (id, revision) = (answer.watch_id, revision_of(&answer.header));
         client.saw(revision);
+        let advances = |(own, request): (&i64, &WatchCreateRequest)| {
+            (id == ALL || *own == id) && request.start_revision <= revision
+        };
+        let is_progress = !answer.created && self.wanted.iter().any(advances);
+        if is_progress || answer.canceled || !answer.events.is_empty() {
+            client.log(client.world.now(), || describe(answer));
+        }
         if answer.canceled {
             return self.note_cancellation(client, answer);
         }
         let is_known = id == ALL || self.places.contains_key(&id) != answer.created;
         client.check(is_known, "watch", || {
-            format!("unexpected watch response: {answer:?}")
+            format!(
+                "expected watch {id} to be created once, before its other responses, got {}",
+                brief(answer)
+            )
         })?;
         if answer.created {
             let request = self.wanted.get_mut(&id)?;
@@ -121,7 +138,7 @@ impl Stream {
             book.watches.push(Watch {
                 node: self.node,
                 request: request.clone(),
-                told: Vec::new(),
+                received: Vec::new(),
             });
             return Some(());
         }
@@ -131,11 +148,11 @@ impl Stream {
         }
         let mut book = client.book.open();
         for (id, place) in self.places.iter().filter(|one| id == ALL || *one.0 == id) {
-            let told = match last {
-                Some(_) => Told::Events(answer.events.clone(), book.compacting),
-                None => Told::Progress(revision),
+            let received = match last {
+                Some(_) => Notification::Events(answer.events.clone(), book.compacting),
+                None => Notification::Progress(revision),
             };
-            book.watches[*place].told.push(told);
+            book.watches[*place].received.push(received);
             let next = &mut self.wanted.get_mut(id)?.start_revision;
             *next = (*next).max(last.unwrap_or(revision) + 1);
         }
@@ -157,7 +174,12 @@ impl Stream {
                 "invalid auth token",
             ];
             let is_right = has_users && is_of_users.iter().any(|text| reason.contains(text));
-            client.check(is_right, "watch", || format!("cancelled: {answer:?}"));
+            client.check(is_right, "watch", || {
+                format!(
+                    "expected watch {} to continue, got the cancellation `{reason}`",
+                    answer.watch_id
+                )
+            });
             return None;
         }
         self.places.remove(&answer.watch_id);
@@ -165,21 +187,38 @@ impl Stream {
         client.world.mark("watch-cancelled-by-compaction");
         let is_right = (next + 1..=compacting).contains(&answer.compact_revision);
         client.check(is_right, "watch", || {
-            format!("a watcher at revision {next} was wrongly cancelled (compacted up to {compacting}): {answer:?}")
+            format!("expected a watch at revision {next} to be cancelled only by a later compaction up to {compacting}, got compact_revision {}", answer.compact_revision)
         })
+    }
+}
+
+fn describe(answer: &WatchResponse) -> String {
+    let content = match answer.events.as_slice() {
+        _ if answer.canceled => brief(answer),
+        [] => format!("progress up to {}", revision_of(&answer.header)),
+        events => list(events),
+    };
+    match answer.watch_id {
+        ALL => format!("all watches receive {content}"),
+        id => format!("watch {id} receives {content}"),
     }
 }
 
 /// Whether a client is done. `reached` returns whether it has all events up to a revision.
 fn is_done(client: &Client, reached: impl Fn(i64) -> bool) -> bool {
     let last = client.book.open().last;
-    let complaint = || "a watcher has not reached the last revision".to_owned();
+    let complaint = || {
+        format!(
+            "expected every watch to reach revision {}, got one that is behind",
+            last.unwrap_or(0)
+        )
+    };
     client.has_failed()
         || last.is_some_and(|last| reached(last) || client.may_wait("watch", complaint).is_none())
 }
 
 /// Records the revisions that are not yet recorded.
-fn write_down(client: &Client, events: &[Event]) -> Option<()> {
+fn record_events(client: &Client, events: &[Event]) -> Option<()> {
     let seen_at = client.world.now();
     for events in events.chunk_by(|a, b| pair_of(a).mod_revision == pair_of(b).mod_revision) {
         let (revision, recorded) = (
@@ -187,7 +226,10 @@ fn write_down(client: &Client, events: &[Event]) -> Option<()> {
             client.book.open().recorded(),
         );
         client.check(revision <= recorded + 1, "watch", || {
-            format!("a watcher of all keys received revision {revision} after {recorded}")
+            format!(
+                "expected revision {} in a watch of all keys, got revision {revision}",
+                recorded + 1
+            )
         })?;
         if revision > recorded {
             let events = events.to_vec();
@@ -225,8 +267,8 @@ pub async fn record(mut client: Client, node: u32) {
         {
             silences = if answer.is_some() { 0 } else { silences + 1 };
             match answer {
-                Some(answer) => drop(write_down(&client, &answer.events)),
-                None => stream.ask_progress(),
+                Some(answer) => drop(record_events(&client, &answer.events)),
+                None => stream.request_progress(),
             }
         }
     }
@@ -265,12 +307,12 @@ async fn stay(client: &mut Client, stream: &mut Stream) -> Option<()> {
         client.world.now() + client.attempt() + Duration::from_millis(client.draws.range(0, 1_000));
     let is_slow = client.draws.chance(0.3) && client.is_busy();
     if client.draws.chance(0.5) {
-        stream.ask_progress();
+        stream.request_progress();
     }
     while client.world.now() < until && !is_done(client, |last| stream.has_reached(last)) {
         let answer = stream.next(client, QUIET).await?;
         if answer.is_none() || client.draws.chance(0.03) {
-            stream.ask_progress();
+            stream.request_progress();
         }
         if is_slow {
             client.pause(60).await;
@@ -282,24 +324,37 @@ async fn stay(client: &mut Client, stream: &mut Stream) -> Option<()> {
 /// Resumes watchers on one node after another, replacing some. All must eventually reach the final revision.
 pub async fn roam(mut client: Client) {
     let mut wanted: Vec<WatchCreateRequest> = Vec::new();
+    let mut steps = client.world.steps(1..300);
+    while client.next_step(&mut steps).await {
+        let node = client.any_node();
+        let new: Vec<_> = (0..WATCHES).map(|_| some_watcher(&mut client)).collect();
+        let kept = [(); WATCHES].map(|()| client.draws.chance(0.6));
+        let resumed = wanted.into_iter().zip(kept).filter(|(_, is_kept)| *is_kept);
+        wanted = resumed.map(|(request, _)| request).collect();
+        if !wanted.is_empty() {
+            client.world.mark("watch-resumed");
+        }
+        wanted.extend(new.into_iter().skip(wanted.len()));
+        resume(&mut client, node, &mut wanted).await;
+    }
+
     while !is_done(&client, |last| {
         wanted.iter().all(|one| one.start_revision > last)
     }) {
         client.pause(300).await;
-        if client.is_busy() {
-            wanted.retain(|_| client.draws.chance(0.6));
-            if !wanted.is_empty() {
-                client.world.mark("watch-resumed");
-            }
-            wanted.resize_with(5, || some_watcher(&mut client));
-        } else if let Some(last) = client.book.open().last {
+        if let Some(last) = client.book.open().last {
             // A watcher that starts at a revision that is never reached blocks its stream's progress notifications.
             wanted.retain(|one| one.start_revision <= last);
         }
         let node = client.any_node();
-        if let Some(mut stream) = Stream::open(&mut client, node, &wanted).await {
-            stay(&mut client, &mut stream).await;
-            wanted = stream.wanted.into_values().collect();
-        }
+        resume(&mut client, node, &mut wanted).await;
+    }
+}
+
+/// Runs watchers on a node for a while, and advances their start revisions.
+async fn resume(client: &mut Client, node: u32, wanted: &mut Vec<WatchCreateRequest>) {
+    if let Some(mut stream) = Stream::open(client, node, wanted).await {
+        stay(client, &mut stream).await;
+        *wanted = stream.wanted.into_values().collect();
     }
 }

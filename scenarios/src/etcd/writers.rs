@@ -131,7 +131,7 @@ fn past_reads(txn: &TxnRequest, found: &mut Vec<RangeRequest>) {
 }
 
 /// Sends one request, and checks that any error is justified.
-async fn ask(client: &mut Client, node: u32) -> Option<()> {
+async fn send(client: &mut Client, node: u32) -> Option<()> {
     let (txn, mut reads) = (request(client), Vec::new());
     past_reads(&txn, &mut reads);
     let known = client.book.open().newest;
@@ -156,11 +156,11 @@ async fn ask(client: &mut Client, node: u32) -> Option<()> {
 
 /// Sends bursts of requests, each burst to one node.
 pub async fn write(mut client: Client) {
-    while client.is_busy() {
-        client.pause(200).await;
+    let mut steps = client.world.steps(1..200);
+    while client.next_step(&mut steps).await {
         let node = client.any_node();
-        for _ in 0..client.between(1, 5) {
-            if ask(&mut client, node).await.is_none() {
+        for _ in 0..*client.draws.pick(&[1, 1, 1, 2, 4, 5, 5]) {
+            if send(&mut client, node).await.is_none() {
                 break;
             }
         }

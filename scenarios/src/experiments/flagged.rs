@@ -19,7 +19,7 @@ const USERS: u64 = 160;
 const QUIET: Duration = Duration::from_secs(8);
 
 /// The variant assigned to each user in each experiment.
-type Told = BTreeMap<(String, String), String>;
+pub(super) type Assignments = BTreeMap<(String, String), String>;
 
 /// Applies the flag file as its authors maintain it, without the experiments' rules.
 async fn apply(person: &mut Person, edition: u64) -> Option<()> {
@@ -50,33 +50,33 @@ async fn evaluate(person: &mut Person, flag: &str, user: u64) -> Option<String> 
     Some(answer["variant"].as_str().unwrap_or_default().to_owned())
 }
 
-async fn visit(person: &mut Person, told: &mut Told, user: u64) -> Option<()> {
+async fn visit(person: &mut Person, served: &mut Assignments, user: u64) -> Option<()> {
     let mut taken = 0;
     for flag in LAYERED {
         let variant = evaluate(person, flag, user).await?;
         taken += u32::from(variant != "none");
-        let before = told
+        let before = served
             .entry((flag.to_owned(), format!("u{user}")))
             .or_insert(variant.clone());
         person.check(*before == variant, "same-variant", || {
-            format!("the variant of u{user} in {flag} changed from {before} to {variant}")
+            format!("expected u{user} to keep variant {before} of {flag}, got {variant}")
         })?;
     }
     person.check(taken == 1, "layer", || {
-        format!("u{user} is in {taken} of the two experiments that fill a layer")
+        format!("expected u{user} in 1 of the two experiments that fill a layer, got {taken}")
     })
 }
 
-async fn judge_exposures(person: &mut Person, mut told: Told) -> Option<()> {
-    told.retain(|_, variant| variant != "none");
+async fn check_exposures(person: &mut Person, mut served: Assignments) -> Option<()> {
+    served.retain(|_, variant| variant != "none");
     for flag in LAYERED {
-        let variants: BTreeSet<&String> = told
+        let variants: BTreeSet<&String> = served
             .iter()
             .filter(|((own, _), _)| own == flag)
             .map(|(_, variant)| variant)
             .collect();
         person.check(variants.len() == 2, "split", || {
-            format!("all units of {flag} were assigned {variants:?}")
+            format!("expected both variants among the units of {flag}, got {variants:?}")
         })?;
     }
     let query = "SELECT DISTINCT experiment, unit, variant FROM experiment_exposures WHERE experiment IN ('left', 'right')";
@@ -91,14 +91,22 @@ async fn judge_exposures(person: &mut Person, mut told: Told) -> Option<()> {
     let mut answer: Value = serde_json::from_slice(&answer).expect("it is JSON");
     let stored: BTreeSet<(String, String, String)> =
         serde_json::from_value(answer["rows"].take()).expect("these are rows");
-    let told: BTreeSet<_> = told
+    let served: BTreeSet<_> = served
         .into_iter()
         .map(|((flag, user), variant)| (flag, user, variant))
         .collect();
-    let odd = told.symmetric_difference(&stored).next();
-    person.check(odd.is_none(), "exposures", || {
-        format!("exposure {odd:?} was served but not stored, or stored but not served")
-    })
+    let Some(exposure @ (flag, user, variant)) = served.symmetric_difference(&stored).next() else {
+        return Some(());
+    };
+    let (expected, got) = if served.contains(exposure) {
+        ("a", "none")
+    } else {
+        ("no", "one")
+    };
+    let message =
+        format!("expected {expected} stored exposure of {user} to {variant} in {flag}, got {got}");
+    person.world.fail("exposures", message, None);
+    None
 }
 
 /// Starts an experiment in which `new` crashes for most units.
@@ -133,7 +141,7 @@ async fn start_risky(person: &mut Person) -> Option<()> {
 
 /// Checks that if every node reports the guardrail as violated, the experiment stops and its flag serves the control to
 /// all users.
-async fn judge_risky(person: &mut Person) -> Option<()> {
+async fn check_guardrail(person: &mut Person) -> Option<()> {
     for node in 0..person.clients.len() {
         if person.report(node, "risky").await?.metrics[0].comparisons[0].status != Status::Broken {
             return Some(());
@@ -148,7 +156,8 @@ async fn judge_risky(person: &mut Person) -> Option<()> {
         }
         let is_early = person.is_early();
         person.check(is_early, "guardrail", || {
-            "a violated guardrail did not stop its experiment".to_owned()
+            "expected a violated guardrail to stop experiment risky, got a running experiment"
+                .to_owned()
         })?;
         person.pause(2_000).await;
     }
@@ -157,13 +166,14 @@ async fn judge_risky(person: &mut Person) -> Option<()> {
     for user in 0..20 {
         let variant = evaluate(person, "risky", user).await?;
         person.check(variant == "control", "guardrail", || {
-            format!("u{user} was assigned {variant} after a guardrail stopped the experiment")
+            format!("expected control for u{user} after a guardrail stopped experiment risky, got {variant}")
         })?;
     }
     Some(())
 }
 
-pub(super) async fn run(person: &mut Person) -> Option<()> {
+/// Evaluates flags in steps, then for every user. Returns the variants that were served.
+pub(super) async fn serve(person: &mut Person) -> Option<Assignments> {
     apply(person, 0).await?;
     for id in LAYERED {
         let metrics = json!([{"name": "clicked", "kind": "proportion", "event": "click"}]);
@@ -173,23 +183,30 @@ pub(super) async fn run(person: &mut Person) -> Option<()> {
         .host
         .sleep(holdfast_flags_service::FRESH * 3 / 2)
         .await;
-    let (mut told, mut edition) = (Told::new(), 0);
-    while person.world.now() < person.world.horizon() {
+
+    let mut served = Assignments::new();
+    let mut steps = person.world.steps(1..200);
+    while let Some(draws) = steps.next().await {
+        person.draws = draws;
         let user = person.draws.range(0, USERS);
-        visit(person, &mut told, user).await?;
         if person.draws.chance(0.03) {
-            edition += 1;
-            apply(person, edition).await?;
+            apply(person, u64::from(steps.number()) + 1).await?;
             person.world.mark("flag-file-applied-meanwhile");
         }
-        person.pause(200).await;
+        visit(person, &mut served, user).await?;
     }
+
     start_risky(person).await?;
     // A node that lost exposures in a crash records them when their units return.
     for user in 0..USERS {
-        visit(person, &mut told, user).await?;
+        visit(person, &mut served, user).await?;
     }
     person.host.sleep(QUIET).await;
-    judge_exposures(person, told).await?;
-    judge_risky(person).await
+    Some(served)
+}
+
+/// Checks the stored exposures and the guardrail.
+pub(super) async fn check(person: &mut Person, served: Option<Assignments>) -> Option<()> {
+    check_exposures(person, served?).await?;
+    check_guardrail(person).await
 }

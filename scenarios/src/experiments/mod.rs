@@ -18,6 +18,7 @@ use crate::{
     record::{Stepped, cpu_ns, in_fast_lane, own_bug},
     zoo::zoo,
 };
+use futures_util::future::{BoxFuture, join};
 use holdfast_experiment::{Mutant, Report, calibration::CASES};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{check::Violation, full::World, plan::FaultPlan, trace::Trace};
@@ -102,9 +103,10 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 30,
     marks: MARKS,
-    clients: 2,
+    // The analyst, the product and a checker for each.
+    clients: 4,
     faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 150 * SECOND)),
-    events: EventMenu::cluster(&["experiment", "flag"]).without_restore(),
+    events: EventMenu::cluster(&["experiment", "flag"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
@@ -146,7 +148,7 @@ fn count_alarms(seed: u64, mutant: Option<Mutant>) -> Outcome {
     let expected = case.promise * f64::from(TRIALS);
     let broken = (f64::from(alarms) > expected + 6.0 * expected.sqrt()).then(|| Violation {
         property: "false-alarms",
-        message: format!("{}: {alarms} of {TRIALS} experiments with no effect are false positives; {expected} allowed", case.name),
+        message: format!("{}: expected about {expected} false positives in {TRIALS} experiments with no effect, got {alarms}", case.name),
         node: None,
         at_ns: None,
     });
@@ -176,23 +178,57 @@ async fn simulate(world: World, run: Run) -> u64 {
         // Each node uses a different file size, and so reads the rows in a different order.
         config.columns.part_bytes = 8192 << node;
     });
-    let (analyst, other) = (analyse(world.clone()), world.clone());
-    let product = world.client("product", move |host| async move {
-        let mut person = Person::new(other, host, 1);
-        flagged::run(&mut person).await;
-        person.requests
-    });
-    analyst.await + product.await.unwrap_or(0)
+    let (analyst, product) = join(
+        run_client(&world, "analyst", 0, |person| {
+            Box::pin(replay::upload(person))
+        }),
+        run_client(&world, "product", 1, |person| {
+            Box::pin(flagged::serve(person))
+        }),
+    )
+    .await;
+
+    cluster::settle(&world).await;
+    let (reports, exposures) = join(
+        check_reports(&world, analyst.0),
+        run_client(&world, "flag-checker", 3, |person| {
+            Box::pin(flagged::check(person, product.0))
+        }),
+    )
+    .await;
+    analyst.1 + product.1 + reports + exposures.1
 }
 
-/// Starts the analyst client, which needs no flags. Resolves to the number of requests.
-pub(crate) fn analyse(world: World) -> impl Future<Output = u64> {
-    let analyst = world.clone().client("analyst", move |host| async move {
-        let mut person = Person::new(world, host, 0);
-        replay::run(&mut person).await;
-        person.requests
+/// Runs the analyst client, which needs no flags, and its checks. Returns the number of requests.
+pub(crate) async fn analyse(world: World) -> u64 {
+    let (uploaded, requests) = run_client(&world, "analyst", 0, |person| {
+        Box::pin(replay::upload(person))
+    })
+    .await;
+    cluster::settle(&world).await;
+    requests + check_reports(&world, uploaded).await
+}
+
+async fn check_reports(world: &World, uploaded: Option<replay::Rows>) -> u64 {
+    let checked = run_client(world, "report-checker", 2, |person| {
+        Box::pin(replay::check_nodes(person, uploaded))
     });
-    async { analyst.await.unwrap_or(0) }
+    checked.await.1
+}
+
+/// Runs a client to its end. Returns its result, unless the run has failed, and its number of requests.
+async fn run_client<T: Send + 'static>(
+    world: &World,
+    name: &str,
+    number: u64,
+    main: impl FnOnce(&mut Person) -> BoxFuture<'_, Option<T>> + Send + 'static,
+) -> (Option<T>, u64) {
+    let own = world.clone();
+    let client = world.client(name, move |host| async move {
+        let mut person = Person::new(own, host, number);
+        (main(&mut person).await, person.requests)
+    });
+    client.await.unwrap_or((None, 0))
 }
 
 impl Person {

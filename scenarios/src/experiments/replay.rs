@@ -1,155 +1,188 @@
 //! An analyst sends the rows of an experiment in random order, some of them twice. Every node must report the correct
 //! results.
 
-use super::Person;
+use crate::{machine::mismatch, person::Person};
 use holdfast_experiment::{Report, events::format_time};
 use holdfast_sim::draw::Draws;
 use serde_json::json;
+use std::collections::BTreeMap;
 
 const DAY: i64 = 86_400;
 const WINDOW: i64 = 3 * DAY;
 const VARIANTS: [&str; 2] = ["control", "new"];
+const UNITS: u32 = 120;
+const EXPOSURE_FILES: usize = 6;
+const EVENT_FILES: usize = 12;
 
-/// The ground truth for a unit. Times are in seconds since the start.
-struct Unit {
-    /// The times and variants of its exposures, the earliest first.
-    exposures: Vec<(i64, usize)>,
-    /// The times and amounts of its purchases.
-    purchases: Vec<(i64, u64)>,
+/// A row of a unit, with its time in seconds since the start.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Row {
+    Exposure { time: i64, variant: usize },
+    Purchase { time: i64, amount: u64 },
 }
 
-impl Unit {
-    fn draw(draws: &mut Draws) -> Unit {
-        let (first, variant) = (
-            draws.range(0, 5 * DAY as u64) as i64,
-            draws.range(0, 2) as usize,
-        );
-        let mut exposures = vec![(first, variant)];
-        for _ in 0..draws.range(0, 3) {
-            exposures.push((
-                first + draws.range(1, DAY as u64) as i64,
-                variant ^ usize::from(draws.chance(0.05)),
-            ));
-        }
-        let mut purchases = Vec::new();
-        for _ in 0..draws.range(0, 5) {
-            let anywhere = draws.range(0, 5 * DAY as u64) as i64 - DAY;
-            let since = *draws.pick(&[anywhere, anywhere, anywhere, -1, 0, WINDOW - 1, WINDOW]);
-            let purchase = (first + since, draws.range(1, 100));
-            purchases.extend(std::iter::repeat_n(
-                purchase,
-                1 + usize::from(draws.chance(0.1)),
-            ));
-        }
-        Unit {
-            exposures,
-            purchases,
-        }
-    }
+/// Distinct rows, by unit and position among the unit's rows.
+pub(super) type Rows = BTreeMap<(u32, usize), Row>;
 
-    fn variant(&self) -> Option<usize> {
-        let first = self.exposures[0].1;
-        self.exposures
-            .iter()
-            .all(|(_, variant)| *variant == first)
-            .then_some(first)
+fn draw_exposures(draws: &mut Draws, first: i64) -> Vec<Row> {
+    let variant = draws.range(0, 2) as usize;
+    let mut rows = vec![Row::Exposure {
+        time: first,
+        variant,
+    }];
+    for _ in 0..draws.range(0, 3) {
+        rows.push(Row::Exposure {
+            time: first + draws.range(1, DAY as u64) as i64,
+            variant: variant ^ usize::from(draws.chance(0.05)),
+        });
     }
-
-    fn amounts(&self) -> impl Iterator<Item = u64> {
-        let first = self.exposures[0].0;
-        self.purchases
-            .iter()
-            .filter(move |(time, _)| (first..first + WINDOW).contains(time))
-            .map(|(_, amount)| *amount)
-    }
+    rows
 }
 
-/// Returns the requests that upload all rows, in random order. A unit's purchases without ids stay in one file, which
-/// preserves their order.
-fn requests(units: &[Unit], start: i64, draws: &mut Draws) -> Vec<(&'static str, String)> {
-    let time = |seconds: i64| format_time((start + seconds) * 1_000_000);
-    let (mut exposures, mut events) = (vec![String::new(); 6], vec![String::new(); 12]);
-    let mut add = |files: &mut Vec<String>, rows: String| {
-        for _ in 0..1 + u64::from(draws.chance(0.2)) {
-            let file = draws.range(0, files.len() as u64) as usize;
-            if !files[file].contains(&rows) {
-                files[file] += &rows;
+fn draw_purchases(draws: &mut Draws, first: i64) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for _ in 0..draws.range(0, 5) {
+        let anywhere = draws.range(0, 5 * DAY as u64) as i64 - DAY;
+        let since = *draws.pick(&[anywhere, anywhere, anywhere, -1, 0, WINDOW - 1, WINDOW]);
+        let row = Row::Purchase {
+            time: first + since,
+            amount: draws.range(1, 100),
+        };
+        rows.extend(std::iter::repeat_n(row, 1 + usize::from(draws.chance(0.1))));
+    }
+    rows
+}
+
+/// Returns whether a unit's purchases have ids.
+fn has_ids(unit: u32) -> bool {
+    unit % 2 == 1
+}
+
+/// Distributes the rows of all units over files, in random order. Some rows are in two files.
+fn draw_files(draws: &mut Draws) -> Vec<Rows> {
+    let mut exposures = vec![Rows::new(); EXPOSURE_FILES];
+    let mut events = vec![Rows::new(); EVENT_FILES];
+    for unit in 0..UNITS {
+        let first = draws.range(0, 5 * DAY as u64) as i64;
+        let mut keys = (0..).map(|position| (unit, position));
+        let mut with_keys = |rows: Vec<Row>| {
+            Vec::from_iter(rows.into_iter().zip(&mut keys).map(|(row, key)| (key, row)))
+        };
+        let own_exposures = with_keys(draw_exposures(draws, first));
+        let purchases = with_keys(draw_purchases(draws, first));
+
+        let mut add = |files: &mut [Rows], rows: &[_]| {
+            for _ in 0..1 + u64::from(draws.chance(0.2)) {
+                let file = draws.range(0, files.len() as u64) as usize;
+                files[file].extend(rows.iter().copied());
             }
+        };
+        own_exposures
+            .chunks(1)
+            .for_each(|rows| add(&mut exposures, rows));
+        // Identical purchases without ids are distinct only within one file.
+        let together = if has_ids(unit) { 1 } else { usize::MAX };
+        purchases
+            .chunks(together)
+            .for_each(|rows| add(&mut events, rows));
+    }
+
+    let mut files = [exposures, events].concat();
+    draws.shuffle(&mut files);
+    files
+}
+
+/// Returns the path and the body of the request that uploads a file.
+fn to_request(file: &Rows, start: i64) -> (&'static str, String) {
+    let date = |seconds: &i64| format_time((start + seconds) * 1_000_000);
+    let line = |((unit, position), row): (&(u32, usize), &Row)| match row {
+        Row::Exposure { time, variant } => {
+            format!("{},u{unit},{}\n", date(time), VARIANTS[*variant])
+        }
+        Row::Purchase { time, amount } => {
+            let id = if has_ids(*unit) {
+                format!("p{position}")
+            } else {
+                String::new()
+            };
+            format!("{},u{unit},purchase,{amount},{id}\n", date(time))
         }
     };
-    for (number, unit) in units.iter().enumerate() {
-        for (at, variant) in &unit.exposures {
-            add(
-                &mut exposures,
-                format!("{},u{number},{}\n", time(*at), VARIANTS[*variant]),
-            );
-        }
-        let rows = unit
-            .purchases
-            .iter()
-            .map(|(at, amount)| format!("{},u{number},purchase,{amount},", time(*at)));
-        match number % 2 {
-            0 => add(&mut events, rows.map(|row| row + "\n").collect()),
-            _ => rows
-                .enumerate()
-                .for_each(|(id, row)| add(&mut events, format!("{row}p{id}\n"))),
-        }
-    }
-    let exposures = exposures.into_iter().map(|rows| {
-        (
+    let lines: String = file.iter().map(line).collect();
+    match file.values().next() {
+        Some(Row::Exposure { .. }) => (
             "/exposures?experiment=replay",
-            format!("time,unit,variant\n{rows}"),
-        )
-    });
-    let mut all: Vec<_> = exposures
-        .chain(
-            events
-                .into_iter()
-                .map(|rows| ("/events", format!("time,unit,event,value,id\n{rows}"))),
-        )
-        .collect();
-    draws.shuffle(&mut all);
-    all
+            format!("time,unit,variant\n{lines}"),
+        ),
+        _ => ("/events", format!("time,unit,event,value,id\n{lines}")),
+    }
 }
 
-fn judge(person: &Person, units: &[Unit], report: &Report) -> Option<()> {
-    for variant in 0..VARIANTS.len() {
-        let own: Vec<&Unit> = units
-            .iter()
-            .filter(|unit| unit.variant() == Some(variant))
-            .collect();
-        let total = |of: fn(&Unit) -> u64| own.iter().map(|unit| of(unit)).sum::<u64>() as f64;
-        let (count, revenue, purchases) = (
-            own.len() as f64,
-            total(|unit| unit.amounts().sum()),
-            total(|unit| unit.amounts().count() as u64),
-        );
-        let buyers = total(|unit| unit.amounts().next().is_some().into());
-        for (metric, truth) in
-            report
-                .metrics
+/// Returns a unit's variant and the amounts of the purchases in its window, unless it has no variant or several.
+fn outcome(rows: &Rows, unit: u32) -> Option<(usize, Vec<u64>)> {
+    let own = || rows.range((unit, 0)..(unit + 1, 0)).map(|(_, row)| *row);
+    let exposures = own().filter_map(|row| match row {
+        Row::Exposure { time, variant } => Some((time, variant)),
+        Row::Purchase { .. } => None,
+    });
+    let exposures: Vec<(i64, usize)> = exposures.collect();
+    let (first, variant) = *exposures.iter().min()?;
+    let amounts = own().filter_map(|row| match row {
+        Row::Purchase { time, amount } if (first..first + WINDOW).contains(&time) => Some(amount),
+        _ => None,
+    });
+    let is_mixed = exposures.iter().any(|(_, other)| *other != variant);
+    (!is_mixed).then(|| (variant, amounts.collect()))
+}
+
+/// Checks a report against the rows that were uploaded.
+fn check(person: &Person, rows: &Rows, report: &Report) -> Option<()> {
+    let outcomes = Vec::from_iter((0..UNITS).filter_map(|unit| outcome(rows, unit)));
+    for (variant, name) in VARIANTS.iter().enumerate() {
+        let own = || {
+            outcomes
                 .iter()
-                .zip([buyers / count, revenue / count, revenue / purchases])
-        {
-            let told = &metric.variants[variant];
-            let is_right = told.units == own.len() as u64
-                && told.value.is_some_and(|value| (value - truth).abs() < 1e-9);
-            person.check(is_right, "true-events", || {
+                .filter(|(own, _)| *own == variant)
+                .map(|(_, amounts)| amounts)
+        };
+        let units = own().count() as f64;
+        let buyers = own().filter(|amounts| !amounts.is_empty()).count() as f64;
+        let purchases = own().flatten().count() as f64;
+        let revenue = own().flatten().sum::<u64>() as f64;
+        // The window of the last metric is still open for every unit.
+        let expected = [
+            (units, buyers / units),
+            (units, revenue / units),
+            (units, revenue / purchases),
+            (0.0, f64::NAN),
+        ];
+
+        for (index, (units, value)) in expected.into_iter().enumerate() {
+            let metric = &report.metrics[index];
+            let got = &metric.variants[variant];
+            person.check(got.units == units as u64, "true-events", || {
                 format!(
-                    "{}: reported {told:?}, expected {truth} over {count} units",
+                    "{} of variant {name}: expected {units} units, got {}",
+                    metric.name, got.units
+                )
+            })?;
+            let is_right =
+                value.is_nan() || got.value.is_some_and(|got| (got - value).abs() < 1e-9);
+            person.check(is_right, "true-events", || {
+                let got = got.value.unwrap_or(f64::NAN);
+                format!(
+                    "{} of variant {name}: expected {value}, got {got}",
                     metric.name
                 )
             })?;
         }
-        let open = &report.metrics[3].variants[variant];
-        person.check(open.units == 0, "true-events", || {
-            format!("units with an open window are counted: {open:?}")
-        })?;
     }
     Some(())
 }
 
-pub(super) async fn run(person: &mut Person) -> Option<()> {
+/// Starts the experiment, and uploads one file in each step. Returns the rows that were uploaded.
+pub(super) async fn upload(person: &mut Person) -> Option<Rows> {
+    let files = draw_files(&mut person.draws);
     // Far enough in the past that all but the longest window have closed by any node's clock.
     let start = (person.host.unix_time().as_nanos() / 1_000_000_000).cast_signed() - 1_500 * DAY;
     let metrics = json!([
@@ -161,21 +194,41 @@ pub(super) async fn run(person: &mut Person) -> Option<()> {
     let began = format_time(start * 1_000_000);
     let plan = json!({"id": "replay", "variants": VARIANTS, "start": began, "duration": "7d", "window": "3d", "metrics": metrics});
     person.start(plan).await?;
-    let units: Vec<Unit> = (0..120).map(|_| Unit::draw(&mut person.draws)).collect();
-    for (path, file) in requests(&units, start, &mut person.draws) {
-        person.pause(2_000).await;
-        person.post(path, file).await?;
+
+    let mut uploaded = Rows::new();
+    let mut steps = person.world.steps(1..2_000);
+    while let Some(draws) = steps.next().await {
+        person.draws = draws;
+        let node = person.draws.range(0, person.clients.len() as u64) as usize;
+        let reads_report = person.draws.chance(0.1);
+        let file = &files[steps.number() as usize % files.len()];
+        let (path, body) = to_request(file, start);
+        person.post(path, body).await?;
+        uploaded.extend(file);
+
+        if reads_report {
+            let report = person.report(node, "replay").await?;
+            check(person, &uploaded, &report)?;
+        }
     }
+    Some(uploaded)
+}
+
+/// Checks that every node has the correct report, and the same one.
+pub(super) async fn check_nodes(person: &mut Person, uploaded: Option<Rows>) -> Option<()> {
+    let uploaded = uploaded?;
     let mut first = None;
     for node in 0..person.clients.len() {
         let mut report = person.report(node, "replay").await?;
-        judge(person, &units, &report)?;
+        check(person, &uploaded, &report)?;
+
         // The last metric's query contains the node's current time.
         report.metrics.pop();
         let first = first.get_or_insert_with(|| report.metrics.clone());
         person.check(*first == report.metrics, "same-report", || {
+            let difference = mismatch(first, &report.metrics);
             format!(
-                "the report on node {} differs from that on node 1",
+                "the report of node-{}, compared with node-1: {difference}",
                 node + 1
             )
         })?;

@@ -173,13 +173,13 @@ pub(super) fn fault(mark: u32, inputs: &[Tensor], outputs: &[Tensor]) -> Option<
         Data::F32(tags),
     ] = &all[..]
     else {
-        return Some(format!("unexpected outputs: {outputs:?}"));
+        return Some(format!(
+            "expected labels, products and tags, got {outputs:?}"
+        ));
     };
     let wanted = Vec::from_iter(picks.iter().map(|pick| tag(mark, *pick)));
     if *tags != wanted {
-        return Some(format!(
-            "the tags are {tags:?}, expected {wanted:?} for this request and version"
-        ));
+        return Some(format!("expected the tags {wanted:?}, got {tags:?}"));
     }
     let alone = Exact::default()
         .load(&file(mark))
@@ -190,19 +190,26 @@ pub(super) fn fault(mark: u32, inputs: &[Tensor], outputs: &[Tensor]) -> Option<
             .zip(weights(mark))
             .map(|(x, weight)| x * weight)
             .sum();
-        if labels[row] != i64::from(x[0] > SPLIT) || (ys[row] - product).abs() > 1e-4 {
+        let label = i64::from(x[0] > SPLIT);
+        if labels[row] != label {
+            let (feature, got) = (x[0], labels[row]);
             return Some(format!(
-                "a row with first feature {} and expected product {product} got label {} and product {}",
-                x[0], labels[row], ys[row]
+                "expected label {label} for first feature {feature}, got {got}"
             ));
         }
+        if (ys[row] - product).abs() > 1e-4 {
+            return Some(format!("expected product {product}, got {}", ys[row]));
+        }
+
         let own = alone.run(&Vec::from_iter(
             inputs.iter().map(|input| input.slice(row..row + 1)),
         ));
-        if !own.expect("the row is valid")[1].is_identical(&outputs[1].slice(row..row + 1)) {
+        let expected = &own.expect("the row is valid")[1];
+        let got = outputs[1].slice(row..row + 1);
+        if !expected.is_identical(&got) {
+            let (expected, got) = (expected.data(), got.data());
             return Some(format!(
-                "product {} is not bit-identical to the result of evaluating the row alone",
-                ys[row]
+                "expected product {expected:?}, as for the row alone, got {got:?}"
             ));
         }
     }

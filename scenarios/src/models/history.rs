@@ -4,7 +4,7 @@ use super::{
     files::{fault, file},
     people::{MODEL, draw, lock},
 };
-use crate::person::Person;
+use crate::{machine::mismatch, person::Person};
 use holdfast_flags::bucket::{Algorithm, bucket};
 use holdfast_inference::{
     Parameter, Reply,
@@ -17,6 +17,7 @@ use serde_json::json;
 use sha2::{Digest, Sha256};
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fmt::Debug,
     sync::Mutex,
 };
 
@@ -36,7 +37,7 @@ pub(super) struct Routes {
 }
 
 #[derive(Clone)]
-pub(super) struct Asked {
+pub(super) struct Inference {
     pub id: String,
     pub inputs: Vec<Tensor>,
     /// The requested version or alias. Empty for default routing.
@@ -48,7 +49,7 @@ pub(super) struct Asked {
 
 /// A request with its reply.
 pub(super) struct Seen {
-    pub asked: Asked,
+    pub request: Inference,
     id: String,
     pub revision: u64,
     version: u64,
@@ -65,11 +66,10 @@ pub(super) struct History {
     pub seen: Vec<Seen>,
     /// Error messages reporting that a node is missing a file.
     pub without_file: Vec<String>,
-    pub has_ended: bool,
 }
 
 impl Seen {
-    pub fn of(asked: Asked, reply: Reply) -> Seen {
+    pub fn of(request: Inference, reply: Reply) -> Seen {
         Seen {
             revision: reply
                 .parameter("revision")
@@ -86,7 +86,7 @@ impl Seen {
                 .map(|output| output.tensor)
                 .collect(),
             id: reply.id,
-            asked,
+            request,
         }
     }
 }
@@ -94,23 +94,29 @@ impl Seen {
 impl History {
     /// Checks that a reply reports the version that the request is routed to at its revision, and that this version
     /// computed it.
-    fn check(&self, person: &Person, seen: &Seen) -> Option<()> {
+    pub fn check(&self, person: &Person, seen: &Seen) -> Option<()> {
         let Seen {
-            asked,
+            request,
             version,
             revision,
             ..
         } = seen;
-        let (id, routes) = (&asked.id, self.routes.get(revision));
-        person.check(seen.id == *id && asked.is_valid(), "answered-once", || {
-            format!("request {id} received the response to request {}", seen.id)
+        let (id, routes) = (&request.id, self.routes.get(revision));
+        person.check(seen.id == *id, "answered-once", || {
+            format!(
+                "expected the response to request {id}, got that to request {}",
+                seen.id
+            )
         })?;
-        let wanted = routes.and_then(|routes| match (&*asked.version, routes.canary) {
+        person.check(request.is_valid(), "answered-once", || {
+            format!("expected an error for invalid request {id}, got a prediction")
+        })?;
+        let wanted = routes.and_then(|routes| match (&*request.version, routes.canary) {
             ("", Some((canary, percent)))
                 if u64::from(bucket(
                     Algorithm::Murmur3,
                     &format!("{MODEL}/{canary}"),
-                    &asked.unit,
+                    &request.unit,
                     100,
                 )) < percent =>
             {
@@ -124,8 +130,12 @@ impl History {
                 .ok()
                 .filter(|number| routes.versions.contains(number)),
         });
-        person.check(wanted == Some(*version), "routes", || format!("request {id} for {} was served by version {version} at revision {revision}, whose routes are {routes:?}", asked.unit))?;
-        let fault = fault(self.marks[version], &asked.inputs, &seen.outputs);
+        person.check(wanted == Some(*version), "routes", || {
+            let expected = wanted.map_or("no version".into(), |number| format!("version {number}"));
+            let unit = &request.unit;
+            format!("request {id} for {unit} at revision {revision}: expected {expected}, got version {version} ({routes:?})")
+        })?;
+        let fault = fault(self.marks[version], &request.inputs, &seen.outputs);
         person.check(fault.is_none(), "one-version", || {
             format!(
                 "request {id}, served by version {version}: {}",
@@ -135,15 +145,23 @@ impl History {
     }
 
     fn check_all(&self, person: &Person) -> Option<()> {
-        self.seen
+        // The other replies were checked as soon as their routes were known.
+        let mut unchecked = self
+            .seen
             .iter()
-            .try_for_each(|seen| self.check(person, seen))?;
+            .filter(|seen| !self.routes.contains_key(&seen.revision));
+        unchecked.try_for_each(|seen| self.check(person, seen))?;
+
         // Only a version that is being deleted may have a missing file.
         for version in &self.routes.last_key_value()?.1.versions {
             let hash = data_encoding::HEXLOWER.encode(&Sha256::digest(file(self.marks[version])));
-            let rejection = self.without_file.iter().find(|told| told.contains(&hash));
+            let rejection = self
+                .without_file
+                .iter()
+                .find(|message| message.contains(&hash));
             person.check(rejection.is_none(), "whole", || {
-                format!("version {version} was published, but its file is missing: {rejection:?}")
+                let error = rejection.map_or("", String::as_str);
+                format!("expected the file of published version {version}, got: {error}")
             })?;
         }
         Some(())
@@ -153,12 +171,15 @@ impl History {
     fn check_log(&self, person: &Person, log: &Logged) -> Option<()> {
         let (mut requests, seen) = (
             BTreeSet::new(),
-            BTreeMap::from_iter(self.seen.iter().map(|seen| (&seen.asked.id, seen))),
+            BTreeMap::from_iter(self.seen.iter().map(|seen| (&seen.request.id, seen))),
         );
         for entry in &log.items {
             let is_new = requests.insert((&entry.request, entry.shadow_of.is_some()));
             person.check(is_new, "logged-once", || {
-                format!("request {} is logged twice", entry.request)
+                format!(
+                    "expected one log entry for request {}, got two",
+                    entry.request
+                )
             })?;
             let Some(seen) = seen.get(&entry.request) else {
                 continue;
@@ -170,22 +191,26 @@ impl History {
             )
             .expect("they are tensors");
             let outputs = Vec::from_iter(outputs.into_iter().map(|(_, tensor)| tensor));
-            let is_right = match entry.shadow_of {
-                Some(first) => {
+            let problem = match entry.shadow_of {
+                Some(served) => {
                     person.world.mark("shadow-ran");
-                    first == seen.version
-                        && self.routes[&seen.revision].shadow == Some(entry.version)
-                        && fault(self.marks[&entry.version], &seen.asked.inputs, &outputs).is_none()
+                    let expected = (seen.version, self.routes[&seen.revision].shadow);
+                    differs(
+                        "served and shadow version",
+                        &expected,
+                        &(served, Some(entry.version)),
+                    )
+                    .or_else(|| fault(self.marks[&entry.version], &seen.request.inputs, &outputs))
                 }
-                None => {
-                    (entry.version, Some(&entry.id), &outputs)
-                        == (seen.version, seen.prediction.as_ref(), &seen.outputs)
-                }
+                None => differs("version", &seen.version, &entry.version)
+                    .or_else(|| differs("id", &seen.prediction.as_ref(), &Some(&entry.id)))
+                    .or_else(|| differs("outputs", &seen.outputs, &outputs)),
             };
-            person.check(is_right, "logged-once", || {
+            person.check(problem.is_none(), "logged-once", || {
                 format!(
-                    "the logged prediction differs from the response to request {}: {entry:?}",
-                    entry.request
+                    "the log entry of request {}: {}",
+                    entry.request,
+                    problem.unwrap_or_default()
                 )
             })?;
         }
@@ -193,25 +218,36 @@ impl History {
     }
 }
 
+fn differs<T: PartialEq + Debug>(field: &str, expected: &T, got: &T) -> Option<String> {
+    (expected != got).then(|| format!("{field}: {}", mismatch(expected, got)))
+}
+
 /// Waits until a node serves the latest revision to requests without a minimum revision.
-async fn settle(person: &mut Person, history: &Mutex<History>, node: usize) -> Option<()> {
+async fn await_last_revision(
+    person: &mut Person,
+    history: &Mutex<History>,
+    node: usize,
+) -> Option<()> {
     let last = *lock(history).routes.last_key_value()?.0;
     loop {
-        let asked = Asked {
+        let request = Inference {
             version: String::new(),
             min_revision: 0,
             ..draw(person, history, "last".to_owned())
         };
-        if asked.is_valid() {
-            let answer = person.insist(Some(node), &asked.call()).await?;
-            let seen = Seen::of(asked, read_reply(&answer, None).expect("it is a reply"));
+        if request.is_valid() {
+            let answer = person.insist(Some(node), &request.call()).await?;
+            let seen = Seen::of(request, read_reply(&answer, None).expect("it is a reply"));
             lock(history).check(person, &seen)?;
             if seen.revision == last {
                 return Some(());
             }
         }
         person.check(person.is_early(), "liveness", || {
-            format!("node {node} never served revision {last}")
+            format!(
+                "expected node-{} to serve revision {last}, got an earlier one",
+                node + 1
+            )
         })?;
         person.pause(500).await;
     }
@@ -247,12 +283,15 @@ pub(super) async fn audit(person: &mut Person, history: &Mutex<History>) -> Opti
             .await?;
         let again: Repeated = serde_json::from_slice(&answer).expect("it is a repetition");
         person.check(again.is_identical, "same-bytes", || {
-            format!("replaying {entry:?} returned {again:?}")
+            format!(
+                "expected a replay of prediction {} to be identical, got {again:?}",
+                entry.id
+            )
         })?;
         person.world.mark("repeated");
     }
     for node in 0..person.clients.len() {
-        settle(person, history, node).await?;
+        await_last_revision(person, history, node).await?;
     }
     Some(())
 }

@@ -15,7 +15,7 @@ use holdfast_node::config::NodeConfig;
 use holdfast_onnx::Mutant as Evaluator;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::full::World;
-use people::{Operator, lock, use_model};
+use people::{Operator, use_model};
 use std::{
     sync::{Arc, Mutex},
     time::Duration,
@@ -113,9 +113,10 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 30,
     marks: MARKS,
-    clients: 1 + PROGRAMS as u32,
+    // The operator, the programs and the checker.
+    clients: PROGRAMS as u32 + 2,
     faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 150 * SECOND)),
-    events: EventMenu::cluster(&["model"]).without_restore(),
+    events: EventMenu::cluster(&["model"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
@@ -174,23 +175,29 @@ pub(crate) async fn work(world: World) -> u64 {
             person.requests
         })
     };
-    let (programs, own) = (Vec::from_iter((1..=PROGRAMS).map(program)), world.clone());
-    let operator = world.client("operator", move |host| async move {
+    let mut clients = Vec::from_iter((1..=PROGRAMS).map(program));
+    let (own, shared) = (world.clone(), history.clone());
+    clients.push(world.client("operator", move |host| async move {
         let mut operator = Operator {
             person: Person::new(own, host, 0),
-            history: &history,
+            history: &shared,
             routes: Routes::default(),
             earlier: Vec::new(),
         };
-        let (has_ended, mut requests) = (operator.run().await, 0);
-        lock(&history).has_ended = true;
-        for program in programs {
-            requests += program.await.unwrap_or(0);
-        }
-        if has_ended.is_some() {
-            history::audit(&mut operator.person, &history).await;
-        }
-        requests + operator.person.requests
+        operator.run().await;
+        operator.person.requests
+    }));
+    let mut requests = 0;
+    for client in clients {
+        requests += client.await.unwrap_or(0);
+    }
+
+    cluster::settle(&world).await;
+    let own = world.clone();
+    let checker = world.client("checker", move |host| async move {
+        let mut person = Person::new(own, host, PROGRAMS + 1);
+        history::audit(&mut person, &history).await;
+        person.requests
     });
-    operator.await.unwrap_or(0)
+    requests + checker.await.unwrap_or(0)
 }

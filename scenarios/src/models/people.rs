@@ -2,7 +2,7 @@
 
 use super::{
     files::{FEATURES, PICKS, SPLIT, file},
-    history::{Asked, History, Routes, Seen},
+    history::{History, Inference, Routes, Seen},
 };
 use crate::person::Person;
 use bytes::Bytes;
@@ -16,6 +16,7 @@ use holdfast_node::{
     client::{Call, Effect},
     http::ProblemKind,
 };
+use holdfast_sim::draw::{Domain, Draws};
 use holdfast_tensor::{Data, Tensor};
 use http::{HeaderName, Method, header::CONTENT_TYPE};
 use serde_json::{Value, json};
@@ -90,7 +91,7 @@ impl Operator<'_> {
         let number = changed.version.as_ref()?.number;
         let before = lock(self.history).marks.insert(number, mark);
         self.person.check(before.is_none(), "one-version", || {
-            format!("version number {number} was assigned to a second file")
+            format!("expected a new version number for a new file, got {number} again")
         })?;
         match role {
             0 => self.go_live(number),
@@ -157,41 +158,41 @@ impl Operator<'_> {
         }
     }
 
-    fn note(&self, changed: &Changed) {
-        lock(self.history)
-            .routes
-            .insert(changed.model.revision, self.routes.clone());
+    /// Records the routes of a new revision, and checks the replies that arrived before them.
+    fn note(&self, changed: &Changed) -> Option<()> {
+        let revision = changed.model.revision;
+        let mut history = lock(self.history);
+        history.routes.insert(revision, self.routes.clone());
+        let mut early = history.seen.iter().filter(|seen| seen.revision == revision);
+        early.try_for_each(|seen| history.check(&self.person, seen))
     }
 
     pub async fn run(&mut self) -> Option<()> {
         let changed = self.add().await?;
-        self.note(&changed);
+        self.note(&changed)?;
         let draws = &mut self.person.draws;
         let delay = format!("{}ms", [0, 20, 150, 150][draws.range(0, 4) as usize]);
         let tuning = json!({"delay": delay, "batch_rows": draws.range(3, 9), "queue": draws.range(3, 12), "instances": draws.range(1, 3)});
         let changed = self
             .change(Method::PATCH, "", tuning.to_string().into())
             .await?;
-        self.note(&changed);
-        // Make a minimum number of switches even if faults delayed the first version.
-        while self.person.world.now() < self.person.world.horizon()
-            || lock(self.history).routes.len() < 8
-        {
-            let longest = if self.person.draws.range(0, 2) == 0 {
-                2
-            } else {
-                1_500
-            };
-            self.person.pause(longest).await;
-            let changed = self.step().await?;
-            self.note(&changed);
+        self.note(&changed)?;
+
+        let mut steps = self.person.world.steps(1..1_500);
+        while let Some(mut draws) = steps.next().await {
+            // Changes in quick succession overlap with the loading of files.
+            for _ in 0..*draws.pick(&[1, 1, 2, 2, 3, 4]) {
+                self.person.draws = Draws::new(draws.bits(), Domain::Workload, 0);
+                let changed = self.step().await?;
+                self.note(&changed)?;
+            }
         }
         Some(())
     }
 }
 
 /// Generates a random request. In some rows, the first feature is exactly the split threshold.
-pub(super) fn draw(person: &mut Person, history: &Mutex<History>, id: String) -> Asked {
+pub(super) fn draw(person: &mut Person, history: &Mutex<History>, id: String) -> Inference {
     let (draws, history) = (&mut person.draws, lock(history));
     let rows = draws.range(1, 4) as usize;
     let feature = |_| {
@@ -212,7 +213,7 @@ pub(super) fn draw(person: &mut Person, history: &Mutex<History>, id: String) ->
         .marks
         .last_key_value()
         .map_or(0, |(number, _)| *number);
-    Asked {
+    Inference {
         id,
         inputs: tensors
             .map(|(shape, data)| Tensor::new(shape, data).expect("the shape fits"))
@@ -233,7 +234,7 @@ pub(super) fn draw(person: &mut Person, history: &Mutex<History>, id: String) ->
     }
 }
 
-impl Asked {
+impl Inference {
     pub(super) fn is_valid(&self) -> bool {
         matches!(self.inputs[1].data(), Data::I64(picks) if picks.iter().all(|pick| *pick < PICKS))
     }
@@ -275,70 +276,91 @@ impl Asked {
 }
 
 /// Sends a request without retrying. Returns the reply, if any.
-async fn ask(person: &Person, history: &Mutex<History>, node: usize, asked: Asked) -> Option<Seen> {
-    let (began, call) = (person.world.now(), asked.call());
-    let error = match person.clients[node].send(&call).await {
+async fn infer(
+    person: &Person,
+    history: &Mutex<History>,
+    node: usize,
+    request: Inference,
+) -> Option<Seen> {
+    let began = person.world.now();
+    let error = match person.clients[node].send(&request.call()).await {
         Ok(answer) => {
             return Some(Seen::of(
-                asked,
+                request,
                 read_reply(&answer.body, None).expect("it is a reply"),
             ));
         }
         Err(error) => error,
     };
-    let (told, took) = (error.to_string(), person.world.now() - began);
+    let (message, took) = (error.to_string(), person.world.now() - began);
     match error.problem_kind()? {
         ProblemKind::BadRequest => {
             person.world.mark("one-request-failed");
-            person.check(!asked.is_valid(), "answered-once", || {
-                format!("a valid request was rejected: {told}")
+            person.check(!request.is_valid(), "answered-once", || {
+                format!(
+                    "expected a prediction for valid request {}, got: {message}",
+                    request.id
+                )
             })?;
         }
-        ProblemKind::ReadTimeout if told.contains("its timeout") => {
+        ProblemKind::ReadTimeout if message.contains("its timeout") => {
             person.check(took > TIMEOUT / 2, "answered-once", || {
-                format!("a request was dropped after only {took:?}: {told}")
+                format!(
+                    "expected request {} to wait {TIMEOUT:?}, got a timeout after {took:?}",
+                    request.id
+                )
             })?;
         }
         ProblemKind::Overloaded => person.world.mark("queue-full"),
-        ProblemKind::Unavailable if told.contains("SHA-256") => {
-            lock(history).without_file.push(told)
+        ProblemKind::Unavailable if message.contains("SHA-256") => {
+            lock(history).without_file.push(message)
         }
         _ => {}
     }
     None
 }
 
-/// Sends bursts of concurrent requests, each to one node, until the operator finishes.
+/// Sends bursts of concurrent requests, each to one node, until the faults end.
 pub(super) async fn use_model(
     person: &mut Person,
     history: &Mutex<History>,
     name: u64,
 ) -> Option<()> {
     let mut newest = vec![0; person.clients.len()];
-    while !lock(history).has_ended {
-        person.pause(900).await;
+    let mut steps = person.world.steps(1..900);
+    while let Some(draws) = steps.next().await {
+        person.draws = draws;
         let node = person.draws.range(0, newest.len() as u64) as usize;
         let mut burst = Vec::new();
-        for _ in 0..person.draws.range(1, 6) {
+        for index in 0..person.draws.range(1, 6) {
             person.requests += 1;
-            burst.push(draw(person, history, format!("{name}-{}", person.requests)));
+            burst.push(draw(
+                person,
+                history,
+                format!("{name}-{}-{index}", steps.number()),
+            ));
         }
+
         let before = newest[node];
-        for seen in join_all(
+        let replies = join_all(
             burst
                 .into_iter()
-                .map(|asked| ask(person, history, node, asked)),
-        )
-        .await
-        .into_iter()
-        .flatten()
-        {
-            let (revision, least) = (seen.revision, before.max(seen.asked.min_revision));
-            person.check(revision >= least, "no-way-back", || {
-                format!("node {node} responded from revision {revision} after revision {least} was observed")
+                .map(|request| infer(person, history, node, request)),
+        );
+        for seen in replies.await.into_iter().flatten() {
+            let revision = seen.revision;
+            let observed = before.max(seen.request.min_revision);
+            person.check(revision >= observed, "no-way-back", || {
+                let (id, node) = (&seen.request.id, node + 1);
+                format!("request {id} to node-{node}: expected at least revision {observed}, got {revision}")
             })?;
             newest[node] = newest[node].max(revision);
-            lock(history).seen.push(seen);
+
+            let mut history = lock(history);
+            if history.routes.contains_key(&revision) {
+                history.check(person, &seen)?;
+            }
+            history.seen.push(seen);
         }
     }
     Some(())
