@@ -1,41 +1,36 @@
-//! `invoices`: users create, send, credit and cancel invoices while nodes fail. Payments are entered manually, or come
-//! from the bank or a payment provider.
+//! `invoices`: a clerk uses every operation of the service while nodes fail, and a model predicts each result
+//! and each rejection.
 //!
-//! Users repeat their requests, the bank its statements, and the provider its events. The provider, the mail server and
-//! the webhook receiver fail both before and after processing a request. In some runs the clocks jump weeks ahead, so
-//! that invoices become overdue and subscriptions renew. In others, one clock is almost a year ahead for a few seconds.
+//! Payments are entered manually, or come from bank statements or a payment provider. The clerk repeats its requests,
+//! the bank its statements, and the provider its events. The clerk also moves the nodes' clocks, so that invoices become
+//! overdue and subscriptions renew.
 
-mod judge;
+mod api;
+mod check;
+mod clerk;
+mod model;
 mod outside;
-mod user;
 
 use crate::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     record::own_bug, zoo::zoo,
 };
+use check::Violation;
+use clerk::Clerk;
 use holdfast_invoices::{CheckMutant, Mutant, Secret, render::Format};
 use holdfast_node::config::NodeConfig;
 use holdfast_record::worker::ScenarioInfo;
-use holdfast_sim::{
-    draw::{Domain, Draws},
-    full::World,
-    plan::{FaultKind, FaultPlan, Target},
-};
-use outside::{Outside, SECRET};
+use holdfast_sim::{full::World, plan::FaultPlan};
+use outside::{Outside, provider};
 
 /// The scenario.
 pub struct Invoices;
 
 const NAME: &str = "invoices";
 const SECOND: u64 = 1_000_000_000;
-const DAY: u64 = 86_400 * SECOND;
-/// The offset of a clock that is wrong for a few seconds.
-const WRONG: i64 = 300 * DAY as i64;
-const USERS: u32 = 4;
-/// The [`Domain::Workload`] entities of the RNG streams for clock jumps, external failures and users.
-const CLOCK: u64 = 1 << 49;
+/// The entities of the workload's RNG streams for the external services and for the choices of a seed.
 const OUTSIDE: u64 = 1 << 50;
-const USER: u64 = 1 << 51;
+const SWARM: u64 = 1 << 51;
 
 const MARKS: &[&str] = &[
     "bank-line-matched",
@@ -108,10 +103,10 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 12,
     marks: MARKS,
-    // Two more: the external services and the checker.
-    clients: USERS + 2,
+    // The external services, the clerk and the final checks.
+    clients: 3,
     faults: plan,
-    events: EventMenu::cluster(&["invoices"]).without_restore(),
+    events: EventMenu::cluster(&["invoices"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
@@ -141,30 +136,6 @@ impl Scenario for Invoices {
 fn plan(seed: u64) -> FaultPlan {
     let mut plan = cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 400 * SECOND));
     cluster::spare_clients(&mut plan);
-    let mut draws = Draws::new(seed, Domain::Workload, CLOCK);
-    let mut steps = Vec::new();
-    if draws.chance(0.5) {
-        for _ in 0..2 {
-            steps.push((
-                draws.range(8 * SECOND, plan.horizon_ns - 1),
-                Target::All,
-                draws.range(4 * DAY, 15 * DAY) as i64,
-            ));
-        }
-    } else if draws.chance(0.4) {
-        let (at, node) = (
-            draws.range(8 * SECOND, 18 * SECOND),
-            draws.range(0, plan.nodes.into()) as u32,
-        );
-        steps.extend([
-            (at, Target::Node(node), WRONG),
-            (at + 5 * SECOND, Target::Node(node), -WRONG),
-        ]);
-    }
-    for (at_ns, target, delta_ns) in steps {
-        let targets = vec![target];
-        plan.add(at_ns, None, FaultKind::ClockStep { targets, delta_ns });
-    }
     plan
 }
 
@@ -182,38 +153,44 @@ async fn simulate(world: World, run: Run) -> u64 {
 pub(crate) fn adapt(_: u32, config: &mut NodeConfig) {
     config.ledger.enabled = true;
     let invoices = &mut config.invoices;
-    (invoices.enabled, invoices.smtp, invoices.smtp_plain) =
-        (true, Some(outside::MAIL.to_owned()), true);
+    invoices.enabled = true;
+    invoices.smtp = Some(outside::MAIL.to_owned());
+    invoices.smtp_plain = true;
+    invoices.smtp_user = Some(outside::USER.to_owned());
+    invoices.smtp_password = Some(Secret(outside::PASSWORD.to_owned()));
     // A seed must give the same run in builds with and without PDF support.
     invoices.attachment = Format::Cii;
     invoices.stripe_url = outside::WEB.to_owned();
-    invoices.stripe_key = Some(Secret(SECRET.to_owned()));
-    invoices.stripe_webhook_secret = invoices.stripe_key.clone();
+    invoices.stripe_key = Some(Secret(provider::API_KEY.to_owned()));
+    invoices.stripe_webhook_secret = Some(Secret(provider::EVENT_SECRET.to_owned()));
 }
 
 /// Runs the clients and their checks. Returns the number of operations.
 pub(crate) async fn work(world: World) -> u64 {
-    let outside = Outside::serve(&world);
-    let users = (0..USERS).map(|number| {
-        let own = world.clone();
-        let outside = outside.clone();
-        world.client(&format!("clerk-{}", number + 1), move |host| {
-            user::work(own, host, outside, number)
+    run_clerk(&world)
+        .await
+        .unwrap_or_else(|Violation(property, message)| {
+            world.fail(property, message, None);
+            0
         })
+}
+
+async fn run_clerk(world: &World) -> Result<u64, Violation> {
+    let outside = Outside::serve(world);
+    let own = world.clone();
+    let worked = world.client("clerk", move |host| async move {
+        let mut clerk = Clerk::new(&own, &host, outside);
+        Box::pin(clerk.work()).await.map(|()| clerk)
     });
-    let mut notes = Vec::new();
-    for user in users.collect::<Vec<_>>() {
-        notes.extend(user.await);
-    }
-    let (own, requests) = (
-        world.clone(),
-        notes.iter().map(|notes| notes.requests).sum(),
-    );
-    cluster::settle(&world).await;
-    let judged = world.client("judge", move |host| async move {
-        let verdict = judge::judge(&own, &host, &notes, &outside).await;
-        verdict.unwrap_or_else(|(property, message)| own.fail(property, message, None));
+    let Some(mut clerk) = worked.await.transpose()? else {
+        return Ok(0);
+    };
+
+    cluster::settle(world).await;
+    let audited = world.client("auditor", move |host| async move {
+        Box::pin(clerk.audit(&host))
+            .await
+            .map(|()| clerk.requests())
     });
-    judged.await;
-    requests
+    audited.await.unwrap_or(Ok(0))
 }

@@ -1,0 +1,208 @@
+//! The client of the service. It is the only writer of its objects and resolves each request before the next, so its
+//! model is exact.
+
+mod audit;
+mod background;
+mod bank;
+mod catalog;
+mod charges;
+mod drafts;
+mod files;
+mod invoices;
+mod reads;
+mod statements;
+mod subscriptions;
+mod time;
+
+use super::{
+    SWARM,
+    api::Api,
+    check::Check,
+    model::{Invoice, Model, calendar::Day},
+    outside::Outside,
+};
+use holdfast_host::Host;
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+};
+use std::{collections::BTreeMap, sync::Arc};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Action {
+    Create,
+    EditDraft,
+    Send,
+    Pay,
+    Refund,
+    Credit,
+    Close,
+    Repeat,
+    Collect,
+    InterruptCharge,
+    Checkout,
+    Catalog,
+    Webhook,
+    Subscribe,
+    Statement,
+    Assign,
+    Read,
+    File,
+    Malformed,
+    Tasks,
+    Pause,
+    AdvanceDate,
+    WrongClock,
+}
+
+/// The actions with their weights. The last three would disturb other workloads on the same cluster.
+const ACTIONS: [(Action, usize); 23] = [
+    (Action::Create, 16),
+    (Action::EditDraft, 5),
+    (Action::Send, 7),
+    (Action::Pay, 8),
+    (Action::Refund, 4),
+    (Action::Credit, 9),
+    (Action::Close, 5),
+    (Action::Repeat, 5),
+    (Action::Collect, 4),
+    (Action::InterruptCharge, 3),
+    (Action::Checkout, 3),
+    (Action::Catalog, 7),
+    (Action::Webhook, 1),
+    (Action::Subscribe, 9),
+    (Action::Statement, 5),
+    (Action::Assign, 3),
+    (Action::Read, 7),
+    (Action::File, 2),
+    (Action::Malformed, 2),
+    (Action::Tasks, 2),
+    (Action::Pause, 2),
+    (Action::AdvanceDate, 5),
+    (Action::WrongClock, 1),
+];
+
+pub struct Clerk {
+    world: World,
+    api: Api,
+    outside: Arc<Outside>,
+    model: Model,
+    /// The number of the current step.
+    step: u32,
+    /// The requests that may be repeated.
+    history: Vec<invoices::Request>,
+    /// The latest day that the service is known to have recorded.
+    recorded_day: Day,
+    /// The number of events that were checked for each webhook and invoice.
+    delivered: BTreeMap<(String, String), usize>,
+    /// The sequence number of the last event that was read from the list of all events.
+    last_sequence: i64,
+    /// The number of events that were read from that list for each invoice.
+    listed: BTreeMap<String, usize>,
+}
+
+/// Returns whether a summary belongs to this workload.
+fn is_own(summary: &serde_json::Value) -> bool {
+    super::model::text(&summary["customer"]).starts_with("customer-")
+}
+
+impl Clerk {
+    pub fn new(world: &World, host: &Host, outside: Arc<Outside>) -> Clerk {
+        Clerk {
+            world: world.clone(),
+            api: Api::new(world, host),
+            outside,
+            model: Model::default(),
+            step: 0,
+            history: Vec::new(),
+            recorded_day: 0,
+            delivered: BTreeMap::new(),
+            last_sequence: 0,
+            listed: BTreeMap::new(),
+        }
+    }
+
+    pub fn requests(&self) -> u64 {
+        self.api.requests
+    }
+
+    /// Runs steps until the last fault has ended.
+    pub async fn work(&mut self) -> Check {
+        let mut swarm = Draws::new(self.world.plan().seed, Domain::Workload, SWARM);
+        let count = ACTIONS.len()
+            - if self.world.is_shared_by_workloads() {
+                3
+            } else {
+                0
+            };
+        let mut actions = Vec::new();
+        for (action, weight) in &ACTIONS[..count] {
+            if *action == Action::Create || swarm.chance(0.75) {
+                actions.extend(std::iter::repeat_n(*action, *weight));
+            }
+        }
+        self.set_up(&mut swarm).await?;
+
+        let mut steps = self.world.steps(10..120);
+        while let Some(mut draws) = steps.next().await {
+            self.step = steps.number();
+            if draws.chance(0.3) {
+                self.api.switch_node();
+            }
+            if draws.chance(0.15) && self.model.is_paused {
+                self.resume().await?;
+            }
+            let action = *draws.pick(&actions);
+            Box::pin(self.perform(action, &mut draws)).await?;
+            self.check_webhooks()?;
+        }
+        drop(steps);
+
+        if self.model.is_paused {
+            self.resume().await?;
+        }
+        self.settle_all().await
+    }
+
+    async fn perform(&mut self, action: Action, draws: &mut Draws) -> Check {
+        match action {
+            Action::Create => self.create(draws).await,
+            Action::EditDraft => self.edit_draft(draws).await,
+            Action::Send => self.send(draws).await,
+            Action::Pay => self.pay(draws).await,
+            Action::Refund => self.refund(draws).await,
+            Action::Credit => self.credit(draws).await,
+            Action::Close => self.close(draws).await,
+            Action::Repeat => self.repeat(draws).await,
+            Action::Collect => self.collect(draws).await,
+            Action::InterruptCharge => self.interrupt_charge(draws).await,
+            Action::Checkout => self.checkout(draws).await,
+            Action::Catalog => self.edit_catalog(draws).await,
+            Action::Webhook => self.edit_webhook(draws).await,
+            Action::Subscribe => self.edit_subscription(draws).await,
+            Action::Statement => self.import_statement(draws).await,
+            Action::Assign => self.assign(draws).await,
+            Action::Read => self.read(draws).await,
+            Action::File => self.use_file(draws).await,
+            Action::Malformed => self.send_malformed(draws).await,
+            Action::Tasks => self.manage_tasks(draws).await,
+            Action::Pause => self.pause().await,
+            Action::AdvanceDate => self.advance_date(draws).await,
+            Action::WrongClock => self.set_wrong_clock(draws).await,
+        }
+    }
+
+    /// Picks a document, usually a recent one that suits the operation.
+    fn pick(&self, draws: &mut Draws, suits: fn(&Invoice) -> bool) -> Option<usize> {
+        let invoices = &self.model.invoices;
+        let is_any = draws.chance(0.15);
+        let count = *draws.pick(&[1, 3, 3, usize::MAX]);
+        let indexes = (0..invoices.len()).rev().filter(|index| {
+            let invoice = &invoices[*index];
+            is_any || (!invoice.is_deleted && suits(invoice))
+        });
+        let indexes = Vec::from_iter(indexes.take(count));
+        let choice = draws.bits() as usize;
+        indexes.get(choice % indexes.len().max(1)).copied()
+    }
+}

@@ -1,0 +1,177 @@
+//! Builds a document from a draft and the records.
+
+use super::{
+    Model, Predicted,
+    amounts::{Amounts, Line, ONE, SCALE, adjustment, decimals, fixed, share, split},
+    calendar::{Day, date, day_of},
+    conflict, first, invalid, items, require, text,
+};
+use serde_json::{Value, json};
+
+#[derive(Clone, Default)]
+pub struct Document {
+    pub customer: String,
+    pub currency: String,
+    pub issue_date: Day,
+    pub due_date: Day,
+    pub amounts: Amounts,
+    /// The other expected fields.
+    pub fields: Value,
+}
+
+/// The settings that a line inherits from its document.
+struct Defaults<'a> {
+    currency: &'a str,
+    tax: &'a Value,
+    /// The day that determines the VAT rates.
+    day: Day,
+}
+
+/// Returns the discounts and charges of a line or a draft, each with its sign.
+fn adjustments(request: &Value) -> impl Iterator<Item = (i64, &Value)> {
+    let discounts = items(&request["discounts"])
+        .iter()
+        .map(|discount| (-1, discount));
+    discounts.chain(items(&request["charges"]).iter().map(|charge| (1, charge)))
+}
+
+impl Model {
+    /// Builds the document of a draft, with `extra` lines after its own.
+    pub(super) fn compose(&self, draft: &Value, extra: &[Line]) -> Predicted<Document> {
+        let seller = self.seller();
+        let customer = self.record("customers", text(&draft["customer"]));
+        require(!customer.is_null(), invalid("the customer does not exist"))?;
+        let inherited = |name: &str| first(&[&draft[name], &customer[name], &seller[name]]);
+
+        let issue_date = day_of(&draft["issue_date"]).unwrap_or(self.today);
+        let period_end = day_of(&draft["period"]["end"]);
+        let delivery_date =
+            day_of(&draft["delivery_date"]).or(period_end.is_none().then_some(issue_date));
+        let due_days = inherited("due_days").as_i64().unwrap_or(30);
+        let defaults = Defaults {
+            currency: inherited("currency").as_str().unwrap_or("EUR"),
+            tax: first(&[&draft["tax"], &customer["tax"]]),
+            day: delivery_date.or(period_end).unwrap_or(issue_date),
+        };
+        let notes = [&draft["note"], &seller["note"]].map(Value::as_str);
+        let notes = Vec::from_iter(notes.into_iter().flatten());
+
+        Ok(Document {
+            customer: text(&draft["customer"]).to_owned(),
+            currency: defaults.currency.to_owned(),
+            issue_date,
+            due_date: day_of(&draft["due_date"]).unwrap_or(issue_date + due_days),
+            amounts: self.amounts(draft, extra, &defaults)?,
+            fields: json!({
+                "language": inherited("language").as_str().unwrap_or("en"),
+                "buyer_reference": inherited("buyer_reference"),
+                "order_reference": draft["order_reference"],
+                "delivery_date": delivery_date.map(date),
+                "period": draft["period"],
+                "notes": notes,
+                "payment": {"iban": seller["iban"], "terms": seller["terms"]},
+                "buyer": {
+                    "name": customer["name"], "vat_id": customer["vat_id"], "email": customer["email"],
+                    "address": {"country": customer["country"]},
+                },
+            }),
+        })
+    }
+
+    fn amounts(&self, draft: &Value, extra: &[Line], defaults: &Defaults) -> Predicted<Amounts> {
+        let mut amounts = Amounts {
+            is_gross: draft["prices_include_tax"] == true,
+            prepaid: fixed(&draft["prepaid"], decimals(defaults.currency)).unwrap_or(0),
+            ..Amounts::default()
+        };
+        for line in items(&draft["lines"]) {
+            amounts.lines.push(self.line(line, defaults)?);
+        }
+        amounts.lines.extend_from_slice(extra);
+
+        let sums = amounts.line_sums();
+        let weights = Vec::from_iter(sums.values().copied());
+        for (sign, request) in adjustments(draft) {
+            let size = adjustment(request, weights.iter().sum(), defaults.currency);
+            if request["tax"].is_null() {
+                let parts = split(size, &weights).into_iter().map(|part| sign * part);
+                amounts.adjustments.extend(sums.keys().copied().zip(parts));
+            } else {
+                let rate = self.rate(&request["tax"], defaults.day)?;
+                amounts.adjustments.push((rate, sign * size));
+            }
+        }
+
+        let mut amounts = amounts.with_subtotals();
+        let step = draft["round_to"].as_i64().unwrap_or(1).max(1);
+        amounts.rounding = share(amounts.payable(), 1, step) * step - amounts.payable();
+        Ok(amounts)
+    }
+
+    fn line(&self, request: &Value, defaults: &Defaults) -> Predicted<Line> {
+        let product = self.record("products", text(&request["product"]));
+        let name = first(&[&request["name"], &product["name"]]).as_str();
+        let name = name.ok_or(invalid("a line has no name"))?;
+        let price = first(&[&request["price"], &product["prices"][defaults.currency]]);
+        let price = fixed(price, SCALE).ok_or(invalid("a line has no price"))?;
+        let tax = first(&[
+            &request["tax"],
+            defaults.tax,
+            &product["tax"],
+            &self.seller()["tax"],
+        ]);
+        let rate = self.rate(
+            tax,
+            day_of(&request["period"]["end"]).unwrap_or(defaults.day),
+        )?;
+        let quantity = fixed(&request["quantity"], SCALE).unwrap_or(ONE);
+
+        let mut line = Line::new(quantity, price, rate, defaults.currency);
+        line.name = Some(name.to_owned());
+        for (sign, request) in adjustments(request) {
+            line.adjustments
+                .push(sign * adjustment(request, line.base, defaults.currency));
+        }
+        Ok(line)
+    }
+
+    /// Checks that a document may be issued in a series.
+    pub(super) fn check_issuable(&self, document: &Document, series: &str) -> Predicted {
+        let amounts = &document.amounts;
+        require(!self.is_paused, conflict("billing is paused"))?;
+        require(
+            document.issue_date <= self.today + 366,
+            invalid("the date is too far ahead"),
+        )?;
+        require(!amounts.lines.is_empty(), invalid("there are no lines"))?;
+        require(
+            document.due_date >= document.issue_date,
+            invalid("it is due before its date"),
+        )?;
+        require(
+            amounts.prepaid <= amounts.total().max(0),
+            invalid("`prepaid` exceeds the total"),
+        )?;
+        let is_overdrawn = amounts.lines.iter().any(Line::is_overdrawn)
+            || (amounts.net() < 0 && amounts.adjustments.iter().any(|(_, amount)| *amount < 0));
+        require(!is_overdrawn, invalid("a discount exceeds its base"))?;
+
+        let buyer = &document.fields["buyer"];
+        let has_vat_id = !buyer["vat_id"].is_null();
+        for rate in amounts.subtotals.keys() {
+            let is_allowed = match rate.category() {
+                "outside-scope" => amounts.subtotals.len() == 1,
+                "intra-community" => {
+                    has_vat_id && buyer["address"]["country"] != self.seller()["country"]
+                }
+                "reverse-charge" => has_vat_id,
+                _ => true,
+            };
+            require(
+                is_allowed,
+                invalid("EN 16931 does not allow this VAT category here"),
+            )?;
+        }
+        self.pattern(series).map(drop)
+    }
+}

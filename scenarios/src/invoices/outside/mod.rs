@@ -1,0 +1,158 @@
+//! The external services: a payment provider, a mail server and webhook receivers. They reject whatever their
+//! specifications forbid, and fail both before and after processing a request.
+
+mod mail;
+pub mod provider;
+pub mod signatures;
+mod webhooks;
+
+pub use mail::{PASSWORD, SENDER, USER};
+
+use super::{OUTSIDE, check::Violation};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server, call::json_reply};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+};
+use http::{Request, Response, StatusCode, request::Parts};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use serde_json::{Value, json};
+use std::{
+    net::{Ipv4Addr, SocketAddr},
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+pub const WEB: &str = "http://outside";
+pub const MAIL: &str = "smtp://outside:25";
+
+type Reply = (StatusCode, Value);
+
+#[derive(Default)]
+pub struct State {
+    pub provider: provider::State,
+    pub webhooks: webhooks::State,
+    /// The accepted mails, without duplicates.
+    pub mails: Vec<mail::Message>,
+}
+
+/// The machine that runs the external services.
+pub struct Outside {
+    world: World,
+    draws: Mutex<Draws>,
+    failure_rate: f64,
+    state: Mutex<State>,
+}
+
+impl Outside {
+    /// Starts the services. They run until the simulation ends.
+    pub fn serve(world: &World) -> Arc<Outside> {
+        let mut draws = Draws::new(world.plan().seed, Domain::Workload, OUTSIDE);
+        let outside = Arc::new(Outside {
+            world: world.clone(),
+            failure_rate: *draws.pick(&[0.02, 0.07, 0.15]),
+            draws: Mutex::new(draws),
+            state: Mutex::default(),
+        });
+        let own = outside.clone();
+        drop(world.client("outside", move |host| own.listen(host)));
+        outside
+    }
+
+    async fn listen(self: Arc<Self>, host: Host) {
+        let listen = |port| host.network.listen((Ipv4Addr::UNSPECIFIED, port).into());
+        let web = listen(80).await.expect("a free port");
+        let mut mail = listen(25).await.expect("a free port");
+        let timeout = Duration::from_secs(60);
+        let limits = HttpLimits {
+            max_connections: 1_000,
+            max_head_bytes: 16 << 10,
+            head_timeout: timeout,
+            write_timeout: timeout,
+        };
+        let handler = Arc::new(Web(self.clone(), host.clone()));
+        let _server = Server::start(&host, web, None, limits, Arc::default(), handler);
+
+        while let Ok((stream, _)) = mail.accept().await {
+            let own = self.clone();
+            // A broken connection only ends its session.
+            host.spawn("mail", async move { drop(own.serve_mail(stream).await) });
+        }
+    }
+
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no panic under this lock")
+    }
+
+    fn draws(&self) -> MutexGuard<'_, Draws> {
+        self.draws.lock().expect("no panic under this lock")
+    }
+
+    /// Decides whether to inject a failure. None is injected after the last fault.
+    fn fails(&self) -> bool {
+        self.world.now() < self.world.horizon() && self.draws().chance(self.failure_rate)
+    }
+
+    fn transient_error(&self) -> Reply {
+        let status = *self.draws().pick(&[409, 429, 500, 503]);
+        let status = StatusCode::from_u16(status).expect("a status code");
+        (
+            status,
+            json!({"error": {"type": "api_error", "message": "try again"}}),
+        )
+    }
+
+    async fn route(self: &Arc<Self>, host: &Host, head: &Parts, body: &str) -> Reply {
+        let path = Vec::from_iter(head.uri.path().split('/').skip(1));
+        let reply = match &path[..] {
+            _ if self.fails() => return self.transient_error(),
+            ["hooks", webhook] => self.receive_webhook(webhook, head, body),
+            path => self.serve_provider(host, head, path, body).await,
+        };
+        let reply = reply.unwrap_or_else(|Violation(property, message)| {
+            self.world.fail(property, message, None);
+            (StatusCode::BAD_REQUEST, Value::Null)
+        });
+
+        if !self.fails() {
+            return reply;
+        }
+        if reply.1["status"] == "succeeded" {
+            self.world.mark("charge-answer-lost");
+        }
+        self.transient_error()
+    }
+}
+
+fn header<'a>(head: &'a Parts, name: &str) -> &'a str {
+    let value = head.headers.get(name).and_then(|value| value.to_str().ok());
+    value.unwrap_or_default()
+}
+
+struct Web(Arc<Outside>, Host);
+
+impl Handler for Web {
+    fn handle(
+        &self,
+        request: Request<Incoming>,
+        _: SocketAddr,
+    ) -> BoxFuture<'_, Response<ReplyBody>> {
+        let Web(outside, host) = self;
+        Box::pin(async move {
+            let (head, body) = request.into_parts();
+            let (status, reply) = match body.collect().await.map(|body| body.to_bytes()) {
+                Ok(body) => {
+                    outside
+                        .route(host, &head, &String::from_utf8_lossy(&body))
+                        .await
+                }
+                Err(_) => outside.transient_error(),
+            };
+            let mut response = json_reply(&reply);
+            *response.status_mut() = status;
+            response
+        })
+    }
+}
