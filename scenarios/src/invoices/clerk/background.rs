@@ -78,7 +78,10 @@ impl Clerk {
                         .any(|mail| invoice.is_undeliverable(mail))
                     || invoice.reminders > 0;
                 // Both end the backoff. `retry` also repeats failed mails, and skips the invoice's credit notes.
-                if may_fail || !items(&proof["credit_notes"]).is_empty() {
+                if may_fail
+                    || text(&first["reason"]).contains("paused")
+                    || !items(&proof["credit_notes"]).is_empty()
+                {
                     self.api.post("/billing/resume").await?;
                 } else {
                     self.api.post(&format!("/{id}/retry")).await?;

@@ -56,7 +56,7 @@ impl Clerk {
                     .as_str()
                     .map(str::to_owned);
             }
-            (3..5, _) => {
+            (3..5 | 10, _) => {
                 transfer.mentions.clear();
                 transfer.payer = "Stranger".to_owned();
                 transfer.amount += offset(draws, &[0, 900]);

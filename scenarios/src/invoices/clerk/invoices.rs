@@ -109,7 +109,8 @@ fn credit_line(draws: &mut Draws, invoice: &Invoice) -> Value {
         return json!({"line": offset(draws, &[0, lines.len() as i64 + 1])});
     };
     match draws.range(0, 12) {
-        0..4 => json!({"line": position + 1}),
+        0..3 => json!({"line": position + 1}),
+        3 => json!({"product": line.product.as_deref().unwrap_or("seat")}),
         4..7 => json!({"line": position + 1, "quantity": 1}),
         7 => {
             json!({"line": position + 1, "quantity": decimal(line.quantity + offset(draws, &[0, ONE]), SCALE)})

@@ -26,7 +26,11 @@ use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// Faults may leave time for only a few steps. The clerk then continues after them, within these bounds.
+const MIN_STEPS: u32 = 110;
+const OVERTIME: Duration = Duration::from_secs(40);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Action {
@@ -143,7 +147,13 @@ impl Clerk {
         }
         self.set_up(&mut swarm).await?;
 
-        let mut steps = self.world.steps(10..120);
+        let horizon = self.world.horizon();
+        let overtime = if self.world.is_shared_by_workloads() {
+            Duration::ZERO
+        } else {
+            OVERTIME
+        };
+        let mut steps = self.world.steps(5..80).until(horizon + overtime);
         while let Some(mut draws) = steps.next().await {
             self.step = steps.number();
             if draws.chance(0.3) {
@@ -155,6 +165,9 @@ impl Clerk {
             let action = *draws.pick(&actions);
             Box::pin(self.perform(action, &mut draws)).await?;
             self.check_webhooks()?;
+            if self.step >= MIN_STEPS && self.world.now() >= horizon {
+                break;
+            }
         }
         drop(steps);
 
@@ -186,7 +199,7 @@ impl Clerk {
             Action::File => self.use_file(draws).await,
             Action::Malformed => self.send_malformed(draws).await,
             Action::Tasks => self.manage_tasks(draws).await,
-            Action::Pause => self.pause().await,
+            Action::Pause => self.pause_with_mail(draws).await,
             Action::AdvanceDate => self.advance_date(draws).await,
             Action::WrongClock => self.set_wrong_clock(draws).await,
         }

@@ -1,6 +1,6 @@
 //! The steps that pause billing and move the nodes' clocks.
 
-use super::{Clerk, drafts::offset};
+use super::{Clerk, drafts::offset, invoices::Verb};
 use crate::invoices::{
     SECOND,
     check::{Check, agree},
@@ -8,7 +8,7 @@ use crate::invoices::{
 };
 use holdfast_sim::draw::Draws;
 use http::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::time::Duration;
 
 /// The largest jump ahead, in days, that does not pause billing.
@@ -20,6 +20,23 @@ impl Clerk {
         self.api.post("/billing/pause").await?;
         self.model.is_paused = true;
         Ok(())
+    }
+
+    /// Pauses billing, and often queues a mail that a later request makes obsolete.
+    pub(super) async fn pause_with_mail(&mut self, draws: &mut Draws) -> Check {
+        self.pause().await?;
+        let Some(index) = self.pick(draws, |invoice| invoice.open() > 0) else {
+            return Ok(());
+        };
+        if self.model.invoices[index].status == "overdue" {
+            self.apply(Verb::Remind, index, Value::Null, draws).await?;
+        } else {
+            self.apply(Verb::Send, index, json!({}), draws).await?;
+        }
+        match *draws.pick(&[Some(Verb::Pay), Some(Verb::Void), None]) {
+            Some(verb) => self.apply(verb, index, json!({}), draws).await,
+            None => Ok(()),
+        }
     }
 
     pub(super) async fn resume(&mut self) -> Check {

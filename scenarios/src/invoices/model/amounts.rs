@@ -125,6 +125,7 @@ pub fn adjustment(request: &Value, base: i64, currency: &str) -> i64 {
 pub struct Line {
     /// The name, unless the service chooses it.
     pub name: Option<String>,
+    pub product: Option<String>,
     pub quantity: i64,
     pub price: i64,
     pub rate: Rate,
@@ -139,6 +140,7 @@ impl Line {
         let minor_units = 10_i64.pow(decimals(currency));
         Line {
             name: None,
+            product: None,
             quantity: if price < 0 { -quantity } else { quantity },
             price: price.abs(),
             rate,
@@ -250,6 +252,7 @@ impl Amounts {
                 json!({"quantity": decimal(line.quantity, SCALE), "tax": line.rate.json()});
             if let Some(name) = &line.name {
                 expected["name"] = json!(name);
+                expected["product"] = json!(line.product);
             }
             if self.is_gross {
                 expected["gross"] = json!({"amount": line.amount()});

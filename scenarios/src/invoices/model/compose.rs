@@ -128,6 +128,7 @@ impl Model {
 
         let mut line = Line::new(quantity, price, rate, defaults.currency);
         line.name = Some(name.to_owned());
+        line.product = request["product"].as_str().map(str::to_owned);
         for (sign, request) in adjustments(request) {
             line.adjustments
                 .push(sign * adjustment(request, line.base, defaults.currency));

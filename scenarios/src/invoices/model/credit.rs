@@ -41,6 +41,7 @@ fn part_of_line(document: &Document, line: &Line, request: &Value) -> Predicted<
 
     let mut credit = Line::new(quantity, line.price, line.rate, &document.currency);
     credit.name.clone_from(&line.name);
+    credit.product.clone_from(&line.product);
     for amount in &line.adjustments {
         credit
             .adjustments
@@ -159,10 +160,13 @@ impl Model {
         }
 
         let name = text(&request["name"]);
-        let is_named = |line: &&Line| {
-            line.name
+        let product = request["product"].as_str();
+        let is_named = |line: &&Line| match product {
+            Some(_) => line.product.as_deref() == product,
+            None => line
+                .name
                 .as_ref()
-                .is_some_and(|own| own.eq_ignore_ascii_case(name))
+                .is_some_and(|own| own.eq_ignore_ascii_case(name)),
         };
         match Vec::from_iter(lines.iter().filter(is_named))[..] {
             [] => {}

@@ -195,9 +195,11 @@ impl Model {
             for line in lines {
                 let amount = share(line.amount(), part * rest_days, whole * days);
                 if amount != 0 {
-                    subscription
-                        .pending
-                        .push(Line::flat(amount, line.rate, currency));
+                    let product = line.product.clone();
+                    subscription.pending.push(Line {
+                        product,
+                        ..Line::flat(amount, line.rate, currency)
+                    });
                 }
             }
         }

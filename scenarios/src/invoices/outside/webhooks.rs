@@ -2,15 +2,20 @@
 
 use super::{Outside, Reply, header, signatures::webhook_signature};
 use crate::invoices::{
+    SECOND,
     check::{Check, ensure},
     model::text,
 };
+use holdfast_sim::clock::WORLD_BEGINS;
 use http::{Method, StatusCode, request::Parts};
 use serde_json::Value;
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Duration,
 };
+
+/// In seconds.
+const DAY: u64 = 86_400;
 
 #[derive(Default)]
 pub struct State {
@@ -45,6 +50,22 @@ impl Outside {
         ensure(expected == actual, "webhooks", || {
             format!("webhook {webhook}: expected {expected:?}, got {actual:?}")
         })?;
+
+        // The nodes' clocks move by whole days, so only the time of day is known, to within their errors.
+        let timestamp = header(head, "webhook-timestamp")
+            .parse::<u64>()
+            .unwrap_or(0);
+        let now = WORLD_BEGINS.as_nanos() / SECOND + self.world.now().as_secs();
+        let error = timestamp.abs_diff(now);
+        ensure(
+            error < 5_000 * DAY && (error + DAY / 4) % DAY < DAY / 2,
+            "webhooks",
+            || {
+                format!(
+                    "webhook {webhook}: expected a timestamp near {now}, give or take whole days, got {timestamp}"
+                )
+            },
+        )?;
 
         if let Some(first) = state.bodies.get(id) {
             self.world.mark("webhook-repeated");
