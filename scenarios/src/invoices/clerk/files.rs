@@ -100,22 +100,22 @@ fn malformed_requests() -> Vec<(Method, &'static str, Value)> {
         ),
         (
             Method::POST,
-            "/order-1/send",
+            "/sale-1/send",
             json!({"by_hand": true, "to": ["office@buyer.example"]}),
         ),
         (
             Method::POST,
-            "/order-1/send",
+            "/sale-1/send",
             json!({"to": vec!["office@buyer.example"; 21]}),
         ),
         (
             Method::POST,
-            "/order-1/payments",
+            "/sale-1/payments",
             json!({"id": "stripe:pi_1"}),
         ),
         (
             Method::POST,
-            "/order-1/credit-notes",
+            "/sale-1/credit-notes",
             json!({"amount": 1, "lines": [{"line": 1}]}),
         ),
         (

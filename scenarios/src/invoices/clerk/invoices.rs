@@ -237,7 +237,7 @@ impl Clerk {
     pub(super) async fn create(&mut self, draws: &mut Draws) -> Check {
         let mut body = self.draft(draws);
         maybe(&mut body, "id", 0.9, draws, |_| {
-            json!(format!("order-{}", self.step))
+            json!(format!("sale-{}", self.step))
         });
         self.create_from(body, draws).await
     }

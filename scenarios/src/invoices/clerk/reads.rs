@@ -134,7 +134,7 @@ impl Clerk {
             "po-2",
             "INV-",
             "-0002",
-            "order-1",
+            "sale-1",
             "plan-",
             "Purchasing",
             "customer-3",

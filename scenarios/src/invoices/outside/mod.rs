@@ -116,10 +116,13 @@ impl Outside {
             (StatusCode::BAD_REQUEST, Value::Null)
         });
 
-        if !self.fails() {
+        // The most dangerous response to lose is the one that reports a payment.
+        let is_payment = reply.1["status"] == "succeeded";
+        let is_lost = self.fails() || (is_payment && self.draws().chance(0.25));
+        if !is_lost {
             return reply;
         }
-        if reply.1["status"] == "succeeded" {
+        if is_payment {
             self.world.mark("charge-answer-lost");
         }
         self.transient_error()
