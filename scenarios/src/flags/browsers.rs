@@ -1,8 +1,13 @@
-//! Browsers that listen for flag changes, as OpenFeature's web provider does. They lose their streams and reconnect
-//! with the id of the last event.
+//! Browsers that listen for flag changes, as the web clients of OpenFeature and GrowthBook do. They lose their streams
+//! and reconnect with the id of the last event.
 
-use super::{SOMEBODY, client};
-use crate::cluster::{CLIENT_PORT, name};
+use super::{
+    ENTITY,
+    model::sets::Sets,
+    rest::{self, Checked, get, require},
+    users::User,
+};
+use crate::cluster::{CLIENT_PORT, name, time_since_faults};
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Call, Client, Effect},
@@ -16,115 +21,160 @@ use http::{HeaderName, Method};
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
 use std::time::Duration;
+use tokio::sync::watch;
 
-/// The time after the last fault during which browsers still listen.
-const SETTLING: Duration = Duration::from_secs(20);
+/// The time after the last fault and the last change within which a browser must be notified.
+const DEADLINE: Duration = Duration::from_secs(20);
 /// The idle timeout of a stream.
 const SILENCE: Duration = Duration::from_secs(10);
 /// The mean time until a browser closes its stream while faults are being injected.
 const STAY_NS: u64 = 2_000_000_000;
+/// The interval at which a listening browser checks whether the run is over.
+const POLL: Duration = Duration::from_millis(500);
+const SET: &str = "default";
 
 struct Browser {
     world: World,
     host: Host,
-    draws: Draws,
+    sets: Sets,
+    /// The time at which the editors ended.
+    edits_ended: watch::Receiver<Option<Duration>>,
+    is_growthbook: bool,
     /// The version of the flags that it shows.
     shown: u64,
-    /// The path of the event stream, as returned with the flags.
+    /// The path of the event stream.
     stream: String,
-    /// The id of the last event.
-    last: Option<String>,
+    last_event_id: Option<String>,
 }
 
-/// Fetches the flags, and listens on one node after another. Returns the final version shown.
-pub(super) async fn listen(world: World, host: Host, number: u32) -> u64 {
-    let entity = SOMEBODY + 100 + u64::from(number);
+/// Fetches the flags, and listens on one node after another until it has been notified of the last version.
+pub(super) async fn listen(
+    world: World,
+    host: Host,
+    sets: Sets,
+    edits_ended: watch::Receiver<Option<Duration>>,
+    number: u64,
+) -> Checked<u64> {
+    let mut draws = Draws::new(world.plan().seed, Domain::Workload, ENTITY + 100 + number);
     let mut browser = Browser {
-        draws: Draws::new(world.plan().seed, Domain::Workload, entity),
+        world: world.clone(),
+        host: host.clone(),
+        sets,
+        edits_ended,
+        is_growthbook: number == 0,
         shown: 0,
         stream: String::new(),
-        last: None,
-        world,
-        host,
+        last_event_id: None,
     };
-    let end = browser.world.horizon() + SETTLING;
-    while browser.world.now() < end {
-        let pause = browser.draws.range(50, 2_000);
-        browser.host.sleep(Duration::from_millis(pause)).await;
-        let node = browser
-            .draws
-            .range(0, u64::from(browser.world.plan().nodes)) as u32;
-        let client = client(&browser.host, vec![format!("{}:{CLIENT_PORT}", name(node))]);
-        if browser.shown == 0 && browser.begin(&client).await.is_none() {
+    while !browser.is_done()? {
+        host.sleep(Duration::from_millis(draws.range(50, 2_000)))
+            .await;
+        let node = draws.range(0, world.plan().nodes.into()) as u32;
+        let endpoint = format!("{}:{CLIENT_PORT}", name(node));
+        let client = rest::client(&host, vec![endpoint], User::Reader.key(&world));
+        if browser.shown == 0 && browser.fetch(&client).await.is_none() {
             continue;
         }
-        let until = match browser.world.now() < browser.world.horizon() {
-            true => browser.world.now() + Duration::from_nanos(browser.draws.exponential(STAY_NS)),
-            false => end,
-        };
-        if let Ok(stream) = browser.open(&client).await {
-            browser.hear(stream, until).await;
+
+        let stay = Duration::from_nanos(draws.exponential(STAY_NS));
+        let until = Some(world.now() + stay).filter(|until| *until < world.horizon());
+        let mut call = get(&browser.stream);
+        let header = HeaderName::from_static("last-event-id");
+        call.headers
+            .extend(browser.last_event_id.clone().map(|id| (header, id)));
+        if let Ok(stream) = client.open(&call).await {
+            browser
+                .receive(stream, until.unwrap_or(Duration::MAX))
+                .await?;
         }
     }
-    browser.shown
+    Ok(0)
 }
 
 impl Browser {
-    /// Gets all flags.
-    async fn begin(&mut self, client: &Client) -> Option<()> {
-        let context = json!({"context": {"targetingKey": "somebody"}});
+    /// Returns whether the browser shows the last version. Fails if that is overdue.
+    fn is_done(&self) -> Checked<bool> {
+        let Some(ended_at) = *self.edits_ended.borrow() else {
+            return Ok(false);
+        };
+        let newest = self.sets.get(SET).version();
+        let waited = time_since_faults(&self.world).min(self.world.now() - ended_at);
+        require(self.shown == newest || waited < DEADLINE, "watch", || {
+            format!(
+                "{}: expected a notification of version {newest}, got none after version {}",
+                self.stream, self.shown
+            )
+        })?;
+        Ok(self.shown == newest)
+    }
+
+    async fn fetch(&mut self, client: &Client) -> Option<()> {
+        if self.is_growthbook {
+            let file: Value = client
+                .call(get(format!("/api/features/{SET}")))
+                .await
+                .ok()?;
+            self.shown = file["flagSetVersion"].as_u64()?;
+            self.stream = format!("/sub/{SET}");
+            return Some(());
+        }
+
+        let context = json!({"context": {"targetingKey": "browser"}});
         let call = Call::new(Method::POST, "/ofrep/v1/evaluate/flags", Effect::Read).json(&context);
         let all: Value = client.call(call).await.ok()?;
         self.shown = all["metadata"]["flagSetVersion"].as_u64()?;
-        let stream = &all["eventStreams"][0]["endpoint"]["requestUri"];
-        self.stream = stream.as_str()?.to_owned();
+        self.stream = all["eventStreams"][0]["endpoint"]["requestUri"]
+            .as_str()?
+            .to_owned();
         Some(())
     }
 
-    async fn open(&self, client: &Client) -> Result<Opened, ()> {
-        let mut call = Call::new(Method::GET, &self.stream, Effect::Read);
-        let header = HeaderName::from_static("last-event-id");
-        call.headers
-            .extend(self.last.clone().map(|last| (header, last)));
-        client.open(&call).await.map_err(|_| ())
-    }
-
     /// Processes events until the stream ends or the browser closes it.
-    async fn hear(&mut self, mut stream: Opened, until: Duration) {
-        let (mut text, mut came_back) = (String::new(), self.last.is_some());
-        while self.world.now() < until {
-            let left = (until - self.world.now()).min(SILENCE);
-            let Ok(Some(Ok(frame))) = self.host.timeout(left, stream.body.frame()).await else {
-                return;
+    async fn receive(&mut self, mut stream: Opened, until: Duration) -> Checked {
+        let mut text = String::new();
+        let mut is_resumed = self.last_event_id.is_some();
+        let mut received_at = self.world.now();
+        while self.world.now() < until.min(received_at + SILENCE) && !self.is_done()? {
+            let frame = match self.host.timeout(POLL, stream.body.frame()).await {
+                Ok(Some(Ok(frame))) => frame,
+                Ok(_) => break,
+                Err(_) => continue,
             };
-            let data = frame.data_ref().map_or(&b""[..], |data| data);
-            text += std::str::from_utf8(data).expect("events are text");
+            received_at = self.world.now();
+            text += &String::from_utf8_lossy(frame.data_ref().map_or(&b""[..], |data| data));
+
             while let Some((event, rest)) = text.split_once("\n\n") {
-                let field = |name| event.lines().find_map(|line| line.strip_prefix(name));
-                if let Some(id) = field("id: ") {
-                    self.last = Some(id.to_owned());
-                    // Named events are not delivered to the page.
-                    if field("event: ").is_none() {
-                        self.shown = id.parse().expect("versions are numbers");
-                        if std::mem::take(&mut came_back) {
-                            self.world.mark("change-missed-and-told");
-                        }
-                    }
+                if self.handle(event)? && std::mem::take(&mut is_resumed) {
+                    self.world.mark("change-missed-and-told");
                 }
                 text = rest.to_owned();
             }
         }
+        Ok(())
     }
-}
 
-/// Checks that every browser shows the newest version.
-pub(super) fn judge(world: &World, shown: &[u64], newest: u64) {
-    if let Some(browser) = shown.iter().position(|version| *version != newest) {
-        let message = format!(
-            "browser {} shows version {} and was not notified of version {newest}",
-            browser + 1,
-            shown[browser]
-        );
-        world.fail("watch", message, None);
+    /// Returns whether the event announces a change.
+    fn handle(&mut self, event: &str) -> Checked<bool> {
+        let field = |name| event.lines().find_map(|line| line.strip_prefix(name));
+        let Some(id) = field("id: ") else {
+            return Ok(false);
+        };
+        let previous = self.last_event_id.replace(id.to_owned());
+        // Events with other names are not delivered to the page.
+        if field("event: ") != self.is_growthbook.then_some("features-updated") {
+            return Ok(false);
+        }
+
+        let version = id.parse().unwrap_or(0);
+        let previous: u64 = previous.and_then(|id| id.parse().ok()).unwrap_or(0);
+        let newest = self.sets.get(SET).version();
+        require((previous + 1..=newest).contains(&version), "watch", || {
+            format!(
+                "{}: expected a version after {previous} and up to {newest}, got {id}",
+                self.stream
+            )
+        })?;
+        self.shown = self.shown.max(version);
+        Ok(true)
     }
 }

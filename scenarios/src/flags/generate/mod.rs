@@ -1,0 +1,114 @@
+//! Generates flag files and evaluation contexts. Rules and contexts share their constants, so comparisons often meet
+//! their boundaries.
+
+mod flagd;
+mod foreign;
+
+pub(super) use flagd::{UNKNOWN_VARIANT, edit, invalid};
+
+use super::model::{Format, values::members};
+use holdfast_sim::draw::Draws;
+use serde_json::{Value, json};
+
+/// The names of all flags. A flag depends only on earlier ones.
+pub(super) const FLAGS: [&str; 6] = [
+    "banner",
+    "checkout",
+    "layout",
+    "ratio",
+    "team/limit",
+    "theme",
+];
+const PLANS: [&str; 3] = ["free", "pro", "team"];
+const GROUPS: [&str; 3] = ["staff", "sales", "ops"];
+const EMAILS: [&str; 5] = [
+    "ann@example.org",
+    "Ann@Example.org",
+    "joann@example.org.test",
+    "bob@exampleXorg",
+    "zoë@other.test",
+];
+const VERSIONS: [&str; 8] = [
+    "1.2.3",
+    "1.2.4",
+    "1.3.0",
+    "1.10.0",
+    "2.0.0-rc.2",
+    "2.0.0-rc.10",
+    "2.0.0",
+    "1.2.0-beta",
+];
+const AGES: [u64; 6] = [0, 17, 18, 19, 65, 66];
+const TIMES: [&str; 3] = [
+    "2026-01-01T00:00:00Z",
+    "2026-01-01T00:00:01Z",
+    "2027-06-01T12:00:00Z",
+];
+
+pub(super) fn file(draws: &mut Draws, format: Format) -> Value {
+    match format {
+        Format::Flagd => flagd::file(draws),
+        Format::Unleash => foreign::unleash(draws),
+        Format::GrowthBook => foreign::growthbook(draws),
+    }
+}
+
+fn user(draws: &mut Draws) -> String {
+    let prefix = draws.pick(&["user-", "user-", "user-", "u", "josé-"]);
+    format!("{prefix}{}", draws.magnitude(1, 1_000))
+}
+
+fn subset<T: Clone>(draws: &mut Draws, all: &[T], share: f64) -> Vec<T> {
+    all.iter()
+        .filter(|_| draws.chance(share))
+        .cloned()
+        .collect()
+}
+
+/// Returns a context that all client libraries evaluate alike. Any attribute that a rule can test may be missing.
+pub(super) fn context(draws: &mut Draws) -> Value {
+    let mut context = json!({
+        "targetingKey": if draws.chance(0.03) { String::new() } else { user(draws) },
+        "email": draws.pick(&EMAILS),
+        "plan": draws.pick(&PLANS),
+        "age": draws.pick(&AGES),
+        "beta": draws.chance(0.5),
+        "version": draws.pick(&VERSIONS),
+        "groups": subset(draws, &GROUPS, 0.5),
+        "scores": subset(draws, &AGES, 0.3),
+        "address": {"country": draws.pick(&["de", "fr"])},
+        "remoteAddress": draws.pick(&["192.0.2.1", "192.0.2.127", "192.0.2.128", "198.51.100.7"]),
+    });
+    if let Some(attributes) = context.as_object_mut() {
+        attributes.retain(|_, _| draws.chance(0.88));
+    }
+
+    // Without these, Unleash uses a random bucket and the node's clock.
+    context["sessionId"] = user(draws).into();
+    context["currentTime"] = json!(draws.pick(&TIMES));
+    context
+}
+
+/// Returns a context with a value that only flagd's format on the server has a defined result for.
+pub(super) fn irregular_context(draws: &mut Draws) -> Value {
+    let mut context = context(draws);
+    if draws.chance(0.5) {
+        context["version"] = json!(draws.pick(&["v1.2.3", "1.3", "2", "1.2.3+7", "latest"]));
+    } else {
+        context["age"] = json!(draws.pick(&["18", "9", "old"]));
+    }
+    context
+}
+
+/// Writes objects as YAML block mappings, and other values in flow style.
+pub(super) fn yaml(value: &Value, indent: usize) -> String {
+    let member = |(name, value): (&String, &Value)| {
+        let key = format!("{:indent$}{}:", "", json!(name));
+        if members(value).next().is_some() {
+            format!("{key} # a comment\n{}", yaml(value, indent + 2))
+        } else {
+            format!("{key} {value}\n")
+        }
+    };
+    members(value).map(member).collect()
+}
