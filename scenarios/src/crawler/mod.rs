@@ -1,11 +1,20 @@
-//! `crawler`: a cluster crawls a web of up to a thousand hosts while its nodes fail.
+//! `crawler`: a cluster runs crawl jobs with every option while its nodes fail.
 //!
-//! One job crawls the whole web while being paused and resumed. Another revisits a few pages on some of the same hosts.
-//! A third runs after the last fault, when no request may be repeated. Faults do not affect the web, so a leader that
-//! is partitioned from its peers can still send it requests.
+//! The [owner] starts each job on a [generated](generate) site, and pauses, resumes and deletes it. A [model] predicts
+//! which URLs the job visits. The [web] checks every request as it arrives, and the owner checks the job's [records].
+//! An [audit] follows the faults. Faults do not affect the web, so a leader that is partitioned from its peers can
+//! still send it requests.
 
-mod judge;
-mod people;
+mod audit;
+mod generate;
+mod job;
+mod model;
+mod options;
+mod owner;
+mod politeness;
+mod records;
+mod robots;
+mod site;
 mod web;
 
 use crate::{
@@ -20,7 +29,8 @@ use holdfast_sim::{
     full::World,
     plan::{FaultKind, FaultPlan, Target},
 };
-use std::sync::Arc;
+use owner::Owner;
+use tokio::sync::oneshot;
 use web::Web;
 
 /// The scenario.
@@ -28,16 +38,16 @@ pub struct Crawler;
 
 const NAME: &str = "crawler";
 const SECOND: u64 = 1_000_000_000;
-/// The [`Domain::Workload`] entities of the RNG streams for the clock step, the web and the clients.
-const CLOCK: u64 = 1 << 46;
-const WEB: u64 = 1 << 47;
-const PEOPLE: u64 = 1 << 48;
+/// The first [`Domain::Workload`] entity of the scenario's random streams.
+const ENTITY: u64 = 1 << 46;
 
 const MARKS: &[&str] = &[
     "a-thousand-hosts",
     "another-node-took-over",
+    "crawl-budget-raised",
     "request-repeated",
     "revisit-not-modified",
+    "site-recrawled",
 ];
 
 const BUGS: &[Planted] = zoo! {
@@ -85,7 +95,7 @@ static FULL: FullLane = FullLane {
     // The web, and the owner of the jobs.
     clients: 2,
     faults: plan,
-    events: EventMenu::cluster(&["crawl"]).without_restore(),
+    events: EventMenu::cluster(&["crawl"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
@@ -115,7 +125,7 @@ impl Scenario for Crawler {
 fn plan(seed: u64) -> FaultPlan {
     let mut plan = cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 600 * SECOND));
     cluster::spare_clients(&mut plan);
-    let mut draws = Draws::new(seed, Domain::Workload, CLOCK);
+    let mut draws = Draws::new(seed, Domain::Workload, ENTITY);
     if draws.chance(0.3) {
         let at = draws.range(5 * SECOND, plan.horizon_ns - 1);
         let (targets, delta_ns) = (vec![Target::All], -1800 * SECOND as i64);
@@ -136,20 +146,39 @@ async fn simulate(world: World, run: Run) -> u64 {
 /// Adjusts a node's configuration for this workload.
 pub(crate) fn adapt(_: u32, config: &mut NodeConfig) {
     config.crawl.enabled = true;
+    config.links.product = robots::PRODUCT.to_owned();
 }
 
 /// Runs the clients and their checks. Returns the number of operations.
 pub(crate) async fn work(world: World) -> u64 {
-    let web = Arc::new(Web::draw(&world));
-    web.serve();
-    let (outside, known) = (world.clone(), web.clone());
-    let judged = world.client("people", move |host| async move {
-        let verdict = match people::work(&outside, &host).await {
-            Ok(seen) => judge::judge(&outside, &known, &seen),
-            Err(broken) => judge::requests(&outside, &known).and(Err(broken)),
+    let web = Web::start(&world);
+    let (end_steps, steps_ended) = oneshot::channel();
+    let (end_settling, settled) = oneshot::channel();
+    let own = world.clone();
+    let served = web.clone();
+    let owner = world.client("owner", move |host| async move {
+        let mut owner = Owner::new(&own, &host, served);
+        let checks = async {
+            owner.run().await?;
+            drop(end_steps);
+            let _ = settled.await;
+            audit::run(&mut owner).await
         };
-        verdict.unwrap_or_else(|(property, message)| outside.fail(property, message, None));
+        checks
+            .await
+            .unwrap_or_else(|violation| own.report(violation));
     });
-    judged.await;
-    web.requests().len() as u64
+
+    // The sender is dropped when the steps end or fail.
+    let _: Result<(), _> = steps_ended.await;
+    cluster::settle(&world).await;
+    let _ = end_settling.send(());
+    owner.await;
+
+    let state = web.state();
+    let requests = state
+        .crawls
+        .values()
+        .flat_map(|crawl| crawl.requests.values());
+    requests.map(|requests| requests.len() as u64).sum()
 }

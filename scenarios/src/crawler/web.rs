@@ -1,327 +1,333 @@
-//! The simulated web. Its hosts form a tree, as do the pages of each host, so losing a link makes its page unreachable.
+//! The simulated web. One machine serves all hosts, and checks each request as it arrives.
 
-use super::WEB;
+use super::{
+    generate::shared_robots,
+    model::{Access, Prediction, predict},
+    politeness::{HostLog, Request as Logged},
+    robots::Robots,
+    site::{Reply, SHARED_HOST, Site, split},
+};
+use crate::flags::rest::{Checked, require};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server};
-use holdfast_sim::{
-    draw::{Domain, Draws, name_hash},
-    full::World,
-};
-use http::{Request, Response};
+use holdfast_sim::{check::Violation, full::World};
+use http::{HeaderMap, Request, Response};
 use hyper::body::Incoming;
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     net::{IpAddr, SocketAddr},
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
-/// The request delay of all jobs, and the maximum crawl delay that they honor.
-pub(super) const DELAY: Duration = Duration::from_millis(200);
-pub(super) const MAX_DELAY: Duration = Duration::from_secs(2);
-/// The `Retry-After` delay that a host sends with status 429.
-pub(super) const RETRY_AFTER: Duration = Duration::from_secs(4);
-/// The number of leading hosts that also serve the pages of the other two jobs.
-pub(super) const SHARED: usize = 3;
-/// The number of pages under `/calm/` on each shared host.
-pub(super) const CALM_PAGES: usize = 8;
-/// The number of hosts that each host links to.
-const CHILDREN: usize = 4;
-/// The host with an endless calendar.
-const CALENDAR: usize = 4;
+/// The time after a pause or deletion in which requests may still arrive: without faults, and from a deposed leader.
+const STOP_DELAY: Duration = Duration::from_secs(1);
+const STOP_DELAY_WITH_FAULTS: Duration = Duration::from_secs(8);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Robots {
-    Missing,
-    /// Disallows `/private`, and sets this crawl delay in seconds.
-    File(u64),
-    /// Returns status 500, which disallows everything.
-    Broken,
+/// A site, and what is known about the job that crawls it.
+pub(super) struct Crawl {
+    pub site: Site,
+    pub prediction: Prediction,
+    /// The arrival time and response status of each request, by URL.
+    pub requests: BTreeMap<String, Vec<(Duration, u16)>>,
+    /// The URLs that were seen recorded, and that the job has no reason to fetch again.
+    pub finished: BTreeSet<String>,
+    /// The time at which the job's pause or deletion was acknowledged.
+    pub stopped_at: Option<Duration>,
 }
 
-pub(super) struct Site {
-    pub robots: Robots,
-    pages: usize,
-}
-
-/// An entry in a host's request log.
-#[derive(Clone)]
-pub(super) struct Asked {
-    pub at: Duration,
-    pub from: IpAddr,
-    pub site: usize,
-    pub path: String,
-    pub status: u16,
+#[derive(Default)]
+pub(super) struct State {
+    /// By the name of the site.
+    pub crawls: BTreeMap<String, Crawl>,
+    /// The time from which faults have no more effect, once it has come.
+    pub calm_since: Option<Duration>,
+    /// The name of the site on each host, except the shared one.
+    owners: BTreeMap<String, String>,
+    logs: BTreeMap<String, HostLog>,
 }
 
 pub(super) struct Web {
     world: World,
-    pub sites: Vec<Site>,
-    requests: Mutex<Vec<Asked>>,
-}
-
-pub(super) fn url(site: usize, path: &str) -> String {
-    match site {
-        0 => format!("http://web.test{path}"),
-        _ => format!("http://h{site}.web.test{path}"),
-    }
-}
-
-impl Site {
-    /// Returns the minimum interval between requests once robots.txt is known.
-    pub fn delay(&self) -> Duration {
-        match self.robots {
-            Robots::File(seconds) => Duration::from_secs(seconds).clamp(DELAY, MAX_DELAY),
-            _ => DELAY,
-        }
-    }
+    address: IpAddr,
+    state: Mutex<State>,
 }
 
 impl Web {
-    pub fn draw(world: &World) -> Web {
-        let mut draws = Draws::new(world.plan().seed, Domain::Workload, WEB);
-        let count = if draws.chance(0.1) {
-            1000
-        } else {
-            draws.range(20, 60) as usize
-        };
-        if count == 1000 {
-            world.mark("a-thousand-hosts");
-        }
-        let site = |number| Site {
-            robots: match number {
-                0 | CALENDAR => Robots::File(0),
-                _ if number < SHARED => Robots::File(1),
-                _ => draws
-                    .pick(&[None, Some(0), Some(0), Some(1), Some(2), Some(9000)])
-                    .map_or(Robots::Missing, Robots::File),
-            },
-            pages: draws.range(1, if count == 1000 { 3 } else { 8 }) as usize,
-        };
-        let mut sites: Vec<Site> = (0..count).map(site).collect();
-        sites[count - 1].robots = Robots::Broken;
-        Web {
-            world: world.clone(),
-            sites,
-            requests: Mutex::default(),
-        }
-    }
-
-    pub fn requests(&self) -> MutexGuard<'_, Vec<Asked>> {
-        self.requests.lock().expect("no panic under this lock")
-    }
-
-    /// Returns the pages that the whole-web job must read, excluding the calendar.
-    pub fn reachable(&self) -> BTreeSet<String> {
-        let open = self
-            .sites
-            .iter()
-            .enumerate()
-            .filter(|(_, site)| site.robots != Robots::Broken);
-        let pages = open
-            .flat_map(|(number, site)| (0..site.pages).map(move |page| url(number, &path(page))));
-        pages.collect()
-    }
-
     /// Starts the machine that serves all hosts.
-    pub fn serve(self: &Arc<Self>) {
-        let (web, number) = (self.clone(), self.world.next_number());
-        for site in 0..self.sites.len() {
-            self.world.add_name(
-                url(site, "").trim_start_matches("http://"),
-                vec![World::ip(number)],
-            );
-        }
-        self.world
-            .add_name("elsewhere.test", vec![World::ip(number)]);
-        self.world.links(|links| links.steady(number, 5_000_000));
-        drop(self.world.client("web", move |host| async move {
-            let listener = host
-                .network
-                .listen(SocketAddr::new(World::ip(number), 80))
-                .await
-                .expect("the port is free");
-            let minute = Duration::from_secs(60);
+    pub fn start(world: &World) -> Arc<Web> {
+        let number = world.next_number();
+        let web = Arc::new(Web {
+            world: world.clone(),
+            address: World::ip(number),
+            state: Mutex::default(),
+        });
+        world.links(|links| links.steady(number, 5_000_000));
+        world.add_name(SHARED_HOST, vec![web.address]);
+
+        let own = web.clone();
+        drop(world.client("web", move |host| async move {
+            let listener = host.network.listen(SocketAddr::new(own.address, 80)).await;
+            let listener = listener.expect("the port is free");
             let limits = HttpLimits {
                 max_connections: 10_000,
                 max_head_bytes: 16 << 10,
-                head_timeout: minute,
-                write_timeout: minute,
+                head_timeout: Duration::from_secs(60),
+                write_timeout: Duration::from_secs(60),
             };
-            let _server = Server::start(
-                &host,
-                listener,
-                None,
-                limits,
-                Arc::default(),
-                Arc::new(Serving(web, host.clone())),
-            );
+            let handler = Arc::new(WebHandler {
+                web: own,
+                host: host.clone(),
+            });
+            let _server = Server::start(&host, listener, None, limits, Arc::default(), handler);
             std::future::pending::<()>().await;
         }));
+        web
     }
 
-    /// Returns the links of a page, or `None` if it does not exist.
-    fn links(&self, number: usize, path: &str) -> Option<Vec<String>> {
-        let site = &self.sites[number];
-        let below = |page: usize, pages: usize| {
-            (2 * page + 1..2 * page + 3).filter(move |child| *child < pages)
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no panic under this lock")
+    }
+
+    pub fn with<T>(&self, site: &str, access: impl FnOnce(&mut Crawl) -> T) -> T {
+        access(
+            self.state()
+                .crawls
+                .get_mut(site)
+                .expect("the site was published"),
+        )
+    }
+
+    pub fn publish(&self, site: Site) {
+        let mut state = self.state();
+        for host in site.hosts.keys().filter(|host| *host != SHARED_HOST) {
+            self.world.add_name(host, vec![self.address]);
+            state.owners.insert(host.clone(), site.name.clone());
+        }
+        let crawl = Crawl {
+            prediction: predict(&site),
+            requests: BTreeMap::new(),
+            finished: BTreeSet::new(),
+            stopped_at: None,
+            site,
         };
-        Some(match path.split('/').collect::<Vec<_>>()[1..] {
-            ["news", ""] => vec!["steady".into(), "busy".into()],
-            ["news", _] => Vec::new(),
-            ["calm", page] => below(page.parse().ok()?, CALM_PAGES)
-                .map(|child| child.to_string())
-                .collect(),
-            ["calendar", month] => {
-                let (year, month) = month.split_once('-')?;
-                let next = year.parse::<u32>().ok()? * 12 + month.parse::<u32>().ok()?;
-                vec![format!("{}-{:02}", next / 12, next % 12 + 1)]
+        state.crawls.insert(crawl.site.name.clone(), crawl);
+    }
+
+    /// Checks and logs a request. Returns the response and the time that it takes.
+    fn serve(&self, url: &str, headers: &HeaderMap, client: IpAddr) -> Checked<(Reply, Duration)> {
+        let (host, path) = split(url);
+        let now = self.world.now();
+        let state = &mut *self.state();
+        // These requests cannot be attributed to a job.
+        match (host, path) {
+            (SHARED_HOST, "/robots.txt") => {
+                return Ok((robots_reply(&shared_robots(), path, 1), Duration::ZERO));
             }
-            [name] => {
-                let page = if name.is_empty() {
-                    0
-                } else {
-                    name.strip_prefix('p')?.parse().ok()?
-                };
-                let mut links: Vec<String> = below(page, site.pages).map(self::path).collect();
-                links.extend([
-                    "/?utm_source=self#top".into(),
-                    "http://elsewhere.test/".into(),
-                ]);
-                links.extend(matches!(site.robots, Robots::File(_)).then(|| "/private".into()));
-                if page + 1 == site.pages {
-                    let children =
-                        CHILDREN * number + 1..(CHILDREN * (number + 1) + 1).min(self.sites.len());
-                    links.extend(children.map(|child| url(child, "/moved")));
-                    links.extend((number == CALENDAR).then(|| "/calendar/2026-01".into()));
-                }
-                links
-            }
-            _ => return None,
+            (SHARED_HOST, "/sitemap.xml") => return Ok((Reply::empty(404), Duration::ZERO)),
+            _ => {}
+        }
+        let owner = state
+            .owners
+            .get(host)
+            .map(String::as_str)
+            .or(path.split('/').nth(1));
+        let Some(crawl) = owner.and_then(|owner| state.crawls.get_mut(owner)) else {
+            return Err(Violation::new(
+                "scope",
+                format!("expected no request for {url}, which no job links to, got one"),
+            ));
+        };
+
+        let is_robots = path.starts_with("/robots");
+        let is_calm = state.calm_since.is_some();
+        crawl.check_running(
+            url,
+            now,
+            if is_calm {
+                STOP_DELAY
+            } else {
+                STOP_DELAY_WITH_FAULTS
+            },
+        )?;
+        let earlier = crawl.requests.get(url).map_or(0, Vec::len);
+        let reply = if is_robots {
+            require(crawl.prediction.hosts.contains(host), "scope", || {
+                format!(
+                    "expected no request to {host}, which has no URL that the job follows, got {url}"
+                )
+            })?;
+            robots_reply(&crawl.site.hosts[host], path, earlier)
+        } else {
+            crawl.check_wanted(url)?;
+            crawl.reply(url, headers, earlier)
+        };
+        crawl
+            .requests
+            .entry(url.to_owned())
+            .or_default()
+            .push((now, reply.status));
+
+        let options = &crawl.site.options;
+        let request = Logged {
+            url: url.to_owned(),
+            client,
+            at: now,
+            answered_at: now + crawl.site.latency,
+            is_robots,
+            own_delay: options.own_delay(),
+            delay: options.delay_for(crawl.site.hosts[host].crawl_delay()),
+        };
+        let log = state.logs.entry(host.to_owned()).or_default();
+        log.admit(&self.world, request, &reply, state.calm_since)?;
+        if reply.status == 304 {
+            self.world.mark("revisit-not-modified");
+        } else if !is_robots
+            && crawl.requests[url]
+                .iter()
+                .filter(|(_, status)| *status == 200)
+                .count()
+                > 1
+        {
+            self.world.mark("request-repeated");
+        }
+        Ok((reply, crawl.site.latency))
+    }
+}
+
+impl Crawl {
+    fn check_running(&self, url: &str, now: Duration, tolerance: Duration) -> Checked {
+        let stopped_for = self.stopped_at.map_or(Duration::ZERO, |at| now - at);
+        require(stopped_for <= tolerance, "scope", || {
+            format!(
+                "expected no request from a job that was stopped {stopped_for:?} ago, got {url}"
+            )
         })
     }
 
-    /// Returns a status, a header and a body.
-    fn answer(
-        &self,
-        number: usize,
-        request: &Request<Incoming>,
-    ) -> (u16, (&'static str, String), String) {
-        let (path, now) = (request.uri().path(), self.world.now());
-        let plain =
-            |status, body: String| (status, ("content-type", "text/plain".to_owned()), body);
-        let is_busy = || {
-            self.requests()
-                .iter()
-                .filter(|asked| asked.site == number && asked.path == path)
-                .count()
-                % 6
-                == 5
+    fn check_wanted(&self, url: &str) -> Checked {
+        let Some(visit) = self.prediction.visits.get(url) else {
+            let property = if url.contains("/calendar/") {
+                "bounded"
+            } else {
+                "scope"
+            };
+            let options = self.site.options.request(&self.site.start_urls);
+            let message = format!(
+                "expected no request for {url}, which the job must not follow, got one; the job is {options}"
+            );
+            return Err(Violation::new(property, message));
         };
-        match (path, self.sites[number].robots) {
-            ("/robots.txt", Robots::File(delay)) => plain(
-                200,
-                format!("User-agent: *\nDisallow: /private\nCrawl-delay: {delay}\n"),
-            ),
-            ("/robots.txt", Robots::Broken) => plain(500, String::new()),
-            ("/moved", _) => (301, ("location", "/".to_owned()), String::new()),
-            ("/news/busy", _) if is_busy() => (
-                429,
-                ("retry-after", RETRY_AFTER.as_secs().to_string()),
-                String::new(),
-            ),
-            ("/news/steady", _) if request.headers().contains_key("if-none-match") => {
-                plain(304, String::new())
+
+        let host = split(url).0;
+        let robots = &self.site.hosts[host];
+        require(visit.access == Access::Allowed, "robots-obeyed", || {
+            format!(
+                "expected no request for {url}, got one; robots.txt is {} {:?}",
+                robots.status,
+                robots.text()
+            )
+        })?;
+        let has_rules = host == SHARED_HOST
+            || self
+                .requests
+                .contains_key(&format!("http://{host}/robots.txt"));
+        require(
+            has_rules || self.site.options.ignore_robots,
+            "robots-obeyed",
+            || format!("expected a request for robots.txt first, got {url}"),
+        )?;
+        require(!self.finished.contains(url), "fetched-once", || {
+            format!("expected no request for {url}, which is already recorded, got another")
+        })
+    }
+
+    fn reply(&mut self, url: &str, headers: &HeaderMap, earlier: usize) -> Reply {
+        if let Some(page) = self.site.page_mut(url) {
+            if earlier < page.outage.requests {
+                let mut reply = Reply::empty(page.outage.status);
+                let retry_after = page
+                    .outage
+                    .retry_after
+                    .map(|delay| delay.as_secs().to_string());
+                reply
+                    .headers
+                    .extend(retry_after.map(|seconds| ("retry-after", seconds)));
+                return reply;
             }
-            _ => {
-                let Some(links) = self.links(number, path) else {
-                    return plain(404, String::new());
-                };
-                let edition = if path == "/news/busy" {
-                    now.as_millis()
-                } else {
-                    0
-                };
-                let seed = name_hash(&format!("{number}{path}{edition}"));
-                let word = |at: u64| {
-                    (0..4).map(move |letter| {
-                        char::from(
-                            b'a' + ((seed.rotate_left((at * 5 + letter) as u32 * 3)) % 26) as u8,
-                        )
-                    })
-                };
-                let words: String = (0..12).flat_map(|at| word(at).chain([' '])).collect();
-                let links: String = links
-                    .iter()
-                    .map(|link| format!("<a href=\"{link}\"></a>"))
-                    .collect();
-                (
-                    200,
-                    ("etag", format!("\"{seed}\"")),
-                    format!("<!doctype html><p>{words}</p>{links}"),
-                )
-            }
+            page.edition += u64::from(page.is_volatile);
+        }
+
+        let reply = self.site.reply(url);
+        let is_met = |(condition, validator): (&str, &str)| {
+            headers
+                .get(condition)
+                .is_some_and(|value| value.to_str().ok() == reply.header(validator))
+        };
+        let conditions = [
+            ("if-none-match", "etag"),
+            ("if-modified-since", "last-modified"),
+        ];
+        if conditions.into_iter().any(is_met) {
+            Reply::empty(304)
+        } else {
+            reply
         }
     }
 }
 
-fn path(page: usize) -> String {
-    if page == 0 {
-        "/".to_owned()
+fn robots_reply(robots: &Robots, path: &str, earlier: usize) -> Reply {
+    let hops = path
+        .trim_matches(|letter: char| !letter.is_ascii_digit())
+        .parse()
+        .unwrap_or(0);
+    if robots.is_flaky && hops == 0 && earlier == 0 {
+        Reply::empty(503)
+    } else if hops < robots.redirects {
+        Reply::empty(302).with("location", format!("/robots-{}.txt", hops + 1))
+    } else if robots.status == 200 {
+        Reply::ok("text/plain", robots.text())
     } else {
-        format!("/p{page}")
+        // The body of an error has no rules.
+        let status = robots.status;
+        Reply {
+            status,
+            ..Reply::ok("text/plain", "User-agent: *\nDisallow: /p\n")
+        }
     }
 }
 
-struct Serving(Arc<Web>, Host);
+struct WebHandler {
+    web: Arc<Web>,
+    host: Host,
+}
 
-impl Handler for Serving {
+impl Handler for WebHandler {
     fn handle(
         &self,
         request: Request<Incoming>,
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>> {
         Box::pin(async move {
-            let (web, name) = (
-                &self.0,
-                request
-                    .headers()
-                    .get("host")
-                    .and_then(|name| name.to_str().ok())
-                    .unwrap_or_default(),
-            );
-            let Some(prefix) = name.strip_suffix("web.test") else {
-                web.world.fail(
-                    "scope",
-                    format!(
-                        "{name} received an out-of-scope request for {}",
-                        request.uri()
-                    ),
-                    None,
-                );
-                return Response::new(ReplyBody::Full(None));
-            };
-            let site = prefix.trim_matches(['h', '.']).parse().unwrap_or(0);
-            let (status, (header, value), body) = web.answer(site, &request);
-            let (at, path) = (web.world.now(), request.uri().to_string());
-            web.requests().push(Asked {
-                at,
-                from: remote.ip(),
-                site,
-                path: path.clone(),
-                status,
+            let host = request
+                .headers()
+                .get("host")
+                .and_then(|host| host.to_str().ok());
+            let url = format!("http://{}{}", host.unwrap_or_default(), request.uri());
+            let served = self.web.serve(&url, request.headers(), remote.ip());
+            let (reply, latency) = served.unwrap_or_else(|violation| {
+                self.web.world.report(violation);
+                (Reply::empty(400), Duration::ZERO)
             });
-            // Slow responses are still in flight when their job is paused.
-            let takes = if path.starts_with("/calm/") {
-                150
-            } else {
-                name_hash(&path) % 20
-            };
-            self.1.sleep(Duration::from_millis(takes)).await;
-            let response = Response::builder().status(status).header(header, value);
+            self.host.sleep(latency).await;
+
+            let mut response = Response::builder().status(reply.status);
+            for (name, value) in reply.headers {
+                response = response.header(name, value);
+            }
             response
-                .body(ReplyBody::full(body))
-                .expect("its header is plain")
+                .body(ReplyBody::full(reply.body))
+                .expect("the headers are valid")
         })
     }
 }
