@@ -13,7 +13,7 @@ use super::{
     protobuf::{Field, find},
     race,
     reader::Reader,
-    rest::{Checked, RECOVERY, command, expect_equal, require},
+    rest::{Checked, RECOVERY, expect_equal, require},
     transport::NodeClient,
     users::User,
 };
@@ -25,7 +25,6 @@ use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
 };
-use http::Method;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -62,11 +61,6 @@ pub(super) async fn run(world: World, host: Host, sets: Sets) -> Checked<u64> {
         }
     }
 
-    for path in ["register", "metrics"] {
-        let call = command(Method::POST, format!("/api/client/{path}"), path)
-            .json(&json!({"appName": "shop"}));
-        editor.client(User::Reader).send(&call).await?.body()?;
-    }
     let node = draws.range(0, world.plan().nodes.into()) as u32;
     check_streams(
         &mut editor,

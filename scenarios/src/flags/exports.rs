@@ -51,7 +51,11 @@ pub(super) fn check(
             let subject = format!("whether {library:?} receives `{key}`: {flag}");
             expect_equal("answers", subject, expected, is_exported)?;
         }
-        for context in contexts.iter().filter(|_| is_exported) {
+        // The prefix may have removed the feature that this one depends on.
+        if !is_exported || (!prefix.is_empty() && flag.get("dependencies").is_some()) {
+            continue;
+        }
+        for context in contexts {
             let (expected, actual) = values(file, library, export, key, context);
             require(expected == actual, "answers", || {
                 format!(

@@ -12,7 +12,7 @@ mod generate;
 mod grpc;
 mod inspect;
 mod model;
-mod protobuf;
+pub(crate) mod protobuf;
 mod race;
 mod reader;
 pub(crate) mod rest;
@@ -28,7 +28,11 @@ use futures_util::future::{LocalBoxFuture, join_all};
 use holdfast_flags_service::Mutant;
 use holdfast_host::Host;
 use holdfast_record::worker::ScenarioInfo;
-use holdfast_sim::full::World;
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+    plan::{FaultKind, FaultPlan, Target},
+};
 use model::sets::Sets;
 use reader::Reader;
 use rest::Checked;
@@ -41,13 +45,13 @@ pub struct Flags;
 const NAME: &str = "flags";
 const SECOND: u64 = 1_000_000_000;
 const RIVALS: u32 = 2;
-const READERS: u32 = 3;
+const READERS: u32 = 4;
 const BROWSERS: u32 = 4;
 /// The sets of the editors. The first editor has only the first one.
 const SETS: [&str; 3] = ["default", "staging", "Shop_1.eu"];
 /// The staleness bound that the manual guarantees.
 const FRESH: Duration = Duration::from_secs(2);
-/// The first [`Domain::Workload`](holdfast_sim::draw::Domain::Workload) entity of the scenario's random streams.
+/// The first [`Domain::Workload`] entity of the scenario's random streams.
 const ENTITY: u64 = 1 << 36;
 
 const MARKS: &[&str] = &[
@@ -100,7 +104,7 @@ static FULL: FullLane = FullLane {
     marks: MARKS,
     // Two editors, and the auditor.
     clients: RIVALS + READERS + BROWSERS + 3,
-    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND)),
+    faults: plan,
     events: EventMenu::cluster(&["flag"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
@@ -133,6 +137,19 @@ impl Scenario for Flags {
     fn run(&self, run: &Run) -> Outcome {
         FULL.run(run, &[])
     }
+}
+
+fn plan(seed: u64) -> FaultPlan {
+    let mut plan = cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND));
+    // A node can serve stale flags only if it is cut off from its peers for longer than the staleness bound.
+    let mut draws = Draws::new(seed, Domain::Workload, ENTITY + 3);
+    if plan.nodes > 1 && plan.horizon_ns > 20 * SECOND && draws.chance(0.6) {
+        let at = draws.range(3 * SECOND, plan.horizon_ns - 10 * SECOND);
+        let until = at + draws.range(4 * SECOND, 10 * SECOND);
+        let side = vec![Target::Node(draws.range(0, plan.nodes.into()) as u32)];
+        plan.add(at, Some(until), FaultKind::Partition { side });
+    }
+    plan
 }
 
 async fn simulate(world: World, run: Run) -> u64 {

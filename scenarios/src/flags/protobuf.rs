@@ -1,4 +1,4 @@
-//! The part of the Protocol Buffers encoding that flagd's messages use.
+//! The part of the Protocol Buffers encoding that the messages of flagd and URLFrontier use.
 
 use serde_json::{Value, json};
 
@@ -17,13 +17,18 @@ fn varint(mut number: u64) -> Vec<u8> {
 }
 
 /// Encodes a field that holds a string or a message.
-pub(super) fn field(number: u64, bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn field(number: u64, bytes: &[u8]) -> Vec<u8> {
     [
         varint(number << 3 | BYTES),
         varint(bytes.len() as u64),
         bytes.to_vec(),
     ]
     .concat()
+}
+
+/// Encodes a field that holds an integer or a boolean.
+pub(crate) fn scalar(number: u64, value: u64) -> Vec<u8> {
+    [varint(number << 3 | VARINT), varint(value)].concat()
 }
 
 /// Encodes an object as a `google.protobuf.Struct`.
@@ -44,13 +49,13 @@ pub(super) fn encode_struct(object: &Value) -> Vec<u8> {
 
 fn encode_value(value: &Value) -> Vec<u8> {
     match value {
-        Value::Null => [varint(1 << 3 | VARINT), varint(0)].concat(),
+        Value::Null => scalar(1, 0),
         Value::Number(number) => {
             let bytes = number.as_f64().unwrap_or_default().to_le_bytes();
             [varint(2 << 3 | FIXED64), bytes.to_vec()].concat()
         }
         Value::String(text) => field(3, text.as_bytes()),
-        Value::Bool(value) => [varint(4 << 3 | VARINT), varint((*value).into())].concat(),
+        Value::Bool(value) => scalar(4, (*value).into()),
         Value::Object(_) => field(5, &encode_struct(value)),
         Value::Array(items) => {
             let items = items.iter().flat_map(|item| field(1, &encode_value(item)));
@@ -61,7 +66,7 @@ fn encode_value(value: &Value) -> Vec<u8> {
 
 /// A decoded field: a scalar's bits, or the bytes of a string or message.
 #[derive(Clone, Copy)]
-pub(super) struct Field<'a> {
+pub(crate) struct Field<'a> {
     pub number: u64,
     pub bits: u64,
     pub bytes: &'a [u8],
@@ -74,7 +79,7 @@ fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
 }
 
 /// Returns the fields of a message, up to the first malformed one.
-pub(super) fn fields(mut message: &[u8]) -> impl Iterator<Item = Field<'_>> {
+pub(crate) fn fields(mut message: &[u8]) -> impl Iterator<Item = Field<'_>> {
     std::iter::from_fn(move || {
         let tag = take_varint(&mut message)?;
         let (bits, bytes) = match tag & 7 {
@@ -97,7 +102,7 @@ pub(super) fn fields(mut message: &[u8]) -> impl Iterator<Item = Field<'_>> {
     })
 }
 
-pub(super) fn find(message: &[u8], number: u64) -> Option<Field<'_>> {
+pub(crate) fn find(message: &[u8], number: u64) -> Option<Field<'_>> {
     fields(message).find(|field| field.number == number)
 }
 

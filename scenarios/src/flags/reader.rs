@@ -277,6 +277,14 @@ impl Reader {
     }
 
     async fn describe(&self, draws: &mut Draws, query: Query) -> Option<Observation> {
+        if draws.chance(0.2) {
+            let path = draws.pick(&["/api/client/register", "/api/client/metrics"]);
+            let body = json!({"appName": "shop"});
+            let status = self.client.http(path, &[], Some(&body)).await?.status;
+            return Some(Observation::new(None, move |_| {
+                expect_status(path, 202, status)
+            }));
+        }
         if draws.chance(0.5) {
             let target = format!("/v1/flags/clients?set={}", query.set);
             let response = self.client.http(&target, &[], None).await?;
