@@ -43,7 +43,7 @@ pub(super) fn site(draws: &mut Draws, name: &str) -> Site {
     match draws.range(0, 200) {
         0 => many_hosts(draws, name, 1_100),
         1..12 => many_hosts(draws, name, 40),
-        12..22 => calendar(name),
+        12..28 => calendar(name),
         _ => {
             let options = Options::draw(draws);
             mixed(draws, name, options)

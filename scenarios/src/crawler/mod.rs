@@ -4,8 +4,11 @@
 //! which URLs the job visits. The [web] checks every request as it arrives, and the owner checks the job's [records].
 //! An [audit] follows the faults. Faults do not affect the web, so a leader that is partitioned from its peers can
 //! still send it requests.
+//!
+//! In some seeds, a URLFrontier client uses the same [frontier].
 
 mod audit;
+mod frontier;
 mod generate;
 mod job;
 mod model;
@@ -45,6 +48,7 @@ const MARKS: &[&str] = &[
     "a-thousand-hosts",
     "another-node-took-over",
     "crawl-budget-raised",
+    "frontier-url-leased",
     "request-repeated",
     "revisit-not-modified",
     "site-recrawled",
@@ -92,8 +96,8 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 12,
     marks: MARKS,
-    // The web, and the owner of the jobs.
-    clients: 2,
+    // The web, the owner of the jobs, and the URLFrontier client during and after the faults.
+    clients: 4,
     faults: plan,
     events: EventMenu::cluster(&["crawl"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
@@ -169,10 +173,20 @@ pub(crate) async fn work(world: World) -> u64 {
             .unwrap_or_else(|violation| own.report(violation));
     });
 
+    let crawls = use_frontier(&world).await;
+
     // The sender is dropped when the steps end or fail.
     let _: Result<(), _> = steps_ended.await;
     cluster::settle(&world).await;
     let _ = end_settling.send(());
+    if let Some(crawls) = crawls {
+        let own = world.clone();
+        let auditor = world.client("frontier-auditor", move |host| async move {
+            let checked = frontier::audit(&own, &host, crawls).await;
+            checked.unwrap_or_else(|violation| own.report(violation));
+        });
+        auditor.await;
+    }
     owner.await;
 
     let state = web.state();
@@ -181,4 +195,17 @@ pub(crate) async fn work(world: World) -> u64 {
         .values()
         .flat_map(|crawl| crawl.requests.values());
     requests.map(|requests| requests.len() as u64).sum()
+}
+
+/// Runs the URLFrontier client, if the seed has one.
+async fn use_frontier(world: &World) -> Option<frontier::Crawls> {
+    if !Draws::new(world.plan().seed, Domain::Workload, ENTITY + 3).chance(0.6) {
+        return None;
+    }
+    let own = world.clone();
+    let client = world.client("frontier-client", move |host| async move {
+        let crawls = frontier::run(&own, &host).await;
+        crawls.map_err(|violation| own.report(violation)).ok()
+    });
+    client.await.flatten()
 }
