@@ -40,6 +40,9 @@ use url::Url;
 const LONGEST: Duration = Duration::from_secs(3);
 /// The minimum backoff after a host fails or requests a delay, and the maximum `Retry-After` that is honored.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3600));
+/// The remaining lease that a request needs to start. After an idle period, the lease could otherwise expire before its
+/// renewal, and the cancelled request would be sent again.
+const LEASE_MARGIN: Duration = Duration::from_secs(1);
 /// The number of bytes to drain from an unneeded body, so that its connection can be reused.
 const UNWANTED: u64 = 64 << 10;
 
@@ -165,7 +168,7 @@ impl Visiting<'_> {
             let turn = session.pacer.turn(&name, pause).await.ok()?;
             let place = session.in_flight.acquire().await.ok()?;
             lease
-                .wait_for(|until| *until > worker.host.now())
+                .wait_for(|until| until.since(worker.host.now()) > LEASE_MARGIN)
                 .await
                 .ok()?;
             Some((turn, place))
