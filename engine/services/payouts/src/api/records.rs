@@ -82,22 +82,24 @@ async fn set<R: Record>(asked: RequestContext<'_>, record: R) -> Result<Answer<R
     put(&asked, record, R::default(), Timetable::default()).await
 }
 
+/// Returns the currency that an account's bank details imply. An empty field counts as absent.
+fn default_currency(account: &Account) -> Option<Currency> {
+    let payee = account.payee().without_blanks();
+    if payee.routing.is_some() {
+        return Some(Currency::USD);
+    }
+
+    let country = payee.iban.as_deref()?.get(..2)?;
+    EURO_AREA.contains(country).then_some(Currency::EUR)
+}
+
 async fn set_account(
     asked: RequestContext<'_>,
     mut account: Account,
 ) -> Result<Answer<Account>, Problem> {
     books(asked.parts)?;
     account.tidy().map_err(Problem::bad_request)?;
-    let is_in_euros = account
-        .iban
-        .as_ref()
-        .and_then(|iban| iban.get(..2))
-        .is_some_and(|country| EURO_AREA.contains(country));
-    let currency = account
-        .routing
-        .as_ref()
-        .map(|_| Currency::USD)
-        .or(is_in_euros.then_some(Currency::EUR));
+    let currency = default_currency(&account);
     put(
         &asked,
         account,
@@ -334,4 +336,23 @@ operations! {
     ForgetNotice: Named => (), at "/v1/payouts/notices/{id}", by delete::<Notice>,
         deleting::<Self>("payoutsForgetNotice", TREASURY, "Delete the notice that an account is blocked or corrected").verb("forget-notice", &[]),
         show: deleted;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_routing_number_does_not_imply_dollars() {
+        let currency = |iban: &str, routing: &str| {
+            default_currency(&Account {
+                iban: Some(iban.to_owned()),
+                routing: Some(routing.to_owned()),
+                ..Account::default()
+            })
+        };
+        assert_eq!(currency("DE89370400440532013000", ""), Some(Currency::EUR));
+        assert_eq!(currency("GB82WEST12345698765432", ""), None);
+        assert_eq!(currency("", "121042882"), Some(Currency::USD));
+    }
 }
