@@ -1,54 +1,54 @@
 //! `payouts`: users order, approve, cancel, retry and recall payouts while nodes fail, and a bank pays them.
 //!
-//! Half a day passes about every second, in weeks that include holidays. The bank is slow, sends duplicate and
-//! out-of-order responses, returns money on the third day, and occasionally loses a payment silently. It is also
-//! inconsistent: it rejects transfers that it has paid, makes partial returns, and changes the letter case of ids. Its
-//! WebDAV server fails both before and after executing a request.
+//! The steps of the [workload] run one at a time, and the calendar advances only in a step. The [model] can therefore
+//! predict every response, every payout's state, the ledger's balances and the contents of every file. The faults hit
+//! the requests, and the service's worker while it carries out a step's consequences.
+//!
+//! The [bank] sends late, repeated and out-of-order responses. It is also inconsistent: it rejects transfers that it has
+//! paid, pays those that it has rejected, makes partial returns, and changes the letter case of ids.
 
+mod api;
 mod bank;
-mod judge;
-mod messages;
+mod calendar;
+mod catalog;
+mod expect;
+mod model;
 mod server;
-mod user;
+mod workload;
 
 use crate::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     record::own_bug, zoo::zoo,
 };
-use bank::Bank;
-use holdfast_node::{
-    config::{AuthKey, AuthMode},
-    http::ApiKey,
-};
+use api::{Api, CLERK};
+use holdfast_node::config::{AuthKey, AuthMode, NodeConfig};
 use holdfast_payouts::{CheckMutant, Mutant};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{full::World, plan::FaultPlan};
-use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
-use std::sync::{Arc, Mutex, MutexGuard};
+use server::BankServer;
+use workload::Workload;
 
 /// The scenario.
 pub struct Payouts;
 
 const NAME: &str = "payouts";
 const SECOND: u64 = 1_000_000_000;
-const USERS: u32 = 3;
-/// The workload RNG streams of the bank and the users.
-const BANK: u64 = 1 << 50;
-const USER: u64 = 1 << 51;
 
 const MARKS: &[&str] = &[
-    "answer-overtaken",
-    "batch-booked",
     "corrected-account-used",
+    "file-taken",
     "handover-answer-lost",
+    "held",
+    "held-in-file",
+    "inbox-used",
     "line-assigned",
-    "lost-payout-alarmed",
     "paid-at-second-attempt",
     "paid-then-rejected",
-    "partly-returned",
-    "recall-granted",
+    "rejected-then-paid",
     "rerouted",
+    "restored",
     "returned",
+    "unfunded",
 ];
 
 /// The switch number of [`CheckMutant::Disabled`], following those of [`Mutant`].
@@ -102,10 +102,10 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 6,
     marks: MARKS,
-    // Two more: the bank and the checker.
-    clients: USERS + 2,
+    // The bank and the users.
+    clients: 2,
     faults: plan,
-    events: EventMenu::cluster(&["payouts"]).without_restore(),
+    events: EventMenu::cluster(&["payouts"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
@@ -133,66 +133,55 @@ impl Scenario for Payouts {
 }
 
 fn plan(seed: u64) -> FaultPlan {
-    let mut plan = cluster::faults(seed, &cluster::menu(NAME, 20 * SECOND, 400 * SECOND));
+    let mut menu = cluster::menu(NAME, 30 * SECOND, 600 * SECOND);
+    // The model must know on which side of a cut-off every node's clock is.
+    menu.max_step_ns = 10 * SECOND;
+    let mut plan = cluster::faults(seed, &menu);
     cluster::spare_clients(&mut plan);
     plan
 }
 
-/// The bank, shared by the server, the users and the checker.
-#[derive(Clone)]
-struct Shared(Arc<Mutex<Bank>>);
-
-impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Bank> {
-        self.0.lock().expect("no panic under this lock")
-    }
-}
-
-/// Returns the API key of a user. The number after the last user belongs to the checker.
-fn key(number: u32) -> ApiKey {
-    ApiKey::generate(&mut ChaCha8Rng::seed_from_u64(number.into()))
+fn configure(config: &mut NodeConfig) {
+    let auth_key = |user| {
+        let key = api::key(user);
+        let scopes: &[&str] = match user {
+            CLERK => &["payouts:read", "payouts:write", "ledger:read"],
+            _ => &["*"],
+        };
+        AuthKey {
+            id: key.id(),
+            hash: key.hash(),
+            scopes: scopes
+                .iter()
+                .map(|scope| scope.parse().expect("a scope"))
+                .collect(),
+            expires: None,
+            name: String::new(),
+        }
+    };
+    config.auth.mode = AuthMode::Keys;
+    config.auth.keys = (0..=CLERK).map(auth_key).collect();
+    config.ledger.enabled = true;
+    config.payouts.enabled = true;
+    config.payouts.outbox = Some(format!("{}/out", server::URL));
+    config.payouts.inbox = Some(format!("{}/in", server::URL));
 }
 
 async fn simulate(world: World, run: Run) -> u64 {
-    let planted = cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)).with(own_bug(
-        &run,
-        &[CheckMutant::Disabled],
-        |_| UNCHECKED,
-    ));
-    cluster::start(&world, planted, |_, config| {
-        let all = |key: ApiKey| AuthKey {
-            id: key.id(),
-            hash: key.hash(),
-            scopes: ["*".parse().expect("a scope")].into(),
-            expires: None,
-            name: String::new(),
-        };
-        (config.auth.mode, config.auth.keys) =
-            (AuthMode::Keys, (0..=USERS).map(key).map(all).collect());
-        (config.ledger.enabled, config.payouts.enabled) = (true, true);
-        (config.payouts.outbox, config.payouts.inbox) = (
-            Some(format!("{}/out", server::URL)),
-            Some(format!("{}/in", server::URL)),
-        );
+    let bug = own_bug(&run, &Mutant::ALL, |bug| bug as u8);
+    let check_bug = own_bug(&run, &[CheckMutant::Disabled], |_| UNCHECKED);
+    cluster::start(&world, cluster::plant(bug).with(check_bug), |_, config| {
+        configure(config)
     });
-    let bank = Shared(Arc::new(Mutex::new(Bank::new(&world))));
-    server::serve(&world, &bank);
-    let users = (0..USERS).map(|number| {
-        let (own, bank) = (world.clone(), bank.clone());
-        world.client(&format!("clerk-{}", number + 1), move |host| {
-            user::work(own, host, bank, number)
-        })
+    let server = BankServer::start(&world);
+
+    let inside = world.clone();
+    let users = world.client("users", move |host| async move {
+        let mut workload = Workload::new(inside.clone(), Api::new(&inside, &host), server);
+        if let Err(violation) = Box::pin(workload.run()).await {
+            inside.report(violation);
+        }
+        workload.requests()
     });
-    let mut requests = 0;
-    for user in users.collect::<Vec<_>>() {
-        requests += user.await.unwrap_or(0);
-    }
-    cluster::settle(&world).await;
-    let own = world.clone();
-    let judged = world.client("judge", move |host| async move {
-        let verdict = judge::judge(&own, &host, &bank).await;
-        verdict.unwrap_or_else(|(property, message)| own.fail(property, message, None));
-    });
-    judged.await;
-    requests
+    users.await.unwrap_or(0)
 }

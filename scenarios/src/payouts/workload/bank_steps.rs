@@ -1,0 +1,167 @@
+//! Steps in which the bank acts, and the delivery of its responses: late, out of order and repeatedly.
+
+use super::Workload;
+use crate::payouts::{
+    api::{request, upload},
+    bank::Message,
+    expect::{Checked, expect_equal, text},
+    model::{CONFLICT, Prediction},
+};
+use holdfast_node::http::ProblemKind;
+use holdfast_sim::check::Violation;
+use http::Method;
+use serde_json::json;
+
+impl Workload {
+    pub(super) async fn process(&mut self) -> Checked {
+        self.bank.process(&self.model, &mut self.draws);
+        self.deliver_outgoing(0.65).await
+    }
+
+    pub(super) async fn return_transfer(&mut self) -> Checked {
+        self.bank.return_any(&self.model, &mut self.draws);
+        self.deliver_outgoing(0.65).await
+    }
+
+    pub(super) async fn surprise(&mut self) -> Checked {
+        let message = self
+            .bank
+            .surprise(&self.model, &mut self.draws, self.number);
+        self.deliver(message).await
+    }
+
+    /// Writes a statement for each account that has new bookings. `share` of them are delivered at once.
+    pub(super) async fn send_statements(&mut self, share: f64) -> Checked {
+        for account in self.model.accounts.clone() {
+            if !self.bank.has_unstated_bookings(&account) && !self.draws.chance(0.1) {
+                continue;
+            }
+            let message = self.bank.statement(&self.model, &mut self.draws, account);
+            // A line without references could later fit a newer payout too.
+            if !message.assignments.is_empty() || self.draws.chance(share) {
+                self.deliver(message).await?;
+            } else {
+                self.bank.outgoing.push(message);
+            }
+        }
+        Ok(())
+    }
+
+    /// Delivers `share` of the outgoing responses, in a random order.
+    pub(super) async fn deliver_outgoing(&mut self, share: f64) -> Checked {
+        let mut messages = std::mem::take(&mut self.bank.outgoing);
+        self.draws.shuffle(&mut messages);
+        for message in messages {
+            if self.draws.chance(share) {
+                self.deliver(message).await?;
+            } else {
+                self.bank.outgoing.push(message);
+            }
+        }
+        Ok(())
+    }
+
+    /// Delivers a response again, and some that were delayed.
+    pub(super) async fn deliver_late(&mut self) -> Checked {
+        if let Some(index) = self.pick(&Vec::from_iter(0..self.delivered.len())) {
+            let copy = Message {
+                assignments: Vec::new(),
+                ..self.delivered[index].clone()
+            };
+            self.deliver(copy).await?;
+        }
+        self.deliver_outgoing(0.5).await
+    }
+
+    async fn deliver(&mut self, message: Message) -> Checked {
+        self.log(|| format!("the bank reports {}", self.model.describe(&message.facts)));
+        let name = format!("response-{}", self.delivered.len());
+        if self.draws.chance(self.inbox_share) {
+            self.put_in_inbox(&name, &message.text).await?;
+        } else {
+            self.api
+                .succeed(upload(&format!("/inbox?name={name}"), &message.text))
+                .await?;
+        }
+
+        for fact in &message.facts {
+            self.model.read(fact);
+            // The payouts are compared even if the response must not change them.
+            for id in self.model.subjects(fact) {
+                self.verified[id.0] = None;
+            }
+        }
+        if message.text.contains("<Ntry>") {
+            self.assign_lines(&message).await?;
+        }
+        self.delivered.push(message);
+        self.sync().await
+    }
+
+    /// Puts a file in the inbox, and waits until the service has moved it to `read`.
+    async fn put_in_inbox(&mut self, name: &str, content: &str) -> Checked {
+        self.world.mark("inbox-used");
+        self.server
+            .lock()
+            .files
+            .insert(format!("/in/{name}"), content.to_owned().into());
+
+        let began = self.world.now();
+        loop {
+            let path = self
+                .server
+                .lock()
+                .files
+                .keys()
+                .find(|path| path.ends_with(name))
+                .cloned();
+            if path
+                .as_ref()
+                .is_some_and(|path| path.starts_with("/in/read/"))
+            {
+                return Ok(());
+            }
+            let message = format!("expected {name} in /in/read, got {path:?}");
+            self.poll_again(began, Violation::new("answers-read", message))
+                .await?;
+        }
+    }
+
+    async fn assign_lines(&mut self, message: &Message) -> Checked {
+        for line in self.api.list("/lines?", 2).await? {
+            let mut assignments = message.assignments.iter();
+            let Some((_, assignment)) =
+                assignments.find(|(reference, _)| text(&line["text"]).contains(reference))
+            else {
+                return expect_equal(
+                    "lines-matched",
+                    "unmatched line",
+                    "none".to_owned(),
+                    line.to_string(),
+                );
+            };
+
+            let target = format!("/lines/{}/assign", text(&line["id"]));
+            let assign = |body| request(Method::POST, &target, body);
+            let mirror =
+                json!({"ledger_account": format!("assets:bank:{}", text(&line["account"]))});
+            if self.draws.chance(0.2) {
+                self.api
+                    .expect(
+                        0,
+                        assign(&mirror),
+                        &Prediction::<()>::Err(ProblemKind::BadRequest),
+                    )
+                    .await?;
+            }
+            self.api.succeed(assign(assignment)).await?;
+            if self.draws.chance(0.3) {
+                self.api
+                    .expect(0, assign(assignment), &Prediction::<()>::Err(CONFLICT))
+                    .await?;
+            }
+            self.world.mark("line-assigned");
+        }
+        Ok(())
+    }
+}
