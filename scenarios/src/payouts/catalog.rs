@@ -268,7 +268,7 @@ pub(super) struct Rail {
     pub description: &'static str,
     pub cost: i64,
     pub fee: i64,
-    pub max_amount: Option<i64>,
+    pub max_amount: i64,
     pub daily_limit: Option<i64>,
 }
 
@@ -276,13 +276,13 @@ impl Rail {
     /// Returns a rail with its scheme's default terms.
     pub fn new(id: &'static str, scheme: Scheme, account: Account) -> Rail {
         let (cut_offs, days, max_amount, format): (&[i64], _, _, _) = match scheme {
-            Scheme::Ach => (&[17 * 60], 1, Some(9_999_999_999), "nacha"),
-            Scheme::AchSameDay => (&[630, 885, 1_005], 0, Some(100_000_000), "nacha"),
-            Scheme::Sepa => (&[15 * 60], 1, Some(99_999_999_999), "pain.001"),
-            Scheme::SepaInstant => (&[], 0, Some(99_999_999_999), "pain.001"),
-            Scheme::Instant => (&[], 0, Some(1_000_000_000), "pacs.008"),
-            Scheme::Wire => (&[17 * 60], 0, None, "pacs.008"),
-            Scheme::Test => (&[], 0, None, "pain.001"),
+            Scheme::Ach => (&[17 * 60], 1, 9_999_999_999, "nacha"),
+            Scheme::AchSameDay => (&[630, 885, 1_005], 0, 100_000_000, "nacha"),
+            Scheme::Sepa => (&[15 * 60], 1, 99_999_999_999, "pain.001"),
+            Scheme::SepaInstant => (&[], 0, 99_999_999_999, "pain.001"),
+            Scheme::Instant => (&[], 0, 1_000_000_000, "pacs.008"),
+            Scheme::Wire => (&[17 * 60], 0, 99_999_999_999, "pacs.008"),
+            Scheme::Test => (&[], 0, 99_999_999_999, "pain.001"),
         };
         let hours = Hours {
             region: account.currency.region,
@@ -323,7 +323,7 @@ impl Rail {
             Scheme::Wire => has_bank && !payee.town.is_empty(),
             Scheme::Test => true,
         };
-        let mut limits = self.max_amount.iter().chain(&self.daily_limit);
-        self.is_enabled && is_reachable && limits.all(|limit| amount <= *limit)
+        let limit = self.max_amount.min(self.daily_limit.unwrap_or(i64::MAX));
+        self.is_enabled && is_reachable && amount <= limit
     }
 }

@@ -23,6 +23,16 @@ const ACKNOWLEDGEMENTS: [(&str, News); 6] = [
 ];
 
 impl Message {
+    /// Builds the report of a payment that is no payout of the service.
+    pub fn unknown_payment(end_to_end: &str) -> Message {
+        let transaction =
+            xml::transaction_status(&xml::element("OrgnlEndToEndId", end_to_end), "ACSC", None);
+        Message::new(
+            xml::pacs_002(&transaction),
+            Fact::Unknown(end_to_end.to_owned()),
+        )
+    }
+
     pub(super) fn new(text: String, fact: Fact) -> Message {
         Message {
             text,
@@ -225,7 +235,7 @@ impl Bank {
         self.pay(model, pending);
         for id in pending.iter().copied() {
             let none = Correction::default();
-            let (code, data, correction) = match draws.range(0, 12) {
+            let (code, data, correction) = match draws.range(0, 8) {
                 0 => (
                     "C01",
                     "90001",
@@ -367,10 +377,7 @@ impl Bank {
         settled
             .retain(|id| model[*id].status == Status::Settled && !model.rail(*id).scheme.is_ach());
         if settled.is_empty() || draws.chance(0.1) {
-            let unknown = format!("OTHER-{number}-A1");
-            let transaction =
-                xml::transaction_status(&xml::element("OrgnlEndToEndId", &unknown), "ACSC", None);
-            return Message::new(xml::pacs_002(&transaction), Fact::Unknown(unknown));
+            return Message::unknown_payment(&format!("OTHER-{number}-A1"));
         }
 
         let id = *draws.pick(&settled);

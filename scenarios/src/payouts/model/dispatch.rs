@@ -14,7 +14,7 @@ impl Model {
             .is_some_and(|notice| notice.is_blocked)
     }
 
-    fn corrected(&self, payee: Party) -> Party {
+    pub fn corrected(&self, payee: Party) -> Party {
         self.notices
             .get(&payee.key())
             .map_or(payee, |notice| notice.correction.apply(payee))
@@ -86,6 +86,10 @@ impl Model {
             (
                 Hold::OtherAttemptPaid,
                 others.any(|other| self[other].may_be_paid()),
+            ),
+            (
+                Hold::NotReserved,
+                self[id].status == Status::Batched && !self[id].is_reserved,
             ),
             (Hold::Blocked, self.is_blocked(&payee)),
             (

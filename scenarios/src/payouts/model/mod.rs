@@ -119,6 +119,7 @@ enum Hold {
     Blocked,
     RecipientChanged,
     Duplicate,
+    NotReserved,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -236,6 +237,8 @@ pub(super) struct Model {
     pub is_paused: bool,
     /// Whether files cannot reach the outbox.
     pub is_outbox_down: bool,
+    /// The code of a payout that the bank has reported after a restore, and that the backup lacks.
+    pub forgotten: Option<&'static str>,
     pub withdrawn: BTreeSet<String>,
     /// The recalls that the bank has yet to receive, with their reason codes.
     pub recalls: Vec<(AttemptId, &'static str)>,

@@ -105,7 +105,7 @@ impl Model {
 
     /// Creates a payout, and returns its index.
     pub fn create(&mut self, order: &Order, user: usize) -> Prediction<usize> {
-        let attempt = self.plan(order, user)?;
+        let mut attempt = self.plan(order, user)?;
         let id = order.id.clone().unwrap_or_default();
         let is_plain = id.len() <= 31 && id.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
         let code = if is_plain {
@@ -113,6 +113,9 @@ impl Model {
         } else {
             String::new()
         };
+        if self.forgotten == Some(&code) {
+            attempt.require_approval();
+        }
         self.payouts.push(Payout {
             order: order.clone(),
             id,

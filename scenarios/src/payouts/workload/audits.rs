@@ -5,7 +5,7 @@ use super::{
     setup::{FILTERED_EVENTS, IGNORED_FILES, UNREADABLE_FILE},
 };
 use crate::payouts::{
-    api::{delete, post},
+    api::post,
     calendar::{DAY, MINUTE, date},
     expect::{Checked, expect_equal, expect_fields, items, text},
     model::{Attempt, Status},
@@ -28,12 +28,14 @@ fn ids(listed: &[Value]) -> Vec<&str> {
 
 impl Workload {
     pub(super) async fn audit_one(&mut self) -> Checked {
-        match self.draws.range(0, 8) {
+        match self.draws.range(0, 11) {
             0 => self.audit_listing().await,
             1 => self.audit_files().await,
             2 => self.audit_notices().await,
             3 => self.audit_findings().await,
             4 => self.audit_reconciliation().await,
+            5 => self.audit_records().await,
+            6 => self.audit_events().await.map(drop),
             _ => self.audit_alarms().await,
         }
     }
@@ -47,7 +49,8 @@ impl Workload {
         self.audit_findings().await?;
         self.audit_reconciliation().await?;
         self.audit_alarms().await?;
-        self.audit_events().await
+        let events = self.audit_events().await?;
+        self.audit_webhooks(&events).await
     }
 
     async fn audit_listing(&mut self) -> Checked {
@@ -174,6 +177,18 @@ impl Workload {
             let listed = self.api.list(&format!("/{kind}?"), 4).await?;
             expect_equal("listings", kind, Vec::from_iter(expected), ids(&listed))?;
         }
+
+        let webhooks = self.api.list("/webhooks?", 5).await?;
+        let redacted = |id| json!({"id": id, "url": URL.trim_end_matches(":80"), "secret": null});
+        let expected = ["all", "filtered"]
+            .into_iter()
+            .filter(|_| self.has_webhooks);
+        expect_fields(
+            "listings",
+            "webhooks",
+            &expected.map(redacted).collect(),
+            &webhooks.into(),
+        )?;
 
         let answers = self.api.list("/answers?", 50).await?;
         let readable = answers
@@ -364,7 +379,7 @@ impl Workload {
         Ok(())
     }
 
-    async fn audit_events(&mut self) -> Checked {
+    async fn audit_events(&mut self) -> Checked<Vec<Value>> {
         let events = self.api.list("/events?", 100).await?;
         let latest: BTreeMap<&str, &Value> = events
             .iter()
@@ -385,6 +400,10 @@ impl Workload {
                 event,
             )?;
         }
+        Ok(events)
+    }
+
+    async fn audit_webhooks(&mut self, events: &[Value]) -> Checked {
         if !self.has_webhooks {
             return Ok(());
         }
@@ -409,11 +428,7 @@ impl Workload {
                 }
             }
         }
-
-        self.api.succeed(delete("/webhooks/filtered")).await?;
-        let listed = self.api.list("/webhooks?", 5).await?;
-        let expected = json!([{"id": "all", "url": URL.trim_end_matches(":80"), "secret": null}]);
-        expect_fields("listings", "webhooks", &expected, &listed.into())
+        Ok(())
     }
 
     /// Checks that the first deliveries of each payout are exactly its events, in order.

@@ -73,7 +73,7 @@ impl Workload {
         self.deliver_outgoing(0.5).await
     }
 
-    async fn deliver(&mut self, message: Message) -> Checked {
+    pub(super) async fn deliver(&mut self, message: Message) -> Checked {
         self.log(|| format!("the bank reports {}", self.model.describe(&message.facts)));
         let name = format!("response-{}", self.delivered.len());
         if self.draws.chance(self.inbox_share) {

@@ -49,6 +49,7 @@ enum Step {
     VoidReservation,
     Pause,
     Outage,
+    ChangeBeforeHandover,
     ChangeRule,
     ChangeRecipient,
     ChangeRail,
@@ -65,7 +66,7 @@ enum Step {
 }
 
 /// The steps, each with its weight and the share of seeds that have it.
-const STEPS: [(Step, usize, f64); 29] = [
+const STEPS: [(Step, usize, f64); 30] = [
     (Step::Create, 16, 1.0),
     (Step::CreateLookalike, 5, 0.6),
     (Step::Repeat, 2, 0.6),
@@ -82,6 +83,7 @@ const STEPS: [(Step, usize, f64); 29] = [
     (Step::VoidReservation, 1, 0.4),
     (Step::Pause, 3, 0.35),
     (Step::Outage, 4, 0.4),
+    (Step::ChangeBeforeHandover, 2, 0.5),
     (Step::ChangeRule, 2, 0.5),
     (Step::ChangeRecipient, 4, 0.6),
     (Step::ChangeRail, 2, 0.5),
@@ -188,6 +190,7 @@ impl Workload {
             Step::VoidReservation => self.void_reservation().await,
             Step::Pause => self.toggle_pause().await,
             Step::Outage => self.toggle_outage().await,
+            Step::ChangeBeforeHandover => self.change_before_handover().await,
             Step::ChangeRule => self.change_rule().await,
             Step::ChangeRecipient => self.change_recipient().await,
             Step::ChangeRail => self.change_rail().await,

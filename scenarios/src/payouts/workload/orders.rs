@@ -45,6 +45,12 @@ impl Workload {
         if reachable.is_empty() || self.draws.chance(0.1) {
             reachable = all;
         }
+
+        let mut corrected = reachable.clone();
+        corrected.retain(|payee| self.model.corrected(*payee) != *payee);
+        if !corrected.is_empty() && self.draws.chance(0.5) {
+            reachable = corrected;
+        }
         *self.draws.pick(&reachable)
     }
 
@@ -56,9 +62,9 @@ impl Workload {
             .values()
             .filter(|rule| rule.currency == rail.account.currency);
         let mut limits: Vec<i64> = rules.map(|rule| rule.above).collect();
-        limits.extend(rail.max_amount.iter().chain(&rail.daily_limit));
+        limits.extend(rail.daily_limit);
         limits.extend(rail.daily_limit.map(|limit| limit / 2));
-        limits.push(1);
+        limits.extend([1, rail.max_amount]);
         if self.draws.chance(0.3) {
             return (*self.draws.pick(&limits) + self.draws.range(0, 2) as i64).max(1);
         }
@@ -180,7 +186,7 @@ impl Workload {
         self.create(order).await
     }
 
-    async fn create(&mut self, order: Order) -> Checked {
+    pub(super) async fn create(&mut self, order: Order) -> Checked {
         let user = self.user();
         let predicted = self.model.create(&order, user);
         let response = self

@@ -35,6 +35,11 @@ impl Workload {
             return Ok(());
         };
         for _ in 0..self.draws.range(1, 3) {
+            // The payment would have to be booked by hand.
+            if self.model[id].status == Status::Batched && !self.model[id].is_reserved {
+                break;
+            }
+
             let user = self.user();
             let call = post(&self.target(id, "approve"));
             let predicted = self.model.approve(id, user);
@@ -167,7 +172,7 @@ impl Workload {
     pub(super) async fn void_reservation(&mut self) -> Checked {
         let waiting = self
             .model
-            .select(|attempt| attempt.status < Status::Batched && attempt.is_reserved);
+            .select(|attempt| attempt.status <= Status::Batched && attempt.is_reserved);
         let Some(id) = self.pick(&waiting) else {
             return Ok(());
         };

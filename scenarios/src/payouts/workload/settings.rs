@@ -7,11 +7,13 @@ use crate::payouts::{
     catalog::{EEA_PAYEES, Rail},
     expect::{Checked, expect_fields},
     model::{CONFLICT, Prediction, Rule},
+    server::URL,
 };
 use holdfast_node::{
     client::Call,
     http::ProblemKind::{self, BadRequest, InsufficientScope, NotFound},
 };
+use holdfast_sim::check::Violation;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -104,7 +106,10 @@ impl Workload {
                 rail.cost = *self.draws.pick(&[0, 10, 25]);
                 ("cost", rail.cost)
             }
-            2 => ("max_amount", *rail.max_amount.insert(300_000)),
+            2 => {
+                rail.max_amount = 300_000;
+                ("max_amount", rail.max_amount)
+            }
             // Elsewhere, the order in which payouts use up the limit depends on seconds.
             3 | 4 if rail.hours.is_batched => (
                 "daily_limit",
@@ -157,9 +162,8 @@ impl Workload {
     }
 
     pub(super) async fn forget_notice(&mut self) -> Checked {
-        let mut accounts: Vec<String> = self.model.notices.keys().cloned().collect();
-        accounts.push(EEA_PAYEES[0].key());
-        let account = self.draws.pick(&accounts).clone();
+        let accounts: Vec<String> = self.model.notices.keys().cloned().collect();
+        let account = self.pick(&accounts).unwrap_or_else(|| EEA_PAYEES[0].key());
         let removed = self.model.notices.remove(&account);
         self.delete_record(&format!("/notices/{account}"), removed)
             .await
@@ -208,7 +212,7 @@ impl Workload {
             ("amount", json!("1.005")),
             ("amount", json!(5)),
             ("name", json!("")),
-            ("name", json!("Ива́н")),
+            ("name", json!("山田")),
             ("iban", json!("DE03120300000000202051")),
             ("routing", json!("231380105")),
             ("bic", json!("COBA")),
@@ -229,8 +233,15 @@ impl Workload {
             order["currency"] = rail.account.currency.code.into();
             let (name, value) = self.draws.pick(&changes).clone();
             order[name] = value;
-            self.expect_rejection(0, request(Method::POST, "", &order), BadRequest)
-                .await?;
+            let result = self
+                .expect_rejection(0, request(Method::POST, "", &order), BadRequest)
+                .await;
+            result.map_err(|violation| {
+                Violation::new(
+                    violation.property,
+                    format!("{} for `{name}`: {}", violation.message, order[name]),
+                )
+            })?;
         }
         Ok(())
     }
@@ -328,6 +339,13 @@ impl Workload {
             .await?;
         self.expect_rejection(0, delete("/accounts/spare"), CONFLICT)
             .await?;
+        self.api
+            .succeed(patch(
+                "/webhooks/spare",
+                &json!({"url": format!("{URL}/spare")}),
+            ))
+            .await?;
+        self.api.succeed(delete("/webhooks/spare")).await?;
         self.api.succeed(delete("/rails/spare")).await?;
         self.api.succeed(delete("/accounts/spare")).await?;
         self.expect_rejection(0, delete("/accounts/spare"), NotFound)

@@ -114,7 +114,7 @@ impl Workload {
             self.world.sleep(Duration::from_secs(1)).await;
         }
 
-        // Any change of the configuration turns it on as soon as all members have been seen.
+        // A change of the configuration turns it on at once. After an upgrade, the worker must do so by itself.
         let target = format!("/accounts/{}", self.model.accounts[0].id);
         if !has_upgrade {
             self.configure(request(

@@ -3,10 +3,11 @@
 use super::Workload;
 use crate::payouts::{
     api::{post, request},
+    bank::Message,
     calendar::{DAY, HOUR, MINUTE, QUARTER_HOUR, quarter_hour},
     catalog::EEA_PAYEES,
     expect::{Checked, expect_equal, text},
-    model::{CONFLICT, News, Prediction, Status},
+    model::{CONFLICT, News, Order, Prediction, Status},
 };
 use holdfast_node::client::Call;
 use holdfast_sim::clock::WORLD_BEGINS;
@@ -117,6 +118,35 @@ impl Workload {
             self.await_handovers().await?;
         }
         self.set_outbox_down(is_down);
+        Ok(())
+    }
+
+    /// Batches a payout during an outage, and then makes a change that may hold its file.
+    pub(super) async fn change_before_handover(&mut self) -> Checked {
+        let was_down = self.model.is_outbox_down;
+        self.await_handovers().await?;
+        self.set_outbox_down(true);
+
+        let rail = self.pick_rail();
+        let order = Order {
+            on: None,
+            ..self.draw_order(&rail)
+        };
+        self.create(order).await?;
+        self.sync().await?;
+        self.send_now().await?;
+        self.sync().await?;
+        if self.draws.chance(0.7) {
+            self.change_recipient().await?;
+        } else {
+            self.void_reservation().await?;
+        }
+        self.sync().await?;
+        if self.draws.chance(0.5) {
+            self.change_file().await?;
+            self.sync().await?;
+        }
+        self.set_outbox_down(was_down);
         Ok(())
     }
 
@@ -268,6 +298,20 @@ impl Workload {
                 .await?;
         }
         self.model.is_outbox_down = false;
-        Ok(())
+        self.sync().await?;
+        self.create_forgotten().await
+    }
+
+    /// Orders a payout that the bank has reported but that the backup lacks. It must await approval.
+    async fn create_forgotten(&mut self) -> Checked {
+        self.deliver(Message::unknown_payment("FORGOTTEN-A1"))
+            .await?;
+        self.model.forgotten = Some("FORGOTTEN");
+        let rail = self.pick_rail();
+        let order = Order {
+            id: Some("Forgotten".to_owned()),
+            ..self.draw_order(&rail)
+        };
+        self.create(order).await
     }
 }
