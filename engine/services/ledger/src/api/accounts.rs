@@ -19,7 +19,7 @@ use holdfast_api::{
 };
 use holdfast_ledger::{
     Account, AccountFilter, AccountStatus, BalanceLimits, CreateResult, History, Ledger,
-    QueryFilter,
+    MAX_TIMESTAMP, QueryFilter,
 };
 use http::Method;
 use schemars::JsonSchema;
@@ -376,12 +376,16 @@ pub(super) fn unknown(account: &impl fmt::Display) -> Problem {
     Problem::new(P::NotFound, format!("there is no account `{account}`"))
 }
 
+/// Converts a time into the `timestamp_max` of a filter, in which 0 means no bound and a time after 2262 is invalid.
+pub(super) fn upper_bound(time: u64) -> u64 {
+    time.clamp(1, MAX_TIMESTAMP)
+}
+
 /// Returns an account with its posted totals as of `at`, inclusive.
 pub(super) fn as_of<H: History>(ledger: &Ledger<H>, account: &Account, at: u64) -> Account {
     let last = ledger.get_account_events(&AccountFilter {
         account_id: account.id,
-        // Zero would mean no bound.
-        timestamp_max: at.clamp(1, u64::MAX - 1),
+        timestamp_max: upper_bound(at),
         limit: 1,
         flags: AccountFilter::DEBITS | AccountFilter::CREDITS | AccountFilter::REVERSED,
         ..AccountFilter::default()
@@ -482,4 +486,36 @@ fn show_accounts(reply: &AccountsReply) -> String {
         format!("{name}\t{}\t{}\n", one.balance, one.ledger)
     };
     reply.accounts.iter().map(row).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use holdfast_ledger::{Memory, Transfer};
+
+    #[test]
+    fn a_balance_in_the_distant_future_is_the_current_one() {
+        let accounts = [1, 2].map(|id| Account {
+            id,
+            ledger: 1,
+            code: 1,
+            ..Account::default()
+        });
+        let transfer = Transfer {
+            id: 1,
+            debit_account_id: 1,
+            credit_account_id: 2,
+            amount: 5,
+            ledger: 1,
+            code: 1,
+            ..Transfer::default()
+        };
+        let mut ledger = Ledger::new(Memory::default());
+        ledger.create_accounts(2, &accounts);
+        ledger.create_transfers(3, &[transfer]);
+
+        for (at, debits) in [(0, 0), (3, 5), (MAX_TIMESTAMP + 1, 5), (u64::MAX, 5)] {
+            assert_eq!(as_of(&ledger, &accounts[0], at).debits_posted, debits);
+        }
+    }
 }

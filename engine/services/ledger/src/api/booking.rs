@@ -129,7 +129,7 @@ pub(super) async fn create_all(
         transfers.iter_mut().for_each(|transfer| transfer.flags = 0);
     }
     let change = Change::Transfers(&transfers);
-    let mut results = create(asked, change, CreateResult::<TransferStatus>::from_bytes).await?;
+    let results = create(asked, change, CreateResult::<TransferStatus>::from_bytes).await?;
     // The other transfers fail only because they are linked to the cause.
     let is_cause = |result: &CreateResult<TransferStatus>| {
         !matches!(
@@ -147,16 +147,28 @@ pub(super) async fn create_all(
     // On a retry the first transfer reports `Exists`, which fails the rest of the chain although it exists too.
     if cause.status == TransferStatus::Exists {
         let found = read(asked, Consistency::Stale, move |ledger| {
-            let mut transfers = transfers.iter();
-            transfers.all(|transfer| ledger.has_transfer(transfer))
+            existing(ledger, &transfers)
         });
-        if found.await? {
-            let exist = |result: &mut CreateResult<_>| result.status = TransferStatus::Exists;
-            results.iter_mut().for_each(exist);
+        if let Some(results) = found.await? {
             return Ok(Ok(results));
         }
     }
     Ok(Err(cause))
+}
+
+/// Returns the result `Exists` with the time of creation for each transfer, if all of them exist.
+fn existing<H: History>(
+    ledger: &Ledger<H>,
+    transfers: &[Transfer],
+) -> Option<Vec<CreateResult<TransferStatus>>> {
+    let result = |transfer: &Transfer| match ledger.history().find(transfer.id) {
+        Found::Transfer(old) if ledger.has_transfer(transfer) => Some(CreateResult {
+            timestamp: old.timestamp,
+            status: TransferStatus::Exists,
+        }),
+        _ => None,
+    };
+    transfers.iter().map(result).collect()
 }
 
 /// Records a transaction's description and creates its transfers. Idempotent. Returns whether it is new.
@@ -290,6 +302,7 @@ impl Words {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use holdfast_ledger::{Account, Memory};
 
     fn side(account: u128, ledger: u32, amount: u128) -> Side {
         Side {
@@ -297,6 +310,24 @@ mod tests {
             ledger,
             amount,
         }
+    }
+
+    #[test]
+    fn a_repeated_chain_has_its_original_timestamps() {
+        let accounts = [1, 2, 3].map(|id| Account {
+            id,
+            ledger: 1,
+            code: 1,
+            ..Account::default()
+        });
+        let chain = transfers(9, 1, &[side(1, 1, 5)], &[side(2, 1, 2), side(3, 1, 3)]).unwrap();
+        let mut ledger = Ledger::new(Memory::default());
+        ledger.create_accounts(3, &accounts);
+        assert_eq!(existing(&ledger, &chain), None);
+
+        ledger.create_transfers(11, &chain);
+        let results = existing(&ledger, &chain).unwrap();
+        assert_eq!([results[0].timestamp, results[1].timestamp], [10, 11]);
     }
 
     #[test]

@@ -16,6 +16,7 @@ use holdfast_api::{
 use holdfast_ledger::{Event, History, MAX_TIMESTAMP, Transfer};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::ops::RangeInclusive;
 
 /// Maximum number of transactions per page.
 const PAGE: usize = 1_000;
@@ -66,11 +67,13 @@ pub(super) async fn page(
         let mut events = Vec::new();
         let mut show = |event: &Event| events.push(*event);
         if from <= until {
-            ledger.history().events(from..=until, READ, &mut show);
+            // A transaction that was booked at `until` has later transfers.
+            let times = from..=until.saturating_add(MAX_PARTS as u64);
+            ledger.history().events(times, READ, &mut show);
         }
         events
     });
-    let (groups, next) = group(&read.await?, limit);
+    let (groups, next) = group(&read.await?, from..=until, limit);
     let events: Vec<Event> = groups.iter().flatten().copied().collect();
     let words = Words::of(asked, consistency, &events).await?;
     let transactions = groups
@@ -79,15 +82,21 @@ pub(super) async fn page(
     Ok((transactions.collect(), next))
 }
 
-/// Groups events by transaction, skipping those that post nothing. Also returns the start of the next page, if there
-/// may be one.
-fn group(events: &[Event], limit: usize) -> (Vec<Vec<Event>>, Option<u64>) {
+/// Groups events by transaction, skipping those that post nothing or were not booked within `times`. Also returns the
+/// start of the next page, if there may be one.
+fn group(
+    events: &[Event],
+    times: RangeInclusive<u64>,
+    limit: usize,
+) -> (Vec<Vec<Event>>, Option<u64>) {
     let mut groups: Vec<Vec<Event>> = Vec::new();
     for event in events {
-        if !moves(event) {
+        let own = transaction_of(&event.transfer);
+        // The transfers of a transaction have consecutive timestamps, and the first is its booking time.
+        let part = own.map_or(0, |_| event.transfer.user_data_32);
+        if !moves(event) || !times.contains(&event.timestamp.saturating_sub(part.into())) {
             continue;
         }
-        let own = transaction_of(&event.transfer);
         let is_part =
             |group: &&mut Vec<Event>| own.is_some() && transaction_of(&group[0].transfer) == own;
         if let Some(group) = groups.last_mut().filter(is_part) {
@@ -241,4 +250,34 @@ async fn export_journal(
         next: next.clone(),
     };
     Ok(Answer::from(reply).then(next))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::booking::{Side, parts, transfers};
+    use holdfast_ledger::{Account, Ledger, Memory};
+
+    #[test]
+    fn a_time_range_does_not_split_a_transaction() {
+        let accounts = [1, 2, 3].map(|id| Account {
+            id,
+            ledger: 1,
+            code: 1,
+            ..Account::default()
+        });
+        let side = |account, amount| Side {
+            account,
+            ledger: 1,
+            amount,
+        };
+        let transfers = transfers(9, 1, &[side(1, 5)], &[side(2, 2), side(3, 3)]).unwrap();
+        let mut ledger = Ledger::new(Memory::default());
+        ledger.create_accounts(3, &accounts);
+        ledger.create_transfers(11, &transfers);
+        let events = parts(&ledger, 9);
+
+        assert_eq!(group(&events, 0..=10, 5).0, std::slice::from_ref(&events));
+        assert!(group(&events[1..], 11..=20, 5).0.is_empty());
+    }
 }

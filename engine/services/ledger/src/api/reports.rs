@@ -57,7 +57,7 @@ async fn books(
     until: Option<u32>,
     with_endings: bool,
 ) -> Result<Books, Problem> {
-    let end = until.map(|day| (u64::from(day) + 1) * DAY - 1);
+    let end = until.map(|day| (u64::from(day) + 1).saturating_mul(DAY) - 1);
     let sums = sums(asked, ledger.unwrap_or(0), end).await?;
     let ledgers: BTreeSet<u32> = sums.accounts.iter().map(|one| one.ledger).collect();
     if ledger.is_none() && ledgers.len() > 1 {

@@ -3,7 +3,7 @@
 use super::{
     AccountName, Number, OF_READS, READS,
     account_name::id,
-    accounts::{balance, unknown},
+    accounts::{balance, unknown, upper_bound},
     booking::Words,
     moment, read,
     transfers::{PAGE, TransferKind, kind},
@@ -136,7 +136,7 @@ async fn statement(
     let filter = AccountFilter {
         account_id: id,
         timestamp_min: since.max(after),
-        timestamp_max: until.map_or(0, |until| until.saturating_sub(1).max(1)),
+        timestamp_max: until.map_or(0, |until| upper_bound(until.saturating_sub(1))),
         limit: limit as u32 + 1,
         flags: AccountFilter::DEBITS | AccountFilter::CREDITS,
         ..AccountFilter::default()

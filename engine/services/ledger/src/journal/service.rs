@@ -249,9 +249,8 @@ pub(crate) fn moved(
     day: Option<u32>,
     limit: usize,
 ) -> Result<Vec<Moved>, SqlError> {
-    let end = day.map(|day| (i64::from(day) + 1) * DAY as i64);
     // Allow a day of margin on each side for clock skew between the ledger's leader and the tables' leader.
-    let around = |days: i64| end.map(|end| end + days * DAY as i64);
+    let around = |days: i64| day.map(|day| (i64::from(day) + 1 + days).saturating_mul(DAY as i64));
     reader.all(
         "SELECT id, day, ends_period FROM ledger_transactions
          WHERE day IS NOT NULL
