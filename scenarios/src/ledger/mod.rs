@@ -1,10 +1,12 @@
 //! `ledger`: a double-entry ledger, checked against its expected contents.
 //!
-//! The fast lane compares its on-disk state with the same ledger in memory. The full lane uses full nodes over the
-//! TigerBeetle protocol.
+//! Both lanes compare it with an independent model. The fast lane runs one replica's state machine on a disk. The full
+//! lane uses full nodes, over the TigerBeetle protocol and HTTP.
 
+mod banker;
+mod clerk;
 pub(crate) mod full;
-mod user;
+mod session;
 
 use crate::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, record::own_bug, zoo::zoo,

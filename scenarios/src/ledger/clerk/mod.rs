@@ -1,0 +1,165 @@
+//! A bookkeeper who uses every HTTP operation, and checks each response against a model.
+//!
+//! An attempt that has timed out may still be executed at any later time. Most requests are then harmless, because they
+//! are idempotent or are rejected permanently. After the others, the clerk avoids the changes that would let the late
+//! attempt take effect.
+
+mod accounts;
+mod books;
+mod export;
+mod feed;
+mod http;
+mod invalid;
+mod reads;
+mod reports;
+mod time;
+mod transactions;
+mod transfers;
+
+use self::http::Http;
+use super::full::{Checked, clocks, settings};
+use books::Books;
+use holdfast_host::Host;
+use holdfast_sim::{draw::Draws, full::World};
+use std::collections::BTreeSet;
+use time::DAY;
+
+/// The clerk's first ledger: the Bahraini dinar, which has three decimal places.
+const CURRENCY: u32 = 48;
+/// Its second ledger, which is not a currency.
+const POINTS: u32 = 7_000;
+/// The number of its random stream of settings.
+const SETTINGS: u8 = 100;
+
+#[derive(Clone, Copy)]
+enum Action {
+    Open,
+    Limit,
+    Transfer,
+    Batch,
+    Book,
+    Reverse,
+    Close,
+    Read,
+    Report,
+    Invalid,
+}
+
+/// The actions with their weights, and the share of seeds that enable them.
+const ACTIONS: [(Action, usize, f64); 10] = [
+    (Action::Open, 2, 0.6),
+    (Action::Limit, 2, 0.7),
+    (Action::Transfer, 4, 0.7),
+    (Action::Batch, 2, 0.6),
+    (Action::Book, 6, 0.9),
+    (Action::Reverse, 3, 0.7),
+    (Action::Close, 2, 0.6),
+    (Action::Read, 6, 0.9),
+    (Action::Report, 4, 0.8),
+    (Action::Invalid, 2, 0.5),
+];
+
+pub(super) struct Clerk {
+    world: World,
+    http: Http,
+    books: Books,
+    /// Whether no other client uses the ledger.
+    is_alone: bool,
+    /// The number of the current step.
+    step: u32,
+    /// The time up to which the model has the change feed.
+    feed_position: u64,
+    opened: Vec<accounts::Opening>,
+    sent_transfers: Vec<transfers::Order>,
+    sent_bookings: Vec<transactions::Booking>,
+    /// The accounts whose limits and types must not change, because a late attempt may set them again.
+    pinned: BTreeSet<u128>,
+    /// Whether a late attempt may close a period again, which would book any new income of that period.
+    may_close_again: bool,
+    /// Whether a late attempt of a rejected request would succeed if balances or limits changed.
+    is_read_only: bool,
+}
+
+impl Clerk {
+    /// Sends requests until the last fault has ended.
+    pub(super) async fn work(world: &World, host: &Host, is_alone: bool) -> Checked<Clerk> {
+        let mut draws = settings(world.plan().seed, SETTINGS);
+        let mut clerk = Clerk {
+            world: world.clone(),
+            http: Http::new(world, host),
+            books: Books::default(),
+            is_alone,
+            step: 0,
+            feed_position: 0,
+            opened: Vec::new(),
+            sent_transfers: Vec::new(),
+            sent_bookings: Vec::new(),
+            pinned: BTreeSet::new(),
+            may_close_again: false,
+            is_read_only: false,
+        };
+        let mut actions = vec![Action::Book];
+        for (action, weight, share) in ACTIONS {
+            if draws.chance(share) {
+                actions.extend(vec![action; weight]);
+            }
+        }
+        clerk.open_main_accounts(&mut draws).await?;
+
+        let mut steps = world.steps(1..draws.magnitude(150, 800));
+        while let Some(mut draws) = steps.next().await {
+            clerk.step = steps.number();
+            clerk.switch_node(&mut draws);
+            clerk.act(*draws.pick(&actions), &mut draws).await?;
+        }
+        Ok(clerk)
+    }
+
+    async fn act(&mut self, action: Action, draws: &mut Draws) -> Checked {
+        match action {
+            Action::Read => self.read(draws).await,
+            Action::Report => self.report(draws).await,
+            Action::Invalid => self.send_invalid(draws).await,
+            _ if self.is_read_only => self.read(draws).await,
+            Action::Open => self.open_account(draws).await,
+            Action::Limit => self.limit(draws).await,
+            Action::Transfer => self.transfer(draws).await,
+            Action::Batch => self.transfer_batch(draws).await,
+            Action::Book => self.book(draws).await,
+            Action::Reverse => self.reverse(draws).await,
+            Action::Close => self.close(draws).await,
+        }
+    }
+
+    /// Checks that every node has what the model has. Returns the number of requests of the whole run.
+    pub(super) async fn audit(&mut self, host: &Host) -> Checked<u64> {
+        let requests = self.http.requests;
+        self.http = Http::new(&self.world, host);
+        self.http.fails_over = false;
+        for node in 0..self.world.plan().nodes {
+            self.http.node = node as usize;
+            let checked = self.check_node().await;
+            checked.map_err(|violation| violation.at(node))?;
+        }
+        self.check_all().await?;
+        Ok(requests + self.http.requests)
+    }
+
+    fn switch_node(&mut self, draws: &mut Draws) {
+        self.http.node = draws.range(0, self.world.plan().nodes.into()) as usize;
+    }
+
+    /// Returns the date, and the number of days from it beyond which all nodes agree on what is past.
+    fn today(&self) -> (u64, u64) {
+        let clocks = clocks(&self.world);
+        let is_midday = clocks
+            .iter()
+            .all(|clock| (DAY / 4..3 * DAY / 4).contains(&(clock % DAY)));
+        ((clocks[0] + DAY / 4) / DAY, if is_midday { 0 } else { 2 })
+    }
+
+    /// Picks a date near today.
+    fn day(&self, draws: &mut Draws) -> u64 {
+        self.today().0 + 3 - draws.range(0, 11)
+    }
+}
