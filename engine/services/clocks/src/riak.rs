@@ -124,6 +124,7 @@ const fn operation(method: Method, has_body: bool, run: Run) -> Operation {
             READ,
             COMMAND,
             &[P::PreconditionFailed, P::QuotaReached, P::WrongStatus],
+            &[P::UnsupportedMediaType],
         ],
         run,
     }

@@ -264,6 +264,10 @@ fn riak_options_are_honoured_or_rejected_by_name() {
     let props = "/buckets/shop/props";
     let current = send(&format!("GET {props}"), &[], "").text();
     assert_eq!(send(&format!("PUT {props}"), &[JSON], &current).status, 204);
+    assert_eq!(
+        send(&format!("PUT {props}"), &[PLAIN], &current).status,
+        415
+    );
 
     let set = |body| send(&format!("PUT {props}"), &[JSON], body);
     let put = |name, value| lamp(engine.port, "PUT", &[(name, value)], "");
