@@ -113,7 +113,8 @@ const FILTER: Parameter = Parameter::query(
 );
 const LAST_EVENT_ID: Parameter = Parameter::header(
     "Last-Event-ID",
-    "The ID of the last event received. It has no effect, because every event carries the full state.",
+    "The ID of the last event received. If that was the final event, the response is 204. Otherwise it has no effect, \
+     because every event carries the full state.",
 );
 
 const ETAG: (&str, &str) = (
