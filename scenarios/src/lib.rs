@@ -3,6 +3,8 @@
 //!
 //! The `seeds` binary runs scenarios seed by seed. Use `cargo xtask simulate` instead of calling it directly.
 
+#[cfg(all(feature = "columns", feature = "search"))]
+mod api;
 pub mod clocks;
 mod cluster;
 #[cfg(feature = "columns")]
@@ -138,6 +140,8 @@ const ALL: &[&dyn Scenario] = &[
     &etcd::EtcdFiles,
     #[cfg(all(feature = "columns", feature = "search"))]
     &together::Together,
+    #[cfg(all(feature = "columns", feature = "search"))]
+    &api::Api,
 ];
 
 /// Returns the scenario with this name.

@@ -1,0 +1,180 @@
+//! `api`: a workload that is generated from the declarations of the HTTP operations, with the properties that all
+//! operations share.
+//!
+//! Each seed selects a few services and a subset of their operations. A new operation is exercised without a change
+//! here. If it needs values that its schemas do not describe, add them to its service's [profile](profile).
+
+mod agreement;
+mod catalog;
+mod changes;
+mod client;
+mod compare;
+mod conformance;
+mod invalid;
+mod memory;
+mod profile;
+mod read_back;
+mod request;
+mod schema;
+mod topology;
+mod transport;
+mod values;
+
+use crate::{FullLane, Outcome, Run, Scenario, cluster, events::EventMenu};
+use catalog::Catalog;
+use changes::ChangeLog;
+use client::Client;
+use futures_util::future::join_all;
+use holdfast_node::{
+    OFFERED,
+    http::{ApiKey, table::Service},
+};
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+    plan::{FaultPlan, Recipe},
+};
+use memory::Memory;
+use std::sync::Arc;
+
+/// The scenario.
+pub(crate) struct Api;
+
+const NAME: &str = "api";
+const SECOND: u64 = 1_000_000_000;
+/// The number of clients that take steps.
+const CLIENTS: u32 = 3;
+/// The [`Domain::Workload`] entity for the seed's services, operations and settings.
+const SELECTION: u64 = 1 << 57;
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 40,
+    marks: &[
+        "invalid-request-rejected",
+        "pages-compared",
+        "read-back",
+        "reads-compared",
+        "replayed",
+        "restored-read-compared",
+        "retried-after-unknown-outcome",
+        "stream-read",
+        "websocket-read",
+    ],
+    // The others are the web site, the set-up and the final checks.
+    clients: CLIENTS + 3,
+    faults,
+    events: EventMenu::cluster(&["invoices", "payouts", "ledger", "crawl", "links"]),
+    simulate: |world, _| Box::pin(simulate(world)),
+};
+
+impl Scenario for Api {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "every HTTP operation, with requests generated from its declaration"
+                .to_owned(),
+            finds: [
+                "panics and undeclared responses",
+                "invalid requests that are accepted",
+                "retries that are applied twice",
+                "reads that differ between nodes, between pages or after a restore",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+/// The state that all clients of a run share.
+struct Workload {
+    world: World,
+    catalog: Catalog,
+    /// The operations that steps choose from, each repeated according to its weight.
+    operations: Vec<&'static str>,
+    /// One key for each client that takes steps, or none if the nodes require no key.
+    api_keys: Vec<ApiKey>,
+    memory: Memory,
+    changes: ChangeLog,
+}
+
+fn faults(seed: u64) -> FaultPlan {
+    let mut menu = cluster::menu(NAME, 20 * SECOND, 120 * SECOND);
+    // A node that misses the creation of a service's group joins it as a learner. If a voter loses its disk before that
+    // node is promoted, the group never regains a quorum.
+    menu.recipes
+        .retain(|recipe| !matches!(recipe, Recipe::LoseDisk | Recipe::Amnesia));
+    cluster::faults(seed, &menu)
+}
+
+async fn simulate(world: World) -> u64 {
+    let seed = world.plan().seed;
+    let mut draws = Draws::new(seed, Domain::Workload, SELECTION);
+    let catalog = Catalog::new(&select_services(seed, &mut draws));
+    let api_keys = topology::start(&world, &catalog, &mut draws);
+    let workload = Arc::new(Workload {
+        world: world.clone(),
+        operations: select_operations(&catalog, &mut draws),
+        catalog,
+        api_keys,
+        memory: Memory::default(),
+        changes: ChangeLog::default(),
+    });
+
+    let mut clients = Vec::new();
+    for number in 0..CLIENTS {
+        let shared = workload.clone();
+        let main = move |host| Client::new(shared, host, number).take_steps();
+        clients.push(world.client(&format!("client-{}", number + 1), main));
+    }
+    let shared = workload.clone();
+    clients.push(world.client("set-up", |host| Client::new(shared, host, 0).set_up()));
+    let requests: u64 = join_all(clients).await.into_iter().flatten().sum();
+
+    let checker = world.client("checker", |host| {
+        agreement::check(Client::new(workload, host, 0))
+    });
+    requests + checker.await.unwrap_or(0)
+}
+
+/// Selects one service in rotation, so that consecutive seeds cover all, and up to two more in proportion to their sizes.
+fn select_services(seed: u64, draws: &mut Draws) -> Vec<&'static Service> {
+    let by_path = OFFERED
+        .iter()
+        .flat_map(|service| service.paths.iter().map(|_| *service));
+    let by_path: Vec<_> = by_path.collect();
+
+    let mut services = vec![OFFERED[(seed % OFFERED.len() as u64) as usize]];
+    for _ in 0..draws.range(1, 3) {
+        services.push(*draws.pick(&by_path));
+    }
+    services
+}
+
+fn select_operations(catalog: &Catalog, draws: &mut Draws) -> Vec<&'static str> {
+    let share = *draws.pick(&[0.5, 0.8, 1.0]);
+    let mut ids = Vec::new();
+    let mut operations = Vec::new();
+    for endpoint in &catalog.endpoints {
+        let id = endpoint.operation.id;
+        if ids.contains(&id) {
+            continue;
+        }
+        ids.push(id);
+        if operations.is_empty() || draws.chance(share) {
+            let weight = catalog.profile(endpoint).weight(endpoint);
+            operations.extend(std::iter::repeat_n(id, weight));
+        }
+    }
+    operations
+}
