@@ -6,6 +6,7 @@
 
 mod containers;
 mod editor;
+mod models;
 mod numbers;
 mod shared;
 mod text;

@@ -4,11 +4,12 @@ use crate::{
     MARKS,
     containers::{Container, Nested},
     editor::{Checked, Editor, LOCAL_EFFECT, contents, expect, expect_json, name, pick_stably},
+    models::{CONTENTS, Content, Models},
     numbers::Numbers,
     shared::Shared,
     tree::Trees,
 };
-use holdfast_crdt::{Document, Mutant, Order, Shape, StateVector, Undo, authors};
+use holdfast_crdt::{Document, Mutant, Order, StateVector, Undo, authors};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, Draws},
@@ -24,26 +25,6 @@ const STEP_NS: u64 = 1_000_000;
 const MAX_REPLICAS: u64 = 50;
 /// The number of missing updates from which the next one to be delivered is chosen.
 const WINDOW: usize = 8;
-
-/// A kind of content. Each seed edits a random subset.
-#[derive(Clone, Copy)]
-enum Content {
-    Text,
-    Containers,
-    Numbers,
-    Xml,
-    Shared,
-    Trees,
-}
-
-const CONTENTS: [Content; 6] = [
-    Content::Text,
-    Content::Containers,
-    Content::Numbers,
-    Content::Xml,
-    Content::Shared,
-    Content::Trees,
-];
 
 /// The state of a replica that a crash rolls back.
 #[derive(Clone, Default)]
@@ -61,41 +42,6 @@ struct Replica {
     disk: State,
     /// The author id, which changes on every restart.
     author: u64,
-}
-
-/// The models of the kinds of content that need to remember earlier edits.
-struct Models {
-    nested: Nested,
-    numbers: Numbers,
-    shared: Shared,
-    trees: Trees,
-}
-
-impl Models {
-    /// Makes one edit. Returns the container if it can be undone, with its contents before.
-    fn edit(
-        &mut self,
-        editor: &mut Editor<'_>,
-        content: Content,
-    ) -> Result<Option<(Container, Value)>, Violation> {
-        let container = match content {
-            Content::Numbers => return self.numbers.edit(editor).map(|()| None),
-            Content::Xml => return editor.edit_xml().map(|()| None),
-            Content::Shared => return self.shared.edit(editor).map(|()| None),
-            Content::Trees => return self.trees.edit(editor).map(|()| None),
-            Content::Text => Container::root("text", Shape::Text),
-            Content::Containers => {
-                let roots = [("array", Shape::Array), ("map", Shape::Map)];
-                let (root, shape) = *editor.draws.pick(&roots);
-                let is_nested = editor.draws.chance(0.5);
-                let nested = editor.pick_nested(&self.nested).filter(|_| is_nested);
-                nested.unwrap_or(Container::root(root, shape))
-            }
-        };
-        let before = container.read(editor.document());
-        editor.edit_container(&container, &mut self.nested)?;
-        Ok(Some((container, before)))
-    }
 }
 
 pub(crate) struct World {
