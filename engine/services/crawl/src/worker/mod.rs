@@ -300,8 +300,8 @@ struct Plan {
     batches: Vec<Batch>,
     /// The time on the crawler's clock at which the next queue becomes ready.
     next: Option<i64>,
-    /// Whether any job has a time limit.
-    is_timed: bool,
+    /// Whether any job can end without another result: it has a time limit, or was paused before its last result.
+    may_end: bool,
     must_sweep: bool,
 }
 
@@ -392,7 +392,7 @@ impl Session {
             let mut wait = plan
                 .next
                 .map(|next| Duration::from_millis((next - self.clock()).max(1) as u64));
-            if !visits.is_empty() || plan.is_timed {
+            if !visits.is_empty() || plan.may_end {
                 if renewed.is_none_or(|renewed| host.now().since(renewed) >= RENEWAL) {
                     // If the recorder's queue is full, its next batch renews the lease anyway.
                     let _ = self.results.try_send(Recorded::default());
@@ -447,7 +447,8 @@ impl Plan {
         for job in jobs {
             let running = Running::of(reader, &job, known.remove(&job.number))?;
             plan.jobs.insert(job.number, running.clone());
-            plan.is_timed |= job.told.options.max_time.is_some();
+            plan.may_end |= job.told.options.max_time.is_some()
+                || frontier::next_after(reader, job.number, -1)?.is_none();
             if job.reopening.is_some() {
                 plan.must_sweep = true;
                 continue;
