@@ -105,7 +105,12 @@ static FULL: FullLane = FullLane {
     // The bank and the users.
     clients: 2,
     faults: plan,
-    events: EventMenu::cluster(&["payouts"]),
+    events: EventMenu::cluster(&[
+        "payouts",
+        "payouts-inbox",
+        "payouts-outbox",
+        "payouts-booking",
+    ]),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 

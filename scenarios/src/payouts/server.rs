@@ -94,9 +94,9 @@ impl BankServer {
         }
 
         let found = self.lock().execute(head, body);
-        let is_handover = is_outbox && head.method == "MOVE";
-        if self.fails(if is_handover { 0.2 } else { 0.01 }) {
-            if is_handover {
+        let is_rename = head.method == "MOVE";
+        if self.fails(if is_rename { 0.15 } else { 0.01 }) {
+            if is_rename && is_outbox {
                 self.world.mark("handover-answer-lost");
             }
             return unavailable;

@@ -11,7 +11,6 @@ use crate::payouts::{
     model::{Attempt, Status},
     server::URL,
 };
-use holdfast_sim::check::Violation;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -193,7 +192,7 @@ impl Workload {
         let answers = self.api.list("/answers?", 50).await?;
         let readable = answers
             .iter()
-            .filter(|answer| answer["name"] != UNREADABLE_FILE);
+            .filter(|answer| text(&answer["name"]).starts_with("response"));
         let distinct: BTreeSet<&str> = self
             .delivered
             .iter()
@@ -208,28 +207,32 @@ impl Workload {
     }
 
     async fn audit_inbox(&mut self) -> Checked {
-        let began = self.world.now();
-        while self.model.findings.contains_key(UNREADABLE_FILE) {
-            let paths: Vec<String> = self.server.lock().files.keys().cloned().collect();
-            let touched = IGNORED_FILES
+        let mut names = self.strays.clone();
+        for name in &names {
+            self.await_file(name, "/in/read/").await?;
+        }
+        if self.model.findings.contains_key(UNREADABLE_FILE) {
+            self.await_file(UNREADABLE_FILE, "/in/refused/").await?;
+            names.push(UNREADABLE_FILE.to_owned());
+            let moved = IGNORED_FILES
                 .iter()
-                .find(|ignored| !paths.iter().any(|path| path == *ignored));
+                .find(|path| !self.server.lock().files.contains_key(**path));
             expect_equal(
                 "answers-read",
                 "moved file that must be ignored",
                 None,
-                touched,
+                moved,
             )?;
-
-            let path = paths.iter().find(|path| path.ends_with(UNREADABLE_FILE));
-            if path.is_some_and(|path| path.starts_with("/in/refused/")) {
-                break;
-            }
-            let message = format!("expected {UNREADABLE_FILE} in /in/refused, got {path:?}");
-            self.poll_again(began, Violation::new("answers-read", message))
-                .await?;
         }
-        Ok(())
+
+        let answers = self.api.list("/answers?", 50).await?;
+        names.retain(|name| !answers.iter().any(|answer| answer["name"] == *name));
+        expect_equal(
+            "answers-read",
+            "files that were moved but not imported",
+            Vec::new(),
+            names,
+        )
     }
 
     async fn audit_findings(&mut self) -> Checked {

@@ -30,6 +30,20 @@ impl Workload {
         self.deliver(message).await
     }
 
+    /// Puts a response in the inbox that concerns no payout, so that no step has to wait until it is read.
+    pub(super) fn send_stray(&mut self) {
+        let name = format!("stray-{}", self.number);
+        let end_to_end = format!("{name}-A1");
+        let content = Message::unknown_payment(&end_to_end).text;
+        self.log(|| format!("the bank puts {name} in the inbox"));
+        self.server
+            .lock()
+            .files
+            .insert(format!("/in/{name}"), content.into());
+        self.model.findings.insert(end_to_end, true);
+        self.strays.push(name);
+    }
+
     /// Writes a statement for each account that has new bookings. `share` of them are delivered at once.
     pub(super) async fn send_statements(&mut self, share: f64) -> Checked {
         for account in self.model.accounts.clone() {
@@ -105,7 +119,11 @@ impl Workload {
             .lock()
             .files
             .insert(format!("/in/{name}"), content.to_owned().into());
+        self.await_file(name, "/in/read/").await
+    }
 
+    /// Waits until the service has moved a file of the inbox to `directory`.
+    pub(super) async fn await_file(&mut self, name: &str, directory: &str) -> Checked {
         let began = self.world.now();
         loop {
             let path = self
@@ -117,11 +135,11 @@ impl Workload {
                 .cloned();
             if path
                 .as_ref()
-                .is_some_and(|path| path.starts_with("/in/read/"))
+                .is_some_and(|path| path.starts_with(directory))
             {
                 return Ok(());
             }
-            let message = format!("expected {name} in /in/read, got {path:?}");
+            let message = format!("expected {name} in {directory}, got {path:?}");
             self.poll_again(began, Violation::new("answers-read", message))
                 .await?;
         }

@@ -60,13 +60,14 @@ enum Step {
     Process,
     Return,
     Surprise,
+    Stray,
     Statement,
     Deliver,
     Audit,
 }
 
 /// The steps, each with its weight and the share of seeds that have it.
-const STEPS: [(Step, usize, f64); 30] = [
+const STEPS: [(Step, usize, f64); 31] = [
     (Step::Create, 16, 1.0),
     (Step::CreateLookalike, 5, 0.6),
     (Step::Repeat, 2, 0.6),
@@ -94,6 +95,7 @@ const STEPS: [(Step, usize, f64); 30] = [
     (Step::Process, 10, 1.0),
     (Step::Return, 4, 0.8),
     (Step::Surprise, 3, 0.6),
+    (Step::Stray, 6, 0.6),
     (Step::Statement, 4, 0.85),
     (Step::Deliver, 5, 1.0),
     (Step::Audit, 5, 1.0),
@@ -115,6 +117,8 @@ pub(super) struct Workload {
     has_webhooks: bool,
     /// The responses that the service has read.
     delivered: Vec<Message>,
+    /// The names of the responses in the inbox that concern no payout.
+    strays: Vec<String>,
     /// The payouts and the balances as they were last seen in the service.
     verified: Vec<Option<Payout>>,
     verified_balances: Balances,
@@ -134,6 +138,7 @@ impl Workload {
             inbox_share: 0.0,
             has_webhooks: false,
             delivered: Vec::new(),
+            strays: Vec::new(),
             verified: Vec::new(),
             verified_balances: Balances::new(),
         }
@@ -201,6 +206,10 @@ impl Workload {
             Step::Process => self.process().await,
             Step::Return => self.return_transfer().await,
             Step::Surprise => self.surprise().await,
+            Step::Stray => {
+                self.send_stray();
+                Ok(())
+            }
             Step::Statement => self.send_statements(0.7).await,
             Step::Deliver => self.deliver_late().await,
             Step::Audit => self.audit_one().await,

@@ -6,7 +6,7 @@ use crate::payouts::{
     calendar::{DAY, date},
     catalog::{EEA_PAYEES, FOREIGN_PAYEES, Party, Rail, Scheme, US_PAYEES},
     expect::{Checked, expect_fields, text},
-    model::{CONFLICT, Order, Prediction},
+    model::{CONFLICT, Order, Prediction, Status},
 };
 use holdfast_node::client::Call;
 use http::Method;
@@ -189,6 +189,11 @@ impl Workload {
     pub(super) async fn create(&mut self, order: Order) -> Checked {
         let user = self.user();
         let predicted = self.model.create(&order, user);
+        if predicted.is_ok_and(|index| self.may_become_duplicate(index)) {
+            self.model.payouts.pop();
+            return Ok(());
+        }
+
         let response = self
             .api
             .expect(user, create_request(&order), &predicted)
@@ -197,6 +202,16 @@ impl Workload {
             self.learn_ids(index, &response.json());
         }
         Ok(())
+    }
+
+    /// Returns whether only its date distinguishes a new payout from an unsent one. If delays bring the two together,
+    /// which of them is held depends on a race.
+    fn may_become_duplicate(&self, index: usize) -> bool {
+        let new = &self.model[self.model.current(index)];
+        self.model.lookalikes(index).into_iter().any(|other| {
+            let other = &self.model[self.model.current(other)];
+            other.status <= Status::Batched && (other.slot.arrives - new.slot.arrives).abs() >= 5
+        })
     }
 
     /// Records the ids that the service has generated for a new payout.

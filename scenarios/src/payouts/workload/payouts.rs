@@ -66,12 +66,7 @@ impl Workload {
         // Which of two equal payouts is held depends on a race if both are due at once.
         let is_unsent =
             |other: &usize| self.model[self.model.current(*other)].status <= Status::Batched;
-        if self
-            .model
-            .lookalikes(id.0)
-            .iter()
-            .any(|other| *other > id.0 && is_unsent(other))
-        {
+        if self.model.lookalikes(id.0).iter().any(is_unsent) {
             return Ok(());
         }
 
