@@ -6,7 +6,7 @@
 //! stored term either, it does not participate at all until one of these conditions holds:
 //!
 //! - Every other voter reports an empty log, and no other queried replica has a log. Nothing has ever been committed,
-//!   so the group bootstraps.
+//!   so the group bootstraps. A minority of voters that has [left the cluster](Raft::note_cluster_members) need not report.
 //! - The leader admits it. The leader first commits an entry without this replica, which proves that all committed
 //!   entries are on a majority that excludes it. The admitted replica records a vote for the leader in that term.
 
@@ -37,6 +37,8 @@ pub(super) struct Joining {
     next_query: Nanos,
     /// Replicas to query in addition to the known members.
     others: Vec<NodeId>,
+    /// The current members of the cluster that this group follows, if it follows one.
+    cluster_members: Vec<NodeId>,
     /// Whether the group already exists, in which case this replica never bootstraps it.
     has_begun: bool,
     /// The index that the replica must reach before it campaigns. Until then, its configuration may be obsolete.
@@ -80,10 +82,19 @@ impl Raft {
             self.joining = Some(Joining {
                 next_query: now,
                 others,
+                cluster_members: Vec::new(),
                 has_begun,
                 until: 0,
                 responses: Vec::new(),
             });
+        }
+    }
+
+    /// Reports the current members of the cluster to a group that follows its membership. Otherwise an initial voter that
+    /// is removed from the cluster before it has started this group would keep the group from ever bootstrapping.
+    pub fn note_cluster_members(&mut self, members: impl IntoIterator<Item = NodeId>) {
+        if let Some(joining) = &mut self.joining {
+            joining.cluster_members = members.into_iter().collect();
         }
     }
 
@@ -131,6 +142,7 @@ impl Raft {
                 .filter_map(|response| response.leader),
         );
         others.extend(&joining.others);
+        others.extend(&joining.cluster_members);
         others.sort_unstable();
         others.dedup();
         let incarnation = self.incarnation;
@@ -211,10 +223,15 @@ impl Raft {
         if joining.has_begun || responses.iter().any(|response| response.has_log) {
             return;
         }
-        let is_empty = |id: &NodeId| responses.iter().any(|a| a.from == *id);
         let own = self.config.id;
-        let voters = &self.configuration.voters;
-        if voters.contains(&own) && voters.iter().all(|id| *id == own || is_empty(id)) {
+        let is_empty = |id: &NodeId| *id == own || responses.iter().any(|a| a.from == *id);
+        let (voters, members) = (&self.configuration.voters, &joining.cluster_members);
+        let empty_voters = voters.iter().filter(|id| is_empty(id)).count();
+        // The majority guards against an outdated list of members: a committed entry would be on one of them.
+        let only_removed_are_silent = members.contains(&own)
+            && members.iter().all(is_empty)
+            && empty_voters * 2 > voters.len();
+        if voters.contains(&own) && (empty_voters == voters.len() || only_removed_are_silent) {
             let highest = responses.iter().map(|response| response.term).max();
             self.bootstrap(now, highest.unwrap_or(0));
         }

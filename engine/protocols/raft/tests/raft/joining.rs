@@ -51,6 +51,24 @@ fn a_new_group_begins_when_all_its_voters_are_there() {
 }
 
 #[test]
+fn a_new_group_does_not_wait_for_a_minority_that_has_left_the_cluster() {
+    let bootstraps = |silent: &[NodeId], members: &[NodeId]| {
+        let mut world = careful(3, None);
+        world.isolate(silent);
+        for id in 1..=3 {
+            world.call(id, |raft, _| {
+                raft.note_cluster_members(members.iter().copied())
+            });
+        }
+        live(&mut world, 10 * ELECTION_TICKS);
+        world.raft(1).waiting().is_none()
+    };
+    assert!(bootstraps(&[3], &[1, 2]));
+    assert!(!bootstraps(&[3], &[1, 2, 3]), "a member may have a log");
+    assert!(!bootstraps(&[2, 3], &[1]), "a majority may have a log");
+}
+
+#[test]
 fn a_group_whose_power_fails_in_its_first_election_begins_all_the_same() {
     let mut world = careful(3, None);
     live(&mut world, 2);

@@ -24,6 +24,11 @@ impl<S: StateMachine> Replica<S> {
         self.drain_raft(now);
     }
 
+    /// See [`Raft::note_cluster_members`](holdfast_raft::Raft::note_cluster_members).
+    pub(crate) fn note_cluster_members(&mut self, members: impl IntoIterator<Item = NodeId>) {
+        self.raft.note_cluster_members(members);
+    }
+
     /// Records that `peer` has connected and supports membership changes.
     pub fn handle_met(&mut self, peer: NodeId) {
         self.met.insert(peer);

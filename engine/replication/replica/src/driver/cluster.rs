@@ -105,6 +105,8 @@ impl<S: StateMachine> Driver<S> {
                 self.outboxes.note(*peer, address);
             }
         }
+        self.replica
+            .note_cluster_members(cluster.members.keys().copied());
 
         let now = self.host.now();
         self.replica.wake(now.as_nanos());
