@@ -2,8 +2,8 @@
 //! and each rejection.
 //!
 //! Payments are entered manually, or come from bank statements or a payment provider. The clerk repeats its requests,
-//! the bank its statements, and the provider its events. The clerk also moves the nodes' clocks, so that invoices become
-//! overdue and subscriptions renew.
+//! the bank its statements, and the provider its events. The clerk also moves the nodes' clocks, so that invoices
+//! become overdue and subscriptions renew.
 
 mod api;
 mod check;

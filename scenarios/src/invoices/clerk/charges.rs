@@ -61,7 +61,9 @@ impl Clerk {
                     &json!({"amount": amount * units(currency)}),
                     intent,
                 )?;
-                let expected = json!({"currency": currency.to_lowercase(), "customer": customer, "payment_method": method});
+                let expected = json!({
+                    "currency": currency.to_lowercase(), "customer": customer, "payment_method": method,
+                });
                 compare("charges", &subject, &expected, intent)?;
                 ensure(intent["status"] != "processing", "exactly-once", || {
                     format!(
@@ -218,7 +220,8 @@ impl Clerk {
         let id = format!("pi_checkout_{}", self.step);
         let intent = json!({
             "id": id, "status": "succeeded", "currency": currency.to_lowercase(),
-            "amount": (amount + offset(draws, &[0, 100])) * units(&currency), "amount_received": amount * units(&currency),
+            "amount": (amount + offset(draws, &[0, 100])) * units(&currency),
+            "amount_received": amount * units(&currency),
             "metadata": {"holdfast_invoice": self.name(index, draws)},
         });
         let succeeded = event("payment_intent.succeeded", &intent);

@@ -44,8 +44,8 @@ fn malformed_drafts() -> Vec<Value> {
     ]
 }
 
-/// Returns other requests that are invalid in any state.
-fn malformed_requests() -> Vec<(Method, &'static str, Value)> {
+/// Returns updates of records that are invalid in any state.
+fn malformed_records() -> Vec<(Method, &'static str, Value)> {
     let customer = |name: &str, value: &str| {
         let mut fields = json!({"name": "Invalid", "country": "FR"});
         fields[name] = json!(value);
@@ -98,6 +98,12 @@ fn malformed_requests() -> Vec<(Method, &'static str, Value)> {
             "/webhooks/invalid",
             json!({"url": "http://outside/hooks/invalid", "secret": "whsec_c2hvcnQ="}),
         ),
+    ]
+}
+
+/// Returns other requests that are invalid in any state.
+fn malformed_requests() -> Vec<(Method, &'static str, Value)> {
+    vec![
         (
             Method::POST,
             "/sale-1/send",
@@ -142,7 +148,9 @@ impl Clerk {
             }
             (Method::POST, "", draft)
         } else {
-            draws.pick(&malformed_requests()).clone()
+            draws
+                .pick(&[malformed_records(), malformed_requests()].concat())
+                .clone()
         };
         let subject = format!("{method} /v1/invoices{path} with {body}");
         let response = self.api.write(method, path, &body).await?;

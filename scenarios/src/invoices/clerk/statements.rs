@@ -112,7 +112,8 @@ fn camt(transfers: &[Transfer], account: &str, [schema, message, report]: [&str;
     // A pending entry is not a payment.
     let pending = entry(&transfers[0], "PDNG");
     format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Document xmlns=\"urn:iso:std:iso:20022:tech:xsd:{schema}\"><{message}>\
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
+         <Document xmlns=\"urn:iso:std:iso:20022:tech:xsd:{schema}\"><{message}>\
          <{report}><Acct><Id><IBAN>{account}</IBAN></Id></Acct>{booked}{pending}</{report}></{message}></Document>"
     )
 }
