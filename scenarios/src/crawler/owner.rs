@@ -102,11 +102,15 @@ impl Owner {
             .client
             .list(&format!("{JOBS}?limit={limit}"), "jobs")
             .await?;
-        let actual = Vec::from_iter(
+        let mut actual = Vec::from_iter(
             listed
                 .iter()
                 .map(|job| job["id"].as_str().unwrap_or_default()),
         );
+        // Other workloads have jobs of their own.
+        if self.client.world.is_shared_by_workloads() {
+            actual.retain(|id| self.jobs.iter().any(|job| job.id == *id));
+        }
         let live = self.jobs.iter().rev().filter(|job| !job.is_deleted);
         expect_equal(
             "answers",
