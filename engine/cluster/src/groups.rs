@@ -107,6 +107,13 @@ impl Groups {
         known
     }
 
+    /// Returns the number of groups of which this node has received data.
+    pub async fn count_with_data(&self) -> usize {
+        let has_data = |status: &Status| status.waiting.is_none() && status.commit > 0;
+        let statuses = self.status().await;
+        statuses.iter().filter(|(_, it)| has_data(it)).count()
+    }
+
     /// Returns the background tasks of all groups.
     pub(crate) fn tasks(&self) -> Vec<TaskStatus> {
         self.lock()

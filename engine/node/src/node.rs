@@ -204,6 +204,12 @@ impl Node {
         [self.address()].into_iter().chain(extra).collect()
     }
 
+    /// Returns the number of additional groups of which this node has received data.
+    #[doc(hidden)]
+    pub async fn groups_with_data(&self) -> usize {
+        self.parts.starter.groups.count_with_data().await
+    }
+
     /// Returns the peer address.
     pub fn peer_address(&self) -> SocketAddr {
         self.parts.replica.address()

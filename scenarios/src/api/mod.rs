@@ -33,7 +33,7 @@ use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
-    plan::{FaultPlan, Recipe},
+    plan::FaultPlan,
 };
 use memory::Memory;
 use std::sync::Arc;
@@ -109,12 +109,7 @@ struct Workload {
 }
 
 fn faults(seed: u64) -> FaultPlan {
-    let mut menu = cluster::menu(NAME, 20 * SECOND, 120 * SECOND);
-    // A node that misses the creation of a service's group joins it as a learner. If a voter loses its disk before that
-    // node is promoted, the group never regains a quorum.
-    menu.recipes
-        .retain(|recipe| !matches!(recipe, Recipe::LoseDisk | Recipe::Amnesia));
-    cluster::faults(seed, &menu)
+    cluster::faults(seed, &cluster::menu(NAME, 20 * SECOND, 120 * SECOND))
 }
 
 async fn simulate(world: World) -> u64 {

@@ -7,7 +7,7 @@ use holdfast_node::{
     http::ProblemKind,
     wire::cluster::{ClusterReply, MemberRequest},
 };
-use holdfast_replica::Consistency;
+use holdfast_replica::{Consistency, MembershipError};
 use holdfast_sim::{check::Violation, full::World, plan::Action};
 use std::{sync::Arc, time::Duration};
 
@@ -209,7 +209,11 @@ impl Operator {
         };
         self.retry(&format!("add {}", name(node)), || async {
             client.go_on();
-            client.add_member(&request).await.map_err(describe)
+            match client.add_member(&request).await {
+                // An earlier attempt has succeeded.
+                Err(error) if is_member_already(&error) => Ok(()),
+                result => result.map(drop).map_err(describe),
+            }
         })
         .await?;
         self.await_role(client, node, Some("voter")).await
@@ -247,6 +251,11 @@ impl Operator {
 /// Returns the member ID of a node.
 pub(super) fn id(node: u32) -> u64 {
     u64::from(node) + 1
+}
+
+fn is_member_already(error: &ClientError) -> bool {
+    let reason = MembershipError::IsMember.to_string();
+    error.problem_kind() == Some(ProblemKind::WrongStatus) && error.to_string().contains(&reason)
 }
 
 pub(super) fn describe(error: ClientError) -> String {

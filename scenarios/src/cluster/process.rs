@@ -20,6 +20,8 @@ use tokio::sync::Notify;
 
 /// The time that a node waits for requests in flight during a graceful shutdown.
 const DRAIN: Duration = Duration::from_millis(500);
+/// The time after which a log entry that a node has received is taken to be durable.
+const SYNC_TIME: Duration = Duration::from_millis(200);
 /// The [`Domain::Workload`] entity for the sizes of snapshot transfers.
 const TRANSFERS: u64 = u64::MAX - 16;
 
@@ -135,7 +137,7 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
         };
         let stop = cluster.register(node, running.tables().clone());
 
-        let endless = first(running.tend(), protect_groups(&world, &running));
+        let endless = first(running.tend(), protect_groups(&world, node, &running));
         let background = first(endless, process.accompany(&host, node, &running));
         let lost = first(running.folder_lost(), background);
         let exit = match first(life.last(&running, &stop), lost).await {
@@ -153,12 +155,14 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
     }
 }
 
-/// Keeps lost disks from costing an additional group its quorum, which the simulator cannot see. A group that was
-/// created while a node was unreachable lacks that member at first, so its initial members must keep their disks.
-async fn protect_groups(world: &World, running: &Node) -> Infallible {
+/// Keeps lost disks from costing a group its quorum, which the simulator cannot see. A group that was created while a
+/// node was unreachable lacks that member at first, so its initial members must keep their disks.
+async fn protect_groups(world: &World, node: u32, running: &Node) -> Infallible {
     let mut cluster = running.replica().cluster();
     loop {
         let groups = cluster.borrow_and_update().groups.clone();
+        let known = groups.len() + 1;
+        world.note_groups(node, known, 0);
         for members in groups.into_values().map(|group| group.founders) {
             world.limit_disk_loss();
             if members.len() < world.plan().nodes as usize {
@@ -167,7 +171,13 @@ async fn protect_groups(world: &World, running: &Node) -> Infallible {
                     .for_each(|id| world.protect_disk(*id as u32 - 1));
             }
         }
-        if cluster.changed().await.is_err() {
+
+        let main = running.replica().status().await;
+        let has_data = main.is_ok_and(|it| it.waiting.is_none() && it.commit > 0);
+        let with_data = usize::from(has_data) + running.groups_with_data().await;
+        running.replica().host().sleep(SYNC_TIME).await;
+        world.note_groups(node, known, with_data);
+        if with_data >= known && cluster.changed().await.is_err() {
             return pending().await;
         }
     }

@@ -173,6 +173,10 @@ pub(super) struct Node {
     pub(super) role: (&'static str, u64),
     /// The time at which the scenario first reported a term, which implies that the disk has data.
     pub(super) has_term_since: Option<u64>,
+    /// The number of Raft groups that the node knows of.
+    pub(super) groups: usize,
+    /// The number of those groups of which the disk has data.
+    pub(super) groups_with_data: usize,
     pub(super) listeners: BTreeMap<u16, ListenPort>,
     pub(super) datagrams: BTreeMap<u16, DatagramPort>,
     pub(super) next_port: u16,
@@ -499,6 +503,8 @@ impl Core {
             crash_after: None,
             power_failing: false,
             has_term_since: None,
+            groups: 0,
+            groups_with_data: 0,
             paused_until: 0,
             role: ("", 0),
             listeners: BTreeMap::new(),

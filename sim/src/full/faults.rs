@@ -214,8 +214,11 @@ impl Core {
     fn may_lose(&self, node: u32) -> bool {
         let nodes = &self.nodes[..self.plan.nodes as usize];
         let is_settled = |since: u64| self.now >= since + SETTLED_NS;
+        let groups = nodes.iter().map(|state| state.groups).max().unwrap_or(0);
         let lost = nodes.iter().enumerate().filter(|(other, state)| {
-            *other == node as usize || !state.has_term_since.is_some_and(is_settled)
+            *other == node as usize
+                || !state.has_term_since.is_some_and(is_settled)
+                || state.groups_with_data < groups
         });
         let ever_lost = self.lost_disks.iter().flatten();
         let others_ever_lost = ever_lost.filter(|other| **other != node).count();
@@ -348,6 +351,16 @@ impl World {
         });
     }
 
+    /// Records how many Raft groups a node knows of, and of how many its disk has data. A node that lacks the data of a
+    /// group cannot vote in it, so it counts as one that has lost its disk.
+    pub fn note_groups(&self, node: u32, known: usize, with_data: usize) {
+        self.with(|core| {
+            let state = &mut core.nodes[node as usize];
+            state.groups = state.groups.max(known);
+            state.groups_with_data = state.groups_with_data.max(with_data);
+        });
+    }
+
     /// Exempts a node from the loss of its disk for the rest of the run.
     pub fn protect_disk(&self, node: u32) {
         self.with(|core| core.nodes[node as usize].is_disk_protected = true);
@@ -370,7 +383,10 @@ impl World {
             self.end_process(node, Machine::Dead);
         }
         self.disk(node, |disk| disk.replace());
-        self.with(|core| core.nodes[node as usize].has_term_since = None);
+        self.with(|core| {
+            let state = &mut core.nodes[node as usize];
+            (state.has_term_since, state.groups_with_data) = (None, 0);
+        });
         self.mark_if_declared("disk-lost");
     }
 
