@@ -82,7 +82,7 @@ const fn operation(run: Run) -> Operation {
         parameters: &[],
         request: None,
         reply: Reply::text("text/html", "The console page or one of its assets."),
-        refusals: &[],
+        refusals: &[&[ProblemKind::NotFound]],
         run,
     }
 }
