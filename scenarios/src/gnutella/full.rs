@@ -72,7 +72,7 @@ pub(super) static FULL: FullLane = FullLane {
     default_seeds: 60,
     marks: MARKS,
     clients: 3,
-    faults: faults,
+    faults,
     events: EventMenu::MACHINES,
     simulate: |world, run| Box::pin(simulate(world, super::service_bug(&run))),
 };

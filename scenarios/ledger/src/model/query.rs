@@ -118,7 +118,11 @@ impl Model {
             is_reversed: false,
         };
         let events = window.select(self.events.iter(), |event| event.timestamp);
-        events.into_iter().map(Event::to_change_event).collect()
+        events
+            .into_iter()
+            .copied()
+            .map(Event::to_change_event)
+            .collect()
     }
 }
 
@@ -132,7 +136,7 @@ impl Event {
         }
     }
 
-    fn to_change_event(&self) -> ChangeEvent {
+    fn to_change_event(self) -> ChangeEvent {
         let transfer = &self.transfer;
         let kinds = [
             (self.is_expiry, 4),

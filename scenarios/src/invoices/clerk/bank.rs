@@ -28,7 +28,7 @@ impl Clerk {
         let invoice = &self.model.invoices[index];
         let owed = invoice.unsettled().max(1);
         let mut transfer = Transfer {
-            format: *draws.pick(&statements::FORMATS),
+            format: draws.pick::<&str>(&statements::FORMATS),
             day: self.model.today,
             amount: offset(draws, &[owed, owed, owed / 3 + 1]),
             currency: invoice.document.currency.clone(),

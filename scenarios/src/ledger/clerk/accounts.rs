@@ -37,7 +37,7 @@ impl Opening {
             name: None,
             class: None,
             rule: if has_rule {
-                *draws.pick(&RULES[1..])
+                draws.pick::<&str>(&RULES[1..])
             } else {
                 "any"
             },
