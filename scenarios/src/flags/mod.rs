@@ -1,7 +1,7 @@
 //! `flags`: clients change flag sets through every operation, while others evaluate them on all nodes.
 //!
 //! An independent [model] predicts the responses to [editors](editor) and the results of [readers](reader). Every
-//! result must include all changes that were acknowledged long enough before. [Rivals](race) must not overwrite each
+//! result must include all changes that were acknowledged long enough before. [Concurrent writers](race) must not overwrite each
 //! other's changes, and [browsers] must be notified of the last one. An [audit] follows the faults.
 
 mod audit;
@@ -44,7 +44,7 @@ pub struct Flags;
 
 const NAME: &str = "flags";
 const SECOND: u64 = 1_000_000_000;
-const RIVALS: u32 = 2;
+const WRITERS: u32 = 2;
 const READERS: u32 = 4;
 const BROWSERS: u32 = 4;
 /// The sets of the editors. The first editor has only the first one.
@@ -103,7 +103,7 @@ static FULL: FullLane = FullLane {
     default_seeds: 40,
     marks: MARKS,
     // Two editors, and the auditor.
-    clients: RIVALS + READERS + BROWSERS + 3,
+    clients: WRITERS + READERS + BROWSERS + 3,
     faults: plan,
     events: EventMenu::cluster(&["flag"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
@@ -175,8 +175,8 @@ pub(crate) async fn work(world: World) -> u64 {
         }));
     }
     let mut others = Vec::new();
-    for number in 1..=RIVALS {
-        let name = format!("rival-{number}");
+    for number in 1..=WRITERS {
+        let name = format!("writer-{number}");
         others.push(spawn(&world, &sets, &name.clone(), |world, host, _| {
             race::run(world, host, name)
         }));

@@ -1,4 +1,4 @@
-//! Rivals change one set concurrently. Every version must be its author's change of the version before it.
+//! Writers change one set concurrently. Every version must be its author's change of the version before it.
 
 use super::{
     generate::FLAGS,
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 pub(super) const SET: &str = "contested";
-/// Rivals wait for a multiple of this interval, so that their requests overlap.
+/// Writers wait for a multiple of this interval, so that their requests overlap.
 const TICK_MS: u64 = 700;
 
 /// Edits the set until the faults end. Returns the number of steps.

@@ -1,27 +1,27 @@
-//! `invoices`: a clerk uses every operation of the service while nodes fail, and a model predicts each result
+//! `invoices`: a user calls every operation of the service while nodes fail, and a model predicts each result
 //! and each rejection.
 //!
-//! Payments are entered manually, or come from bank statements or a payment provider. The clerk repeats its requests,
-//! the bank its statements, and the provider its events. The clerk also moves the nodes' clocks, so that invoices
+//! Payments are entered manually, or come from bank statements or a payment provider. The user repeats its requests,
+//! the bank its statements, and the provider its events. The user also moves the nodes' clocks, so that invoices
 //! become overdue and subscriptions renew.
 
 mod api;
 mod check;
-mod clerk;
 mod model;
 mod outside;
+mod user;
 
 use crate::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     record::own_bug, zoo::zoo,
 };
 use check::Violation;
-use clerk::Clerk;
 use holdfast_invoices::{CheckMutant, Mutant, Secret, render::Format};
 use holdfast_node::config::NodeConfig;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{full::World, plan::FaultPlan};
 use outside::{Outside, provider};
+use user::User;
 
 /// The scenario.
 pub struct Invoices;
@@ -103,7 +103,7 @@ static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 12,
     marks: MARKS,
-    // The external services, the clerk and the final checks.
+    // The external services, the user and the final checks.
     clients: 3,
     faults: plan,
     events: EventMenu::cluster(&["invoices"]),
@@ -167,7 +167,7 @@ pub(crate) fn adapt(_: u32, config: &mut NodeConfig) {
 
 /// Runs the clients and their checks. Returns the number of operations.
 pub(crate) async fn work(world: World) -> u64 {
-    run_clerk(&world)
+    run_user(&world)
         .await
         .unwrap_or_else(|Violation(property, message)| {
             world.fail(property, message, None);
@@ -175,22 +175,20 @@ pub(crate) async fn work(world: World) -> u64 {
         })
 }
 
-async fn run_clerk(world: &World) -> Result<u64, Violation> {
+async fn run_user(world: &World) -> Result<u64, Violation> {
     let outside = Outside::serve(world);
     let own = world.clone();
-    let worked = world.client("clerk", move |host| async move {
-        let mut clerk = Clerk::new(&own, &host, outside);
-        Box::pin(clerk.work()).await.map(|()| clerk)
+    let worked = world.client("user", move |host| async move {
+        let mut user = User::new(&own, &host, outside);
+        Box::pin(user.work()).await.map(|()| user)
     });
-    let Some(mut clerk) = worked.await.transpose()? else {
+    let Some(mut user) = worked.await.transpose()? else {
         return Ok(0);
     };
 
     cluster::settle(world).await;
     let audited = world.client("auditor", move |host| async move {
-        Box::pin(clerk.audit(&host))
-            .await
-            .map(|()| clerk.requests())
+        Box::pin(user.audit(&host)).await.map(|()| user.requests())
     });
     audited.await.unwrap_or(Ok(0))
 }

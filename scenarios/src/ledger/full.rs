@@ -1,9 +1,9 @@
-//! Ledger nodes, with TigerBeetle clients ([`Banker`]) and an HTTP client ([`Clerk`]).
+//! Ledger nodes, with TigerBeetle clients ([`Banker`]) and an HTTP client ([`RestClient`]).
 //!
 //! Each client has its own accounts and retries until it gets a response, so its model predicts every response. At the
 //! end, every node must have exactly what the models have.
 
-use super::{NAME, banker::Banker, clerk::Clerk, session::PORT};
+use super::{NAME, banker::Banker, rest::RestClient, session::PORT};
 use crate::{FullLane, Run, cluster, events::EventMenu, record::own_bug};
 use holdfast_ledger_scenario::model::SECOND;
 use holdfast_ledger_service::Mutant;
@@ -40,7 +40,7 @@ pub(super) static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
-    // Two more: the clerk and the auditor.
+    // Two more: the HTTP client and the auditor.
     clients: MAX_BANKERS as u32 + 2,
     faults,
     events: EventMenu::cluster(&["ledger"]),
@@ -89,9 +89,9 @@ pub(crate) async fn work(world: World) -> u64 {
     let mut draws = settings(world.plan().seed, u8::MAX);
     let bankers = *draws.pick(&[0, 1, 1, 1, 1, MAX_BANKERS]);
     let own = world.clone();
-    let clerk = world.client("clerk", move |host| async move {
+    let rest = world.client("rest", move |host| async move {
         let is_alone = bankers == 0 && !own.is_shared_by_workloads();
-        report(&own, Clerk::work(&own, &host, is_alone).await)
+        report(&own, RestClient::work(&own, &host, is_alone).await)
     });
     let bankers = (1..=bankers).map(|number| {
         let own = world.clone();
@@ -102,7 +102,7 @@ pub(crate) async fn work(world: World) -> u64 {
 
     let bankers = futures_util::future::join_all(bankers).await;
     let bankers: Option<Vec<Banker>> = bankers.into_iter().map(Option::flatten).collect();
-    let Some((mut clerk, bankers)) = clerk.await.flatten().zip(bankers) else {
+    let Some((mut rest, bankers)) = rest.await.flatten().zip(bankers) else {
         return 0;
     };
     cluster::settle(&world).await;
@@ -113,7 +113,7 @@ pub(crate) async fn work(world: World) -> u64 {
         for banker in bankers {
             operations += report(&own, banker.audit(&host).await)?;
         }
-        Some(operations + report(&own, clerk.audit(&host).await)?)
+        Some(operations + report(&own, rest.audit(&host).await)?)
     });
     auditor.await.flatten().unwrap_or(0)
 }

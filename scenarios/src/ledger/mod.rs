@@ -4,8 +4,8 @@
 //! lane uses full nodes, over the TigerBeetle protocol and HTTP.
 
 mod banker;
-mod clerk;
 pub(crate) mod full;
+mod rest;
 mod session;
 
 use crate::{

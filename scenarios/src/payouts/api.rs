@@ -20,7 +20,7 @@ use std::time::Duration;
 /// The number of users who have all scopes. They are numbered from 0.
 pub(super) const USERS: usize = 3;
 /// The user who may only read and create payouts.
-pub(super) const CLERK: usize = USERS;
+pub(super) const LIMITED_USER: usize = USERS;
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// This outlasts all faults. A command that the client had given up on could otherwise be applied days later, when its
 /// key has expired.
@@ -118,8 +118,8 @@ impl Api {
         Api {
             world: world.clone(),
             host: host.clone(),
-            reader: client(CLERK, READ_TIMEOUT),
-            writers: (0..=CLERK)
+            reader: client(LIMITED_USER, READ_TIMEOUT),
+            writers: (0..=LIMITED_USER)
                 .map(|user| client(user, COMMAND_TIMEOUT))
                 .collect(),
             requests: 0,

@@ -20,7 +20,7 @@ use crate::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     record::own_bug, zoo::zoo,
 };
-use api::{Api, CLERK};
+use api::{Api, LIMITED_USER};
 use holdfast_node::config::{AuthKey, AuthMode, NodeConfig};
 use holdfast_payouts::{CheckMutant, Mutant};
 use holdfast_record::worker::ScenarioInfo;
@@ -150,7 +150,7 @@ fn configure(config: &mut NodeConfig) {
     let auth_key = |user| {
         let key = api::key(user);
         let scopes: &[&str] = match user {
-            CLERK => &["payouts:read", "payouts:write", "ledger:read"],
+            LIMITED_USER => &["payouts:read", "payouts:write", "ledger:read"],
             _ => &["*"],
         };
         AuthKey {
@@ -165,7 +165,7 @@ fn configure(config: &mut NodeConfig) {
         }
     };
     config.auth.mode = AuthMode::Keys;
-    config.auth.keys = (0..=CLERK).map(auth_key).collect();
+    config.auth.keys = (0..=LIMITED_USER).map(auth_key).collect();
     config.ledger.enabled = true;
     config.payouts.enabled = true;
     config.payouts.outbox = Some(format!("{}/out", server::URL));

@@ -2,7 +2,7 @@
 
 use super::{Workload, orders::RECIPIENTS};
 use crate::payouts::{
-    api::{CLERK, USERS, delete, post, request, upload},
+    api::{LIMITED_USER, USERS, delete, post, request, upload},
     calendar::{DAY, date},
     catalog::{EEA_PAYEES, Rail},
     expect::{Checked, expect_fields},
@@ -189,7 +189,8 @@ impl Workload {
                     "/inbox",
                 ];
                 let call = post(self.draws.pick::<&str>(&targets));
-                self.expect_rejection(CLERK, call, InsufficientScope).await
+                self.expect_rejection(LIMITED_USER, call, InsufficientScope)
+                    .await
             }
             2..5 => self.create_invalid().await,
             _ => {

@@ -4,7 +4,7 @@ use super::Workload;
 use crate::{
     cluster,
     payouts::{
-        api::{CLERK, key, request},
+        api::{LIMITED_USER, key, request},
         calendar::{DAY, HOUR, date, parse_day},
         catalog::{ACCOUNTS, Account, COMPANY_ID, Currency, RAILS, Rail, Scheme},
         expect::{Checked, expect_fields},
@@ -51,7 +51,9 @@ pub(super) fn limited_source(currency: Currency) -> String {
 
 impl Workload {
     pub(super) async fn set_up(&mut self) -> Checked {
-        self.model.users = (0..=CLERK).map(|user| key(user).id().to_string()).collect();
+        self.model.users = (0..=LIMITED_USER)
+            .map(|user| key(user).id().to_string())
+            .collect();
         let first_day = parse_day(self.draws.pick::<&str>(&FIRST_DAYS)).expect("a valid date");
         let hour = self.draws.range(0, 24) as i64;
         self.set_time(first_day * DAY + hour * HOUR);

@@ -1,4 +1,4 @@
-//! The text that an export must contain for the clerk's accounts and transactions.
+//! The text that an export must contain for the client's accounts and transactions.
 
 use super::{
     CURRENCY,

@@ -2,7 +2,7 @@
 //!
 //! A transfer is either unambiguous, with two of number, payer and amount, or it must not be matched at all.
 
-use super::{Clerk, drafts::offset, statements};
+use super::{User, drafts::offset, statements};
 use crate::invoices::{
     api::upload,
     check::{Check, agree, compare},
@@ -23,7 +23,7 @@ fn line_json(transfer: &Transfer) -> Value {
     })
 }
 
-impl Clerk {
+impl User {
     fn transfer(&self, index: usize, draws: &mut Draws) -> Transfer {
         let invoice = &self.model.invoices[index];
         let owed = invoice.unsettled().max(1);

@@ -1,7 +1,7 @@
 //! The steps that change subscriptions, and the check of their renewals.
 
 use super::{
-    Clerk,
+    User,
     drafts::{lines, maybe, offset, one_of},
     is_own,
 };
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 const MAX_RUNNING: usize = 3;
 
-impl Clerk {
+impl User {
     pub(super) async fn edit_subscription(&mut self, draws: &mut Draws) -> Check {
         let all = &self.model.subscriptions;
         let running = Vec::from_iter((0..all.len()).filter(|index| all[*index].status != "ended"));

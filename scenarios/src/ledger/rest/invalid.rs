@@ -1,6 +1,6 @@
 //! Requests that must be rejected in every state.
 
-use super::{CURRENCY, Clerk, http::Request};
+use super::{CURRENCY, RestClient, http::Request};
 use crate::ledger::full::Checked;
 use holdfast_node::http::ProblemKind::{BadRequest, InvalidCursor, NotFound};
 use holdfast_sim::draw::Draws;
@@ -11,7 +11,7 @@ const DEBIT: &str = "assets:safe";
 const CREDIT: &str = "7002";
 const UNKNOWN: &str = "assets:unknown";
 
-impl Clerk {
+impl RestClient {
     pub(super) async fn send_invalid(&mut self, draws: &mut Draws) -> Checked {
         for _ in 0..3 {
             let (requests, kind) = match draws.range(0, 10) {

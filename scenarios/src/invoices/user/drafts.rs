@@ -1,6 +1,6 @@
 //! Generates drafts and their lines.
 
-use super::{Clerk, catalog};
+use super::{User, catalog};
 use crate::invoices::model::{
     amounts::{decimal, decimals},
     calendar::date,
@@ -103,7 +103,7 @@ pub fn lines(draws: &mut Draws) -> Value {
     (0..draws.range(1, 4)).map(|_| line(draws)).collect()
 }
 
-impl Clerk {
+impl User {
     /// Returns a date relative to today.
     pub(super) fn some_date(&self, draws: &mut Draws, offsets: &[i64]) -> Value {
         json!(date(self.model.today + offset(draws, offsets)))

@@ -1,6 +1,6 @@
 //! Follows the service's background work, and checks its effects on the external services.
 
-use super::{Clerk, is_own};
+use super::{User, is_own};
 use crate::invoices::{
     api::Backoff,
     check::{Check, Violation, compare, ensure},
@@ -20,7 +20,7 @@ fn reminder_number(subject: &str) -> i64 {
         .map_or(0, |(label, _)| digits(label).parse().unwrap_or(1))
 }
 
-impl Clerk {
+impl User {
     /// Returns whether background work may be changing a document.
     pub(super) fn is_busy(&self, index: usize) -> bool {
         let is_stalled = self.outside.state().provider.stall != Stall::Nothing;

@@ -2,14 +2,14 @@
 //! transaction is divided into transfers.
 
 use super::{
-    CURRENCY, Clerk, POINTS,
+    CURRENCY, POINTS, RestClient,
     http::{Outcome, Request, Response},
     time::{parse_time, time},
 };
 use crate::ledger::full::Checked;
 use serde_json::{Value, json};
 
-/// Returns whether an account, a transfer, a change or a transaction is in one of the clerk's ledgers.
+/// Returns whether an account, a transfer, a change or a transaction is in one of the client's ledgers.
 pub(super) fn is_own(item: &Value) -> bool {
     let ledgers = [
         &item["ledger"],
@@ -29,7 +29,7 @@ pub(super) fn number(value: &Value) -> u128 {
         .unwrap_or(0)
 }
 
-/// The clerk's changes since the model last followed the feed.
+/// The client's changes since the model last followed the feed.
 pub(super) struct News {
     /// Has the array of the changes as its body.
     response: Response,
@@ -52,8 +52,8 @@ impl News {
     }
 }
 
-impl Clerk {
-    /// Reads up to `max_pages` pages of a list. The body of the result is the array of the clerk's items.
+impl RestClient {
+    /// Reads up to `max_pages` pages of a list. The body of the result is the array of the client's items.
     ///
     /// Also returns the last item, which may be another client's, and whether the list ended.
     pub(super) async fn list(

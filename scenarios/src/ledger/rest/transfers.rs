@@ -1,7 +1,7 @@
 //! Transfers, alone and in batches.
 
 use super::{
-    Clerk,
+    RestClient,
     accounts::UNLIMITED,
     books::{Description, Transaction, kind, nonzero},
     feed::number,
@@ -33,7 +33,7 @@ pub(super) struct Order {
     is_atomic: bool,
 }
 
-impl Clerk {
+impl RestClient {
     pub(super) async fn transfer(&mut self, draws: &mut Draws) -> Checked {
         let mut order = self.order(draws, 1);
         if draws.chance(0.1)

@@ -1,6 +1,6 @@
 //! The steps that exchange files, and those that send malformed requests.
 
-use super::{Clerk, drafts::price};
+use super::{User, drafts::price};
 use crate::invoices::{
     api::{call, upload},
     check::{Check, agree, compare, ensure},
@@ -134,7 +134,7 @@ fn malformed_requests() -> Vec<(Method, &'static str, Value)> {
     ]
 }
 
-impl Clerk {
+impl User {
     pub(super) async fn send_malformed(&mut self, draws: &mut Draws) -> Check {
         let (method, path, body) = if draws.chance(0.5) {
             let mut draft = draws.pick(&malformed_drafts()).clone();

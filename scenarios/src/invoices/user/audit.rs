@@ -1,6 +1,6 @@
 //! The final checks, once no task is pending.
 
-use super::{Clerk, drafts::CURRENCIES, reads::Filter};
+use super::{User, drafts::CURRENCIES, reads::Filter};
 use crate::{
     cluster,
     invoices::{
@@ -16,7 +16,7 @@ use http::Method;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-impl Clerk {
+impl User {
     /// Checks the complete state from a new machine, which must be the caller's.
     pub async fn audit(&mut self, host: &Host) -> Check {
         let requests = self.api.requests;

@@ -1,6 +1,6 @@
 //! The steps that pause billing and move the nodes' clocks.
 
-use super::{Clerk, drafts::offset, invoices::Verb};
+use super::{User, drafts::offset, invoices::Verb};
 use crate::invoices::{
     SECOND,
     check::{Check, agree},
@@ -14,7 +14,7 @@ use std::time::Duration;
 /// The largest jump ahead, in days, that does not pause billing.
 const MAX_JUMP: i64 = 31;
 
-impl Clerk {
+impl User {
     pub(super) async fn pause(&mut self) -> Check {
         self.settle_all().await?;
         self.api.post("/billing/pause").await?;

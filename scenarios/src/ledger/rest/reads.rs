@@ -1,7 +1,7 @@
 //! Reads, lists, reports and exports.
 
 use super::{
-    CURRENCY, Clerk, POINTS,
+    CURRENCY, POINTS, RestClient,
     books::Books,
     export::Format,
     http::Request,
@@ -32,7 +32,7 @@ fn is_between(time: u64, from: Option<u64>, until: Option<u64>) -> bool {
     (from.unwrap_or(0)..until.unwrap_or(u64::MAX)).contains(&time)
 }
 
-impl Clerk {
+impl RestClient {
     pub(super) async fn read(&mut self, draws: &mut Draws) -> Checked {
         let account = self.pick_account(draws, None);
         let label = self.refer_to(draws, account.id);
@@ -192,7 +192,7 @@ impl Clerk {
         .await
     }
 
-    /// Checks the clerk's items on the first pages of a list. It is read again if an expiry may explain a difference.
+    /// Checks the client's items on the first pages of a list. It is read again if an expiry may explain a difference.
     async fn check_list(
         &mut self,
         request: &Request,
@@ -303,7 +303,7 @@ impl Clerk {
         .await
     }
 
-    /// Checks everything that the clerk has created.
+    /// Checks everything that the client has created.
     pub(super) async fn check_all(&mut self) -> Checked {
         self.catch_up().await?;
         self.check_journal(None, None, 0, ALL_PAGES).await?;

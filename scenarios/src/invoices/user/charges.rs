@@ -1,7 +1,7 @@
 //! The steps that involve the payment provider.
 
 use super::{
-    Clerk,
+    User,
     drafts::{offset, one_of},
     invoices::Verb,
 };
@@ -24,7 +24,7 @@ fn has_method([customer, method]: &[Value; 2]) -> bool {
     customer != WITHOUT_DEFAULT || !method.is_null()
 }
 
-impl Clerk {
+impl User {
     /// Checks what the provider has confirmed for an invoice whose charge has ended, and applies it to the model.
     pub(super) fn end_charge(&mut self, index: usize) -> Check {
         let invoice = &self.model.invoices[index];

@@ -28,7 +28,7 @@ use holdfast_sim::{
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// Faults may leave time for only a few steps. The clerk then continues after them, within these bounds.
+/// Faults may leave time for only a few steps. The user then continues after them, within these bounds.
 const MIN_STEPS: u32 = 110;
 const OVERTIME: Duration = Duration::from_secs(40);
 
@@ -86,7 +86,7 @@ const ACTIONS: [(Action, usize); 23] = [
     (Action::WrongClock, 1),
 ];
 
-pub struct Clerk {
+pub struct User {
     world: World,
     api: Api,
     outside: Arc<Outside>,
@@ -110,9 +110,9 @@ fn is_own(summary: &serde_json::Value) -> bool {
     super::model::text(&summary["customer"]).starts_with("customer-")
 }
 
-impl Clerk {
-    pub fn new(world: &World, host: &Host, outside: Arc<Outside>) -> Clerk {
-        Clerk {
+impl User {
+    pub fn new(world: &World, host: &Host, outside: Arc<Outside>) -> User {
+        User {
             world: world.clone(),
             api: Api::new(world, host),
             outside,

@@ -1,7 +1,7 @@
 //! Booking and reversing transactions, and closing periods.
 
 use super::{
-    Clerk,
+    RestClient,
     books::{Class, Description, Transaction},
     feed::{News, number},
     http::{Request, Response, without_nulls},
@@ -28,7 +28,7 @@ pub(super) struct Booking {
     status: Result<(), ProblemKind>,
 }
 
-impl Clerk {
+impl RestClient {
     pub(super) async fn book(&mut self, draws: &mut Draws) -> Checked {
         let earlier = pick_stable(draws, &self.sent_bookings, |booking| booking.step.into());
         if let Some(booking) = earlier.filter(|_| draws.chance(0.25)) {

@@ -1,7 +1,7 @@
 //! The steps that change the seller, customers, products, rates, series and webhooks.
 
 use super::{
-    Clerk,
+    User,
     drafts::{maybe, offset, one_of, price, tax},
 };
 use crate::invoices::{
@@ -74,7 +74,7 @@ fn seller_update(draws: &mut Draws) -> Value {
     }
 }
 
-impl Clerk {
+impl User {
     pub(super) async fn set_up(&mut self, draws: &mut Draws) -> Check {
         let (time_zone, hours) = *draws.pick(&TIME_ZONES);
         let seconds = WORLD_BEGINS.as_nanos() / SECOND + self.world.now().as_secs();

@@ -1,6 +1,6 @@
 //! The steps that read invoices, lists and events.
 
-use super::{Clerk, catalog::CUSTOMERS, drafts::offset, is_own};
+use super::{User, catalog::CUSTOMERS, drafts::offset, is_own};
 use crate::invoices::{
     api::call,
     check::{Check, agree, compare, ensure},
@@ -69,7 +69,7 @@ impl Filter {
     }
 }
 
-impl Clerk {
+impl User {
     pub(super) async fn read(&mut self, draws: &mut Draws) -> Check {
         let index = self.pick(draws, |_| true);
         match (draws.range(0, 14), index) {

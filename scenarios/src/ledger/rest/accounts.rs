@@ -1,7 +1,7 @@
 //! Opening, naming and limiting accounts.
 
 use super::{
-    CURRENCY, Clerk, POINTS,
+    CURRENCY, POINTS, RestClient,
     books::{Class, nonzero, sign},
     feed::number,
     http::{Request, Response},
@@ -92,7 +92,7 @@ impl Opening {
     }
 }
 
-impl Clerk {
+impl RestClient {
     pub(super) async fn open_main_accounts(&mut self, draws: &mut Draws) -> Checked {
         let mut accounts = vec![
             "liabilities:ann",

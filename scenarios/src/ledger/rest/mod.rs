@@ -1,7 +1,7 @@
 //! A bookkeeper who uses every HTTP operation, and checks each response against a model.
 //!
 //! An attempt that has timed out may still be executed at any later time. Most requests are then harmless, because they
-//! are idempotent or are rejected permanently. After the others, the clerk avoids the changes that would let the late
+//! are idempotent or are rejected permanently. After the others, the client avoids the changes that would let the late
 //! attempt take effect.
 
 mod accounts;
@@ -24,7 +24,7 @@ use holdfast_sim::{draw::Draws, full::World};
 use std::collections::BTreeSet;
 use time::DAY;
 
-/// The clerk's first ledger: the Bahraini dinar, which has three decimal places.
+/// The client's first ledger: the Bahraini dinar, which has three decimal places.
 const CURRENCY: u32 = 48;
 /// Its second ledger, which is not a currency.
 const POINTS: u32 = 7_000;
@@ -59,7 +59,7 @@ const ACTIONS: [(Action, usize, f64); 10] = [
     (Action::Invalid, 2, 0.5),
 ];
 
-pub(super) struct Clerk {
+pub(super) struct RestClient {
     world: World,
     http: Http,
     books: Books,
@@ -80,11 +80,11 @@ pub(super) struct Clerk {
     is_read_only: bool,
 }
 
-impl Clerk {
+impl RestClient {
     /// Sends requests until the last fault has ended.
-    pub(super) async fn work(world: &World, host: &Host, is_alone: bool) -> Checked<Clerk> {
+    pub(super) async fn work(world: &World, host: &Host, is_alone: bool) -> Checked<RestClient> {
         let mut draws = settings(world.plan().seed, SETTINGS);
-        let mut clerk = Clerk {
+        let mut client = RestClient {
             world: world.clone(),
             http: Http::new(world, host),
             books: Books::default(),
@@ -104,15 +104,15 @@ impl Clerk {
                 actions.extend(vec![action; weight]);
             }
         }
-        clerk.open_main_accounts(&mut draws).await?;
+        client.open_main_accounts(&mut draws).await?;
 
         let mut steps = world.steps(1..draws.magnitude(150, 800));
         while let Some(mut draws) = steps.next().await {
-            clerk.step = steps.number();
-            clerk.switch_node(&mut draws);
-            clerk.act(*draws.pick(&actions), &mut draws).await?;
+            client.step = steps.number();
+            client.switch_node(&mut draws);
+            client.act(*draws.pick(&actions), &mut draws).await?;
         }
-        Ok(clerk)
+        Ok(client)
     }
 
     async fn act(&mut self, action: Action, draws: &mut Draws) -> Checked {

@@ -1,7 +1,7 @@
 //! The steps that change one invoice.
 
 use super::{
-    Clerk,
+    User,
     drafts::{maybe, offset, one_of, tax},
 };
 use crate::invoices::{
@@ -127,7 +127,7 @@ fn credit_line(draws: &mut Draws, invoice: &Invoice) -> Value {
     }
 }
 
-impl Clerk {
+impl User {
     /// Returns a document's id or number, in one of the forms that the service accepts.
     pub(super) fn name(&self, index: usize, draws: &mut Draws) -> String {
         let invoice = &self.model.invoices[index];
