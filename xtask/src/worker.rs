@@ -136,9 +136,15 @@ impl Worker {
         self.query(&["mutants"])
     }
 
-    /// Lists the operations, fault kinds and fault points that the worker can exercise.
+    /// Lists the operations, fault kinds and fault points that the worker can exercise. The command is optional in the
+    /// worker protocol: the list is empty if the worker rejects it as a usage error.
     pub(crate) fn inventory(&self) -> Result<Inventory, XtaskError> {
-        self.query(&["inventory"])
+        match self.query(&["inventory"]) {
+            Err(XtaskError::Worker { problem, .. }) if problem.starts_with("exit status: 2:") => {
+                Ok(Inventory::default())
+            }
+            result => result,
+        }
     }
 
     /// Runs the program with `arguments` and reads its standard output as one JSON document.
