@@ -328,6 +328,8 @@ impl Table {
             ids: before,
             data: Data::Memory(last),
         }) = self.parts.back()
+            // A merge leaves a gap in the ids when it drops a file whose rows are all deleted.
+            && before.end == ids.start
             && last.columns == columns
             && last.batch.rows <= batch.rows
             && last.batch.rows + batch.rows <= MAX_BUFFERED_ROWS
