@@ -22,6 +22,8 @@ const FIRST_ID: u128 = 1 << 100;
 const UNUSED_ID: u128 = 7_999;
 /// The time for a batch that created nothing, whose own time is unknown. Every reservation has expired by then.
 const LATE: u64 = 1 << 62;
+/// The earliest time for such a batch, at which no open reservation has expired.
+const EARLY: u64 = 1 << 10;
 
 type Results = Vec<CreateResult<S>>;
 
@@ -108,7 +110,15 @@ impl RestClient {
                     .filter(|result| result.status != S::LinkedEventFailed);
                 causes.try_for_each(|result| status(result.status))
             };
-            expect_either(&response, cause(&first), cause(&again))?;
+            // If a reservation had not expired yet, a later transfer of the batch is the cause.
+            let is_early_rejection = response.outcome.is_err() && news.transfers().is_empty() && {
+                let mut model = self.books.model.clone();
+                let early = model.create_transfers(EARLY, &order.transfers);
+                response.expect_status(cause(&early)).is_ok()
+            };
+            if !is_early_rejection {
+                expect_either(&response, cause(&first), cause(&again))?;
+            }
             if response.outcome.is_err() {
                 return self.check_news(&news);
             }
