@@ -1,4 +1,4 @@
-//! What the declarations of a service do not say: meaningful values, example requests, and exceptions to the properties.
+//! Service profiles: meaningful values, example requests, and exceptions to the properties.
 //!
 //! Each service has a file in `profiles/`. A service without one is exercised from its declarations alone.
 //!

@@ -28,7 +28,7 @@ pub(super) struct Batch<'a> {
     differing: BTreeSet<String>,
 }
 
-/// What the seeds showed about a mutant.
+/// The result of running seeds against a mutant.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "result", rename_all = "kebab-case")]
 pub(super) enum Outcome {

@@ -58,7 +58,7 @@ pub struct Model {
     last_timestamp: u64,
 }
 
-/// What a failed chain restores.
+/// The state before a linked chain, restored if the chain fails.
 struct Savepoint {
     accounts: BTreeMap<u128, Account>,
     events: usize,

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 /// Stands for the nodes' time. Rules compare it only with times that are decades away.
 const NOW: u64 = 2_000_000_000;
 
-/// Who evaluates the rules.
+/// The implementation that evaluates the rules.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Dialect {
     /// A comparison with a missing attribute is false.

@@ -5,7 +5,7 @@
 
 use super::{Invoice, Mail, Model, amounts::decimals, text};
 
-/// What the payment provider knows about an invoice's pending charge.
+/// The state of an invoice's pending charge at the payment provider.
 pub enum ChargeResult {
     /// No money has moved, and the provider has declined nothing.
     Untouched,

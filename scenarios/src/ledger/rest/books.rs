@@ -53,7 +53,7 @@ pub(super) fn sign(class: Option<Class>) -> i128 {
     }
 }
 
-/// What a transaction has besides its postings.
+/// The metadata of a transaction.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Description {
     pub id: String,

@@ -162,7 +162,7 @@ pub(super) struct Delivery {
     pub is_handed_over: bool,
 }
 
-/// What the bank and the operator have reported about an attempt.
+/// The bank's and the operator's reports on an attempt.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Reports {
     /// The time at which a response is overdue.
