@@ -119,10 +119,11 @@ impl<S: StateMachine> ReplicaHandle<S> {
         recovered.await.map_err(failed)?;
         // Addresses from the log are already known as hints. Prefer the configured ones, which are the only correct
         // ones if all members have moved.
+        // An initial member that has left the cluster may still be needed for this group's quorum.
         let mut peers = self.cluster.borrow().members.clone();
-        for (peer, address) in &mut peers {
-            if let Some(configured) = self.configured.get(peer) {
-                address.clone_from(configured);
+        for (peer, address) in self.configured.iter() {
+            if peers.contains_key(peer) || record.founders.contains(peer) {
+                peers.insert(*peer, address.clone());
             }
         }
         let replica = ReplicaConfig {
