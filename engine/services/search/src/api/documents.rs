@@ -16,7 +16,7 @@ pub(super) fn raw(source: String) -> Box<RawValue> {
     RawValue::from_string(source).expect("it was checked when it was written")
 }
 
-/// Reads a string or a number.
+/// Reads a string, a number or a boolean.
 fn id<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     text_of(&Value::deserialize(deserializer)?)
         .ok_or_else(|| serde::de::Error::custom("an id must be a string or a number"))
@@ -36,6 +36,7 @@ fn missing(index: &str, id: &str) -> Problem {
 pub struct Put {
     /// The document id.
     #[serde(deserialize_with = "id")]
+    #[schemars(extend("type" = ["string", "number", "boolean"]))]
     pub id: String,
     /// The document's fields.
     #[schemars(with = "Map<String, Value>")]
