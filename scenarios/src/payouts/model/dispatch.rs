@@ -262,10 +262,13 @@ impl Model {
                 self.hand_over_unless_held(&attempts);
             }
         }
-        // These have just passed the check.
-        let new =
-            self.select(|attempt| attempt.status == Status::Batched && attempt.file().is_none());
-        self.hand_over(&new);
+        // The names of the newest files are not known yet. Each rail has one.
+        for rail in self.enabled_rails() {
+            let new = self.select(|attempt| {
+                attempt.status == Status::Batched && attempt.file().is_none() && attempt.rail == rail
+            });
+            self.hand_over_unless_held(&new);
+        }
     }
 
     /// Returns whether the attempts of a file were handed over.
