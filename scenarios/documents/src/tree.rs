@@ -1,7 +1,7 @@
 //! Edits of trees, checked against a list of nodes in pre-order.
 
 use crate::editor::{Checked, Editor, LOCAL_EFFECT, expect, expect_json};
-use holdfast_crdt::{Document, EditError, Held, Node, Shape};
+use holdfast_crdt::{Document, EditError, Node};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, ops::Range};
 
@@ -86,21 +86,6 @@ impl Outline {
         Ok(())
     }
 
-    /// Counts the siblings that have no stored position, because its deletion has arrived before its replacement.
-    ///
-    /// The engine lists them first and cannot place a node before them, so the workload does not try to.
-    fn unplaced(&self, document: &Document, tree: &str, id: &str, parent: Option<&str>) -> u32 {
-        let Some(Held::Map(members)) = document.read(&"$trees".into(), Some(Shape::Map)) else {
-            return 0;
-        };
-        let is_unplaced =
-            |id: &String| !members.contains_key(&json!([tree, id, "place"]).to_string());
-        self.siblings(id, parent)
-            .into_iter()
-            .filter(is_unplaced)
-            .count() as u32
-    }
-
     fn to_json(&self) -> Value {
         let node = |node: &Node| match &node.under {
             Some(parent) => json!({"id": node.id, "under": parent, "value": node.value}),
@@ -149,7 +134,6 @@ impl Trees {
                 let parent = editor.draws.chance(0.6).then_some(parent.as_str());
                 let siblings = outline.siblings(&id, parent).len() as u64;
                 let position = editor.draws.range(0, siblings + 2) as u32;
-                let position = position.max(outline.unplaced(editor.document(), tree, &id, parent));
                 let position = editor.draws.chance(0.5).then_some(position);
                 editor.log.call(|| {
                     let position =

@@ -192,6 +192,21 @@ impl Tree {
         }
     }
 
+    /// Gives sort keys to the children from `position` on that have none, because no key sorts before theirs. A node has
+    /// none while the deletion of its old position has arrived without the new one.
+    fn make_room(&mut self, parent: Option<String>, position: usize, (author, time): (f64, f64)) {
+        let following = &self.under(parent)[position..];
+        let is_missing = |id: &&String| self.nodes[*id].spot.at.is_empty();
+        let missing = Vec::from_iter(following.iter().take_while(is_missing).cloned());
+        let mut first = (following.get(missing.len())).map_or(0.0, |id| self.nodes[id].spot.at[0]);
+        for id in missing.iter().rev() {
+            let node = self.nodes.get_mut(id).expect("the node exists");
+            first -= 1.0;
+            node.spot.at = vec![first, author, time];
+            node.is_repaired = true;
+        }
+    }
+
     /// Returns whether a node is `other` or one of its descendants.
     fn is_in(&self, id: &str, other: &str) -> bool {
         let under = |id: &&str| self.nodes.get(*id)?.spot.under.as_deref();
@@ -320,11 +335,12 @@ impl Edit<'_> {
             return Err(EditError::TooFar { length });
         }
         tree.detach(id);
-        let beside = tree.under(under.clone());
-        let at = |number: Option<u32>| Some(&tree.nodes[beside.get(number? as usize)?].spot.at[..]);
         let next = self.next_unit();
         // The low bits of the client ID are sufficient, and encode in less space.
         let author = ((next.client & 0x3fff_ffff) as f64, f64::from(next.clock));
+        tree.make_room(under.clone(), position as usize, author);
+        let beside = tree.under(under.clone());
+        let at = |number: Option<u32>| Some(&tree.nodes[beside.get(number? as usize)?].spot.at[..]);
         let at = between(at(position.checked_sub(1)), at(Some(position)), author);
         let spot = Spot {
             under: under.clone(),
@@ -342,12 +358,7 @@ impl Edit<'_> {
             location["before"] = before.write();
         }
         self.write_location(name, id, &location);
-        // Persist the repaired positions that the author sees. Otherwise this move could return other nodes to their
-        // stored positions.
-        for (other, node) in tree.nodes.iter_mut().filter(|(_, node)| node.is_repaired) {
-            self.write_location(name, other, &node.spot.write());
-            node.is_repaired = false;
-        }
+        self.write_repairs(name, tree);
         let node = Known {
             value,
             spot,
@@ -358,6 +369,15 @@ impl Edit<'_> {
         let beside = tree.branches.entry(under).or_default();
         beside.insert(position as usize, id.to_owned());
         Ok(())
+    }
+
+    /// Stores the repaired positions that the author sees. Otherwise an edit that breaks a cycle would return its other
+    /// nodes to their stored positions.
+    fn write_repairs(&mut self, name: &str, tree: &mut Tree) {
+        for (id, node) in tree.nodes.iter_mut().filter(|(_, node)| node.is_repaired) {
+            self.write_location(name, id, &node.spot.write());
+            node.is_repaired = false;
+        }
     }
 
     fn write_location(&mut self, tree: &str, id: &str, location: &Value) {
@@ -395,6 +415,7 @@ impl Edit<'_> {
                 known.nodes.remove(&id);
                 known.branches.remove(&Some(id));
             }
+            edit.write_repairs(tree, known);
             Ok(())
         })
     }

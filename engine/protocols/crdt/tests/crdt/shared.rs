@@ -213,6 +213,11 @@ fn two_nodes_that_are_moved_into_each_other_stay_in_the_tree() {
         .edit(1, |edit| edit.place("t", "b", Some("a"), None))
         .expect("a place");
     assert_eq!(ids(copies.meet()), "home home/a a/b");
+
+    // Deleting one node of the cycle leaves the other where it was shown.
+    let pruned = copies.edit(0, |edit| edit.prune("t", "b"));
+    pruned.expect("a node");
+    assert_eq!(ids(copies.meet()), "home home/a");
 }
 
 #[test]
