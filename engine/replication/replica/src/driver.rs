@@ -548,6 +548,10 @@ enum Input<S> {
 
 impl<S: StateMachine> Driver<S> {
     async fn run(mut self) {
+        // No entry may follow the recovered snapshot for a long time.
+        if self.followed.is_none() && self.replica.state().applied() > 0 {
+            self.publish_cluster();
+        }
         let fatal = loop {
             self.drain_outputs();
             if let Some(index) = self.contradicted {
