@@ -85,10 +85,12 @@ async fn complete(
         if snapshot.is_complete() {
             job.check_sitemap(&snapshot, draws).await?;
         }
-        if snapshot.is_complete() || job.is_frozen {
+        let waited = world.now() - began;
+        // A time budget may be shorter than the delay before the next request.
+        let is_out_of_time = snapshot.spent_budget() == Some("time") && waited > COMPLETION / 4;
+        if snapshot.is_complete() || job.is_frozen || is_out_of_time {
             return Ok(snapshot);
         }
-        let waited = world.now() - began;
         require(waited < COMPLETION, "liveness", || {
             format!(
                 "expected a job to complete within {COMPLETION:?} after the last fault, got {}",
@@ -121,7 +123,7 @@ async fn crawl_without_faults(owner: &Owner, draws: &mut Draws) -> Checked {
     let snapshot = complete(world, &mut job, draws, 0.6).await?;
     // A write error from the time of the faults may still have been pending.
     let is_disturbed = job.is_frozen || job.was_stuck;
-    if is_disturbed {
+    if is_disturbed || !snapshot.is_complete() {
         return Ok(());
     }
     owner.web.with(&job.name, |crawl| {

@@ -51,15 +51,26 @@ async fn change(asked: &RequestContext<'_>, command: Command) -> Result<Answer<C
     Ok(Answer::from(proposed.outcome.job().unwrap_or_default()).replayed(proposed.replayed))
 }
 
-/// Checks that a job exists, so that a mistyped id does not bootstrap the Raft group.
-async fn existing(asked: &RequestContext<'_>, id: &str) -> Result<CrawlJob, Problem> {
-    let named = id.to_owned();
+async fn find(asked: &RequestContext<'_>, id: &str) -> Result<Option<CrawlJob>, Problem> {
+    let id = id.to_owned();
     let found = CrawlHandle::of(asked.parts)?.read(Consistency::Linearizable, move |reader| {
-        find_job(reader, &named)
+        find_job(reader, &id)
     });
-    Ok(found
+    found.await
+}
+
+/// Rejects a command for a job before it would bootstrap the Raft group. The job itself may be missing: a retry after its
+/// deletion must still get the original response.
+async fn require_group(asked: &RequestContext<'_>, id: &str) -> Result<(), Problem> {
+    match CrawlHandle::of(asked.parts)?
+        .group
+        .founder
+        .is_founded()
         .await?
-        .ok_or_else(|| CrawlError::NoJob(id.to_owned()))?)
+    {
+        true => Ok(()),
+        false => Err(CrawlError::NoJob(id.to_owned()).into()),
+    }
 }
 
 fn describe(job: &CrawlJob) -> String {
@@ -187,11 +198,13 @@ async fn start(asked: RequestContext<'_>, request: Options) -> HandlerResult<Cra
 }
 
 async fn handle_show(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
-    Ok(existing(&asked, &request.job).await?.into())
+    let job = find(&asked, &request.job).await?;
+    Ok(job.ok_or(CrawlError::NoJob(request.job))?.into())
 }
 
 async fn pause(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
-    let job = existing(&asked, &request.job).await?.id;
+    require_group(&asked, &request.job).await?;
+    let job = request.job;
     change(&asked, Command::Pause { job, reason: None }).await
 }
 
@@ -213,7 +226,11 @@ pub struct ResumeRequest {
 }
 
 async fn resume(asked: RequestContext<'_>, request: ResumeRequest) -> HandlerResult<CrawlJob> {
-    let before = existing(&asked, &request.job).await?.options;
+    require_group(&asked, &request.job).await?;
+    let Some(before) = find(&asked, &request.job).await?.map(|job| job.options) else {
+        let job = request.job;
+        return change(&asked, Command::Resume { job, options: None }).await;
+    };
     let options = Options {
         max_pages: request.max_pages.or(before.max_pages),
         max_pages_per_host: request.max_pages_per_host.or(before.max_pages_per_host),
@@ -234,12 +251,8 @@ async fn resume(asked: RequestContext<'_>, request: ResumeRequest) -> HandlerRes
 }
 
 async fn delete(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<()> {
-    let handle = CrawlHandle::of(asked.parts)?;
-    // A retry finds no job, but must still get the original response.
-    if !handle.group.founder.is_founded().await? {
-        return Err(CrawlError::NoJob(request.job).into());
-    }
-    let proposed = handle
+    require_group(&asked, &request.job).await?;
+    let proposed = CrawlHandle::of(asked.parts)?
         .propose(asked.caller(), &Command::Delete(request.job))
         .await?;
     Ok(Answer::from(()).replayed(proposed.replayed))
