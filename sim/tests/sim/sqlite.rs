@@ -149,6 +149,10 @@ impl Bank {
                 Ok(())
             })?;
             self.acknowledged = number;
+            if self.draws.chance(0.03) {
+                database.hold(&mut self.disk, now)?;
+                database.release(&mut self.disk, now)?;
+            }
         }
         Ok(())
     }

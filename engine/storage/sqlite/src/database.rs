@@ -214,8 +214,9 @@ impl Database {
             if is_planted {
                 return Ok(());
             }
+            // A power cut during TRUNCATE can leave a prefix of the log, which recovery would apply over newer pages.
             let is_blocked: bool =
-                connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0))?;
+                connection.query_row("PRAGMA wal_checkpoint(RESTART)", [], |row| row.get(0))?;
             assert!(!is_blocked, "the connection has exclusive access");
             Ok(())
         })
