@@ -49,7 +49,7 @@ pub struct Arguments {
     /// Seed of the sample
     #[arg(long, value_name = "SEED", default_value_t = 0)]
     sample: u64,
-    /// CPU time of the seeds for one mutant, shared among its lanes
+    /// CPU time of the seeds for one mutant, shared among the lanes that reach it
     #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..))]
     cpu_seconds: u64,
     /// Mutate only files whose path starts with this prefix (repeatable)
@@ -58,6 +58,9 @@ pub struct Arguments {
     /// Run only these mutants (comma-separated). The sample is still compiled, so that its build can be reused
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     id: Vec<String>,
+    /// Build the sample and list it, without running any seed
+    #[arg(long)]
+    list: bool,
     /// Number of parallel workers [default: one per CPU]
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
@@ -84,6 +87,10 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         mutants.retain(|mutant| arguments.id.contains(&mutant.id));
     }
     mutants.sort_by_key(|mutant| (&mutant.file, mutant.line));
+    if arguments.list {
+        list(&mutants, output);
+        return Ok(Verdict::of(true));
+    }
 
     let runners = lanes.iter().zip(&programs);
     let runners = Vec::from_iter(runners.map(|(tested, program)| Runner { tested, program }));
@@ -102,6 +109,13 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     Ok(Verdict::of(
         report.totals.survived + report.totals.never_reached == 0,
     ))
+}
+
+fn list(mutants: &[&Mutant], output: Output) {
+    match output {
+        Output::Text => mutants.iter().for_each(|mutant| println!("{mutant}")),
+        Output::Json => println!("{}", crate::json(&mutants)),
+    }
 }
 
 /// Returns the mutants to compile: the sample, some more to replace those that do not compile, and those named by `--id`.
@@ -141,21 +155,17 @@ fn run_trials<'a>(
 ) -> Result<Vec<Trial<'a>>, XtaskError> {
     let output = Output::of(arguments.json);
     let parallel = arguments.jobs.unwrap_or_else(cargo::processors);
-    let share = |mutant: &Mutant| {
-        let lanes = (runners.iter()).filter(|runner| runner.tested.covers(&mutant.file));
-        Duration::from_secs(arguments.cpu_seconds) / lanes.count() as u32
-    };
+    let budget = Duration::from_secs(arguments.cpu_seconds);
 
     output.note("running the seeds without a mutant");
     let baselines = pool::map(&Vec::from_iter(runners), parallel, |runner| {
-        let covered = (mutants.iter()).filter(|mutant| runner.tested.covers(&mutant.file));
-        let budget = covered.map(|mutant| share(mutant)).max();
-        trial::baseline(runner, budget.unwrap_or_default())
+        let is_used = (mutants.iter()).any(|mutant| runner.tested.covers(&mutant.file));
+        trial::baseline(runner, if is_used { budget } else { Duration::ZERO })
     })?;
     let batches = Vec::from_iter(baselines.into_iter().flatten());
 
     pool::map(mutants, parallel, |mutant| {
-        let outcome = trial::run(mutant, &batches, share(mutant))?;
+        let outcome = trial::run(mutant, &batches, budget)?;
         let trial = Trial { mutant, outcome };
         output.note(&trial.to_string());
         Ok(trial)

@@ -1,6 +1,7 @@
 //! A mutant, its id, and the sampling of mutants.
 
 use serde::Serialize;
+use std::fmt;
 use std::ops::{Range, RangeInclusive};
 
 /// The kinds of mutation. Where two apply to the same code, the rewrite of the earlier kind encloses the other.
@@ -52,6 +53,13 @@ pub(super) struct Mutant {
     pub after: String,
     #[serde(skip)]
     pub location: Location,
+}
+
+impl fmt::Display for Mutant {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Mutant { id, file, line, .. } = self;
+        write!(out, "{id}  {file}:{line}  {}", self.kind.name())
+    }
 }
 
 /// The position of a mutant in its file.

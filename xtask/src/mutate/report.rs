@@ -50,8 +50,7 @@ impl Totals {
 
 impl fmt::Display for Trial<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Mutant { id, file, line, .. } = self.mutant;
-        write!(out, "{id}  {file}:{line}  {}: ", self.mutant.kind.name())?;
+        write!(out, "{}: ", self.mutant)?;
         match &self.outcome {
             Outcome::Killed { cpu_seconds, by } => write!(
                 out,

@@ -28,6 +28,12 @@ pub(super) struct Batch<'a> {
     differing: BTreeSet<String>,
 }
 
+impl Batch<'_> {
+    fn lane(&self) -> (&str, Lane) {
+        (&self.runner.tested.scenario, self.runner.tested.lane)
+    }
+}
+
 /// The result of running seeds against a mutant.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "result", rename_all = "kebab-case")]
@@ -90,17 +96,20 @@ pub(super) fn baseline<'a>(
     Ok(batches)
 }
 
-/// Runs a mutant on the batches that start within `share` in each lane that covers it. The lanes take turns.
+/// Runs a mutant on the first batches of each lane that covers and reaches it. These lanes share `budget` and take turns.
 pub(super) fn run(
     mutant: &Mutant,
     batches: &[Batch<'_>],
-    share: Duration,
+    budget: Duration,
 ) -> Result<Outcome, XtaskError> {
-    let is_in_budget =
-        |batch: &&Batch<'_>| batch.start < share && batch.runner.tested.covers(&mutant.file);
+    let reaches = |batch: &&Batch<'_>| {
+        batch.runner.tested.covers(&mutant.file) && batch.reached.contains(&mutant.id)
+    };
+    let lanes = BTreeSet::from_iter(batches.iter().filter(reaches).map(Batch::lane));
+    let share = budget / lanes.len().max(1) as u32;
+    let is_in_budget = |batch: &&Batch<'_>| batch.start < share && lanes.contains(&batch.lane());
     let mut batches = Vec::from_iter(batches.iter().filter(is_in_budget));
     batches.sort_by_key(|batch| batch.start);
-    let budget: Duration = batches.iter().map(|batch| batch.cpu).sum();
 
     let mut spent = Duration::ZERO;
     let mut changed_traces = 0;
