@@ -143,6 +143,7 @@ fn property_meaning(property: &str) -> Option<&'static str> {
         "lease" => "while a leader holds a lease, no other can be elected",
         "elected-by-quorum" => "a leader has the votes of a quorum in its own term",
         "committed-in-every-quorum" => "every majority of voters has each committed entry",
+        "protocol" => "each step of a replica is the one that the rules of Raft prescribe",
         "durable-commit" => "the stored commit index is never ahead of the stored log",
         "watch" => "a watch delivers every change once and in order",
         "equal-state" => "nodes that have applied the same entries are equal",

@@ -11,16 +11,17 @@
 //! - *store-state*: the node's in-memory state matches the model, after each put and periodically.
 
 use crate::draw::bytes_hash;
+use ed25519_dalek::{Signature, VerifyingKey};
 use holdfast_kademlia::{
     Id, Node, SWEEP_INTERVAL,
     bencode::{Decoder, Value},
     bloom::BloomFilter,
-    item::{self, MutableItem},
     items::ItemLimits,
-    krpc::{AnnouncedPort, Body, Call, ErrorCode, Item, Message, Put, Query, Reply},
+    krpc::{AnnouncedPort, Body, Call, ErrorCode, Item, Message, MutablePut, Put, Query, Reply},
     peers::{PeerLimits, SAMPLE_LIMIT},
     token::TOKEN_PERIOD,
 };
+use sha1::{Digest, Sha1};
 use std::{collections::BTreeMap, net::SocketAddrV4, ops::RangeInclusive};
 
 /// Number of cached tokens, or of signature verification results, at which old ones are evicted.
@@ -33,6 +34,27 @@ pub type Broken = (&'static str, String);
 
 fn broken<T>(property: &'static str, message: String) -> Result<T, Broken> {
     Err((property, message))
+}
+
+fn sha1(parts: &[&[u8]]) -> Id {
+    Id::new(Sha1::digest(parts.concat()).into())
+}
+
+/// Verifies a mutable item as BEP 44 describes, without the engine's encoder.
+fn is_signed(item: &MutablePut<'_>, value: &[u8]) -> bool {
+    let salt = match item.salt {
+        [] => Vec::new(),
+        salt => [format!("4:salt{}:", salt.len()).as_bytes(), salt].concat(),
+    };
+    let signed = [
+        &salt,
+        format!("3:seqi{}e1:v", item.sequence).as_bytes(),
+        value,
+    ]
+    .concat();
+    let signature = Signature::from_bytes(item.signature);
+    VerifyingKey::from_bytes(item.key)
+        .is_ok_and(|key| key.verify_strict(&signed, &signature).is_ok())
 }
 
 /// Hashes a sequence of byte strings.
@@ -320,7 +342,7 @@ impl Registers {
         if self.signatures.len() >= MAX_CACHED {
             self.signatures.clear();
         }
-        let verify = || MutableItem::of_put(mutable, put.value).verify().is_ok();
+        let verify = || is_signed(&mutable, put.value.bytes());
         *self.signatures.entry(name).or_insert_with(verify)
     }
 
@@ -666,8 +688,8 @@ fn clear<K: Ord + Copy, V>(map: &mut BTreeMap<K, V>, range: RangeInclusive<K>) {
 /// Returns the target under which a put is stored.
 fn target_of(put: &Put<'_>) -> Id {
     match put.mutable {
-        None => item::immutable_target(put.value),
-        Some(mutable) => item::mutable_target(mutable.key, mutable.salt),
+        None => sha1(&[put.value.bytes()]),
+        Some(mutable) => sha1(&[mutable.key, mutable.salt]),
     }
 }
 

@@ -123,6 +123,8 @@ pub struct SimDisk {
     cut_counts: CutCounts,
     /// Number of operations left until a scheduled power failure.
     power_left: Option<u64>,
+    /// Number of operations left until one fails.
+    error_after: Option<u64>,
     /// Whether an operation was attempted after the power failed.
     power_failed: bool,
     /// Files that the current process has written to and that may not have been synced since.
@@ -159,6 +161,7 @@ impl SimDisk {
             counts: DiskCounts::default(),
             cut_counts: CutCounts::default(),
             power_left: None,
+            error_after: None,
             power_failed: false,
             unsettled: Vec::new(),
         }
@@ -185,6 +188,7 @@ impl SimDisk {
             inode.locked = false;
         }
         self.elapsed = 0;
+        self.error_after = None;
         // The next process is not responsible for syncing this data, unless it writes it again.
         self.unsettled.clear();
         self.has_litter = true;
@@ -238,6 +242,29 @@ impl SimDisk {
         self.power_left = Some(operations);
     }
 
+    /// Makes one operation other than a read fail without effect, after `operations` more. `None` cancels this.
+    #[cfg(feature = "engine")]
+    pub(crate) fn fail_after(&mut self, operations: Option<u64>) {
+        self.error_after = operations;
+    }
+
+    /// Returns the path of each open handle, or an empty string if its file has been removed.
+    pub fn open_files(&self) -> Vec<String> {
+        let paths = BTreeMap::from_iter(
+            self.names
+                .files()
+                .into_iter()
+                .map(|(path, inode)| (inode, path)),
+        );
+        let path = |handle: &Handle| paths.get(&handle.inode).cloned().unwrap_or_default();
+        self.handles.iter().flatten().map(path).collect()
+    }
+
+    /// Returns the number of open handles.
+    pub fn open_count(&self) -> usize {
+        self.handles.iter().flatten().count()
+    }
+
     /// Cancels [`cut_after`](SimDisk::cut_after).
     pub fn keep_power(&mut self) {
         self.power_left = None;
@@ -281,7 +308,20 @@ impl SimDisk {
         }
     }
 
-    /// Fails if the power is off. Called at the start of every operation.
+    /// Fails if an error is due or the power is off. Called at the start of every operation but reads.
+    #[inline]
+    fn begin(&mut self) -> io::Result<()> {
+        if let Some(left) = self.error_after {
+            self.error_after = left.checked_sub(1);
+            if left == 0 {
+                self.counts.errors += 1;
+                return Err(device_error());
+            }
+        }
+        self.powered()
+    }
+
+    /// Fails if the power is off.
     #[inline]
     fn powered(&mut self) -> io::Result<()> {
         match &mut self.power_left {
@@ -518,7 +558,7 @@ fn device_error() -> Error {
 
 impl Disk for SimDisk {
     fn open(&mut self, path: &Path, mode: OpenMode) -> io::Result<FileId> {
-        self.powered()?;
+        self.begin()?;
         self.spend(self.profile.read_ns);
         let Location { directory, name } = self.names.locate(path)?;
         let inode = match (self.names.lookup(directory, name), mode) {
@@ -562,7 +602,7 @@ impl Disk for SimDisk {
     }
 
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<usize> {
-        self.powered()?;
+        self.begin()?;
         let inode = self.writable(file)?;
         self.counts.writes += 1;
         self.spend(self.profile.write_ns);
@@ -595,7 +635,7 @@ impl Disk for SimDisk {
     }
 
     fn set_len(&mut self, file: FileId, len: u64) -> io::Result<()> {
-        self.powered()?;
+        self.begin()?;
         let inode = self.writable(file)?;
         self.spend(self.profile.write_ns);
         if self.fails(Some(inode), DiskFault::Write) {
@@ -606,7 +646,7 @@ impl Disk for SimDisk {
     }
 
     fn sync(&mut self, file: FileId) -> io::Result<()> {
-        self.powered()?;
+        self.begin()?;
         let inode = self.handle(file)?.inode;
         self.counts.syncs += 1;
         let sectors = self.inode(inode).file.dirty_sectors();
@@ -626,7 +666,7 @@ impl Disk for SimDisk {
     }
 
     fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
-        self.powered()?;
+        self.begin()?;
         self.spend(self.profile.write_ns);
         let (from, to) = (self.names.locate(from)?, self.names.locate(to)?);
         let Some(moved) = self.names.lookup(from.directory, from.name) else {
@@ -657,7 +697,7 @@ impl Disk for SimDisk {
     }
 
     fn remove(&mut self, path: &Path) -> io::Result<()> {
-        self.powered()?;
+        self.begin()?;
         self.spend(self.profile.write_ns);
         let Location { directory, name } = self.names.locate(path)?;
         match self.names.lookup(directory, name) {
@@ -671,21 +711,21 @@ impl Disk for SimDisk {
     }
 
     fn list(&mut self, directory: &Path) -> io::Result<Vec<String>> {
-        self.powered()?;
+        self.begin()?;
         self.spend(self.profile.read_ns);
         let directory = self.names.directory(directory)?;
         Ok(self.names.list(directory))
     }
 
     fn create_dir(&mut self, path: &Path) -> io::Result<()> {
-        self.powered()?;
+        self.begin()?;
         let time = self.sync_time(None, 0);
         self.spend(time);
         self.names.create(path)
     }
 
     fn sync_dir(&mut self, path: &Path) -> io::Result<()> {
-        self.powered()?;
+        self.begin()?;
         let directory = self.names.directory(path)?;
         self.counts.syncs += 1;
         let time = self.sync_time(None, 1);

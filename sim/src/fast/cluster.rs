@@ -14,6 +14,7 @@ use crate::{
     plan::{Calls, FaultPlan, Step},
     trace::{Trace, content_hash},
 };
+use holdfast_raft::{Configuration, Index};
 use holdfast_record::TimelineEvent;
 use holdfast_replica::{Message, Settings, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -177,6 +178,10 @@ pub struct Cluster<W: Workload> {
     pub(super) quiescing: bool,
     /// The time of the last committed membership change.
     pub(super) regrouped: u64,
+    /// The committed membership changes, each with its index.
+    pub(super) configurations: Vec<(Index, Configuration)>,
+    /// The time of the last client request or election.
+    pub(super) active_at: u64,
     /// The resolved targets of each fault of the plan while it is active.
     pub(super) strikes: Vec<Option<ActiveFault>>,
     pub(super) spoilers: Spoilers,
@@ -224,6 +229,8 @@ impl<W: Workload> Cluster<W> {
             heeded: None,
             quiescing: false,
             regrouped: 0,
+            configurations: Vec::new(),
+            active_at: 0,
             spoilers: Spoilers::default(),
             states: BTreeMap::new(),
             votes: BTreeSet::new(),

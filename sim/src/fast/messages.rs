@@ -9,8 +9,10 @@ use super::{
     workload::Workload,
 };
 use crate::check::Violation;
+use holdfast_raft::Body;
 use holdfast_record::TimelineEvent;
 use holdfast_replica::{Consistency, Message, RequestId};
+use std::borrow::Cow;
 
 /// Message count at which a run is considered livelocked. Normal runs have at most half a million.
 const MAX_MESSAGES: u64 = 5_000_000;
@@ -83,6 +85,11 @@ impl<W: Workload> Cluster<W> {
                 let wall = node.clock.wall(now).as_nanos();
                 if let Some(running) = &mut node.running {
                     self.counts.messages += 1;
+                    if let Some(message) = as_raft(&message, to) {
+                        running
+                            .monitor
+                            .receive(mono, running.replica.raft(), &message);
+                    }
                     running.replica.handle_message(mono, wall, message);
                     self.drain(to);
                     if self.counts.messages == MAX_MESSAGES {
@@ -113,6 +120,7 @@ impl<W: Workload> Cluster<W> {
         let client = from - self.setup.plan.nodes;
         self.trace
             .record(self.now, to, 2, u64::from(client), attempt);
+        self.active_at = self.now;
         let now = self.now;
         let node = &mut self.nodes[to as usize];
         let mono = node.clock.monotonic(now).as_nanos();
@@ -121,6 +129,10 @@ impl<W: Workload> Cluster<W> {
             return;
         };
         let mut floor = 0;
+        let term = self
+            .workload
+            .is_command(&call)
+            .then(|| running.replica.raft().term());
         let submitted = match self.workload.command(&call) {
             Some(payload) => running
                 .replica
@@ -142,6 +154,7 @@ impl<W: Workload> Cluster<W> {
                     call,
                     floor,
                     received_at: mono,
+                    term,
                 };
                 running.waiting.insert(request.number, waiting);
             }
@@ -204,9 +217,25 @@ impl<W: Workload> Cluster<W> {
     }
 }
 
+/// Returns the Raft message that a message to node `to` contains. A snapshot chunk also counts as a heartbeat.
+fn as_raft(message: &Message, to: u32) -> Option<Cow<'_, holdfast_raft::Message>> {
+    match message {
+        Message::Raft(message) => Some(Cow::Borrowed(message)),
+        Message::SnapshotChunk { from, term, .. } => Some(Cow::Owned(holdfast_raft::Message {
+            from: *from,
+            to: u64::from(to) + 1,
+            term: *term,
+            body: Body::Heartbeat {
+                commit: 0,
+                round: 0,
+            },
+        })),
+        Message::SnapshotReceived { .. } => None,
+    }
+}
+
 /// Hashes the identifying fields of a message for the trace.
 fn digest(message: &Message) -> u64 {
-    use holdfast_raft::Body;
     let mix = |a: u64, b: u64| a.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ b;
     match message {
         Message::Raft(message) => {

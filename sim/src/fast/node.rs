@@ -1,5 +1,6 @@
 use super::{
     cluster::{Cluster, Event},
+    protocol::Monitor,
     storage::{HARD_STATE, LOG},
     workload::Workload,
 };
@@ -17,7 +18,7 @@ use crate::{
 use holdfast_host::{Disk, Moment};
 use holdfast_raft::{Entry, GroupChange, HardState, Index, NodeId, Role, Term};
 use holdfast_replica::{
-    Applied, Event as ReplicaEvent, Message, Outcome, Output, Recovered, Replica, Store,
+    Applied, Envelope, Event as ReplicaEvent, Message, Outcome, Output, Recovered, Replica, Store,
     StoreCommand,
 };
 use std::{
@@ -90,7 +91,8 @@ pub(super) struct Running<W: Workload> {
     /// The client, attempt and call of each pending request.
     pub waiting: BTreeMap<u64, Waiting<W::Call>>,
     /// Its term and commit index at the last check, if it was leader then.
-    led: Option<(Term, Index)>,
+    pub led: Option<(Term, Index)>,
+    pub monitor: Monitor,
     /// The index up to which entries have been compared with those of other nodes.
     checked: u64,
     /// The generation and time of the current timer event. All others are stale.
@@ -115,7 +117,7 @@ pub(super) struct Device {
 }
 
 impl<W: Workload> Running<W> {
-    pub fn new(replica: Replica<W::Machine>, store: Store<W::Machine>) -> Self {
+    pub fn new(replica: Replica<W::Machine>, store: Store<W::Machine>, monitor: Monitor) -> Self {
         let checked = replica.state().applied();
         Running {
             replica,
@@ -124,10 +126,27 @@ impl<W: Workload> Running<W> {
             device: Device::default(),
             waiting: BTreeMap::new(),
             led: None,
+            monitor,
             checked,
             timer: (0, u64::MAX),
             deadline: u64::MAX,
             is_ordered: false,
+        }
+    }
+
+    /// Checks that no client waits for a command that can no longer commit, because a later term has begun.
+    fn check_lost_commands(&self, node: u32) -> Result<(), Violation> {
+        let term = self.replica.state().applied_term();
+        let oldest = self.waiting.values().next();
+        match oldest.filter(|waiting| waiting.term.is_some_and(|proposed_in| proposed_in < term)) {
+            Some(waiting) => {
+                let message = format!(
+                    "{} is still pending although term {term} has begun",
+                    waiting.call
+                );
+                Err(Violation::new("request-timeout", message).at(node))
+            }
+            None => Ok(()),
         }
     }
 }
@@ -143,6 +162,8 @@ pub(super) struct Waiting<C> {
     pub floor: Index,
     /// The node's monotonic time when it was received.
     pub received_at: u64,
+    /// The term in which a command was proposed, unless a snapshot that may include it has been installed since.
+    pub term: Option<Term>,
 }
 
 impl<W: Workload> Node<W> {
@@ -216,6 +237,7 @@ impl<W: Workload> Cluster<W> {
         let mono = machine.clock.monotonic(now).as_nanos();
         if running.replica.timeout().is_some_and(|at| at <= mono) {
             self.trace.record(now, node, 5, mono, 0);
+            running.monitor.timeout(mono, running.replica.raft());
             running.replica.handle_timeout(mono);
         }
         self.drain(node);
@@ -245,6 +267,10 @@ impl<W: Workload> Cluster<W> {
 
     /// Processes the replica's outputs, then checks its state.
     pub(super) fn drain(&mut self, node: u32) {
+        let mono = self.nodes[node as usize]
+            .clock
+            .monotonic(self.now)
+            .as_nanos();
         while let Some(running) = &mut self.nodes[node as usize].running {
             let Some(output) = running.replica.poll_output() else {
                 break;
@@ -254,8 +280,10 @@ impl<W: Workload> Cluster<W> {
                     if let Message::Raft(message) = &message {
                         let hard_state = running.store.durable_hard_state();
                         let index = running.store.durable_index();
+                        let conforms = running.monitor.send(mono, message);
                         let checked = durable_promise(message, hard_state, index)
-                            .and_then(|()| self.check_acknowledgement(node, message));
+                            .and_then(|()| self.check_acknowledgement(node, message))
+                            .and(conforms);
                         self.check(checked);
                         if let holdfast_raft::Body::VoteReply {
                             pre: false,
@@ -282,10 +310,19 @@ impl<W: Workload> Cluster<W> {
                 | Output::DropWholeSnapshot => {
                     // No node in this lane has an on-disk state machine.
                 }
-                Output::Event(event) => self.event(node, event),
+                Output::Event(event) => {
+                    let conforms = match event {
+                        ReplicaEvent::Raft(event) => {
+                            running.monitor.event(mono, running.replica.raft(), event)
+                        }
+                        _ => Ok(()),
+                    };
+                    self.event(node, event);
+                    self.check(conforms);
+                }
             }
         }
-        self.observe(node);
+        self.observe(node, mono);
         self.pump(node);
         self.arm(node);
     }
@@ -294,6 +331,7 @@ impl<W: Workload> Cluster<W> {
     fn queue_for_disk(&mut self, node: u32, command: StoreCommand<W::Machine>) {
         if let StoreCommand::Persist { entries, .. } = &command {
             self.check(self.check_readable(node, entries));
+            self.check(self.check_timestamps(node, entries));
         }
         let (id, machine) = (u64::from(node) + 1, &mut self.nodes[node as usize]);
         let running = machine
@@ -356,10 +394,16 @@ impl<W: Workload> Cluster<W> {
                 self.mark("snapshot-installed");
                 self.nodes[node as usize].snapshot = index;
                 let running = self.nodes[node as usize].running.as_mut();
-                running.expect("an event of a running node").checked = index;
+                let running = running.expect("an event of a running node");
+                running.checked = index;
+                for waiting in running.waiting.values_mut() {
+                    waiting.term = None;
+                }
+                self.check(self.check_configuration(node));
             }
             ReplicaEvent::SnapshotTaken { index } => {
                 self.mark("snapshot-taken");
+                self.check(self.check_compaction(node, index));
                 self.nodes[node as usize].snapshot = index;
             }
             ReplicaEvent::SnapshotResumed { .. } => self.mark("snapshot-resumed"),
@@ -411,6 +455,7 @@ impl<W: Workload> Cluster<W> {
 
     fn role_changed(&mut self, node: u32, role: Role, term: u64) {
         let now = self.now;
+        self.active_at = now;
         self.trace.record(now, node, 9, term, role as u64);
         self.note_state(node, super::display::role(role), term);
         let Some(running) = &mut self.nodes[node as usize].running else {
@@ -449,6 +494,8 @@ impl<W: Workload> Cluster<W> {
         for entry in entries() {
             if entry.index == self.reference.applied() + 1 {
                 if let Some(change) = GroupChange::of(entry) {
+                    self.configurations
+                        .push((entry.index, change.configuration.clone()));
                     changed = Some(change.configuration);
                     self.regrouped = self.now;
                 }
@@ -473,6 +520,42 @@ impl<W: Workload> Cluster<W> {
         self.trace.record(now, node, 7, index, term);
     }
 
+    /// Checks that a leader gives new commands the time of its own clock, also those that followers forward.
+    fn check_timestamps(&self, node: u32, entries: &[Entry]) -> Result<(), Violation> {
+        let machine = &self.nodes[node as usize];
+        let Some(last) = entries.last().filter(|_| machine.is_leader()) else {
+            return Ok(());
+        };
+        let wall = machine.clock.wall(self.now).as_nanos();
+        // Zero stands for the time of the previous command.
+        match Envelope::decode(&last.payload).filter(|command| ![0, wall].contains(&command.time)) {
+            Some(command) => {
+                let message = format!(
+                    "entry {} has the time {}, expected {wall}",
+                    last.index, command.time
+                );
+                Err(Violation::new("protocol", message).at(node))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Checks the membership that a replica has read from a snapshot.
+    pub(super) fn check_configuration(&self, node: u32) -> Result<(), Violation> {
+        let running = self.nodes[node as usize].running.as_ref();
+        let raft = running.expect("a running node").replica.raft();
+        let mut changes = self.configurations.iter();
+        match changes.rfind(|(index, _)| *index <= raft.applied()) {
+            Some((index, expected)) if **raft.configuration() != *expected => {
+                let found = raft.configuration();
+                let message =
+                    format!("the membership is {found:?}, but entry {index} sets {expected:?}");
+                Err(Violation::new("equal-state", message).at(node))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Checks that replicas agree on the time of the last command, which is the lower bound for the next command's
     /// time.
     fn check_time(&self, node: u32) -> Result<(), Violation> {
@@ -490,8 +573,8 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Checks the invariants that must hold after every step.
-    fn observe(&mut self, node: u32) {
-        let Some(running) = &self.nodes[node as usize].running else {
+    fn observe(&mut self, node: u32, mono: u64) {
+        let Some(running) = &mut self.nodes[node as usize].running else {
             return;
         };
         let raft = running.replica.raft();
@@ -520,10 +603,11 @@ impl<W: Workload> Cluster<W> {
             }
             _ => Ok(()),
         });
-        if let Some(running) = &mut self.nodes[node as usize].running {
-            running.led = leads;
-        }
-        self.check(checked);
+        let checked = checked.and_then(|()| running.check_lost_commands(node));
+        running.led = leads;
+        let is_disk_idle = running.queue.is_empty() && !running.device.is_busy;
+        let conforms = running.monitor.finish_step(mono, raft, is_disk_idle);
+        self.check(checked.and(conforms));
     }
 
     /// Resets the timer after a change of the clock rate.

@@ -4,6 +4,7 @@ use super::{
     cluster::{Cluster, Event},
     faults::Crash,
     node::{Device, Running, Starting, take_from},
+    protocol::Monitor,
     workload::Workload,
 };
 use crate::{
@@ -11,7 +12,8 @@ use crate::{
         Violation,
         raft::{recovered_log, recovered_vote},
     },
-    draw::{self, Domain},
+    draw::{self, Domain, Draws},
+    plan::SwarmOption,
 };
 use holdfast_host::Disk;
 use holdfast_replica::{Mutant, Replica, Store, StoreCommand, StoreError, StoreOptions};
@@ -30,6 +32,8 @@ pub(super) const RESTART_NS: u64 = 500_000_000;
 
 /// The bit that marks an entity of [`Domain::DiskTime`] as a process. Disk entities are plain node numbers.
 const PROCESS: u64 = 1 << 63;
+/// The first entity of [`Domain::Scenario`] that places I/O errors, to which the node's number is added.
+const IO_ERRORS: u64 = 1 << 45;
 
 impl<W: Workload> Cluster<W> {
     /// Starts a process on a machine that has none. It recovers, and joins the group once its device has finished
@@ -46,6 +50,7 @@ impl<W: Workload> Cluster<W> {
             node: settings.raft.id,
             mutant: settings.mutant,
         };
+        let error_after = self.draw_io_error(node, 0.4, 60);
         let machine = &mut self.nodes[node as usize];
         assert!(!machine.is_up());
         machine.incarnation += 1;
@@ -56,6 +61,7 @@ impl<W: Workload> Cluster<W> {
             take_from(&mut machine.disk, loss);
         }
         let directory = Path::new(DIRECTORY);
+        machine.disk.fail_after(error_after);
         let opened = machine
             .disk
             .create_dir(directory)
@@ -64,6 +70,7 @@ impl<W: Workload> Cluster<W> {
                 let template = self.setup.machine.clone();
                 Store::open(&mut machine.disk, directory, options, template)
             });
+        machine.disk.fail_after(None);
         let took = machine.disk.take_elapsed() * machine.slowness.max(1);
         if missing.is_some() {
             let is_undisturbed = !machine.disk.power_failed() && !machine.has_new_errors();
@@ -133,6 +140,43 @@ impl<W: Workload> Cluster<W> {
         self.note_state(node, "recovering", 0);
     }
 
+    /// Under [`SwarmOption::IoErrors`], decides whether one of a node's next `operations` disk operations fails. Returns
+    /// the number of operations before it.
+    fn draw_io_error(&self, node: u32, probability: f64, operations: u64) -> Option<u64> {
+        let plan = &self.setup.plan;
+        if !plan.has(SwarmOption::IoErrors) || self.now + RESTART_NS >= plan.horizon_ns {
+            return None;
+        }
+        let stream = draw::draw(
+            plan.chance(),
+            Domain::Scenario,
+            IO_ERRORS + u64::from(node),
+            self.now,
+        );
+        let mut draws = Draws::new(stream, Domain::DiskFault, 0);
+        draws
+            .chance(probability)
+            .then(|| draws.range(0, operations))
+    }
+
+    /// Returns the position of an I/O error in a node's next batch. Rare commands are the most likely to get one.
+    fn draw_batch_error(&self, node: u32) -> Option<u64> {
+        let running = self.nodes[node as usize].running.as_ref()?;
+        let probability = |command: &StoreCommand<W::Machine>| match command {
+            StoreCommand::Persist {
+                install: Some(_), ..
+            } => 0.3,
+            StoreCommand::Persist {
+                hard_state: Some(_),
+                ..
+            } => 0.05,
+            StoreCommand::Persist { .. } => 0.001,
+            _ => 0.03,
+        };
+        let highest = running.queue.iter().map(probability).reduce(f64::max)?;
+        self.draw_io_error(node, highest, 12)
+    }
+
     /// Starts the replica of a process that has finished recovery.
     pub(super) fn started(&mut self, node: u32, incarnation: u32, generation: u32) {
         let now = self.now;
@@ -162,6 +206,7 @@ impl<W: Workload> Cluster<W> {
             u64::from(incarnation),
         );
         let rng = draw::node_rng(seed, node, incarnation, "replica", 0);
+        let monitor = Monitor::new(settings.raft.clone(), self.setup.plan.nodes, mono);
         let mut replica = Replica::new(settings, recovered, origin, rng, mono)
             .expect("the scenario's settings are valid");
         if self.setup.plan.has_joining_members() && !is_old {
@@ -179,11 +224,14 @@ impl<W: Workload> Cluster<W> {
             peers.for_each(|peer| replica.handle_met(peer));
         }
         let term = replica.raft().term();
-        machine.running = Some(Running::new(replica, store));
+        machine.running = Some(Running::new(replica, store, monitor));
         self.checker.restarted(u64::from(node) + 1);
         self.trace.record(now, node, 14, mono, term);
         self.note_state(node, "follower", term);
         self.drain(node);
+        if self.nodes[node as usize].running.is_some() {
+            self.check(self.check_configuration(node));
+        }
     }
 
     /// Starts a process on the node, unless it has one or is permanently down.
@@ -209,14 +257,15 @@ impl<W: Workload> Cluster<W> {
     /// Submits the next batch to the device.
     pub(super) fn pump(&mut self, node: u32) {
         let now = self.now;
-        let machine = &mut self.nodes[node as usize];
-        let Some(running) = &mut machine.running else {
-            return;
-        };
-        if running.device.is_busy || running.queue.is_empty() {
+        let running = self.nodes[node as usize].running.as_ref();
+        if running.is_none_or(|running| running.device.is_busy || running.queue.is_empty()) {
             return;
         }
+        let error_after = self.draw_batch_error(node);
+        let machine = &mut self.nodes[node as usize];
+        let running = machine.running.as_mut().expect("checked above");
         running.device.is_busy = true;
+        machine.disk.fail_after(error_after);
         let has_vote = |command: &StoreCommand<W::Machine>| {
             matches!(
                 command,
@@ -288,6 +337,7 @@ impl<W: Workload> Cluster<W> {
         }
         running.device.is_busy = false;
         let synced = running.store.sync(&mut machine.disk);
+        machine.disk.fail_after(None);
         // The batch's time has already been accounted for.
         machine.disk.take_elapsed();
         let Some(done) = self.stored(node, synced) else {
@@ -311,6 +361,7 @@ impl<W: Workload> Cluster<W> {
             let message = format!("`{file}` is not durable after a successful sync");
             self.violate(Violation::new("platter", message).at(node));
         }
+        self.check(self.check_open_files(node));
         self.drain(node);
     }
 

@@ -147,6 +147,8 @@ impl<W: Workload> Cluster<W> {
         if !self.setup.plan.outcasts.is_empty() {
             self.mark("recovered-without-outcasts");
         }
+        let files = core.iter().try_for_each(|node| self.check_files(*node));
+        self.check(files.and_then(|()| self.check_quiescence()));
     }
 
     /// Schedules the `n`-th membership change request after a random delay, if the plan has spare nodes.
