@@ -1,14 +1,23 @@
 //! The check that ends every cluster scenario: all members catch up in all groups, and have the same data.
 
-use super::operator::{Operator, describe};
-use holdfast_node::{client::ClientError, http::ProblemKind, wire::StatusReply};
-use holdfast_sim::check::Violation;
+use super::{
+    PEER_PORT, name,
+    operator::{Operator, describe},
+};
+use holdfast_node::{
+    client::{Client, ClientError},
+    http::ProblemKind,
+    wire::{StatusReply, cluster::ClusterMember},
+};
+use holdfast_sim::{check::Violation, full::World};
 use std::{collections::BTreeMap, time::Duration};
 
 /// The name of the first group in messages.
 pub(super) const MAIN_GROUP: &str = "main";
 /// The number of attempts to find the cluster idle, so that its digests can be compared.
 const COMPARISONS: u32 = 4;
+/// The number of handles that an idle node may have for one file, and for all removed files.
+const MAX_HANDLES: usize = 2;
 
 /// A log index for each group.
 pub(super) type Indexes = BTreeMap<String, u64>;
@@ -59,6 +68,14 @@ pub(super) async fn check(operator: &Operator) -> Result<(), Violation> {
     let mut before = operator
         .retry("see all members catch up", caught_up)
         .await?;
+    let health = || check_health(&client);
+    operator.retry("see a healthy status", health).await?;
+    // Search keeps the removed segments of recent versions open, for paging.
+    let allows_removed = committed.contains_key("search");
+    let check_node = |node| check_open_files(&operator.world, node, allows_removed);
+    let files = || async { operator.nodes().try_for_each(check_node) };
+    operator.retry("see unused files closed", files).await?;
+
     for _ in 0..COMPARISONS {
         operator.host.sleep(Duration::from_millis(100)).await;
         let now = operator
@@ -75,6 +92,72 @@ pub(super) async fn check(operator: &Operator) -> Result<(), Violation> {
         before = now;
     }
     Ok(())
+}
+
+/// Checks for leaked file handles, which end up as duplicates.
+fn check_open_files(world: &World, node: u32, allows_removed: bool) -> Result<(), String> {
+    let mut paths = world.disk(node, |disk| disk.open_files());
+    paths.retain(|path| !(allows_removed && path.is_empty()));
+    paths.sort_unstable();
+    match paths
+        .chunk_by(|a, b| a == b)
+        .find(|same| same.len() > MAX_HANDLES)
+    {
+        Some(same) if same[0].is_empty() => Err(format!(
+            "{} has {} removed files open",
+            name(node),
+            same.len()
+        )),
+        Some(same) => Err(format!(
+            "{} has {} open {} times",
+            name(node),
+            same[0],
+            same.len()
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Checks that the members' reports of each other and of their background tasks describe a healthy cluster.
+async fn check_health(client: &Client) -> Result<(), String> {
+    let nodes = client.endpoints().len();
+    // The number of nodes that have each task, and of those on which it is not on standby.
+    let mut tasks: BTreeMap<String, (usize, usize)> = BTreeMap::new();
+    let mut leaders = 0;
+    for endpoint in client.endpoints() {
+        for task in client.node_status(endpoint).await.map_err(describe)?.tasks {
+            let (present, active) = tasks.entry(task.name).or_default();
+            *present += 1;
+            *active += usize::from(task.state != "standby");
+        }
+
+        let reply = client.cluster(endpoint).await.map_err(describe)?;
+        let is_leader = reply.leader == Some(reply.node);
+        leaders += usize::from(is_leader);
+        let is_healthy = |member: &ClusterMember| {
+            let is_followed = is_leader && member.node != reply.node;
+            member.role == "voter"
+                && member.address.ends_with(&format!(":{PEER_PORT}"))
+                && member.answers == is_followed.then_some(true)
+                && member.behind.is_some() == is_followed
+        };
+        let is_settled = !reply.changing && reply.waiting.is_none() && reply.leader.is_some();
+        if !is_settled || !reply.members.iter().all(is_healthy) {
+            return Err(format!("{reply:?}"));
+        }
+    }
+
+    // A task runs on all nodes, or only on its group's leader.
+    let is_misplaced =
+        |(present, active): (usize, usize)| present == nodes && ![1, nodes].contains(&active);
+    match tasks.iter().find(|(_, counts)| is_misplaced(**counts)) {
+        _ if tasks.is_empty() => Err("no node reports a background task".to_owned()),
+        _ if leaders != 1 => Err(format!("{leaders} nodes are leaders")),
+        Some((name, (_, active))) => {
+            Err(format!("task `{name}` runs on {active} of {nodes} nodes"))
+        }
+        None => Ok(()),
+    }
 }
 
 fn has_caught_up(status: &StatusReply, committed: &Indexes, members: usize) -> Result<(), String> {

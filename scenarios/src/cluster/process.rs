@@ -231,6 +231,14 @@ impl<'a> Life<'a> {
             First::One(_) => self.world.mark_if_declared("stopped-by-a-failed-sync"),
             First::Other(()) => {
                 running.shutdown(drain).await;
+                let open = self.world.disk(self.node, |disk| disk.open_files());
+                let log = open
+                    .iter()
+                    .find(|path| path.starts_with("/data/replica/log/"));
+                if let Some(path) = log.filter(|_| !self.is_faulty()) {
+                    let message = format!("{path} is still open after a graceful shutdown");
+                    self.world.fail("storage", message, Some(self.node));
+                }
                 self.world.mark_if_declared("shut-down-in-order");
             }
         }
