@@ -38,6 +38,7 @@ pub mod segments;
 #[cfg(all(feature = "columns", feature = "search"))]
 pub mod together;
 pub mod web;
+mod xml;
 mod zoo;
 
 use holdfast_record::{Lane, worker::ScenarioInfo};

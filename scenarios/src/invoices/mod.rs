@@ -7,6 +7,7 @@
 
 mod api;
 mod check;
+mod einvoice;
 mod model;
 mod outside;
 mod user;

@@ -52,6 +52,8 @@ pub(super) struct Party {
     pub bic: &'static str,
     pub town: &'static str,
     pub country: &'static str,
+    /// The street, the postcode and the region.
+    pub street: [&'static str; 3],
     pub is_savings: bool,
     pub is_company: bool,
 }
@@ -64,6 +66,7 @@ const fn party(name: &'static str, account: &'static str) -> Party {
         bic: "",
         town: "",
         country: "",
+        street: [""; 3],
         is_savings: false,
         is_company: false,
     }
@@ -76,6 +79,10 @@ impl Party {
             country,
             ..self
         }
+    }
+
+    const fn street(self, street: [&'static str; 3]) -> Party {
+        Party { street, ..self }
     }
 
     const fn bic(self, bic: &'static str) -> Party {
@@ -108,6 +115,7 @@ impl Party {
         json!({
             "name": self.name, "iban": iban, "account_number": number, "routing": self.routing, "bic": self.bic,
             "town": self.town, "country": self.country, "savings": self.is_savings, "company": self.is_company,
+            "street": self.street[0], "postcode": self.street[1], "region": self.street[2],
         })
     }
 }
@@ -180,7 +188,8 @@ pub(super) const ACCOUNTS: [Account; 5] = [
         EUR,
         party("Meadow GmbH", "DE89370400440532013000")
             .bic("COBADEFFXXX")
-            .at("Bonn", "DE"),
+            .at("Bonn", "DE")
+            .street(["Wiesenweg 4", "53111", "NRW"]),
     ),
     account(
         "eur-2",

@@ -35,6 +35,33 @@ fn adjustments(request: &Value) -> impl Iterator<Item = (i64, &Value)> {
     discounts.chain(items(&request["charges"]).iter().map(|charge| (1, charge)))
 }
 
+/// Returns the fields of a record that have these names and are `known`.
+fn select(record: &Value, names: &[&str], known: fn(&Value) -> bool) -> Value {
+    let names = names.iter().filter(|name| known(&record[name]));
+    names.map(|name| (*name, record[name].clone())).collect()
+}
+
+/// Returns the seller or a customer as a document shows them.
+fn party(record: &Value, known: fn(&Value) -> bool) -> Value {
+    let names = [
+        "name",
+        "vat_id",
+        "tax_number",
+        "registration",
+        "legal",
+        "contact",
+        "email",
+        "phone",
+    ];
+    let mut party = select(record, &names, known);
+    party["address"] = select(
+        record,
+        &["street", "postcode", "city", "region", "country"],
+        known,
+    );
+    party
+}
+
 impl Model {
     /// Builds the document of a draft, with `extra` lines after its own.
     pub(super) fn compose(&self, draft: &Value, extra: &[Line]) -> Predicted<Document> {
@@ -55,13 +82,27 @@ impl Model {
         };
         let notes = [&draft["note"], &seller["note"]].map(Value::as_str);
         let notes = Vec::from_iter(notes.into_iter().flatten());
+        let mut payment = select(seller, &["bic", "account_name"], |value| !value.is_null());
+        payment["iban"] = seller["iban"].clone();
+        payment["terms"] = seller["terms"].clone();
+
+        let amounts = self.amounts(draft, extra, &defaults)?;
+        let buyer = party(customer, |_| true);
+        // BR-IC-12
+        let mut rates = amounts.subtotals.keys();
+        let crosses_border = rates.any(|rate| rate.category() == "intra-community");
+        let default_address = if crosses_border {
+            &buyer["address"]
+        } else {
+            &Value::Null
+        };
 
         Ok(Document {
             customer: text(&draft["customer"]).to_owned(),
             currency: defaults.currency.to_owned(),
             issue_date,
             due_date: day_of(&draft["due_date"]).unwrap_or(issue_date + due_days),
-            amounts: self.amounts(draft, extra, &defaults)?,
+            amounts,
             fields: json!({
                 "language": inherited("language").as_str().unwrap_or("en"),
                 "buyer_reference": inherited("buyer_reference"),
@@ -69,11 +110,11 @@ impl Model {
                 "delivery_date": delivery_date.map(date),
                 "period": draft["period"],
                 "notes": notes,
-                "payment": {"iban": seller["iban"], "terms": seller["terms"]},
-                "buyer": {
-                    "name": customer["name"], "vat_id": customer["vat_id"], "email": customer["email"],
-                    "address": {"country": customer["country"]},
-                },
+                "delivery_address": first(&[&draft["delivery_address"], default_address]),
+                "payment": payment,
+                "buyer": buyer,
+                // Another workload may set the fields that this one has not.
+                "seller": party(seller, |value| !value.is_null()),
             }),
         })
     }
@@ -163,9 +204,11 @@ impl Model {
             let is_allowed = match rate.category() {
                 "outside-scope" => amounts.subtotals.len() == 1,
                 "intra-community" => {
-                    has_vat_id && buyer["address"]["country"] != self.seller()["country"]
+                    has_vat_id
+                        && document.fields["delivery_address"]["country"]
+                            != self.seller()["country"]
                 }
-                "reverse-charge" => has_vat_id,
+                "reverse-charge" => has_vat_id || !buyer["registration"].is_null(),
                 _ => true,
             };
             require(

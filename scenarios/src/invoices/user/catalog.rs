@@ -19,12 +19,27 @@ pub const CUSTOMERS: [&str; 3] = ["customer-1", "customer-2", "customer-3"];
 pub const PRODUCTS: [&str; 2] = ["seat", "chair"];
 /// Time zones with their offsets in hours. A run starts near noon there, so no clock fault changes the date.
 const TIME_ZONES: [(&str, i64); 2] = [("Pacific/Auckland", 13), ("Pacific/Honolulu", -10)];
+/// The seller's optional fields. Another workload may set its own.
+const SELLER_DETAILS: [(&str, &str); 10] = [
+    ("street", "Am Markt 1\nHinterhaus"),
+    ("postcode", "53111"),
+    ("city", "Bonn"),
+    ("region", "NRW"),
+    ("tax_number", "205/5701/0815"),
+    ("legal", "Registered in Bonn"),
+    ("contact", "Accounts"),
+    ("phone", "+49 228 0000"),
+    ("bic", "COBADEFFXXX"),
+    ("account_name", "Seller & Partners"),
+];
 
 fn customer(id: &str) -> Value {
     match id {
         "customer-1" => json!({
             "name": "Café des Arts", "country": "FR", "vat_id": "FR40303265045", "email": "arts@buyer.example",
             "iban": "FR1420041010050500013M02606", "stripe_customer": "cus_1", "stripe_payment_method": "pm_1",
+            "street": "3 rue Neuve\nBâtiment B\n2e étage", "postcode": "69001", "city": "Lyon", "region": "Rhône",
+            "registration": "RCS 303265045", "contact": "Purchasing",
         }),
         "customer-2" => json!({
             "name": "Kreis Druck", "country": "DE", "vat_id": "DE811907980", "email": "druck@buyer.example",
@@ -85,6 +100,11 @@ impl User {
             "iban": "DE89370400440532013000", "tax": "19", "reminders": "1,3", "time_zone": time_zone,
         });
         maybe(&mut seller, "due_days", 0.8, draws, |_| json!(3));
+        for (name, value) in SELLER_DETAILS {
+            if draws.chance(0.7) && !self.world.is_shared_by_workloads() {
+                seller[name] = json!(value);
+            }
+        }
         self.set("seller", "", &seller).await?;
         // Another workload may rename the seller.
         self.model

@@ -87,6 +87,7 @@ pub fn line(draws: &mut Draws) -> Value {
         one_of(draws, &["2", "3", "4", "7", "1.5", "2.25"])
     });
     maybe(&mut line, "tax", 0.45, draws, tax);
+    maybe(&mut line, "description", 0.2, draws, |_| json!("As agreed"));
     maybe(&mut line, "unit", 0.1, draws, |draws| {
         one_of(draws, &["hour", "kg"])
     });
@@ -143,7 +144,14 @@ impl User {
         maybe(&mut draft, "buyer_reference", 0.1, draws, |_| {
             json!("Purchasing")
         });
-        maybe(&mut draft, "note", 0.1, draws, |_| json!("Thank you"));
+        maybe(&mut draft, "note", 0.25, draws, |_| json!("Thank you"));
+        maybe(
+            &mut draft,
+            "delivery_address",
+            0.15,
+            draws,
+            |_| json!({"street": "Dock 4", "postcode": "3011", "city": "Rotterdam", "country": "NL"}),
+        );
         self.add_dates(&mut draft, draws);
         self.add_amounts(&mut draft, draws);
 

@@ -1,9 +1,10 @@
 //! The steps that exchange files, and those that send malformed requests.
 
-use super::{User, drafts::price};
+use super::{User, sheets};
 use crate::invoices::{
     api::{call, upload},
     check::{Check, agree, compare, ensure},
+    einvoice,
     model::{
         amounts::{decimal, decimals},
         conflict, invalid, text,
@@ -53,7 +54,9 @@ fn malformed_records() -> Vec<(Method, &'static str, Value)> {
     };
     vec![
         customer("country", "France"),
-        customer("email", "nobody"),
+        customer("email", "no-address"),
+        customer("email", "two words@buyer.example"),
+        customer("email", &format!("{}@buyer.example", "x".repeat(250))),
         customer("iban", "DE00370400440532013000"),
         customer("vat_id", "123456789"),
         customer("tax", "missing"),
@@ -70,6 +73,46 @@ fn malformed_records() -> Vec<(Method, &'static str, Value)> {
             Method::PATCH,
             "/products/invalid",
             json!({"prices": {"EUR": "1"}}),
+        ),
+        (
+            Method::PATCH,
+            "/products/%20padded",
+            json!({"name": "Item"}),
+        ),
+        (
+            Method::PATCH,
+            "/products/invalid",
+            json!({"name": "Item", "unit": "bucketful"}),
+        ),
+        (
+            Method::PATCH,
+            "/products/invalid",
+            json!({"name": "Item", "prices": {"EURO": "1"}}),
+        ),
+        (
+            Method::PATCH,
+            "/customers/%20padded",
+            json!({"name": "Invalid", "country": "FR"}),
+        ),
+        (Method::PATCH, "/seller", json!({"country": "Germany"})),
+        (Method::PATCH, "/seller", json!({"vat_id": "123456789"})),
+        (Method::PATCH, "/seller", json!({"email": "no-address"})),
+        (
+            Method::PATCH,
+            "/seller",
+            json!({"iban": "DE00370400440532013000"}),
+        ),
+        (Method::PATCH, "/seller", json!({"due_days": 3_661})),
+        (Method::PATCH, "/rates/%20padded", json!({"percent": "7"})),
+        (
+            Method::PATCH,
+            "/rates/invalid",
+            json!({"percent": "7", "changes": {"soon": "8"}}),
+        ),
+        (
+            Method::PATCH,
+            "/rates/invalid",
+            json!({"category": "exempt", "reason_code": "UNKNOWN"}),
         ),
         (Method::PATCH, "/rates/invalid", json!({"percent": "0"})),
         (Method::PATCH, "/rates/invalid", json!({"percent": "100.5"})),
@@ -103,7 +146,26 @@ fn malformed_records() -> Vec<(Method, &'static str, Value)> {
 
 /// Returns other requests that are invalid in any state.
 fn malformed_requests() -> Vec<(Method, &'static str, Value)> {
+    let subscription = |unit: &str| {
+        let lines = json!([{"name": "Item", "price": "10", "unit": unit}]);
+        json!({"customer": "customer-1", "interval": "month", "lines": lines})
+    };
     vec![
+        (
+            Method::PUT,
+            "/subscriptions/with:colon",
+            subscription("hour"),
+        ),
+        (
+            Method::PUT,
+            "/subscriptions/invalid",
+            subscription("bucketful"),
+        ),
+        (
+            Method::POST,
+            "/subscriptions/invalid/change",
+            json!({"lines": subscription("bucketful")["lines"]}),
+        ),
         (
             Method::POST,
             "/sale-1/send",
@@ -135,9 +197,9 @@ fn malformed_requests() -> Vec<(Method, &'static str, Value)> {
 }
 
 impl User {
+    /// Sends one of the lists of malformed requests.
     pub(super) async fn send_malformed(&mut self, draws: &mut Draws) -> Check {
-        let (method, path, body) = if draws.chance(0.5) {
-            let mut draft = draws.pick(&malformed_drafts()).clone();
+        let complete = |mut draft: Value| {
             for (name, value) in [
                 ("customer", json!("customer-1")),
                 ("lines", json!([{"name": "Item", "price": "10"}])),
@@ -147,14 +209,18 @@ impl User {
                 }
             }
             (Method::POST, "", draft)
-        } else {
-            draws
-                .pick(&[malformed_records(), malformed_requests()].concat())
-                .clone()
         };
-        let subject = format!("{method} /v1/invoices{path} with {body}");
-        let response = self.api.write(method, path, &body).await?;
-        agree::<()>(&subject, Err(invalid("it is malformed")), response).map(drop)
+        let requests = match draws.range(0, 3) {
+            0 => malformed_drafts().into_iter().map(complete).collect(),
+            1 => malformed_records(),
+            _ => malformed_requests(),
+        };
+        for (method, path, body) in requests {
+            let subject = format!("{method} /v1/invoices{path} with {body}");
+            let response = self.api.write(method, path, &body).await?;
+            agree::<()>(&subject, Err(invalid("it is malformed")), response)?;
+        }
+        Ok(())
     }
 
     pub(super) async fn use_file(&mut self, draws: &mut Draws) -> Check {
@@ -165,10 +231,10 @@ impl User {
                 .expect(&upload(Method::PUT, "/logo", String::new()))
                 .await
                 .map(drop),
-            (2.., Some(index)) if !self.model.invoices[index].is_deleted => {
+            (3.., Some(index)) if !self.model.invoices[index].is_deleted => {
                 self.export(index, draws).await
             }
-            _ => self.read_sheet(draws).await,
+            _ => self.read_sheets(draws).await,
         }
     }
 
@@ -184,7 +250,8 @@ impl User {
         } else {
             Ok(())
         };
-        let path = format!("/{}/file?format={format}", invoice.id);
+        let own_path = format!("/{}", invoice.id);
+        let path = format!("{own_path}/file?format={format}");
         let response = self
             .api
             .send(&call(Method::GET, &path, &Value::Null))
@@ -207,22 +274,15 @@ impl User {
         if !is_xml {
             return Ok(());
         }
-        let stated = file
-            .split(element)
-            .next()
-            .and_then(|before| before.rsplit('>').next());
-        compare(
-            "documents",
-            &path,
-            &json!({"payable": payable}),
-            &json!({"payable": stated}),
-        )?;
+        let shown = self.api.get(&own_path).await?;
+        self.check_document(index, &shown)?;
+        einvoice::check(&path, &shown["document"], format, file)?;
 
         let is_damaged = draws.chance(0.3);
         let mut file = file.to_owned();
         if is_damaged {
             file = file.replace(
-                &format!(">{}{element}", stated.unwrap_or_default()),
+                &format!(">{payable}{element}"),
                 &format!(">987654{element}"),
             );
         }
@@ -238,29 +298,21 @@ impl User {
         })
     }
 
-    /// Reads a sheet of lines, and creates an invoice from it.
-    async fn read_sheet(&mut self, draws: &mut Draws) -> Check {
-        let mut file = "Item,Quantity,Price,VAT %\n".to_owned();
-        let mut lines = Vec::new();
-        for name in ["Design", "Support"] {
-            let quantity = draws.range(1, 9).to_string();
-            let price = price(draws);
-            file += &format!("{name},{quantity},{},19\n", text(&price));
-            lines.push(json!({"name": name, "quantity": quantity, "price": price, "tax": "19"}));
-        }
-        let sheet = self
-            .api
-            .expect(&upload(Method::POST, "/sheets?decimal=point", file))
-            .await?;
-        compare(
-            "documents",
-            "sheet",
-            &json!({"lines": lines}),
-            &sheet["draft"],
-        )?;
-
+    /// Reads some sheets of lines, and creates an invoice from the last.
+    async fn read_sheets(&mut self, draws: &mut Draws) -> Check {
         let mut draft = self.terms(draws);
-        draft["lines"] = sheet["draft"]["lines"].clone();
+        for _ in 0..4 {
+            let (file, predicted) = sheets::draw(draws);
+            let subject = format!("the sheet {file:?}");
+            let response = self
+                .api
+                .send(&upload(Method::POST, "/sheets", file))
+                .await?;
+            if let Some((expected, sheet)) = agree(&subject, predicted, response)? {
+                compare("documents", &subject, &expected, &sheet["draft"])?;
+                draft["lines"] = sheet["draft"]["lines"].clone();
+            }
+        }
         self.create_from(draft, draws).await
     }
 }

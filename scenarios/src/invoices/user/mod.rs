@@ -10,6 +10,7 @@ mod drafts;
 mod files;
 mod invoices;
 mod reads;
+mod sheets;
 mod statements;
 mod subscriptions;
 mod time;
@@ -78,8 +79,8 @@ const ACTIONS: [(Action, usize); 23] = [
     (Action::Statement, 5),
     (Action::Assign, 3),
     (Action::Read, 7),
-    (Action::File, 2),
-    (Action::Malformed, 2),
+    (Action::File, 6),
+    (Action::Malformed, 1),
     (Action::Tasks, 2),
     (Action::Pause, 2),
     (Action::AdvanceDate, 5),

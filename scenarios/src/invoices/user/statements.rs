@@ -2,7 +2,15 @@
 
 use crate::invoices::model::{Transfer, amounts::decimal, calendar::date};
 
-pub const FORMATS: [&str; 4] = ["csv", "camt.053", "camt.054", "mt940"];
+pub const FORMATS: [&str; 7] = [
+    "csv",
+    "csv-signed",
+    "csv-two-columns",
+    "csv-direction",
+    "camt.053",
+    "camt.054",
+    "mt940",
+];
 
 /// Writes a statement of transfers that have the same format and currency.
 pub fn write(transfers: &[Transfer]) -> String {
@@ -13,7 +21,7 @@ pub fn write(transfers: &[Transfer]) -> String {
         "DE02120300000000202051"
     };
     match transfers[0].format {
-        "csv" => csv(transfers),
+        format if format.starts_with("csv") => csv(transfers, format),
         "mt940" => mt940(transfers, account, currency),
         "camt.053" => camt(
             transfers,
@@ -28,26 +36,59 @@ pub fn write(transfers: &[Transfer]) -> String {
     }
 }
 
-fn csv(transfers: &[Transfer]) -> String {
-    let mut file = "Date;Amount;Currency;Payer;IBAN;Description\n".to_owned();
-    for Transfer {
-        day,
-        amount,
-        currency,
-        payer,
-        iban,
-        text,
-        ..
-    } in transfers
-    {
-        let iban = iban.as_deref().unwrap_or_default();
-        file += &format!(
-            "{};{};{currency};{payer};{iban};{text}\n",
-            date(*day),
-            decimal(*amount, 2)
+/// Writes CSV in one of the layouts that banks export, with a pending payment or rows of balances.
+fn csv(transfers: &[Transfer], layout: &str) -> String {
+    let row = |transfer: &Transfer| {
+        let Transfer {
+            currency,
+            payer,
+            text,
+            ..
+        } = transfer;
+        let iban = transfer.iban.as_deref().unwrap_or_default();
+        let day = date(transfer.day);
+        let (signed, size) = (
+            decimal(transfer.amount, 2),
+            decimal(transfer.amount.abs(), 2),
         );
+        let is_debit = transfer.amount < 0;
+        match layout {
+            "csv" => format!("{day};{signed};{currency};{payer};{iban};{text};booked\n"),
+            "csv-signed" => {
+                let day = format!("{}.{}.{}", &day[8..], &day[5..7], &day[..4]);
+                format!(
+                    "{day};{payer};{iban};{text};{};{currency}\n",
+                    signed.replace('.', ",")
+                )
+            }
+            "csv-two-columns" if is_debit => {
+                format!("{day},{payer},{iban},{text},{size},,{currency}\n")
+            }
+            "csv-two-columns" => format!("{day},{payer},{iban},{text},,{size},{currency}\n"),
+            _ => {
+                let direction = if is_debit { "Debit" } else { "Credit" };
+                format!("{day},{direction},{size},{currency},{payer},{iban},{text}\n")
+            }
+        }
+    };
+
+    let rows: String = transfers.iter().map(row).collect();
+    let day = date(transfers[0].day);
+    match layout {
+        "csv" => {
+            let pending = row(&transfers[0]).replace(";booked", ";pending");
+            format!("Date;Amount;Currency;Payer;IBAN;Description;Status\n{rows}{pending}")
+        }
+        "csv-signed" => format!(
+            "Umsätze\n\nBuchungstag;Auftraggeber;IBAN;Verwendungszweck;Betrag;Währung\n{rows};;;Summe;1.000,00;\n"
+        ),
+        "csv-two-columns" => {
+            format!(
+                "Date,Payer,IBAN,Description,Debit,Credit,Currency\n{day},,,Opening balance,,900.00,\n{rows}"
+            )
+        }
+        _ => format!("Date,Type,Amount,Currency,Payer,IBAN,Description\n{rows}"),
     }
-    file
 }
 
 fn mt940(transfers: &[Transfer], account: &str, currency: &str) -> String {

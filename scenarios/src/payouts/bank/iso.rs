@@ -1,138 +1,374 @@
-//! The bank's parser for pain.001, pacs.008 and camt.056.
+//! The bank's profile of pain.001, pacs.008 and camt.056: every element that a message must have, in schema order.
 
-use super::Instruction;
-use crate::payouts::expect::{Checked, expect_equal};
-use serde_json::{Value, json};
+use crate::{
+    payouts::{
+        calendar::date,
+        catalog::{Party, Scheme},
+        expect::{Checked, expect_equal},
+        model::{AttemptId, Model},
+    },
+    xml::{self, Leaf},
+};
+use holdfast_sim::check::Violation;
+use regex_lite::Regex;
+use std::sync::LazyLock;
 
-const PROPERTY: &str = "file-format";
+const PROPERTY: &str = "as-ordered";
+/// The values that the service chooses, with their syntax.
+static TIME: LazyLock<Regex> = LazyLock::new(|| pattern(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\+00:00"));
+static UETR: LazyLock<Regex> = LazyLock::new(|| {
+    pattern("[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}")
+});
 
-/// Returns the contents of the elements with this name. No such element may contain another.
-fn elements<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
-    let close = format!("</{name}>");
-    let content = |part: &'a str| {
-        let rest = part
-            .strip_prefix(name)
-            .filter(|rest| rest.starts_with(['>', ' ']))?;
-        let offset = rest.as_ptr() as usize - xml.as_ptr() as usize;
-        let (_, content) = xml[offset..].split_once('>')?;
-        Some(content.split_once(&close)?.0)
-    };
-    xml.split('<').filter_map(content).collect()
+fn pattern(pattern: &str) -> Regex {
+    Regex::new(&format!("^{pattern}$")).expect("a valid pattern")
 }
 
-/// Returns the content of the first element at the end of a path of descendants, or an empty string.
-fn find<'a>(xml: &'a str, path: &str) -> &'a str {
-    path.split('/').fold(xml, |xml, name| {
-        elements(xml, name).first().copied().unwrap_or_default()
-    })
+/// A message that the bank has received.
+pub(super) struct Received(Vec<Leaf>);
+
+impl Received {
+    pub fn parse(text: &str) -> Checked<Received> {
+        let leaves = xml::leaves(text).map_err(|problem| Violation::new("file-format", problem))?;
+        Ok(Received(leaves))
+    }
+
+    /// Returns the texts of the elements whose path ends with `suffix`.
+    pub fn all(&self, suffix: &str) -> Vec<&str> {
+        let found = self.0.iter().filter(|(path, _)| path.ends_with(suffix));
+        found.map(|(_, text)| text.as_str()).collect()
+    }
+
+    /// Returns the `index`-th of these texts if it has this syntax, and otherwise the syntax.
+    fn chosen<'a>(&'a self, suffix: &str, index: usize, syntax: &'a Regex) -> &'a str {
+        let text = self.all(suffix).get(index).copied();
+        text.filter(|text| syntax.is_match(text))
+            .unwrap_or(syntax.as_str())
+    }
+
+    /// Checks a payment file that has these attempts, in this order.
+    pub fn check_payments(&self, model: &Model, attempts: &[AttemptId]) -> Checked {
+        let rail = model.rail(attempts[0]);
+        let mut expected = Expected::new(model, self, rail.scheme.is_sepa());
+        match rail.format {
+            "pain.001" => expected.pain_001(attempts),
+            _ => expected.pacs_008(attempts),
+        }
+        expected.compare(model[attempts[0]].file().unwrap_or_default())
+    }
+
+    /// Checks the recall of an attempt that was sent with this UETR.
+    pub fn check_recall(&self, model: &Model, id: AttemptId, uetr: &str, reason: &str) -> Checked {
+        let mut expected = Expected::new(model, self, true);
+        expected.camt_056(id, uetr, reason);
+        expected.compare(&format!("the recall of {}", model.end_to_end(id)))
+    }
 }
 
-fn find_either<'a>(xml: &'a str, first: &str, second: &str) -> &'a str {
-    Some(find(xml, first))
-        .filter(|text| !text.is_empty())
-        .unwrap_or_else(|| find(xml, second))
+/// Builds the leaves that a message must have.
+struct Expected<'a> {
+    model: &'a Model,
+    received: &'a Received,
+    has_sepa_characters: bool,
+    prefix: String,
+    leaves: Vec<Leaf>,
 }
 
-fn minor_units(amount: &str) -> i64 {
-    amount.replace('.', "").parse().unwrap_or(-1)
-}
-
-fn currency(xml: &str) -> &str {
-    xml.split_once("Ccy=\"")
-        .and_then(|(_, rest)| rest.get(..3))
-        .unwrap_or_default()
-}
-
-/// Checks that elements nest properly, and that none is empty.
-fn check_structure(xml: &str) -> Checked {
-    let mut open = Vec::new();
-    for part in xml.split('<').skip(2) {
-        let name = part.split(['>', ' ']).next().unwrap_or_default();
-        match name.strip_prefix('/') {
-            Some(name) => expect_equal(PROPERTY, "end tag", open.pop(), Some(name))?,
-            None => open.push(name),
+impl<'a> Expected<'a> {
+    fn new(model: &'a Model, received: &'a Received, has_sepa_characters: bool) -> Self {
+        Expected {
+            model,
+            received,
+            has_sepa_characters,
+            prefix: String::new(),
+            leaves: Vec::new(),
         }
     }
-    expect_equal(PROPERTY, "unclosed elements", Vec::new(), open)?;
 
-    let mut tags = xml.split('<').zip(xml.split('<').skip(1));
-    let empty = tags
-        .find(|(tag, next)| !tag.starts_with('/') && tag.ends_with('>') && next.starts_with('/'));
-    expect_equal(PROPERTY, "empty element", None, empty)
-}
-
-/// Returns the fields of a camt.056, or `None` for another message.
-pub(super) fn parse_recall(xml: &str) -> Checked<Option<Value>> {
-    if !xml.contains("camt.056.001.08") {
-        return Ok(None);
+    fn compare(&self, subject: &str) -> Checked {
+        let actual = &self.received.0;
+        (0..self.leaves.len().max(actual.len())).try_for_each(|index| {
+            let subject = format!("element {index} of {subject}");
+            expect_equal(
+                PROPERTY,
+                &subject,
+                self.leaves.get(index),
+                actual.get(index),
+            )
+        })
     }
-    check_structure(xml)?;
-    Ok(Some(json!({
-        "file": find(xml, "OrgnlMsgId"),
-        "format": find(xml, "OrgnlMsgNmId").get(..8),
-        "end_to_end": find(xml, "OrgnlEndToEndId"),
-        "uetr": find(xml, "OrgnlUETR"),
-        "amount": find(xml, "OrgnlIntrBkSttlmAmt"),
-        "currency": currency(xml),
-        "date": find(xml, "OrgnlIntrBkSttlmDt"),
-        "account": find_either(xml, "CdtrAcct/IBAN", "CdtrAcct/Othr/Id"),
-        "reason": find(xml, "CxlRsnInf/Cd"),
-    })))
-}
 
-pub(super) fn parse_payments(xml: &str) -> Checked<Vec<Instruction>> {
-    check_structure(xml)?;
-    let is_initiation = xml.contains("xsd:pain.001.001.09");
-    let is_known = is_initiation || xml.contains("xsd:pacs.008.001.08");
-    expect_equal(PROPERTY, "whether the namespace is known", true, is_known)?;
+    /// Expects an element, unless its text is empty.
+    fn leaf(&mut self, path: &str, text: impl ToString) {
+        let text = text.to_string();
+        if !text.is_empty() {
+            self.leaves.push((format!("{}{path}", self.prefix), text));
+        }
+    }
 
-    let transactions = elements(xml, "CdtTrfTxInf");
-    let amount = |transaction| find_either(transaction, "IntrBkSttlmAmt", "InstdAmt");
-    let total: i64 = transactions
-        .iter()
-        .map(|transaction| minor_units(amount(transaction)))
-        .sum();
-    let is_sepa = find(xml, "SvcLvl/Cd") == "SEPA";
-    let (levels, sum, sums) = if is_initiation {
-        (2, "CtrlSum", 2)
-    } else {
-        (1, "TtlIntrBkSttlmAmt", usize::from(is_sepa))
-    };
-    let numbers = |name| Vec::from_iter(elements(xml, name).into_iter().map(minor_units));
-    expect_equal(
-        PROPERTY,
-        "NbOfTxs",
-        vec![transactions.len() as i64; levels],
-        numbers("NbOfTxs"),
-    )?;
-    expect_equal(PROPERTY, sum, vec![total; sums], numbers(sum))?;
+    fn group(&mut self, path: &str, fill: impl FnOnce(&mut Self)) {
+        let length = self.prefix.len();
+        self.prefix += &format!("{path}/");
+        fill(self);
+        self.prefix.truncate(length);
+    }
 
-    let instruction = |transaction| {
-        // A pain.001 has these once for all transactions.
-        let shared = if is_initiation { xml } else { transaction };
-        let fields = json!({
-            "file": find(xml, "MsgId"),
-            "format": if is_initiation { "pain.001" } else { "pacs.008" },
-            "service": [find(shared, "SvcLvl/Cd"), find(shared, "LclInstrm/Cd"), find(shared, "ChrgBr")],
-            "batch_booking": find(xml, "BtchBookg") == "true",
-            "date": find_either(xml, "ReqdExctnDt/Dt", "IntrBkSttlmDt"),
-            "payer": [find(shared, "Dbtr/Nm"), find_either(shared, "DbtrAcct/IBAN", "DbtrAcct/Othr/Id")],
-            "end_to_end": find(transaction, "EndToEndId"),
-            "uetr": find(transaction, "UETR"),
-            "has_uetr": find(transaction, "UETR").len() == 36,
-            "amount": amount(transaction),
-            "currency": currency(transaction),
-            "name": find(transaction, "Cdtr/Nm").replace("&amp;", "&"),
-            "address": [find(transaction, "Cdtr/TwnNm"), find(transaction, "Cdtr/Ctry")],
-            "account": find_either(transaction, "CdtrAcct/IBAN", "CdtrAcct/Othr/Id"),
-            "bank": find_either(transaction, "CdtrAgt/BICFI", "CdtrAgt/MmbId"),
-            "reference": find(transaction, "RmtInf/Ustrd"),
-            "creditor_reference": find(transaction, "CdtrRefInf/Ref"),
+    fn document(&mut self, name: &str, root: &str, fill: impl FnOnce(&mut Self)) {
+        self.leaf("Document", format!("urn:iso:std:iso:20022:tech:xsd:{name}"));
+        self.group(root, fill);
+    }
+
+    fn text(&mut self, path: &str, text: &str) {
+        let ampersand = if self.has_sepa_characters { "+" } else { "&" };
+        let latin = text.replace('ü', "ue").replace('ö', "oe");
+        self.leaf(path, latin.replace('&', ampersand));
+    }
+
+    fn created(&mut self, path: &str) {
+        self.leaf(path, self.received.chosen("/CreDtTm", 0, &TIME));
+    }
+
+    fn total(&self, attempts: &[AttemptId]) -> String {
+        let amounts = attempts.iter().map(|id| self.model.order(*id).amount);
+        self.model.order(attempts[0]).currency.format(amounts.sum())
+    }
+
+    fn amount(&mut self, path: &str, attempts: &[AttemptId]) {
+        self.leaf(
+            &format!("{path}@Ccy"),
+            self.model.order(attempts[0]).currency.code,
+        );
+        self.leaf(path, self.total(attempts));
+    }
+
+    /// Returns the file, the payee and the settlement date of an attempt.
+    fn delivery(&self, id: AttemptId) -> (&'a str, Party, String) {
+        let attempt = &self.model[id];
+        let delivery = attempt.delivery.as_ref().expect("it is in a file");
+        let file = attempt.file().unwrap_or_default();
+        (file, delivery.payee, date(delivery.date))
+    }
+
+    fn party(&mut self, path: &str, party: &Party) {
+        let [street, postcode, region] = party.street;
+        self.group(path, |it| {
+            it.text("Nm", party.name);
+            it.text("PstlAdr/StrtNm", street);
+            it.text("PstlAdr/PstCd", postcode);
+            it.text("PstlAdr/TwnNm", party.town);
+            it.text("PstlAdr/CtrySubDvsn", region);
+            it.leaf("PstlAdr/Ctry", party.country);
         });
-        Instruction {
-            fields,
-            ach_records: None,
+    }
+
+    fn account(&mut self, path: &str, party: &Party) {
+        let kind = party.iban_country().map_or("Othr/Id", |_| "IBAN");
+        self.leaf(&format!("{path}/Id/{kind}"), party.account);
+    }
+
+    fn bank(&mut self, path: &str, party: &Party) {
+        self.group(&format!("{path}/FinInstnId"), |it| {
+            it.leaf("BICFI", party.bic);
+            if !party.routing.is_empty() {
+                it.leaf("ClrSysMmbId/ClrSysId/Cd", "USABA");
+                it.leaf("ClrSysMmbId/MmbId", party.routing);
+            }
+        });
+    }
+
+    fn required_bank(&mut self, path: &str, party: &Party) {
+        self.bank(path, party);
+        if party.bic.is_empty() && party.routing.is_empty() {
+            self.leaf(&format!("{path}/FinInstnId/Othr/Id"), "NOTPROVIDED");
         }
-    };
-    Ok(transactions.iter().copied().map(instruction).collect())
+    }
+
+    fn payment_type(&mut self, scheme: Scheme) {
+        let level = match scheme {
+            Scheme::Sepa | Scheme::SepaInstant => "SEPA",
+            Scheme::Instant => "SDVA",
+            _ => "URGP",
+        };
+        self.leaf("PmtTpInf/SvcLvl/Cd", level);
+        if scheme.is_instant() {
+            self.leaf("PmtTpInf/LclInstrm/Cd", "INST");
+        }
+    }
+
+    fn charge_bearer(&mut self, scheme: Scheme) {
+        self.leaf(
+            "ChrgBr",
+            if scheme == Scheme::Wire {
+                "SHAR"
+            } else {
+                "SLEV"
+            },
+        );
+    }
+
+    fn uetr(&mut self, scheme: Scheme, index: usize) {
+        if !scheme.is_sepa() {
+            self.leaf("PmtId/UETR", self.received.chosen("/UETR", index, &UETR));
+        }
+    }
+
+    fn payer(&mut self, payer: &Party) {
+        self.party("Dbtr", payer);
+        self.account("DbtrAcct", payer);
+        self.required_bank("DbtrAgt", payer);
+    }
+
+    fn payee(&mut self, id: AttemptId) {
+        let (_, payee, _) = self.delivery(id);
+        self.party("Cdtr", &payee);
+        self.account("CdtrAcct", &payee);
+
+        let reference = self
+            .model
+            .order(id)
+            .reference
+            .as_deref()
+            .unwrap_or_default();
+        if !reference.to_uppercase().starts_with("RF") {
+            return self.text("RmtInf/Ustrd", reference);
+        }
+        self.group("RmtInf/Strd/CdtrRefInf", |it| {
+            it.leaf("Tp/CdOrPrtry/Cd", "SCOR");
+            it.leaf("Tp/Issr", "ISO");
+            it.leaf("Ref", reference.to_uppercase());
+        });
+    }
+
+    fn header(&mut self, attempts: &[AttemptId]) {
+        self.leaf("GrpHdr/MsgId", self.delivery(attempts[0]).0);
+        self.created("GrpHdr/CreDtTm");
+        self.leaf("GrpHdr/NbOfTxs", attempts.len());
+    }
+
+    fn pain_001(&mut self, attempts: &[AttemptId]) {
+        let rail = self.model.rail(attempts[0]);
+        let (file, _, date) = self.delivery(attempts[0]);
+        let total = self.total(attempts);
+        self.document("pain.001.001.09", "CstmrCdtTrfInitn", |it| {
+            it.header(attempts);
+            it.leaf("GrpHdr/CtrlSum", &total);
+            it.text("GrpHdr/InitgPty/Nm", rail.account.holder.name);
+            it.group("PmtInf", |it| {
+                it.leaf("PmtInfId", file);
+                it.leaf("PmtMtd", "TRF");
+                it.leaf("BtchBookg", rail.has_batch_booking);
+                it.leaf("NbOfTxs", attempts.len());
+                it.leaf("CtrlSum", &total);
+                it.payment_type(rail.scheme);
+                it.leaf("ReqdExctnDt/Dt", date);
+                it.payer(&rail.account.holder);
+                it.charge_bearer(rail.scheme);
+                for (index, id) in attempts.iter().enumerate() {
+                    it.group("CdtTrfTxInf", |it| {
+                        it.leaf("PmtId/EndToEndId", it.model.end_to_end(*id));
+                        it.uetr(rail.scheme, index);
+                        it.amount("Amt/InstdAmt", &[*id]);
+                        it.bank("CdtrAgt", &it.delivery(*id).1);
+                        it.payee(*id);
+                    });
+                }
+            });
+        });
+    }
+
+    fn pacs_008(&mut self, attempts: &[AttemptId]) {
+        self.document("pacs.008.001.08", "FIToFICstmrCdtTrf", |it| {
+            it.header(attempts);
+            if it.model.rail(attempts[0]).scheme.is_sepa() {
+                it.amount("GrpHdr/TtlIntrBkSttlmAmt", attempts);
+                it.leaf("GrpHdr/IntrBkSttlmDt", it.delivery(attempts[0]).2);
+            }
+            it.leaf("GrpHdr/SttlmInf/SttlmMtd", "CLRG");
+            for (index, id) in attempts.iter().enumerate() {
+                it.group("CdtTrfTxInf", |it| it.interbank_transfer(index, *id));
+            }
+        });
+    }
+
+    fn interbank_transfer(&mut self, index: usize, id: AttemptId) {
+        let rail = self.model.rail(id);
+        let (_, payee, date) = self.delivery(id);
+        for name in ["PmtId/InstrId", "PmtId/EndToEndId", "PmtId/TxId"] {
+            self.leaf(name, self.model.end_to_end(id));
+        }
+        self.uetr(rail.scheme, index);
+        self.payment_type(rail.scheme);
+        self.amount("IntrBkSttlmAmt", &[id]);
+        if !rail.scheme.is_sepa() {
+            self.leaf("IntrBkSttlmDt", date);
+        }
+        if rail.scheme.is_instant() {
+            self.created("AccptncDtTm");
+        } else if rail.scheme == Scheme::Wire {
+            self.amount("InstdAmt", &[id]);
+        }
+        self.charge_bearer(rail.scheme);
+        self.bank("InstgAgt", &rail.account.holder);
+        self.bank("InstdAgt", &payee);
+        self.payer(&rail.account.holder);
+        self.required_bank("CdtrAgt", &payee);
+        self.payee(id);
+    }
+
+    fn camt_056(&mut self, id: AttemptId, uetr: &str, reason: &str) {
+        let rail = self.model.rail(id);
+        let (file, payee, date) = self.delivery(id);
+        let (payer, end_to_end) = (&rail.account.holder, self.model.end_to_end(id));
+        let recall = self
+            .received
+            .all("Assgnmt/Id")
+            .first()
+            .copied()
+            .unwrap_or("an id");
+        let is_interbank = rail.format == "pacs.008";
+        let (version, interbank_id) = match is_interbank {
+            true => ("08", end_to_end.as_str()),
+            false => ("09", ""),
+        };
+
+        self.document("camt.056.001.08", "FIToFIPmtCxlReq", |it| {
+            it.leaf("Assgnmt/Id", recall);
+            if is_interbank {
+                it.required_bank("Assgnmt/Assgnr/Agt", payer);
+            } else {
+                it.text("Assgnmt/Assgnr/Pty/Nm", payer.name);
+            }
+            it.required_bank(
+                "Assgnmt/Assgne/Agt",
+                if is_interbank { &payee } else { payer },
+            );
+            it.created("Assgnmt/CreDtTm");
+            it.group("Undrlyg/TxInf", |it| {
+                it.leaf("CxlId", recall);
+                it.leaf("Case/Id", recall);
+                it.text("Case/Cretr/Pty/Nm", payer.name);
+                it.leaf("OrgnlGrpInf/OrgnlMsgId", file);
+                it.leaf(
+                    "OrgnlGrpInf/OrgnlMsgNmId",
+                    format!("{}.001.{version}", rail.format),
+                );
+                it.leaf("OrgnlInstrId", interbank_id);
+                it.leaf("OrgnlEndToEndId", &end_to_end);
+                it.leaf("OrgnlTxId", interbank_id);
+                it.leaf("OrgnlUETR", uetr);
+                it.amount("OrgnlIntrBkSttlmAmt", &[id]);
+                it.leaf("OrgnlIntrBkSttlmDt", date);
+                it.text("CxlRsnInf/Orgtr/Nm", payer.name);
+                it.leaf("CxlRsnInf/Rsn/Cd", reason);
+                it.group("OrgnlTxRef", |it| {
+                    it.party("Dbtr/Pty", payer);
+                    it.account("DbtrAcct", payer);
+                    it.bank("DbtrAgt", payer);
+                    it.bank("CdtrAgt", &payee);
+                    it.party("Cdtr/Pty", &payee);
+                    it.account("CdtrAcct", &payee);
+                });
+            });
+        });
+    }
 }

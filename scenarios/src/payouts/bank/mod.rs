@@ -1,6 +1,7 @@
 //! The simulated bank. It parses each file with its own code, compares every field with the model, and writes the
 //! responses. Each response carries its meaning, which the model applies when the response is delivered.
 
+pub(super) mod corrupt;
 mod iso;
 mod nacha;
 mod responses;
@@ -10,7 +11,7 @@ mod xml;
 use super::{
     calendar::date,
     catalog::{COMPANY_ID, Scheme},
-    expect::{Checked, expect_equal, expect_fields, text},
+    expect::{Checked, expect_equal, expect_fields},
     model::{AttemptId, Fact, Model},
 };
 use bytes::Bytes;
@@ -46,7 +47,8 @@ struct Transfer {
 pub(super) struct Message {
     pub text: String,
     pub facts: Vec<Fact>,
-    /// The statement lines that the service need not match: their references, and the requests that assign them.
+    /// The statement lines without references to payouts: the bank's references, and the requests that assign them. The
+    /// request is null if the service must match the line by its amount.
     pub assignments: Vec<(String, Value)>,
 }
 
@@ -84,57 +86,105 @@ impl Bank {
         }
 
         let content = String::from_utf8_lossy(bytes);
-        if let Some(recall) = iso::parse_recall(&content)? {
-            return self.receive_recall(model, &recall);
-        }
-        let instructions = if content.starts_with('<') {
-            iso::parse_payments(&content)?
+        let transfers = if content.starts_with('<') {
+            let message = iso::Received::parse(&content)?;
+            if let Some(end_to_end) = message.all("/OrgnlEndToEndId").first() {
+                return self.receive_recall(model, end_to_end, &message);
+            }
+            self.read_iso(model, &message)?
         } else {
-            let instructions = nacha::parse(&content)?;
-            let header = instructions
-                .first()
-                .map(|first| first.fields["created"].to_string());
-            let is_new = self.ach_headers.insert(header.unwrap_or_default());
-            expect_equal(
-                "file-format",
-                &format!("whether the date and modifier of {name} are new"),
-                true,
-                is_new,
-            )?;
-            instructions
+            self.read_ach(model, name, &content)?
         };
 
-        let count = instructions.len();
-        for instruction in instructions {
+        let count = transfers.len();
+        for (id, instruction) in transfers {
+            let file = model[id].file().unwrap_or_default().to_owned();
+            let allowed = model.in_file(&file).len().min(model.rail(id).file_size);
+            let subject = format!("transfers in {name}");
+            expect_equal("as-ordered", &subject, allowed, count)?;
+            self.files.insert(file.clone(), bytes.clone());
+            let transfer = Transfer {
+                file,
+                instruction,
+                state: State::Pending,
+                has_open_recall: false,
+            };
+            let is_new = self.transfers.insert(id, transfer).is_none();
+            let subject = format!("whether {} is only once in {name}", model.end_to_end(id));
+            expect_equal("paid-once", &subject, true, is_new)?;
+        }
+        Ok(())
+    }
+
+    fn read_iso(
+        &self,
+        model: &Model,
+        message: &iso::Received,
+    ) -> Checked<Vec<(AttemptId, Instruction)>> {
+        let uetrs = message.all("/UETR");
+        let mut transfers = Vec::new();
+        for (index, end_to_end) in message.all("/EndToEndId").into_iter().enumerate() {
+            let uetr = uetrs.get(index);
+            let fields = json!({"end_to_end": end_to_end, "uetr": uetr});
+            let mut earlier = self
+                .transfers
+                .values()
+                .map(|transfer| &transfer.instruction.fields["uetr"]);
+            let is_reused = uetr
+                .is_some_and(|uetr| uetrs[..index].contains(uetr) || earlier.any(|it| it == uetr));
+            expect_equal(
+                "file-format",
+                &format!("whether the UETR of {fields} is reused"),
+                false,
+                is_reused,
+            )?;
+            let id = self.identify(model, &fields)?;
+            transfers.push((
+                id,
+                Instruction {
+                    fields,
+                    ach_records: None,
+                },
+            ));
+        }
+
+        let attempts = Vec::from_iter(transfers.iter().map(|(id, _)| *id));
+        expect_equal(
+            "file-format",
+            "whether a file has transfers",
+            true,
+            !attempts.is_empty(),
+        )?;
+        message.check_payments(model, &attempts)?;
+        Ok(transfers)
+    }
+
+    fn read_ach(
+        &mut self,
+        model: &Model,
+        name: &str,
+        content: &str,
+    ) -> Checked<Vec<(AttemptId, Instruction)>> {
+        let instructions = nacha::parse(content)?;
+        let header = instructions
+            .first()
+            .map(|first| first.fields["created"].to_string());
+        let is_new = self.ach_headers.insert(header.unwrap_or_default());
+        let subject = format!("whether the date and modifier of {name} are new");
+        expect_equal("file-format", &subject, true, is_new)?;
+
+        let check = |instruction: Instruction| {
             let id = self.identify(model, &instruction.fields)?;
-            let expected = expected_fields(model, id);
+            let expected = expected_ach_fields(model, id);
             expect_fields(
                 "as-ordered",
                 &model.end_to_end(id),
                 &expected,
                 &instruction.fields,
             )?;
-
-            let file = model[id].file().unwrap_or_default().to_owned();
-            let allowed = model.in_file(&file).len().min(model.rail(id).file_size);
-            expect_equal(
-                "as-ordered",
-                &format!("transfers in {name}"),
-                allowed,
-                count,
-            )?;
-            self.files.insert(file.clone(), bytes.clone());
-            self.transfers.insert(
-                id,
-                Transfer {
-                    file,
-                    instruction,
-                    state: State::Pending,
-                    has_open_recall: false,
-                },
-            );
-        }
-        Ok(())
+            Ok((id, instruction))
+        };
+        instructions.into_iter().map(check).collect()
     }
 
     /// Returns the attempts that the service must have sent, but that have not arrived.
@@ -166,16 +216,20 @@ impl Bank {
         })
     }
 
-    fn receive_recall(&mut self, model: &mut Model, recall: &Value) -> Checked {
-        let subject = format!("the recall of {}", text(&recall["end_to_end"]));
+    fn receive_recall(
+        &mut self,
+        model: &mut Model,
+        end_to_end: &str,
+        recall: &iso::Received,
+    ) -> Checked {
         let position = model
             .recalls
             .iter()
-            .position(|(id, _)| recall["end_to_end"] == model.end_to_end(*id));
+            .position(|(id, _)| end_to_end == model.end_to_end(*id));
         let Some(position) = position else {
             return Err(Violation::new(
                 "as-ordered",
-                format!("expected no recall, got {subject}"),
+                format!("expected no recall, got one of {end_to_end}"),
             ));
         };
 
@@ -185,13 +239,8 @@ impl Bank {
             .get_mut(&id)
             .expect("a recalled attempt was sent");
         transfer.has_open_recall = true;
-        let mut expected = json!({"reason": reason});
-        for name in [
-            "file", "format", "uetr", "amount", "currency", "date", "account",
-        ] {
-            expected[name] = transfer.instruction.fields[name].clone();
-        }
-        expect_fields("as-ordered", &subject, &expected, recall)
+        let uetr = transfer.instruction.fields["uetr"].as_str();
+        recall.check_recall(model, id, uetr.unwrap_or_default(), reason)
     }
 
     /// Checks that everything has arrived that the service must have sent.
@@ -231,58 +280,24 @@ impl Bank {
     }
 }
 
-/// Returns what the bank must receive for an attempt.
-fn expected_fields(model: &Model, id: AttemptId) -> Value {
+/// Returns the fields of the ACH entry that the bank must receive for an attempt.
+fn expected_ach_fields(model: &Model, id: AttemptId) -> Value {
     let order = model.order(id);
     let rail = model.rail(id);
     let payer = rail.account.holder;
     let delivery = model[id].delivery.as_ref().expect("it is in a file");
     let payee = delivery.payee;
-    let reference = order.reference.as_deref().unwrap_or_default();
-
-    if rail.scheme.is_ach() {
-        return json!({
-            "payer": [payer.routing, COMPANY_ID, payer.name.to_uppercase(), COMPANY_ID],
-            "class": if payee.is_company { "CCD" } else { "PPD" },
-            "description": rail.description,
-            "is_same_day": rail.scheme == Scheme::AchSameDay,
-            "date": date(delivery.date),
-            "code": if payee.is_savings { "32" } else { "22" },
-            "bank": payee.routing,
-            "account": payee.account,
-            "amount": order.amount,
-            "name": payee.name[..payee.name.len().min(22)].to_uppercase(),
-            "reference": reference.to_uppercase(),
-        });
-    }
-
-    let service = match rail.scheme {
-        Scheme::Sepa => ["SEPA", "", "SLEV"],
-        Scheme::SepaInstant => ["SEPA", "INST", "SLEV"],
-        Scheme::Instant => ["SDVA", "INST", "SLEV"],
-        _ => ["URGP", "", "SHAR"],
-    };
-    let ampersand = if rail.scheme.is_sepa() { "+" } else { "&" };
-    let (unstructured, structured) = if reference.to_uppercase().starts_with("RF") {
-        ("", reference.to_uppercase())
-    } else {
-        (reference, String::new())
-    };
     json!({
-        "file": delivery.file,
-        "format": rail.format,
-        "service": service,
-        "batch_booking": rail.has_batch_booking && rail.format == "pain.001",
+        "payer": [payer.routing, COMPANY_ID, payer.name.to_uppercase(), COMPANY_ID],
+        "class": if payee.is_company { "CCD" } else { "PPD" },
+        "description": rail.description,
+        "is_same_day": rail.scheme == Scheme::AchSameDay,
         "date": date(delivery.date),
-        "payer": [payer.name, payer.account],
-        "has_uetr": !rail.scheme.is_sepa(),
-        "amount": order.currency.format(order.amount),
-        "currency": order.currency.code,
-        "name": payee.name.replace('ü', "ue").replace('ö', "oe").replace('&', ampersand),
-        "address": [payee.town, payee.country],
+        "code": if payee.is_savings { "32" } else { "22" },
+        "bank": payee.routing,
         "account": payee.account,
-        "bank": format!("{}{}", payee.bic, payee.routing),
-        "reference": unstructured,
-        "creditor_reference": structured,
+        "amount": order.amount,
+        "name": payee.name[..payee.name.len().min(22)].to_uppercase(),
+        "reference": order.reference.as_deref().unwrap_or_default().to_uppercase(),
     })
 }

@@ -1,7 +1,7 @@
 //! The bank's statements and notifications.
 //!
-//! The service must match the lines that have an end-to-end id or a file id. It may match the others or leave them to
-//! the operator.
+//! The service must match the lines that have an end-to-end id, a file id, or the unique total of a recent file. It may
+//! match other lines about payouts or leave them to the operator.
 
 use super::{
     Bank, Message,
@@ -11,7 +11,7 @@ use super::{
 use crate::payouts::{
     calendar::DAY,
     catalog::Account,
-    model::{AttemptId, Fact, Model, News, Statement},
+    model::{AttemptId, Fact, Model, News, Statement, Status},
 };
 use holdfast_sim::draw::Draws;
 use serde_json::{Value, json};
@@ -89,6 +89,7 @@ impl Bank {
             draws,
             statement,
             entries: Vec::new(),
+            booked: Vec::new(),
             assignments: Vec::new(),
         };
         for booking in books.unstated.drain(..) {
@@ -100,7 +101,12 @@ impl Bank {
         writer.add_unrelated();
 
         books.turnover = writer.statement.closing - OPENING_BALANCE;
-        let text = xml::camt_053(&writer.statement, model.now / DAY, &writer.entries.concat());
+        let text = xml::camt_053(
+            &writer.statement,
+            model.now / DAY,
+            &writer.booked,
+            &writer.entries.concat(),
+        );
         Message {
             assignments: writer.assignments,
             ..Message::new(text, Fact::Statement(writer.statement))
@@ -113,6 +119,7 @@ struct Writer<'a> {
     draws: &'a mut Draws,
     statement: Statement,
     entries: Vec<String>,
+    booked: Vec<i64>,
     assignments: Vec<(String, Value)>,
 }
 
@@ -121,6 +128,7 @@ impl Writer<'_> {
         entry.reference = format!("B{}X{}X", self.statement.number, self.entries.len());
         if !entry.is_pending {
             self.statement.closing += entry.amount;
+            self.booked.push(entry.amount);
         }
         self.entries
             .push(entry.to_xml(self.statement.account.currency, self.model.now / DAY));
@@ -171,12 +179,7 @@ impl Writer<'_> {
             0 | 1
                 if is_ach && is_whole && paid.iter().any(|id| self.has_distinctive_amount(*id)) =>
             {
-                let entry = Entry {
-                    amount,
-                    text: "ACH SETTLEMENT",
-                    ..Entry::default()
-                };
-                self.add(entry, Some(json!({"to": [file]})));
+                self.settle_ach(file, paid);
             }
             _ if is_ach => {
                 let details = xml::element("TxDtls/RltdPties/Cdtr/Nm", "Various");
@@ -217,6 +220,63 @@ impl Writer<'_> {
             }
             _ => paid.iter().for_each(|id| self.debit_one(*id)),
         }
+    }
+
+    /// Debits an ACH file as one total, or as one for each entry class.
+    fn settle_ach(&mut self, file: &str, paid: &[AttemptId]) {
+        let model = self.model;
+        let delivery = model[paid[0]].delivery.as_ref().expect("it is in a file");
+        let is_recent =
+            (0..=1).contains(&(model.now / DAY - delivery.date)) && !model.withdrawn.contains(file);
+        let (companies, people): (Vec<_>, Vec<_>) =
+            paid.iter().partition(|id| model[**id].payee.is_company);
+        let batches = [&companies[..], &people[..]];
+        let is_distinctive =
+            |batch: &&[AttemptId]| batch.iter().any(|id| self.has_distinctive_amount(*id));
+        let parts = if is_recent && batches.iter().all(is_distinctive) {
+            &batches[..]
+        } else {
+            &[paid]
+        };
+
+        for part in parts {
+            let entry = Entry {
+                amount: -part.iter().map(|id| model.order(*id).amount).sum::<i64>(),
+                text: "ACH SETTLEMENT",
+                ..Entry::default()
+            };
+            self.add(
+                entry,
+                Some(if is_recent {
+                    Value::Null
+                } else {
+                    json!({"to": [file]})
+                }),
+            );
+        }
+    }
+
+    /// Adds a line that has the id and the amount of a paid payout, but is not about it: a customer's payment, or a debit
+    /// of another account.
+    fn add_coincidence(&mut self) {
+        let model = self.model;
+        let account = self.statement.account;
+        let paid = model.select(|attempt| attempt.status == Status::Settled);
+        let Some(id) = (!paid.is_empty()).then(|| *self.draws.pick(&paid)) else {
+            return;
+        };
+        let sign = if model.rail(id).account == account {
+            1
+        } else {
+            -1
+        };
+        let amount = sign * model.order(id).amount;
+        let entry = Entry {
+            amount,
+            details: self.details(id, amount, None),
+            ..Entry::default()
+        };
+        self.add_for_account(entry, format!("income:other:{}", account.currency.code));
     }
 
     fn debit_one(&mut self, id: AttemptId) {
@@ -306,6 +366,7 @@ impl Writer<'_> {
                 },
                 None,
             ),
+            3 | 4 => self.add_coincidence(),
             _ => {}
         }
     }

@@ -174,7 +174,17 @@ pub(super) fn camt_052(account: &Account, entries: &str) -> String {
     document("camt.052.001.08", "BkToCstmrAcctRpt", &body)
 }
 
-pub(super) fn camt_053(statement: &Statement, day: i64, entries: &str) -> String {
+/// Builds a statement. `booked` has the amounts of the entries that are not pending.
+pub(super) fn camt_053(statement: &Statement, day: i64, booked: &[i64], entries: &str) -> String {
+    let sum = |name: &str, sign: i64| {
+        let total = booked.iter().map(|amount| (sign * amount).max(0)).sum();
+        element(
+            &format!("{name}/Sum"),
+            &statement.account.currency.format(total),
+        )
+    };
+    let count = element("TtlNtries/NbOfNtries", &booked.len().to_string());
+    let summary = count + &sum("TtlCdtNtries", 1) + &sum("TtlDbtNtries", -1);
     let balance = |kind, amount| {
         let amount = signed(amount, statement.account.currency);
         element(
@@ -190,6 +200,7 @@ pub(super) fn camt_053(statement: &Statement, day: i64, entries: &str) -> String
         account_id(&statement.account),
         balance("OPBD", statement.opening),
         balance("CLBD", statement.closing),
+        element("TxsSummry", &summary),
         entries.to_owned(),
     ];
     document(

@@ -8,7 +8,7 @@ use crate::payouts::{
 use std::collections::BTreeSet;
 
 impl Model {
-    pub(super) fn is_blocked(&self, payee: &Party) -> bool {
+    pub fn is_blocked(&self, payee: &Party) -> bool {
         self.notices
             .get(&payee.key())
             .is_some_and(|notice| notice.is_blocked)
@@ -265,7 +265,9 @@ impl Model {
         // The names of the newest files are not known yet. Each rail has one.
         for rail in self.enabled_rails() {
             let new = self.select(|attempt| {
-                attempt.status == Status::Batched && attempt.file().is_none() && attempt.rail == rail
+                attempt.status == Status::Batched
+                    && attempt.file().is_none()
+                    && attempt.rail == rail
             });
             self.hand_over_unless_held(&new);
         }

@@ -3,8 +3,9 @@
 use super::Workload;
 use crate::payouts::{
     api::{request, upload},
-    bank::Message,
-    expect::{Checked, expect_equal, text},
+    bank::{Message, corrupt},
+    calendar::DAY,
+    expect::{Checked, expect_equal, expect_fields, items, text},
     model::{CONFLICT, Prediction},
 };
 use holdfast_node::http::ProblemKind;
@@ -42,6 +43,33 @@ impl Workload {
             .insert(format!("/in/{name}"), content.into());
         self.model.findings.insert(end_to_end, true);
         self.strays.push(name);
+    }
+
+    /// Uploads all corrupt responses. Each must be rejected, or imported with only a report of its defect.
+    pub(super) async fn send_corrupt(&mut self) -> Checked {
+        // The corrupt ACH files differ from this one only in their defects.
+        self.model
+            .findings
+            .insert(corrupt::UNKNOWN_TRACE.to_owned(), true);
+        let valid = upload("/inbox?name=intact", &corrupt::ach_return());
+        let reply = self.api.succeed(valid).await?;
+        let expected = json!({"facts": 1, "faults": []});
+        expect_fields("answers-read", "an intact return", &expected, &reply)?;
+
+        self.model.findings.insert("corrupt: ".to_owned(), true);
+        let account = *self.draws.pick(&self.model.accounts);
+        for (defect, content) in corrupt::responses(account, self.model.now / DAY) {
+            let response = self
+                .api
+                .send(0, upload("/inbox?name=corrupt", &content))
+                .await?;
+            let reply = response.json();
+            let is_skipped = reply["facts"] == 0 && !items(&reply["faults"]).is_empty();
+            let is_rejected = is_skipped || response.outcome == Err(ProblemKind::BadRequest);
+            let subject = format!("whether a response with {defect} is rejected");
+            expect_equal("answers-read", &subject, true, is_rejected)?;
+        }
+        Ok(())
     }
 
     /// Writes a statement for each account that has new bookings. `share` of them are delivered at once.
@@ -148,9 +176,9 @@ impl Workload {
     async fn assign_lines(&mut self, message: &Message) -> Checked {
         for line in self.api.list("/lines?", 2).await? {
             let mut assignments = message.assignments.iter();
-            let Some((_, assignment)) =
-                assignments.find(|(reference, _)| text(&line["text"]).contains(reference))
-            else {
+            let Some((_, assignment)) = assignments.find(|(reference, assignment)| {
+                text(&line["text"]).contains(reference) && !assignment.is_null()
+            }) else {
                 return expect_equal(
                     "lines-matched",
                     "unmatched line",

@@ -61,13 +61,14 @@ enum Step {
     Return,
     Surprise,
     Stray,
+    Corrupt,
     Statement,
     Deliver,
     Audit,
 }
 
 /// The steps, each with its weight and the share of seeds that have it.
-const STEPS: [(Step, usize, f64); 31] = [
+const STEPS: [(Step, usize, f64); 32] = [
     (Step::Create, 16, 1.0),
     (Step::CreateLookalike, 5, 0.6),
     (Step::Repeat, 2, 0.6),
@@ -89,13 +90,14 @@ const STEPS: [(Step, usize, f64); 31] = [
     (Step::ChangeRecipient, 4, 0.6),
     (Step::ChangeRail, 2, 0.5),
     (Step::ForgetNotice, 2, 0.7),
-    (Step::Invalid, 2, 0.6),
+    (Step::Invalid, 1, 0.7),
     (Step::Wait, 7, 1.0),
     (Step::JumpClock, 1, 0.2),
     (Step::Process, 10, 1.0),
     (Step::Return, 4, 0.8),
     (Step::Surprise, 3, 0.6),
     (Step::Stray, 6, 0.6),
+    (Step::Corrupt, 1, 0.4),
     (Step::Statement, 4, 0.85),
     (Step::Deliver, 5, 1.0),
     (Step::Audit, 5, 1.0),
@@ -210,6 +212,7 @@ impl Workload {
                 self.send_stray();
                 Ok(())
             }
+            Step::Corrupt => self.send_corrupt().await,
             Step::Statement => self.send_statements(0.7).await,
             Step::Deliver => self.deliver_late().await,
             Step::Audit => self.audit_one().await,

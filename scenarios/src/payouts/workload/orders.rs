@@ -14,11 +14,25 @@ use serde_json::{Value, json};
 
 pub(super) const RECIPIENTS: [&str; 3] = ["ann", "bob", "cyd"];
 
+/// Writes a payee's fields as people type them.
+fn untidy(fields: &mut Value) {
+    for name in ["name", "town"] {
+        fields[name] = format!(" {}\n", text(&fields[name]).replace(' ', "  ")).into();
+    }
+    for name in ["iban", "bic", "country"] {
+        fields[name] = text(&fields[name]).to_lowercase().into();
+    }
+    fields["iban"] = text(&fields["iban"]).replacen('0', " 0", 2).into();
+}
+
 fn create_request(order: &Order) -> Call {
     let mut body = match order.recipient {
         Some(recipient) => json!({"recipient": recipient}),
         None => order.payee.fields(),
     };
+    if order.recipient.is_none() && order.amount % 3 == 0 {
+        untidy(&mut body);
+    }
     body["id"] = order.id.clone().into();
     body["amount"] = order.currency.format(order.amount).into();
     body["currency"] = order.currency.code.into();
@@ -78,6 +92,7 @@ impl Workload {
             1 => format!("Order {number}/a"),
             2 => format!("Long-{number:026}"),
             3 => format!("Longer-{number:025}"),
+            4 => format!("Longest-{number:056}"),
             _ => format!("Pay-{number}"),
         })
     }

@@ -3,6 +3,7 @@
 use super::{Workload, orders::RECIPIENTS};
 use crate::payouts::{
     api::{LIMITED_USER, USERS, delete, post, request, upload},
+    bank::corrupt,
     calendar::{DAY, date},
     catalog::{EEA_PAYEES, Rail},
     expect::{Checked, expect_fields},
@@ -194,9 +195,7 @@ impl Workload {
             }
             2..5 => self.create_invalid().await,
             _ => {
-                let requests = self.invalid_requests();
-                for _ in 0..3 {
-                    let (call, kind) = self.draws.pick(&requests).clone();
+                for (call, kind) in self.invalid_requests() {
                     self.expect_rejection(0, call, kind).await?;
                 }
                 Ok(())
@@ -204,7 +203,7 @@ impl Workload {
         }
     }
 
-    /// Orders a payout that would be valid but for one field.
+    /// Orders payouts that would be valid but for one field.
     async fn create_invalid(&mut self) -> Checked {
         let rail = self.pick_rail();
         let changes = [
@@ -216,7 +215,17 @@ impl Workload {
             ("name", json!("山田")),
             ("iban", json!("DE03120300000000202051")),
             ("routing", json!("231380105")),
+            ("account_number", json!("10/01?")),
+            ("name", json!("x".repeat(141))),
+            ("street", json!("x".repeat(141))),
+            ("postcode", json!("1".repeat(141))),
+            ("town", json!("x".repeat(141))),
+            ("region", json!("x".repeat(141))),
             ("bic", json!("COBA")),
+            ("country", json!("D1")),
+            ("id", json!("two  spaces")),
+            ("id", json!("space ")),
+            ("id", json!("star*")),
             ("country", json!("Germany")),
             ("recipient", json!("ann")),
             ("reference", json!("x".repeat(141))),
@@ -228,11 +237,14 @@ impl Workload {
             ("source", json!(format!("assets:bank:{}", rail.account.id))),
             ("currency", json!("SEK")),
         ];
-        for _ in 0..3 {
-            let mut order = self.pick_payee(&rail).fields();
+        let payee = self.pick_payee(&rail);
+        if self.model.is_blocked(&payee) {
+            return Ok(());
+        }
+        for (name, value) in changes {
+            let mut order = payee.fields();
             order["amount"] = "7".into();
             order["currency"] = rail.account.currency.code.into();
-            let (name, value) = self.draws.pick(&changes).clone();
             order[name] = value;
             let result = self
                 .expect_rejection(0, request(Method::POST, "", &order), BadRequest)
@@ -309,10 +321,50 @@ impl Workload {
             (patch("/webhooks/other", &json!({})), BadRequest),
             (upload("/inbox", "<Document>"), BadRequest),
             (
+                upload("/inbox?unknown=1", &corrupt::ach_return()),
+                BadRequest,
+            ),
+            (
+                request(
+                    Method::GET,
+                    "/files/missing/content?unknown=1",
+                    &Value::Null,
+                ),
+                BadRequest,
+            ),
+            (
                 upload("/lists", &format!("Name,IBAN,Amount,Currency\n{row}{row}")),
                 BadRequest,
             ),
         ];
+        let hook = format!("{URL}/other");
+        let invalid_fields = [
+            (account_path.as_str(), json!({"company_id": "12345"})),
+            (&account_path, json!({"origin": "12345678X"})),
+            (&account_path, json!({"bank_name": "x".repeat(141)})),
+            (&account_path, json!({"bic": "COBA"})),
+            (
+                "/accounts/other",
+                json!({"name": "Other", "account_number": "77", "bic": "BOTKJPJTXXX"}),
+            ),
+            (&rail_path, json!({"description": "ELEVENCHARS"})),
+            (&rail_path, json!({"description": "---"})),
+            (
+                "/recipients/other",
+                json!({"name": "Other", "iban": "DE03120300000000202051"}),
+            ),
+            ("/rules/other", json!({"approvers": ["not a key"]})),
+            ("/webhooks/other", json!({"url": "ftp://bank/other"})),
+            (
+                "/webhooks/other",
+                json!({"url": hook, "secret": "whsec_c2hvcnQ="}),
+            ),
+        ];
+        requests
+            .extend(invalid_fields.map(|(target, fields)| (patch(target, &fields), BadRequest)));
+        if rail.scheme.is_ach() {
+            requests.push((patch(&account_path, &json!({"company_id": ""})), CONFLICT));
+        }
         if !self
             .model
             .select(|attempt| attempt.rail == rail.id)
