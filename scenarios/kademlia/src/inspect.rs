@@ -1,6 +1,7 @@
 //! Checks every datagram of an overlay: addresses that never responded get no more responses than the rate limit
 //! allows, only queries get responses, and a node's table holds only contacts that responded to it.
 
+use super::probe::INVALID;
 use holdfast_kademlia::{
     Config, Id, Message, Node,
     krpc::{
@@ -274,6 +275,10 @@ impl Watch for Inspector {
                         datagram.len()
                     );
                     self.fail(at, from, "reply-length", message);
+                }
+                if message.transaction == INVALID {
+                    let message = format!("replied to an invalid query from {to}");
+                    self.fail(at, from, "refuses-malformed", message);
                 }
                 self.check_answer(at, from, to, transaction, (datagram.len(), true));
                 self.check_stored(at, from, to, datagram, &message);

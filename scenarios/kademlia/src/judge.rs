@@ -6,6 +6,7 @@ use holdfast_sim::check::Violation;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddrV4,
+    ops::Range,
 };
 
 const MS: u64 = 1_000_000;
@@ -432,6 +433,29 @@ pub fn check_refreshed(then: &Depths, world: &World) -> Result<(), Violation> {
         }
     }
     Ok(())
+}
+
+/// Checks that nodes that have just joined have filled their distant buckets (Maymounkov and Mazières 2002, section 2.3).
+/// A bucket that splits off after the join waits for the next refresh.
+pub fn check_joined(world: &World, nodes: Range<u32>) -> Result<(), Violation> {
+    let (mut buckets, mut sparse) = (0, 0);
+    for core in nodes.filter_map(|node| world.node(node)) {
+        for depth in 0..core.table().depth() {
+            let is_inside = |id: &Id| core.id().shared_bits(*id) == depth;
+            let existing = world.census().entries().iter().map(|(id, _)| *id);
+            let known = core.table().contacts().map(|contact| contact.id);
+            buckets += 1;
+            sparse += u32::from(
+                known.filter(is_inside).count() < existing.filter(is_inside).count().min(8) / 2,
+            );
+        }
+    }
+    if sparse * 4 <= buckets {
+        return Ok(());
+    }
+    let message =
+        format!("{sparse} of {buckets} buckets of the newest nodes are less than half full");
+    Err(Violation::new("refresh", message))
 }
 
 /// Checks that live, responsive contacts were not evicted.

@@ -39,6 +39,25 @@ const VICTIMS: u64 = 3;
 const BOTHERS_FOR: u64 = 100 * SECOND;
 /// The number of torrents that one probe announces to a single node: more than fit in a response along with contacts.
 const HOARD: u32 = 48;
+/// The transaction id of the queries that must never get a reply, whatever the engine's decoder makes of them.
+pub const INVALID: &[u8] = b"invalid";
+/// Methods with arguments that violate BEP 5, BEP 44 or BEP 51. `#` stands for an id of 20 bytes.
+const INVALID_CALLS: [(&str, &str); 14] = [
+    ("ping", "de"),
+    ("ping", "le"),
+    ("ping", "d2:idi1ee"),
+    ("ping", "d2:id21:#xe"),
+    ("ping", "d2:id20:#i1ei1ee"),
+    ("pong", "d2:id20:#e"),
+    ("find_node", "d2:id20:#e"),
+    ("find_node", "d2:id20:#6:target3:abce"),
+    ("get_peers", "d2:id20:#6:target20:#e"),
+    ("get_peers", "d2:id20:#9:info_hash21:#xe"),
+    ("get", "d2:id20:#e"),
+    ("sample_infohashes", "d2:id20:#e"),
+    ("announce_peer", "d2:id20:#9:info_hash20:#4:porti1ee"),
+    ("put", "d2:id20:#1:v1:xe"),
+];
 /// The salts of the probes' own items.
 const SALTS: [&[u8]; 3] = [b"", b"salt", b"another salt"];
 
@@ -497,29 +516,33 @@ impl Probes {
         });
     }
 
-    /// Sends a ping with invalid bencode under an unknown key.
+    /// Sends a query with invalid arguments, or a ping with invalid bencode after its last key.
     fn garble(&mut self, from: u32, to: SocketAddrV4, post: &mut Post) {
         let depth = self.draws.range(33, 500) as usize;
-        let what: Vec<u8> = match self.draws.range(0, 6) {
-            0 => b"i-0e".to_vec(),
-            1 => b"i007e".to_vec(),
+        let nested = format!("1:z{}{}e", "l".repeat(depth), "e".repeat(depth));
+        let endings = [
+            "1:zi-0ee",
+            "1:zi007ee",
+            "1:zi1x2ee",
+            "1:zix1ee",
+            "1:ziee",
             // A length of 2^64 + 3.
-            2 => b"18446744073709551619:abc".to_vec(),
-            3 => [&b"l".repeat(depth)[..], &b"e".repeat(depth)].concat(),
-            4 => b"99999:abc".to_vec(),
-            _ => b"03:abc".to_vec(),
+            "1:z18446744073709551619:abce",
+            "1:z99999:abce",
+            "1:z03:abce",
+            "1:ze",
+            "1:zle",
+            &nested,
+        ];
+        let ((method, arguments), ending) = match self.draws.chance(0.4) {
+            true => (*self.draws.pick(&INVALID_CALLS), "e"),
+            false => (("ping", "d2:id20:#e"), *self.draws.pick(&endings)),
         };
-        self.transactions += 1;
-        let transaction = self.transactions.to_be_bytes();
-        let id = self.all[self.place(from)].id;
+        let arguments = arguments.replace('#', &"i".repeat(Id::LEN));
         post.send(from, to, |bytes| {
-            let mut query = Query::new(id, Call::Ping);
-            query.is_read_only = true;
-            Message::query(&transaction, query).encode(bytes);
-            assert_eq!(bytes.pop(), Some(b'e'), "a message must be a dictionary");
-            write_bytes(bytes, b"z");
-            bytes.extend_from_slice(&what);
-            bytes.push(b'e');
+            bytes.extend(format!("d1:a{arguments}1:q{}:{method}2:roi1e1:t", method.len()).bytes());
+            write_bytes(bytes, INVALID);
+            bytes.extend(format!("1:y1:q{ending}").bytes());
         });
     }
 }

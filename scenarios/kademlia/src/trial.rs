@@ -36,6 +36,8 @@ const LOOK_EVERY: u64 = 20 * SECOND;
 const TURNS: u32 = 4;
 /// The number of bootstrap nodes that a joining node contacts.
 const SEEDS: usize = 3;
+/// The number of nodes that joined last, whose tables are checked.
+const NEWEST: u32 = 50;
 /// The deadline for a node without live contacts to rejoin: its maximum retry backoff plus the time to join.
 const REJOINS_WITHIN: u64 = 6 * MINUTE;
 /// The lookups per minute of an isolated node, enough to detect that no contact responds.
@@ -184,6 +186,11 @@ impl Run {
         match is_grown {
             true => self.advance(MINUTE),
             false => self.world.fill_tables(),
+        }
+        let is_ideal = self.chosen.links.loss == 0.0 && self.chosen.network_bits == 0;
+        if is_grown && is_ideal && byzantine_nodes == 0 {
+            let joined = judge::check_joined(&self.world, honest - NEWEST..honest);
+            self.heed(joined);
         }
         // Add the probes after the tables are filled, so that no node knows them.
         for _ in 0..PROBES {
