@@ -171,7 +171,7 @@ async fn simulate(stage: Stage, mutants: Mutants) -> u64 {
         .collect();
     let operator = {
         let (stage, stops) = (stage.clone(), stops.clone());
-        world.client("operator", move |host| people::operate(stage, host, stops))
+        world.client("operator", move |_| people::operate(stage, stops))
     };
     let mut operations = 0;
     for person in asked {

@@ -47,10 +47,10 @@ pub(super) struct Person {
 /// Sends requests until shortly after the last fault. Returns their number.
 pub(super) async fn ask(stage: Stage, host: Host, number: u32) -> u64 {
     let mut person = Person::new(&stage, &host, number);
-    let pause = stage.chosen.pause.as_nanos() as u64;
-    while stage.world.now() < stage.world.horizon() + AFTERWARDS {
-        let pause = Duration::from_nanos(person.draws.exponential(pause));
-        host.sleep(pause).await;
+    let pause_ms = 1..2 * stage.chosen.pause.as_millis() as u64;
+    let mut steps = (stage.world.steps(pause_ms)).until(stage.world.horizon() + AFTERWARDS);
+    while let Some(draws) = steps.next().await {
+        person.draws = draws;
         person.do_something().await;
     }
     person.asked
@@ -379,21 +379,16 @@ impl Person {
 }
 
 /// Stops machines gracefully. They are then restarted, as by a supervisor.
-pub(super) async fn operate(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) {
+pub(super) async fn operate(stage: Stage, stops: Arc<Vec<Notify>>) {
     let world = &stage.world;
     let plan = world.plan();
     let mut draws = Draws::new(plan.seed, Domain::Workload, OPERATOR);
-    let pause = (world.horizon() / 8).as_nanos() as u64;
     if !draws.chance(0.7) {
         return;
     }
-    loop {
-        let rest = world.horizon().saturating_sub(world.now());
-        let pause = Duration::from_nanos(draws.exponential(pause).max(1));
-        if pause + ATTEMPT > rest {
-            return;
-        }
-        host.sleep(pause).await;
+    let pause_ms = 1..2 + (world.horizon() / 4).as_millis() as u64;
+    let mut steps = (world.steps(pause_ms)).until(world.horizon().saturating_sub(ATTEMPT));
+    while let Some(mut draws) = steps.next().await {
         // Prefer members, since they may change address.
         let among = match draws.chance(0.6) {
             true => stage.chosen.count(),
@@ -401,6 +396,7 @@ pub(super) async fn operate(stage: Stage, host: Host, stops: Arc<Vec<Notify>>) {
         };
         let node = draws.range(0, u64::from(among)) as u32;
         stops[node as usize].notify_waiters();
+        world.log_call(world.now(), || format!("stop {}", super::name(node)));
     }
 }
 

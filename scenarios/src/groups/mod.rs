@@ -198,10 +198,8 @@ async fn write(world: World, host: Host, number: u32, handles: Handles) -> Writt
     let mut written = Written::default();
     // Some programs wait long enough for all groups to quiesce.
     let mean = draws.magnitude(20, 15_000);
-    let mut count = 0;
-    while world.now() < world.horizon() {
-        host.sleep(Duration::from_millis(draws.range(1, 2 * mean)))
-            .await;
+    let mut steps = world.steps(1..2 * mean);
+    while let Some(mut draws) = steps.next().await {
         let node = draws.range(0, u64::from(world.plan().nodes)) as u32;
         let group = draws.range(0, NAMES.len() as u64) as usize;
         let Some(replica) = handles.of(&world, node, group) else {
@@ -211,18 +209,22 @@ async fn write(world: World, host: Host, number: u32, handles: Handles) -> Writt
         if matches!(rested, Ok(Ok(status)) if status.is_resting) {
             world.mark("group-rested");
         }
-        count += 1;
-        let key = format!("{}/{number}/{count}", NAMES[group]);
+        let key = format!("{}/{number}/{}", NAMES[group], steps.number());
         let put = KvCommand::Put(Put {
             key: key.clone().into(),
             value: vec![b'.'; draws.magnitude(1, 2_000) as usize].into(),
             return_previous: false,
         });
-        let asked = host.timeout(ATTEMPT, replica.propose(None, put.encode()));
-        let is_acknowledged = matches!(asked.await, Ok(Ok((_, Applied::Applied(_)))));
-        world.mark(match is_acknowledged {
+        let began = world.now();
+        let proposal = host.timeout(ATTEMPT, replica.propose(None, put.encode()));
+        let is_acknowledged = matches!(proposal.await, Ok(Ok((_, Applied::Applied(_)))));
+        let mark = match is_acknowledged {
             true => "key-acknowledged",
             false => "key-unknown",
+        };
+        world.mark(mark);
+        world.log_call(began, || {
+            format!("put {key} -> {}: {mark}", cluster::name(node))
         });
         written[group].insert(key, is_acknowledged);
     }

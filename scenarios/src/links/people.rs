@@ -12,7 +12,10 @@ use holdfast_node::{
     race::{First, first},
     wire::links::{NewJobRequest, ResultsReply},
 };
-use holdfast_sim::draw::{Domain, Draws};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::ClientSteps,
+};
 use holdfast_tables::{Reader, SqlError};
 use http::StatusCode;
 use std::{
@@ -24,12 +27,11 @@ use tokio::sync::Notify;
 
 /// The interval at which a client polls its job's status.
 const LOOK: Duration = Duration::from_millis(500);
-/// The mean interval between the reader's requests.
-const READER_PAUSE_NS: u64 = 700_000_000;
+/// The longest interval between the reader's requests.
+const READER_PAUSE_MS: u64 = 1_400;
 /// The page size. Small, so that pagination happens while results are arriving.
 const PAGE: usize = 40;
-/// Entities of [`Domain::Workload`].
-const PERSON: u64 = 1 << 42;
+/// The reader's entity of [`Domain::Workload`].
 const READER: u64 = 1 << 43;
 
 /// A finished job.
@@ -46,8 +48,10 @@ pub(super) type Jobs = Arc<Mutex<Vec<JobId>>>;
 
 /// Runs a job to completion. Reports a failure and returns `None` if it does not finish in time.
 pub(super) async fn ask(stage: Stage, host: Host, errand: Errand, jobs: Jobs) -> Option<Ended> {
-    let entity = PERSON + u64::from(errand.number);
-    let draws = Draws::new(stage.world.plan().seed, Domain::Workload, entity);
+    // The job and its changes are one step.
+    let at_ms = errand.at.as_millis() as u64;
+    let mut steps = (stage.world.steps(at_ms..at_ms + 1)).until(errand.at + LOOK);
+    let draws = steps.next().await?;
     let mut person = Person {
         requester: Requester::new(&stage, &host, draws),
         end: stage.world.horizon() + Duration::from_nanos(stage.world.plan().liveness_ns),
@@ -56,7 +60,7 @@ pub(super) async fn ask(stage: Stage, host: Host, errand: Errand, jobs: Jobs) ->
         errand,
         changes: 0,
     };
-    let ended = person.run(jobs).await;
+    let ended = person.run(jobs, steps).await;
     person.stage.job_ends(person.errand.number);
     if ended.is_none() {
         let message = format!(
@@ -79,8 +83,7 @@ struct Person {
 }
 
 impl Person {
-    async fn run(&mut self, jobs: Jobs) -> Option<Ended> {
-        self.stage.world.sleep_until(self.errand.at).await;
+    async fn run(&mut self, jobs: Jobs, steps: ClientSteps) -> Option<Ended> {
         let mut new = NewJobRequest {
             start_urls: Some(self.errand.new.start_urls.clone()),
             options: self.errand.new.options.clone(),
@@ -125,6 +128,8 @@ impl Person {
                 Err(refused) => self.refused("failed to resume", &refused),
             }
         }
+        drop(steps);
+
         while self.stage.world.now() < self.end {
             match self.requester.read::<CheckJob>(&path).await {
                 Some(Ok(job)) if job.status.has_ended() => {
@@ -205,11 +210,10 @@ pub(super) async fn read_along(stage: Stage, host: Host, jobs: Jobs, done: Arc<N
     let mut after: BTreeMap<u128, String> = BTreeMap::new();
     let mut holding = 0;
     let mut ended = std::pin::pin!(done.notified());
-    loop {
-        let pause = Duration::from_nanos(requester.draws.exponential(READER_PAUSE_NS));
-        if let First::One(()) = first(&mut ended, host.sleep(pause)).await {
-            return;
-        }
+    let end = stage.world.horizon() + Duration::from_nanos(stage.world.plan().liveness_ns);
+    let mut steps = stage.world.steps(1..READER_PAUSE_MS).until(end);
+    while let First::Other(Some(draws)) = first(&mut ended, steps.next()).await {
+        requester.draws = draws;
         if let Some(now) = stage
             .replicas
             .read(&host, &mut requester.draws, holder)

@@ -21,9 +21,7 @@ use std::{net::SocketAddr, path::Path, time::Duration};
 const ATTEMPT: Duration = Duration::from_secs(2);
 /// The maximum number of backups to restore.
 const RESTORED: usize = 5;
-/// The [`Domain::Workload`] RNG streams of the writers, the operator and the checker.
-const WRITER: u64 = 1 << 36;
-const OPERATOR: u64 = 1 << 37;
+/// The [`Domain::Workload`] RNG stream of the checker.
 const JUDGE: u64 = 1 << 38;
 
 /// A single write of a unique name, as a key or as a table row.
@@ -52,15 +50,10 @@ fn client(world: &World, host: &Host) -> Client {
 
 /// Writes until the last fault ends. After each new name, also overwrites one fixed key.
 pub(super) async fn write(world: World, host: Host, writer: u32) -> Vec<Write> {
-    let mut draws = Draws::new(
-        world.plan().seed,
-        Domain::Workload,
-        WRITER + u64::from(writer),
-    );
     let (client, mut writes) = (client(&world, &host), Vec::new());
-    while world.now() < world.horizon() {
-        host.sleep(Duration::from_millis(draws.range(5, 600))).await;
-        let (name, called) = (format!("{writer}-{}", writes.len()), world.now());
+    let mut steps = world.steps(5..600);
+    while let Some(mut draws) = steps.next().await {
+        let (name, called) = (format!("{writer}-{}", steps.number()), world.now());
         let is_row = draws.range(0, 2) == 0;
         let is_done = match is_row {
             true => client.ask::<Put>(&row(&name)).await.is_ok(),
@@ -90,18 +83,14 @@ fn row(name: &str) -> PutRequest {
     }
 }
 
-/// Takes backups from each node in turn until the last fault ends.
+/// Takes backups from random nodes until the last fault ends.
 pub(super) async fn take(world: World, host: Host) -> Vec<Taken> {
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, OPERATOR);
     let (mut taken, mut has_failed) = (Vec::new(), false);
     let mut config = client(&world, &host).config().clone();
-    for endpoint in config.endpoints.clone().into_iter().cycle() {
-        host.sleep(Duration::from_millis(draws.range(200, 3_000)))
-            .await;
-        if world.now() >= world.horizon() {
-            break;
-        }
-        config.endpoints = vec![endpoint];
+    let all = config.endpoints.clone();
+    let mut steps = world.steps(200..3_000);
+    while let Some(mut draws) = steps.next().await {
+        config.endpoints = vec![draws.pick(&all).clone()];
         let (client, called) = (Client::new(&host, config.clone()), world.now());
         // If a linearizable backup fails, fall back to a stale one.
         for consistency in [Consistency::Linearizable, Consistency::Stale] {

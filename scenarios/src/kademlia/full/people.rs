@@ -74,6 +74,20 @@ pub(super) fn holders(outcome: &Outcome) -> Vec<SocketAddr> {
     outcome.reports.iter().flat_map(of_report).collect()
 }
 
+fn describe(request: &Request, keep: bool) -> String {
+    let request: String = format!("{request:?}").chars().take(100).collect();
+    format!("{} {request}", if keep { "keep" } else { "run" })
+}
+
+fn summarize(outcome: &Outcome) -> String {
+    format!(
+        "{} item, {} peers, stored on {} nodes",
+        if outcome.item.is_some() { "an" } else { "no" },
+        outcome.peers.len(),
+        outcome.stored()
+    )
+}
+
 /// A client.
 pub(super) struct Person {
     stage: Stage,
@@ -89,10 +103,10 @@ pub(super) struct Person {
 /// Sends requests until shortly after the last fault. Returns their number.
 pub(super) async fn ask(stage: Stage, host: Host, number: u32) -> u64 {
     let mut person = Person::new(&stage, &host, number);
-    let pause = stage.chosen.pause.as_nanos() as u64;
-    while stage.world.now() < stage.world.horizon() + AFTERWARDS {
-        let pause = Duration::from_nanos(person.draws.exponential(pause));
-        host.sleep(pause).await;
+    let pause_ms = 1..2 * stage.chosen.pause.as_millis() as u64;
+    let mut steps = (stage.world.steps(pause_ms)).until(stage.world.horizon() + AFTERWARDS);
+    while let Some(draws) = steps.next().await {
+        person.draws = draws;
         if let Some(handle) = stage.any_handle(&mut person.draws) {
             person.ask(&handle).await;
         }
@@ -148,13 +162,21 @@ impl Person {
         self.asked += 1;
         let stage = self.stage.clone();
         let began = stage.world.now();
+        let call = stage.world.is_drawn().then(|| describe(&request, keep));
         let command = async {
             match keep {
                 true => handle.handle.keep(0, request).await,
                 false => handle.handle.run(0, request).await,
             }
         };
-        let outcome = stage.bounded(&self.host, handle, command).await?.ok()?;
+        let outcome = stage.bounded(&self.host, handle, command).await;
+        let outcome = outcome.and_then(Result::ok);
+        if let Some(call) = call {
+            let result = outcome.as_ref().map_or("no result".into(), summarize);
+            let node = crate::cluster::name(handle.node);
+            (stage.world).log_call(began, || format!("{call} -> {node}: {result}"));
+        }
+        let outcome = outcome?;
         stage.check_outcome(handle, &outcome);
         if stage.was_partitioned(began, stage.world.now()) {
             stage.world.mark("lookup-during-partition");
