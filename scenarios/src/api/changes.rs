@@ -1,6 +1,7 @@
 //! Records when changes may take effect, so that a check can tell whether another client has interfered.
 
 use super::request::Request;
+use percent_encoding::percent_decode_str;
 use std::{
     sync::{Mutex, MutexGuard},
     time::Duration,
@@ -28,6 +29,7 @@ impl ChangeLog {
         let collection = endpoint.template.split_once('{').map(|(start, _)| start);
         let object = collection.and_then(|collection| {
             let name = request.path.strip_prefix(collection)?.split('/').next()?;
+            let name = percent_decode_str(name).decode_utf8_lossy();
             Some((collection, name.to_lowercase()))
         });
 
