@@ -5,6 +5,7 @@ use super::{
     stage::Stage,
 };
 use bytes::Bytes;
+use futures_util::future::join_all;
 use holdfast_blobs::BlobId;
 use holdfast_host::Host;
 use holdfast_http::{BodyPolicy, Client, ClientConfig, Request, Response, tls::Roots};
@@ -34,6 +35,7 @@ const PERSON: u64 = 1 << 52;
 const OPERATOR: u64 = 1 << 53;
 
 /// A client.
+#[derive(Clone)]
 pub(super) struct Person {
     stage: Stage,
     host: Host,
@@ -88,7 +90,8 @@ impl Person {
     async fn do_something(&mut self) {
         let member = self.draws.range(0, u64::from(self.stage.chosen.count())) as u32;
         let blob = self.draws.range(0, BLOBS as u64) as usize;
-        match self.draws.range(0, 22) {
+        match self.draws.range(0, 23) {
+            22 => self.put_concurrently(member).await,
             20.. => self.put_slowly(member, blob).await,
             0..9 => {
                 let is_cut = self.stage.chosen.cuts_puts && self.draws.chance(0.25);
@@ -222,6 +225,19 @@ impl Person {
             let now = self.stage.world.now();
             self.stage.ledger().stored(begun, now);
         }
+    }
+
+    /// Starts several slow uploads at once, which together may exceed the quota.
+    async fn put_concurrently(&mut self, member: u32) {
+        let uploads = (0..self.draws.range(2, 9)).map(|_| {
+            let mut person = Person {
+                draws: Draws::new(self.draws.range(0, u64::MAX), Domain::Workload, PERSON),
+                ..self.clone()
+            };
+            async move { person.put_slowly(member, 0).await }
+        });
+        let uploads = join_all(uploads).await;
+        self.asked += uploads.len() as u64;
     }
 
     pub(super) async fn get(&mut self, member: u32, blob: usize) {

@@ -4,7 +4,9 @@
 //! results. [`Monitor`] predicts each step from the messages that the replica has received, and so detects these too.
 
 use crate::check::Violation;
-use holdfast_raft::{Body, Config, Event, Index, Message, Nanos, NodeId, Raft, Role, Term};
+use holdfast_raft::{
+    Body, Config, Event, GroupChange, Index, Message, Nanos, NodeId, Raft, Role, Term,
+};
 
 type Checked = Result<(), String>;
 
@@ -67,6 +69,8 @@ struct Step {
     was_joining: bool,
     is_timeout: bool,
     is_elected: bool,
+    /// The membership change that must have been applied, because a later one was sent.
+    min_applied: Index,
     /// The number of appends and snapshots sent.
     appends: usize,
 }
@@ -89,6 +93,8 @@ pub(super) struct Monitor {
     /// The time for which this leader's timers have run without responses from a quorum.
     isolated_for: Nanos,
     last_timeout: Nanos,
+    /// The index of the last membership change that this leader has sent.
+    last_change: Index,
     step: Step,
 }
 
@@ -100,6 +106,7 @@ impl Monitor {
             leader_contact: now,
             isolated_for: 0,
             last_timeout: now,
+            last_change: 0,
             step: Step::default(),
         }
     }
@@ -320,6 +327,16 @@ impl Monitor {
             } => {
                 self.step.appends += 1;
                 peer.follower.sent_commit = *commit;
+                for entry in entries {
+                    if entry.index > self.last_change && GroupChange::of(entry).is_some() {
+                        let previous = std::mem::replace(&mut self.last_change, entry.index);
+                        self.step.min_applied = if entry.term == message.term {
+                            previous
+                        } else {
+                            0
+                        };
+                    }
+                }
                 let bytes = entries.iter().map(|entry| entry.payload.len() as u64);
                 let is_long =
                     entries.len() > 1 && bytes.sum::<u64>() > self.config.max_append_bytes;
@@ -343,6 +360,9 @@ impl Monitor {
             }
             | Event::GroupChanged => {
                 self.step.is_elected = event != Event::GroupChanged;
+                if self.step.is_elected {
+                    self.last_change = 0;
+                }
                 self.isolated_for = 0;
                 self.peers.iter_mut().for_each(|peer| peer.follower = new);
             }
@@ -362,12 +382,10 @@ impl Monitor {
                 self.peers[to as usize].follower.sent_commit = 0;
             }
             Event::Rests if raft.role() == Role::Leader => {
+                // A follower that has just come back was not requested to quiesce. It wakes the group again.
                 let has_agreed = |id: NodeId| {
                     let follower = &self.peers[id as usize].follower;
-                    id == raft.id()
-                        || follower
-                            .quiesce_round
-                            .is_some_and(|round| follower.round >= round)
+                    (follower.quiesce_round).is_none_or(|round| follower.round >= round)
                 };
                 if let Some(awake) = raft
                     .progress()
@@ -509,6 +527,12 @@ fn check_state(step: &Step, raft: &Raft) -> Checked {
             Some(Some(term)),
             raft.term_at(index),
         )?;
+    }
+    if raft.applied() < step.min_applied {
+        return Err(format!(
+            "changes the membership before change {} is applied",
+            step.min_applied
+        ));
     }
     let commit = raft.commit();
     compare("commit index", Some(commit.max(step.min_commit)), commit)
