@@ -61,7 +61,6 @@ pub fn menu(lane: Lane) -> Menu {
             (SwarmOption::TinyLimits, 0.25),
             (SwarmOption::OddRequests, 0.25),
             (SwarmOption::LongWaits, 0.2),
-            (SwarmOption::IoErrors, 0.25),
         ];
     }
     menu

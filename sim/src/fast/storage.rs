@@ -13,7 +13,7 @@ use crate::{
         raft::{recovered_log, recovered_vote},
     },
     draw::{self, Domain, Draws},
-    plan::SwarmOption,
+    plan::FaultKind,
 };
 use holdfast_host::Disk;
 use holdfast_replica::{Mutant, Replica, Store, StoreCommand, StoreError, StoreOptions};
@@ -140,11 +140,16 @@ impl<W: Workload> Cluster<W> {
         self.note_state(node, "recovering", 0);
     }
 
-    /// Under [`SwarmOption::IoErrors`], decides whether one of a node's next `operations` disk operations fails. Returns
-    /// the number of operations before it.
+    /// Decides whether one of a node's next `operations` disk operations fails, and returns the number before it. Disks
+    /// are unreliable from the plan's first sync error until the faults end.
     fn draw_io_error(&self, node: u32, probability: f64, operations: u64) -> Option<u64> {
         let plan = &self.setup.plan;
-        if !plan.has(SwarmOption::IoErrors) || self.now + RESTART_NS >= plan.horizon_ns {
+        let mut begun = plan
+            .faults
+            .iter()
+            .take_while(|fault| fault.at_ns <= self.now);
+        let is_unreliable = begun.any(|fault| matches!(fault.kind, FaultKind::SyncError { .. }));
+        if !is_unreliable || self.now + RESTART_NS >= plan.horizon_ns {
             return None;
         }
         let stream = draw::draw(

@@ -305,7 +305,6 @@ impl Shrinker<'_, '_> {
             SwarmOption::TinyLimits,
             SwarmOption::LongWaits,
             SwarmOption::OddRequests,
-            SwarmOption::IoErrors,
         ] {
             let mut plan = self.plan.clone();
             plan.twists.retain(|other| *other != option);

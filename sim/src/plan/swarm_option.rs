@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// A swarm option: an unusual kind of input or setting. A scenario ignores options that it does not support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum SwarmOption {
     /// Queues, batches and files get limits that may be tiny, so that one minute reaches states that take months in
     /// production.
@@ -14,8 +13,6 @@ pub enum SwarmOption {
     OddRequests,
     /// Clients use long timeouts, and there are idle periods without requests.
     LongWaits,
-    /// Any disk operation but a read may fail, most often during recovery, snapshots and compaction.
-    IoErrors,
     /// No value is longer than a few bytes. Shrinking tries this.
     ShortValues,
     /// No leadership transfers are requested. Shrinking tries this.

@@ -58,7 +58,7 @@ impl User {
             }
             (3..5 | 10, _) => {
                 transfer.mentions.clear();
-                transfer.payer = "Stranger".to_owned();
+                transfer.payer = "Unknown Payer".to_owned();
                 transfer.amount += offset(draws, &[0, 900]);
             }
             (5, _) => transfer.amount = invoice.unsettled() + 1,

@@ -153,7 +153,7 @@ impl Workload {
 
         let source = limited_source(currency);
         match self.draws.range(0, 30) {
-            0 => order.source = Some("liabilities:nobody".to_owned()),
+            0 => order.source = Some("liabilities:unknown".to_owned()),
             1 => order.source = self.model.funds.keys().next().cloned(),
             2 | 3 => {
                 order.amount = (self.model.available(&source) - rail.fee

@@ -71,7 +71,7 @@ impl Workload {
         }
 
         // A source that does not exist fails every attempt, up to the limit.
-        let is_hopeless = self.model.order(id).source.as_deref() == Some("liabilities:nobody");
+        let is_hopeless = self.model.order(id).source.as_deref() == Some("liabilities:unknown");
         let rounds = if is_hopeless && self.draws.chance(0.2) {
             15
         } else {
