@@ -1,5 +1,5 @@
 use super::*;
-use holdfast_kademlia::bencode::Raw;
+use holdfast_kademlia::{bencode::Raw, item};
 
 const NODE: u32 = 0;
 const OTHER: u32 = 1;
