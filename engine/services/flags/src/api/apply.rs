@@ -268,6 +268,11 @@ async fn apply(
     let (version, is_new) = carried.outcome.map_err(to_problem)?;
     // Read-your-writes on this node. If the refresh fails, the next read reports the error.
     let _ = live(asked.parts).set(&set, Some(version)).await;
+    // A replay returns the original version, while `flags` may derive from a later one.
+    let flags = match carried.replayed {
+        true => read_stored(&find(asked, &set, Some(version)).await?.definition)?.1,
+        false => flags,
+    };
     let reply = InForceReply {
         set,
         version,
