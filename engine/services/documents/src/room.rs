@@ -272,19 +272,17 @@ impl Rooms {
                 name: name.to_owned(),
                 updates: vec![update],
             };
-            let carried = asked.propose::<Documents>(&command).await;
-            if let Ok(carried) = &carried
-                && carried.outcome.is_ok()
-            {
-                return Ok(carried.replayed);
-            }
-            // The command may still be applied, so its clock values must not be reused.
-            let next = new_author(&self.0.backend);
-            self.0.author.store(next, Ordering::Relaxed);
-            match carried?.outcome {
+            let mut proposal = Proposal {
+                rooms: &self.0,
+                is_applied: false,
+            };
+            let carried = asked.propose::<Documents>(&command).await?;
+            proposal.is_applied = carried.outcome.is_ok();
+            match carried.outcome {
+                Ok(_) => return Ok(carried.replayed),
                 // The previous author ID had written to the deleted document; retry with the new one.
                 Err(DocumentsError::Deleted) => {}
-                outcome => return outcome.map(|_| false).map_err(crate::api::to_problem),
+                Err(error) => return Err(crate::api::to_problem(error)),
             }
         }
     }
@@ -336,6 +334,22 @@ impl Rooms {
                 socket.close(code, reason).await;
                 Err(())
             }
+        }
+    }
+}
+
+/// A change in flight. Unless it is known to be applied, the node takes a new author ID: the command may be applied
+/// later, even after its request was cancelled, and another change with the same clock values would be ignored.
+struct Proposal<'a> {
+    rooms: &'a Shared,
+    is_applied: bool,
+}
+
+impl Drop for Proposal<'_> {
+    fn drop(&mut self) {
+        if !self.is_applied {
+            let next = new_author(&self.rooms.backend);
+            self.rooms.author.store(next, Ordering::Relaxed);
         }
     }
 }
