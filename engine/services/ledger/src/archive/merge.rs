@@ -12,6 +12,27 @@ use holdfast_segments::{Segments, SegmentsError};
 /// The number of indexes per merge.
 pub(super) const JOINED: usize = 8;
 
+/// Returns the position of the first input of a merge to start, given the number of parts that each index covers.
+/// `is_started` tells whether a merge in progress has its first input at a position.
+///
+/// Indexes wait while smaller, older ones are merged. The result belongs with them, and would otherwise start a second
+/// merge of the same inputs.
+pub(super) fn next_due(sizes: &[u32], is_started: impl Fn(usize) -> bool) -> Option<usize> {
+    let (mut first, mut smallest_started) = (0, u32::MAX);
+    while let Some(inputs) = sizes.get(first..first + JOINED) {
+        let size = inputs[0];
+        if is_started(first) {
+            smallest_started = smallest_started.min(size);
+            first += JOINED;
+        } else if size <= smallest_started && inputs.iter().all(|other| *other == size) {
+            return Some(first);
+        } else {
+            first += 1;
+        }
+    }
+    None
+}
+
 /// A merge in progress.
 #[derive(Debug)]
 pub(super) struct Merge {
@@ -113,5 +134,44 @@ impl Merge {
     /// Aborts the merge.
     pub fn abandon(self, disk: &mut dyn Disk, segments: &mut Segments) {
         self.builder.abandon(disk, segments);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The oldest merge is slow, as after one very large batch, and all others finish at once.
+    #[test]
+    fn no_index_is_an_input_of_two_merges() {
+        for delay in 0..200 {
+            // The size of each index, and whether a merge starts at it.
+            let mut runs: Vec<(u32, bool)> = Vec::new();
+            let mut finished = 0;
+            for step in 0..512 {
+                runs.push((1, false));
+                loop {
+                    let sizes: Vec<_> = runs.iter().map(|run| run.0).collect();
+                    if let Some(first) = next_due(&sizes, |first| runs[first].1) {
+                        let others = &runs[first..first + JOINED];
+                        assert!(others.iter().all(|run| !run.1), "{delay}: {runs:?}");
+                        runs[first].1 = true;
+                        continue;
+                    }
+                    // A merge that starts after the slow one is still running when that one ends.
+                    let is_done = |at: usize, size: u32| match (at, size) {
+                        (0, 1) => step >= delay,
+                        (_, 1) => true,
+                        _ => step > delay,
+                    };
+                    let done = (0..runs.len()).find(|at| runs[*at].1 && is_done(*at, runs[*at].0));
+                    let Some(first) = done else { break };
+                    let size = runs[first].0 * JOINED as u32;
+                    runs.splice(first..first + JOINED, [(size, false)]);
+                    finished += 1;
+                }
+            }
+            assert_eq!((runs, finished), (vec![(512, false)], 73), "{delay}");
+        }
     }
 }

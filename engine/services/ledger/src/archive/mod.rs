@@ -162,21 +162,19 @@ impl Archive {
 
     /// Starts a merge wherever there are enough indexes of the same size.
     fn begin_merges(&mut self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
-        let mut first = 0;
-        while let Some(runs) = self.runs.get(first..first + JOINED) {
-            let (size, base) = (runs[0].info.parts, runs[0].info.base);
-            let is_known = self.merges.iter().any(|merge| merge.base == base);
-            if runs.iter().any(|run| run.info.parts != size) {
-                first += 1;
-                continue;
-            }
-            if !is_known {
-                let merge = Merge::begin(disk, &mut self.segments, runs, self.mutant)?;
-                self.merges.push(merge);
-            }
-            first += JOINED;
+        loop {
+            let sizes: Vec<_> = self.runs.iter().map(|run| run.info.parts).collect();
+            let is_started = |first: usize| {
+                let base = self.runs[first].info.base;
+                self.merges.iter().any(|merge| merge.base == base)
+            };
+            let Some(first) = merge::next_due(&sizes, is_started) else {
+                return Ok(());
+            };
+            let runs = &self.runs[first..first + JOINED];
+            let merge = Merge::begin(disk, &mut self.segments, runs, self.mutant)?;
+            self.merges.push(merge);
         }
-        Ok(())
     }
 
     /// Advances the merges in proportion to the number of new records.
