@@ -117,15 +117,17 @@ impl Indexes {
         disk: &mut dyn Disk,
         work: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let done = work(&mut self.store, disk);
-        if let Err(
-            error @ Error {
-                kind: ErrorKind::Storage,
-                ..
-            },
-        ) = &done
+        let mut done = work(&mut self.store, disk);
+        if let Err(error) = &mut done
+            && error.kind == ErrorKind::Storage
         {
-            self.files.fail(disk, &self.store.cause(error));
+            let cause = self.store.cause(error);
+            self.files.fail(disk, &cause);
+            if matches!(cause, SegmentsError::Damaged { .. })
+                && !error.message.contains(&cause.to_string())
+            {
+                error.message = format!("{}: {cause}", error.message);
+            }
         }
         let due = Due::of(&self.store);
         self.due

@@ -103,6 +103,10 @@ impl Files {
             .clone()
             .map(|(file, why)| SegmentsError::Damaged { file, why })
     }
+
+    pub fn clear_damage(&self) {
+        self.lock().damage = None;
+    }
 }
 
 impl File {

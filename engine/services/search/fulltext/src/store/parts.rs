@@ -91,11 +91,11 @@ impl Store {
         part.map_err(|error| self.cause(&error))
     }
 
-    /// Returns the underlying cause of a storage error, identifying the corrupt file if there is one.
+    /// Returns the underlying cause of a storage error, identifying the corrupt file if there is one. tantivy
+    /// replaces some errors with its own, so the message does not tell.
     pub fn cause(&self, error: &Error) -> SegmentsError {
         self.files
             .damage()
-            .filter(|damage| error.message.contains(&damage.to_string()))
             .unwrap_or_else(|| std::io::Error::other(error.clone()).into())
     }
 

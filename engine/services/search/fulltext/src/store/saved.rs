@@ -163,6 +163,7 @@ impl Store {
         self.segments.commit(disk, saved.segments, saved.note)?;
         old.into_iter().for_each(|file| self.segments.forget(file));
         self.indexes.clear();
+        self.files.clear_damage();
         self.load(disk)
     }
 
