@@ -167,6 +167,18 @@ pub trait Disk: Send {
     }
 }
 
+/// Returns whether an error from reading a file means that its content is lost: it is invalid, it is truncated, or the
+/// device or file system reports it as unreadable.
+pub fn is_corruption(error: &io::Error) -> bool {
+    /// `EIO`, and on Linux `EBADMSG` and `EUCLEAN`, with which file systems report failed checksums.
+    const UNREADABLE: [i32; 3] = [5, 74, 117];
+    use io::ErrorKind::{InvalidData, UnexpectedEof};
+    matches!(error.kind(), InvalidData | UnexpectedEof)
+        || error
+            .raw_os_error()
+            .is_some_and(|code| UNREADABLE.contains(&code))
+}
+
 /// Fills `buffer` from `offset`, retrying short reads. Fails with `UnexpectedEof` if the file is too short.
 pub fn read_exact_at(
     disk: &mut dyn Disk,

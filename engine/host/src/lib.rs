@@ -47,8 +47,8 @@ pub mod tokio_host;
 pub use clock::{Clock, Elapsed, Moment, Sleep, UnixTime};
 pub use contain::{contained, is_contained, resume_panic};
 pub use disk::{
-    Disk, Entry, FileId, FrozenFile, OpenMode, read_exact_at, read_file, write_all_at,
-    write_durably,
+    Disk, Entry, FileId, FrozenFile, OpenMode, is_corruption, read_exact_at, read_file,
+    write_all_at, write_durably,
 };
 pub use entropy::Entropy;
 pub use network::{

@@ -99,6 +99,21 @@ pub enum LogError {
     Inconsistent(&'static str),
 }
 
+impl LogError {
+    /// Returns whether the log's files are corrupt or incomplete, so that reopening them would not help.
+    pub fn is_corruption(&self) -> bool {
+        match self {
+            LogError::Io { source, .. } => holdfast_host::is_corruption(source),
+            LogError::Manifest(error) => error.is_corruption(),
+            LogError::Damaged { .. }
+            | LogError::MissingSegment { .. }
+            | LogError::WrongIdentity { .. }
+            | LogError::Inconsistent(_) => true,
+            _ => false,
+        }
+    }
+}
+
 /// The kind of corruption found in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DamageReason {

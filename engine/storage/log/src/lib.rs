@@ -11,9 +11,11 @@ mod reader;
 mod recovery;
 mod register;
 mod split_register;
+mod verify;
 
 pub use error::{DamageReason, LogError};
 pub use log::{Log, Options, Record, WRITE_BUFFER_BYTES, oldest_segment};
 pub use mutant::Mutant;
 pub use recovery::{Recovery, TornTail};
 pub use register::{REGISTER_MAX_BYTES, Register, RegisterError, RegisterOptions};
+pub use verify::Verifier;

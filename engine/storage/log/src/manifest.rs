@@ -99,6 +99,20 @@ impl Manifest {
         }
     }
 
+    /// Reads the state without changing anything.
+    pub fn peek(
+        disk: &mut dyn Disk,
+        directory: &Path,
+        identity: u64,
+    ) -> Result<Option<ManifestState>, LogError> {
+        let options = RegisterOptions {
+            identity,
+            mutant: None,
+        };
+        let value = Register::peek(disk, &directory.join(NAME), options)?;
+        value.map(|bytes| ManifestState::decode(&bytes)).transpose()
+    }
+
     /// Writes the state durably.
     pub fn write(&mut self, disk: &mut dyn Disk, state: &ManifestState) -> Result<(), LogError> {
         assert!(state.floor >= 1 && state.required >= state.floor);

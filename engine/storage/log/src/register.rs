@@ -81,6 +81,17 @@ pub enum RegisterError {
     },
 }
 
+impl RegisterError {
+    /// Returns whether the file is corrupt, so that reopening it would not help.
+    pub fn is_corruption(&self) -> bool {
+        match self {
+            RegisterError::Io { source, .. } => holdfast_host::is_corruption(source),
+            RegisterError::Damaged { .. } | RegisterError::WrongIdentity { .. } => true,
+            _ => false,
+        }
+    }
+}
+
 /// A small value in a file, such as Raft's term and vote, that is replaced atomically even across crashes.
 ///
 /// Writes alternate between two slots, so a write never touches the durable value. Each slot stores its value twice, in

@@ -21,3 +21,14 @@ pub enum SegmentsError {
     #[error("an earlier commit failed: the store must be reopened")]
     Failed,
 }
+
+impl SegmentsError {
+    /// Returns whether a file is corrupt, so that reopening the store would not help.
+    pub fn is_corruption(&self) -> bool {
+        match self {
+            SegmentsError::Disk(error) => holdfast_host::is_corruption(error),
+            SegmentsError::Damaged { .. } => true,
+            SegmentsError::Unknown(_) | SegmentsError::Failed => false,
+        }
+    }
+}

@@ -17,6 +17,7 @@ mod format;
 mod mutant;
 mod reader;
 mod store;
+mod verify;
 mod writer;
 
 pub use corruption::{note_damage, noted_damage, restore, verify};
@@ -25,4 +26,5 @@ pub use format::{BLOCK_BYTES, Manifest, Segment};
 pub use mutant::Mutant;
 pub use reader::SegmentReader;
 pub use store::{Options, Segments, Version};
+pub use verify::verify_store;
 pub use writer::Writer;

@@ -7,6 +7,9 @@ use sha2::{Digest, Sha256};
 use std::{io, ops::Deref, path::Path};
 
 pub(crate) const CHECKSUM: usize = 4;
+/// The length up to which every read also verifies the segment's hash. One misdirected write can replace such a file
+/// with another whose block checksum is valid.
+const HASHED_BYTES: u64 = 4096;
 
 /// An open segment. Every block is verified when it is read.
 #[derive(Debug)]
@@ -72,6 +75,9 @@ impl SegmentReader {
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
                 return Err(corrupt(self.segment.file_name(), "it is truncated"));
             }
+            Err(error) if holdfast_host::is_corruption(&error) => {
+                return Err(corrupt(self.segment.file_name(), "the disk cannot read it"));
+            }
             Err(error) => return Err(error.into()),
         }
         let (mut skipped, mut filled) = ((offset % block) as usize, 0);
@@ -84,6 +90,9 @@ impl SegmentReader {
                     self.segment.file_name(),
                     "a checksum does not match",
                 ));
+            }
+            if self.segment.length <= HASHED_BYTES {
+                self.check_hash(Sha256::new_with_prefix(&bytes[start..checksum]))?;
             }
             let range = start + std::mem::take(&mut skipped)..checksum;
             bytes.copy_within(range.clone(), filled);
@@ -103,6 +112,10 @@ impl SegmentReader {
         for number in 0..self.segment.length.div_ceil(BLOCK_BYTES as u64) {
             hash.update(self.block(disk, number)?);
         }
+        self.check_hash(hash)
+    }
+
+    fn check_hash(&self, hash: Sha256) -> Result<(), SegmentsError> {
         match self.segment.hash[..] == hash.finalize()[..] {
             true => Ok(()),
             false => Err(corrupt(

@@ -16,11 +16,15 @@ use std::{
 };
 
 /// Maximum size of a state file in bytes, enough for over a million segments.
-const MAX_STATE_BYTES: u64 = 64 << 20;
+pub(crate) const MAX_STATE_BYTES: u64 = 64 << 20;
 /// The chunk size for copying, in bytes.
 const COPY_CHUNK_BYTES: usize = 1 << 20;
 const UNFINISHED: &str = ".tmp";
 const STATE: &str = "state-";
+
+pub(crate) fn is_state_file(name: &str) -> bool {
+    name.starts_with(STATE) && !name.ends_with(UNFINISHED)
+}
 
 /// Settings of a store.
 #[derive(Clone, Debug)]
@@ -85,8 +89,7 @@ impl Segments {
         let mutant = segments.options.mutant;
         // The names sort by number. A state file is complete before it is renamed, so a corrupt one had been committed,
         // and falling back to the previous one would undo an acknowledged commit.
-        let is_state = |name: &&String| name.starts_with(STATE) && !name.ends_with(UNFINISHED);
-        for name in names.iter().rev().filter(is_state) {
+        for name in names.iter().rev().filter(|name| is_state_file(name)) {
             match segments.load_state(disk, name) {
                 Err(_) if planted!(mutant, OlderInstead) => {}
                 taken => {
@@ -235,7 +238,7 @@ impl Segments {
     }
 
     /// Atomically writes a new state file that lists the versions.
-    fn publish(&mut self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
+    pub(crate) fn publish(&mut self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
         if self.has_failed {
             return Err(SegmentsError::Failed);
         }

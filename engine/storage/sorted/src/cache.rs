@@ -29,6 +29,8 @@ struct Ring {
     /// The blocks in position order, including stale copies of blocks that were rewritten.
     order: VecDeque<(u64, BlockId)>,
     files: u64,
+    /// The first corruption found in any of the files.
+    corruption: Option<String>,
 }
 
 impl std::fmt::Debug for Ring {
@@ -81,6 +83,17 @@ impl Cache {
 
     fn ring(&self) -> MutexGuard<'_, Ring> {
         self.0.lock().expect("no panic under this lock")
+    }
+
+    /// Returns the first corruption that a read of any file with this cache has found.
+    pub fn corruption(&self) -> Option<String> {
+        self.ring().corruption.clone()
+    }
+
+    pub(crate) fn note_corruption(&self, description: &str) {
+        self.ring()
+            .corruption
+            .get_or_insert_with(|| description.to_owned());
     }
 
     /// Allocates a unique file ID.

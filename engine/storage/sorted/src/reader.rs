@@ -11,7 +11,6 @@ const MAX_DEPTH: usize = 24;
 /// An open file. Every error includes the file name. Corruption is reported as [`io::ErrorKind::InvalidData`].
 pub struct SortedFile {
     source: Source,
-    cache: Cache,
     /// The file's ID in the cache.
     id: u64,
     root: Block,
@@ -23,11 +22,13 @@ pub struct SortedFile {
 struct Source {
     name: String,
     file: Arc<dyn FrozenFile>,
+    cache: Cache,
 }
 
 impl Source {
     fn damaged(&self, why: impl fmt::Display) -> io::Error {
         let message = format!("{} is corrupt: {why}", self.name);
+        self.cache.note_corruption(&message);
         io::Error::new(io::ErrorKind::InvalidData, message)
     }
 
@@ -42,7 +43,10 @@ impl Source {
         }
         let mut bytes = vec![0; (range.end - range.start) as usize];
         let read = self.file.read_exact_at(range.start, &mut bytes);
-        read.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", self.name)))?;
+        read.map_err(|error| match holdfast_host::is_corruption(&error) {
+            true => self.damaged(error),
+            false => io::Error::new(error.kind(), format!("{}: {error}", self.name)),
+        })?;
         let end = bytes.len() - 4;
         if checksum(range.start, &bytes[..end]) != bytes[end..] {
             let at = range.start;
@@ -66,7 +70,12 @@ impl fmt::Debug for SortedFile {
 impl SortedFile {
     /// Opens a file and reads its root block and filter. `name` is used in error messages.
     pub fn open(name: String, file: Arc<dyn FrozenFile>, cache: &Cache) -> io::Result<SortedFile> {
-        let (bytes, source) = (file.bytes(), Source { name, file });
+        let bytes = file.bytes();
+        let source = Source {
+            name,
+            file,
+            cache: cache.clone(),
+        };
         let footer_at = bytes.saturating_sub(FOOTER_BYTES);
         let footer = source.read(footer_at..bytes)?;
         let (&[root, filter, entries, note, MAGIC], []) = footer.as_chunks::<8>() else {
@@ -77,7 +86,6 @@ impl SortedFile {
             root: source.block(root..filter)?,
             filter: source.read(filter..footer_at)?,
             source,
-            cache: cache.clone(),
             id: cache.allocate_file_id(),
             entries,
             note,
@@ -202,12 +210,12 @@ impl Cursor<'_> {
         let range = range.filter(|_| self.path.len() < MAX_DEPTH);
         let range = file.source.or_malformed(range)?;
         let block_id = (file.id, range.start);
-        if let Some(bytes) = file.cache.get(block_id) {
+        if let Some(bytes) = file.source.cache.get(block_id) {
             return file.source.or_malformed(Block::decode(bytes));
         }
         let block = file.source.block(range)?;
         if is_cached(&block) {
-            file.cache.put(block_id, &block.bytes);
+            file.source.cache.put(block_id, &block.bytes);
         }
         Ok(block)
     }

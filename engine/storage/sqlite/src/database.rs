@@ -1,13 +1,16 @@
 use crate::{
     Mutant, Schema,
+    checksums::{ChecksumFile, PAGE_BYTES, PageChecksums, companion, if_exists},
     hash::Fnv,
+    health::Health,
     migrate::migrate,
-    vfs::{self, Health, World},
+    vfs::{self, World},
+    wal,
 };
-use holdfast_host::{Disk, FileId, OpenMode, UnixTime, read_exact_at, write_all_at};
+use holdfast_host::{Disk, FileId, OpenMode, UnixTime, is_corruption};
 use holdfast_planted::planted;
 use rand_chacha::ChaCha8Rng;
-use rusqlite::{Connection, OpenFlags, Transaction, TransactionBehavior};
+use rusqlite::{Connection, ErrorCode, OpenFlags, Transaction, TransactionBehavior};
 use std::{
     io,
     path::{Path, PathBuf},
@@ -18,9 +21,6 @@ const WAL_BYTES_KEPT: u32 = 16 << 20;
 
 /// The number of pages in the write-ahead log that triggers a checkpoint.
 const CHECKPOINT_PAGES: u32 = 1000;
-
-/// The chunk size for copying, in bytes.
-const COPY_BYTES: usize = 1 << 20;
 
 /// Options for opening a database.
 #[derive(Clone, Debug)]
@@ -77,6 +77,26 @@ pub enum Error {
     },
 }
 
+impl Error {
+    /// Returns whether the database's files are corrupt, so that reopening them would not help.
+    pub fn is_corruption(&self) -> bool {
+        match self {
+            Error::Disk(error) => is_corruption(error),
+            error => matches!(
+                error.code(),
+                Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase)
+            ),
+        }
+    }
+
+    pub(crate) fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Error::Sqlite(error) => error.sqlite_error_code(),
+            _ => None,
+        }
+    }
+}
+
 /// An open database. Its methods block, so async code calls them inside
 /// [`Host::blocking`](holdfast_host::Host::blocking).
 ///
@@ -94,6 +114,7 @@ pub struct Database {
 
 impl Database {
     /// Opens or creates the database at `path`, runs crash recovery, and migrates the schema. The directory must exist.
+    /// A database without checksums is read once to compute them.
     /// In this and all other methods, `now` is the time that `datetime('now')` and similar functions return. `rng`
     /// seeds SQLite's random generator if it is not already seeded.
     pub fn open(
@@ -110,20 +131,23 @@ impl Database {
         let name = path
             .to_str()
             .ok_or_else(|| Error::Path(path.display().to_string()))?;
-        let lock = disk.lock(&PathBuf::from(format!("{name}-lock")));
+        let lock = disk.lock(&companion(path, "lock"));
         let lock = lock.map_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => Error::Locked(name.to_owned()),
             _ => error.into(),
         })?;
-        let connection = rewrite_wal(disk, name).map_err(Error::from).and_then(|()| {
-            let mut world = World {
-                disk: &mut *disk,
-                now,
-                rng: &mut rng,
-                health: &mut health,
-            };
-            vfs::enter(&mut world, || connect(name, options))
-        });
+        let connection = wal::prepare(disk, path)
+            .map_err(Error::from)
+            .and_then(|file| {
+                health.file = file;
+                let mut world = World {
+                    disk: &mut *disk,
+                    now,
+                    rng: &mut rng,
+                    health: &mut health,
+                };
+                vfs::enter(&mut world, || connect(name, options))
+            });
         match connection {
             Ok(connection) => Ok(Database {
                 connection,
@@ -147,7 +171,12 @@ impl Database {
         now: UnixTime,
         read: impl FnOnce(&Connection) -> Result<T, rusqlite::Error>,
     ) -> Result<T, Error> {
-        self.call(disk, now, |connection| Ok(read(connection)?))
+        let value = self.call(disk, now, |connection| Ok(read(connection)?))?;
+        // The closure has ignored an error, so its result may be wrong.
+        match self.health.last_error.take() {
+            Some(error) if self.health.read_failed => Err(error.into()),
+            _ => Ok(value),
+        }
     }
 
     /// Runs `change` in one transaction. On `Ok`, all its changes are durable. On error, none is applied, except that
@@ -211,15 +240,55 @@ impl Database {
         let is_planted = planted!(self.health.mutant, HeldWithoutLog);
         self.call(disk, now, |connection| {
             connection.pragma_update(None, "wal_autocheckpoint", 0)?;
-            if is_planted {
-                return Ok(());
+            match is_planted {
+                true => Ok(()),
+                false => Ok(checkpoint(connection)?),
             }
-            // A power cut during TRUNCATE can leave a prefix of the log, which recovery would apply over newer pages.
-            let is_blocked: bool =
-                connection.query_row("PRAGMA wal_checkpoint(RESTART)", [], |row| row.get(0))?;
-            assert!(!is_blocked, "the connection has exclusive access");
-            Ok(())
         })
+    }
+
+    /// Returns the checksums of the database file. They stay valid while the file is [held](Database::hold).
+    pub fn checksums(&self) -> PageChecksums {
+        self.health.file.checksums.clone()
+    }
+
+    /// Verifies about `bytes` of the database file, starting at `offset`. Returns the next offset, or `None` at the end.
+    /// At offset 0, it also replaces the checksum file with the copy in memory.
+    pub fn scrub(
+        &mut self,
+        disk: &mut dyn Disk,
+        offset: u64,
+        bytes: u64,
+    ) -> Result<Option<u64>, Error> {
+        let page_bytes = PAGE_BYTES as u64;
+        let first = (offset / page_bytes) as u32;
+        let end = first + bytes.div_ceil(page_bytes) as u32;
+        let health = &mut self.health;
+        if health.sync_failed {
+            return Err(Error::Deceived);
+        }
+        if offset == 0 {
+            health.file.rewrite(disk)?;
+        }
+
+        let verified = health.file.checksums.verify_range(disk, first..end);
+        verified.map_err(|error| health.explain(error.into()))?;
+        Ok((end < health.file.checksums.count()).then_some(u64::from(end) * page_bytes))
+    }
+
+    /// Returns the first corruption that any call has found.
+    pub fn corruption(&self) -> Option<&str> {
+        self.health.corruption.as_deref()
+    }
+
+    /// Removes the files that accompany a closed database, so that its file can be replaced with another.
+    pub fn detach(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
+        // The log goes first. Otherwise its pages could be applied to the other file.
+        for path in [companion(path, "wal"), ChecksumFile::path(path)] {
+            if_exists(disk.remove(&path))?;
+            disk.sync_dir(path.parent().unwrap_or(Path::new("")))?;
+        }
+        Ok(())
     }
 
     /// Unfreezes the database file. The next write checkpoints the whole write-ahead log.
@@ -231,7 +300,7 @@ impl Database {
 
     /// Returns the length of the write-ahead log file.
     pub fn log_bytes(&self, disk: &mut dyn Disk) -> io::Result<u64> {
-        let log = PathBuf::from(format!("{}-wal", self.path.display()));
+        let log = companion(&self.path, "wal");
         let file = disk.open(&log, OpenMode::Read)?;
         let bytes = disk.len(file);
         disk.close(file);
@@ -266,6 +335,7 @@ impl Database {
             mut health,
             ..
         } = self;
+        health.read_failed = false;
         let mut world = World {
             disk: &mut *disk,
             now,
@@ -290,6 +360,7 @@ impl Database {
         if self.health.sync_failed {
             return Err(Error::Deceived);
         }
+        self.health.read_failed = false;
         let mut world = World {
             disk,
             now,
@@ -302,68 +373,27 @@ impl Database {
     }
 }
 
-impl Health {
-    /// Replaces SQLite's generic I/O error with the underlying disk error.
-    fn explain(&mut self, error: Error) -> Error {
-        let last = self.last_error.take();
-        if self.sync_failed {
-            return Error::Deceived;
-        }
-        let is_of_disk = matches!(
-            error,
-            Error::Sqlite(rusqlite::Error::SqliteFailure(
-                rusqlite::ffi::Error {
-                    code: rusqlite::ErrorCode::SystemIoFailure
-                        | rusqlite::ErrorCode::DiskFull
-                        | rusqlite::ErrorCode::CannotOpen,
-                    ..
-                },
-                _
-            ))
-        );
-        match last {
-            Some(last) if is_of_disk => Error::Disk(last),
-            _ => error,
-        }
+/// Verifies every page of a database that is not open, and changes nothing. Returns false if the database has no
+/// checksums, because only older versions have opened it.
+pub fn verify(disk: &mut dyn Disk, path: &Path) -> io::Result<bool> {
+    let Some(mut file) = ChecksumFile::read(disk, path)? else {
+        return Ok(false);
+    };
+    // A crash may have interrupted a checkpoint of these pages.
+    for page in wal::pending_pages(disk, &file)? {
+        file.checksums.unsettle(page);
     }
+    if_exists(file.checksums.verify(disk))?;
+    Ok(true)
 }
 
-/// Rewrites the write-ahead log left by an earlier process, to make it durable. If a sync failed in that process, part
-/// of the log may exist only in the page cache, and no later sync would write it.
-fn rewrite_wal(disk: &mut dyn Disk, name: &str) -> io::Result<()> {
-    let log = PathBuf::from(format!("{name}-wal"));
-    let copy = PathBuf::from(format!("{name}-wal-copy"));
-    match disk.open(&log, OpenMode::Read) {
-        Ok(old) => {
-            let copied = copy_file(disk, old, &copy);
-            disk.close(old);
-            copied?;
-            disk.rename(&copy, &log)?;
-        }
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-        Err(error) => return Err(error),
-    }
-    disk.sync_dir(log.parent().unwrap_or(Path::new("")))
-}
-
-/// Copies an open file to `target` and syncs its contents, but not its directory entry.
-fn copy_file(disk: &mut dyn Disk, source: FileId, target: &Path) -> io::Result<()> {
-    let len = disk.len(source)?;
-    let file = disk.open(target, OpenMode::Create)?;
-    let copied = (|| {
-        disk.set_len(file, 0)?;
-        let mut buffer = vec![0; COPY_BYTES.min(len as usize)];
-        let mut at = 0;
-        while at < len {
-            let chunk = &mut buffer[..COPY_BYTES.min((len - at) as usize)];
-            read_exact_at(disk, source, at, chunk)?;
-            write_all_at(disk, file, at, chunk)?;
-            at += chunk.len() as u64;
-        }
-        disk.sync(file)
-    })();
-    disk.close(file);
-    copied
+/// Copies the write-ahead log into the database file.
+fn checkpoint(connection: &Connection) -> Result<(), rusqlite::Error> {
+    // A power cut during TRUNCATE can leave a prefix of the log, which recovery would apply over newer pages.
+    let is_blocked: bool =
+        connection.query_row("PRAGMA wal_checkpoint(RESTART)", [], |row| row.get(0))?;
+    assert!(!is_blocked, "the connection has exclusive access");
+    Ok(())
 }
 
 fn connect(name: &str, options: &Options) -> Result<Connection, Error> {
@@ -389,6 +419,8 @@ fn connect(name: &str, options: &Options) -> Result<Connection, Error> {
     }
     let mode: String = connection.pragma_query_value(None, "journal_mode", |row| row.get(0))?;
     assert_eq!(mode, "wal", "the connection has exclusive access");
+    // This completes any checkpoint that a crash has interrupted, so that all pages match their checksums.
+    checkpoint(&connection)?;
     migrate(&mut connection, &options.schemas)?;
     Ok(connection)
 }

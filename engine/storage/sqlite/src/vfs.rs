@@ -4,7 +4,8 @@
 //! install a `World` (disk, time and randomness) in a thread-local until the call returns. A callback outside such a
 //! call fails, for example when a connection is dropped after its process has died.
 //!
-//! The VFS is stricter than SQLite requires in two ways. First, it syncs the directory after every file creation and
+//! The VFS verifies every page that it reads, and is stricter than SQLite requires in two more ways. First,
+//! it syncs the directory after every file creation and
 //! removal, because a rollback journal that reappears after a power failure would roll the database back to empty.
 //! Second, after a failed sync it rejects all reads, writes and syncs, because the durable state is unknown.
 #![allow(
@@ -12,7 +13,11 @@
     reason = "SQLite's interface to file systems is a table of C functions"
 )]
 
-use holdfast_host::{Disk, FileId, OpenMode, UnixTime, read_exact_at, write_all_at};
+use crate::{
+    checksums::PAGE_BYTES,
+    health::{Health, Role},
+};
+use holdfast_host::{Disk, FileId, OpenMode, UnixTime, is_corruption, read_exact_at};
 use holdfast_planted::planted;
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_vfs};
@@ -47,7 +52,7 @@ pub enum Mutant {
 }
 
 /// The environment that SQLite uses during one call.
-pub struct World<'a> {
+pub(crate) struct World<'a> {
     /// The disk that holds the files.
     pub disk: &'a mut dyn Disk,
     /// The current time.
@@ -58,17 +63,6 @@ pub struct World<'a> {
     pub health: &'a mut Health,
 }
 
-/// The disk error state of a database.
-#[derive(Debug, Default)]
-pub struct Health {
-    /// The last disk error, kept for messages because SQLite sees only an error code.
-    pub last_error: Option<io::Error>,
-    /// Whether a sync has failed.
-    pub sync_failed: bool,
-    /// A planted bug to enable.
-    pub mutant: Option<Mutant>,
-}
-
 thread_local! {
     /// The `World` of the innermost call into SQLite on this thread. The pointer is valid while `enter` is on the
     /// stack, and only the callbacks dereference it.
@@ -76,7 +70,7 @@ thread_local! {
 }
 
 /// Installs `world` for SQLite's callbacks for the duration of `call`.
-pub fn enter<T>(world: &mut World<'_>, call: impl FnOnce() -> T) -> T {
+pub(crate) fn enter<T>(world: &mut World<'_>, call: impl FnOnce() -> T) -> T {
     struct Leave(*mut World<'static>);
     impl Drop for Leave {
         fn drop(&mut self) {
@@ -147,6 +141,7 @@ pub fn forget_randomness() {
 struct File {
     base: sqlite3_file,
     id: FileId,
+    role: Role,
 }
 
 static METHODS: ffi::sqlite3_io_methods = ffi::sqlite3_io_methods {
@@ -178,6 +173,9 @@ fn failed(health: &mut Health, error: io::Error, otherwise: c_int) -> c_int {
         io::ErrorKind::StorageFull | io::ErrorKind::FileTooLarge => ffi::SQLITE_FULL,
         _ => otherwise,
     };
+    if health.read_failed && is_corruption(&error) {
+        health.corruption.get_or_insert_with(|| error.to_string());
+    }
     health.last_error = Some(error);
     code
 }
@@ -234,14 +232,20 @@ unsafe extern "C" fn open(
                 }
             }
         })();
-        result.map_err(|error| failed(world.health, error, ffi::SQLITE_CANTOPEN))
+        let role = match flags & ffi::SQLITE_OPEN_WAL {
+            0 if path == world.health.file.checksums.path() => Role::Database,
+            0 => Role::Other,
+            _ => Role::Wal,
+        };
+        let id = result.map_err(|error| failed(world.health, error, ffi::SQLITE_CANTOPEN))?;
+        Ok((id, role))
     });
     match opened {
         Err(code) => code,
-        Ok(id) => {
+        Ok((id, role)) => {
             let base = sqlite3_file { pMethods: &METHODS };
             // SAFETY: as above; `szOsFile` is the size of a `File`, and SQLite aligns it for any type.
-            unsafe { file.cast::<File>().write(File { base, id }) };
+            unsafe { file.cast::<File>().write(File { base, id, role }) };
             if !out_flags.is_null() {
                 // SAFETY: SQLite passes null or a valid pointer to an int.
                 unsafe { *out_flags = flags };
@@ -360,24 +364,29 @@ unsafe extern "C" fn get_last_error(_: *mut sqlite3_vfs, _: c_int, _: *mut c_cha
 
 /// # Safety
 /// `file` must have been opened by [`open`] and not yet closed.
-unsafe fn id(file: *mut sqlite3_file) -> FileId {
+unsafe fn opened(file: *mut sqlite3_file) -> (FileId, Role) {
     // SAFETY: guaranteed by the caller.
-    unsafe { (*file.cast::<File>()).id }
+    let file = unsafe { &*file.cast::<File>() };
+    (file.id, file.role)
 }
 
 /// Runs one operation on an open file, unless an earlier sync has failed.
-fn on_disk(otherwise: c_int, operation: impl FnOnce(&mut dyn Disk) -> io::Result<c_int>) -> c_int {
+fn on_disk(
+    otherwise: c_int,
+    operation: impl FnOnce(&mut dyn Disk, &mut Health) -> io::Result<c_int>,
+) -> c_int {
     with(otherwise, |world| {
         if world.health.sync_failed {
             return otherwise;
         }
-        operation(world.disk).unwrap_or_else(|error| failed(world.health, error, otherwise))
+        operation(world.disk, world.health)
+            .unwrap_or_else(|error| failed(world.health, error, otherwise))
     })
 }
 
 unsafe extern "C" fn close(file: *mut sqlite3_file) -> c_int {
     // SAFETY: SQLite closes only files that it has opened.
-    let id = unsafe { id(file) };
+    let (id, _) = unsafe { opened(file) };
     with((), |world| world.disk.close(id));
     ffi::SQLITE_OK
 }
@@ -390,17 +399,20 @@ unsafe extern "C" fn read(
 ) -> c_int {
     // SAFETY: SQLite passes an open file and `amount` bytes to fill. They may be uninitialised, so they are zeroed
     // first.
-    let (id, buffer) = unsafe {
+    let ((id, role), buffer) = unsafe {
         let buffer = buffer.cast::<MaybeUninit<u8>>();
         ptr::write_bytes(buffer, 0, amount as usize);
         let buffer = slice::from_raw_parts_mut(buffer.cast::<u8>(), amount as usize);
-        (id(file), buffer)
+        (opened(file), buffer)
     };
-    on_disk(ffi::SQLITE_IOERR_READ, |disk| {
+    on_disk(ffi::SQLITE_IOERR_READ, |disk, health| {
+        let has_failed = std::mem::replace(&mut health.read_failed, true);
         let available = disk.len(id)?.saturating_sub(offset as u64);
         let whole = buffer.len();
         let readable = whole.min(usize::try_from(available).unwrap_or(usize::MAX));
         read_exact_at(disk, id, offset as u64, &mut buffer[..readable])?;
+        health.verify(role, offset as u64, buffer)?;
+        health.read_failed = has_failed;
         Ok(match readable == whole {
             true => ffi::SQLITE_OK,
             // The rest of the buffer is zeroed, as SQLite requires.
@@ -416,49 +428,45 @@ unsafe extern "C" fn write(
     offset: sqlite3_int64,
 ) -> c_int {
     // SAFETY: SQLite passes an open file and `amount` bytes.
-    let (id, bytes) = unsafe {
+    let (file, bytes) = unsafe {
         let bytes = slice::from_raw_parts(bytes.cast::<u8>(), amount as usize);
-        (id(file), bytes)
+        (opened(file), bytes)
     };
-    on_disk(ffi::SQLITE_IOERR_WRITE, |disk| {
-        write_all_at(disk, id, offset as u64, bytes)?;
+    on_disk(ffi::SQLITE_IOERR_WRITE, |disk, health| {
+        if health.read_failed {
+            return Ok(ffi::SQLITE_IOERR_WRITE);
+        }
+        health.write(disk, file, offset as u64, bytes)?;
         Ok(ffi::SQLITE_OK)
     })
 }
 
 unsafe extern "C" fn truncate(file: *mut sqlite3_file, size: sqlite3_int64) -> c_int {
     // SAFETY: SQLite passes an open file.
-    let id = unsafe { id(file) };
-    on_disk(ffi::SQLITE_IOERR_TRUNCATE, |disk| {
+    let (id, role) = unsafe { opened(file) };
+    on_disk(ffi::SQLITE_IOERR_TRUNCATE, |disk, health| {
         disk.set_len(id, size as u64)?;
+        if role == Role::Database {
+            let pages = size as u64 / PAGE_BYTES as u64;
+            health.file.checksums.truncate(pages as u32);
+        }
         Ok(ffi::SQLITE_OK)
     })
 }
 
 unsafe extern "C" fn sync(file: *mut sqlite3_file, _: c_int) -> c_int {
     // SAFETY: SQLite passes an open file.
-    let id = unsafe { id(file) };
-    with(ffi::SQLITE_IOERR_FSYNC, |world| {
-        if world.health.sync_failed {
-            return ffi::SQLITE_IOERR_FSYNC;
-        }
-        if planted!(world.health.mutant, NoSync) {
-            return ffi::SQLITE_OK;
-        }
-        match world.disk.sync(id) {
-            Ok(()) => ffi::SQLITE_OK,
-            Err(error) => {
-                world.health.sync_failed = true;
-                failed(world.health, error, ffi::SQLITE_IOERR_FSYNC)
-            }
-        }
+    let (id, role) = unsafe { opened(file) };
+    on_disk(ffi::SQLITE_IOERR_FSYNC, |disk, health| {
+        health.sync(disk, id, role)?;
+        Ok(ffi::SQLITE_OK)
     })
 }
 
 unsafe extern "C" fn file_size(file: *mut sqlite3_file, size: *mut sqlite3_int64) -> c_int {
     // SAFETY: SQLite passes an open file.
-    let id = unsafe { id(file) };
-    on_disk(ffi::SQLITE_IOERR_FSTAT, |disk| {
+    let (id, _) = unsafe { opened(file) };
+    on_disk(ffi::SQLITE_IOERR_FSTAT, |disk, _| {
         let len = disk.len(id)?;
         // SAFETY: SQLite passes a valid output pointer.
         unsafe { *size = len as i64 };
@@ -490,5 +498,3 @@ unsafe extern "C" fn sector_size(_: *mut sqlite3_file) -> c_int {
 unsafe extern "C" fn device_characteristics(_: *mut sqlite3_file) -> c_int {
     0
 }
-
-impl Health {}

@@ -1,7 +1,7 @@
 //! Damage to what was synced: never silent, never wrong bytes.
 
 use crate::{IDENTITY, Kept, append, directory, disk::CrashDisk, open, open_knowing, options};
-use holdfast_log::{DamageReason, LogError, Mutant, Options};
+use holdfast_log::{DamageReason, LogError, Mutant, Options, Verifier};
 use std::path::{Path, PathBuf};
 
 /// A log of several batches and segments, everything synced; how many records are in the last batch, and whether it
@@ -136,6 +136,27 @@ fn after_a_clean_close_or_with_a_hint_there_is_no_ambiguity() {
         assert!(torn == 0 && refused > 0, "{torn}");
         let [_, torn, refused] = flip_every_byte(segment_bytes, false, 10, None).unwrap();
         assert!(torn == 0 && refused > 0, "{torn}");
+    }
+}
+
+#[test]
+fn the_verifier_finds_every_flipped_bit_that_would_lose_a_record() {
+    let (built, options) = (build(700, false, None), options(700, None));
+    let verify = |disk: &mut CrashDisk| -> Result<(), LogError> {
+        let mut verifier = Verifier::new(disk, directory(), options, 10)?;
+        while verifier.step(disk)?.is_some() {}
+        Ok(())
+    };
+    verify(&mut built.disk.clone()).unwrap();
+    for path in segments(&built.disk) {
+        for at in 0..built.disk.bytes(&path).len() {
+            let mut disk = built.disk.clone();
+            disk.edit(&path, |bytes| bytes[at] ^= 1 << (at % 8));
+            if verify(&mut disk).is_ok() {
+                let outcome = check(&mut disk, options, 10, &built.kept, 0);
+                assert_eq!(outcome, Ok(Outcome::All), "byte {at} of {path:?}");
+            }
+        }
     }
 }
 

@@ -1,0 +1,126 @@
+//! Corruption of a database's files never produces a wrong row.
+#![allow(clippy::disallowed_methods, reason = "the tests change real files")]
+
+use holdfast_host::{Disk, UnixTime, tokio_host};
+use holdfast_sqlite::{Database, Error, Migration, Options, Schema, verify};
+use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
+use std::{fs, path::Path};
+
+const NOW: UnixTime = UnixTime::from_nanos(0);
+const PAGE: usize = 4096;
+const FILE: &str = "amounts.db";
+const ROWS: i64 = 2000;
+const TABLE: Migration = Migration {
+    number: 1,
+    name: "amounts",
+    sql: "CREATE TABLE amounts (id INTEGER PRIMARY KEY, amount INTEGER NOT NULL) STRICT;
+          WITH RECURSIVE ids (id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM ids WHERE id < 2000)
+          INSERT INTO amounts SELECT id, 1000 FROM ids",
+};
+
+fn on_disk(test: impl FnOnce(&mut dyn Disk, &Path) + Send + 'static) {
+    let runtime = tokio::runtime::Builder::new_current_thread().build();
+    let runtime = runtime.expect("a runtime");
+    let folder = tempfile::tempdir().expect("a folder");
+    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    runtime.block_on(host.blocking(move |disk| test(disk, &folder.path().join(FILE))));
+}
+
+fn open(disk: &mut dyn Disk) -> Result<Database, Error> {
+    let options = Options {
+        schemas: vec![Schema {
+            name: "amounts",
+            migrations: &[TABLE],
+        }],
+        cache_kib: 1_024,
+        mutant: None,
+    };
+    let rng = ChaCha8Rng::seed_from_u64(7);
+    Database::open(disk, NOW, Path::new(FILE), rng, &options)
+}
+
+/// Sets all amounts, and moves the change into the database file.
+fn set_amounts(disk: &mut dyn Disk, amount: i64) {
+    let mut database = open(disk).expect("it opens");
+    let updated = database.transaction(disk, NOW, |transaction| {
+        Ok::<_, Error>(transaction.execute("UPDATE amounts SET amount = ?1", [amount])?)
+    });
+    updated.expect("it is written");
+    database.hold(disk, NOW).expect("a checkpoint");
+    database.close(disk, NOW).expect("it closes");
+}
+
+fn total(disk: &mut dyn Disk) -> Result<i64, Error> {
+    let mut database = open(disk)?;
+    let total = database.read(disk, NOW, |connection| {
+        connection.query_row("SELECT sum(amount) FROM amounts", [], |row| row.get(0))
+    });
+    database.close(disk, NOW)?;
+    total
+}
+
+#[test]
+fn flipped_zeroed_misdirected_and_lost_writes_are_detected_in_every_page() {
+    on_disk(|disk, path| {
+        set_amounts(disk, 1111);
+        let earlier = fs::read(path).unwrap();
+        set_amounts(disk, 2222);
+        assert_eq!(total(disk).unwrap(), 2222 * ROWS);
+        let intact = fs::read(path).unwrap();
+
+        let (pages, mut failed_reads) = (intact.len() / PAGE, 0);
+        for number in 0..pages {
+            let page_of = |bytes: &[u8], number: usize| bytes[number * PAGE..][..PAGE].to_vec();
+            let mut flipped = page_of(&intact, number);
+            flipped[PAGE - 1] ^= 1;
+            let misdirected = page_of(&intact, (number + 1) % pages);
+            for page in [
+                flipped,
+                vec![0; PAGE],
+                misdirected,
+                page_of(&earlier, number),
+            ] {
+                let mut bytes = intact.clone();
+                bytes[number * PAGE..][..PAGE].copy_from_slice(&page);
+                fs::write(path, &bytes).unwrap();
+                assert_eq!(verify(disk, Path::new(FILE)).is_ok(), bytes == intact);
+                match total(disk) {
+                    Ok(total) => assert_eq!(total, 2222 * ROWS, "page {number}"),
+                    Err(error) => {
+                        assert!(error.is_corruption(), "page {number}: {error}");
+                        failed_reads += 1;
+                    }
+                }
+            }
+        }
+        assert!(failed_reads >= 3 * pages, "{failed_reads} of {pages} pages");
+    });
+}
+
+#[test]
+fn a_database_of_an_older_version_gets_checksums_when_it_is_opened() {
+    on_disk(|disk, path| {
+        set_amounts(disk, 1111);
+        fs::remove_file(path.with_extension("db-checksums")).unwrap();
+        assert!(!verify(disk, Path::new(FILE)).unwrap());
+        assert_eq!(total(disk).unwrap(), 1111 * ROWS);
+        assert!(verify(disk, Path::new(FILE)).unwrap());
+    });
+}
+
+#[test]
+fn a_scrub_finds_corruption_that_the_cache_hides() {
+    on_disk(|disk, path| {
+        set_amounts(disk, 1111);
+        let mut database = open(disk).unwrap();
+        assert_eq!(database.scrub(disk, 0, 1 << 20).unwrap(), None);
+
+        let mut bytes = fs::read(path).unwrap();
+        bytes[3 * PAGE + 100] ^= 1;
+        fs::write(path, bytes).unwrap();
+        let next = database.scrub(disk, 0, 2 * PAGE as u64).unwrap();
+        assert_eq!(next, Some(2 * PAGE as u64));
+        assert!(database.scrub(disk, next.unwrap(), 1 << 20).is_err());
+        assert!(database.corruption().unwrap().contains("page 4"));
+    });
+}
