@@ -16,7 +16,12 @@ pub struct Tool {
 }
 
 /// All system programs that tests use.
-pub const TOOLS: [Tool; 12] = [
+pub const TOOLS: [Tool; 13] = [
+    Tool {
+        program: "age",
+        package: "age",
+        needed_for: "decrypting a backup with the reference implementation",
+    },
     Tool {
         program: "ip",
         package: "iproute2",

@@ -7,7 +7,7 @@ use crate::os::{
 use clap::Args;
 use holdfast_api::{ProblemKind, units::format_bytes};
 use holdfast_client::{BackupQuery, BackupSink, ClientError, wire::Consistency};
-use holdfast_cluster::backup::{Head, MAGIC};
+use holdfast_cluster::backup::{AGE_MAGIC, Encryption, Head, MAGIC, Recipients};
 use holdfast_host::{
     Host,
     race::{First, first},
@@ -28,7 +28,7 @@ const TELL: Duration = Duration::from_secs(5);
 #[derive(Debug, Args)]
 #[command(
     after_help = "The file contains every write acknowledged before the command started. It is verified as it is received, and is renamed into
-place only when complete. It is not encrypted. Requires the `admin` scope. Restore it with `engine restore`."
+place only when complete. Requires the `admin` scope. Restore it with `engine restore`."
 )]
 pub struct Backup {
     /// Output file, or `-` for standard output. If it is a directory, the file is named after the current time
@@ -42,10 +42,15 @@ pub struct Backup {
     /// Succeed even if a service is missing from the backup because it is disabled on the node that serves it
     #[arg(long)]
     partial: bool,
+    /// Encrypt the file to this age public key (age1...); can be repeated
+    #[arg(long, value_name = "KEY")]
+    encrypt_to: Vec<String>,
 }
 
 struct Sink {
     to: To,
+    recipients: Recipients,
+    encryption: Encryption,
     bytes: u64,
     progress: Progress,
 }
@@ -55,14 +60,30 @@ enum To {
     Stream(Output),
 }
 
+impl To {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        match self {
+            To::File(draft) => draft.write(bytes),
+            To::Stream(output) => output.write_all(bytes),
+        }
+    }
+}
+
+impl Sink {
+    fn finish(mut self) -> io::Result<()> {
+        self.to.write(&self.encryption.finish()?)?;
+        match self.to {
+            To::File(draft) => draft.finish(),
+            To::Stream(mut output) => output.finish(),
+        }
+    }
+}
+
 impl BackupSink for Sink {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.bytes += bytes.len() as u64;
         self.progress.tell(format_bytes(self.bytes));
-        match &mut self.to {
-            To::File(draft) => draft.write(bytes),
-            To::Stream(output) => output.write_all(bytes),
-        }
+        self.to.write(&self.encryption.update(bytes)?)
     }
 
     fn begin_again(&mut self, why: &str) -> io::Result<bool> {
@@ -71,6 +92,7 @@ impl BackupSink for Sink {
         };
         eprintln!("restarting the backup: {why}");
         self.bytes = 0;
+        self.encryption = self.recipients.encrypt()?;
         draft.clear().map(|()| true)
     }
 }
@@ -89,8 +111,11 @@ pub async fn run(host: Host, backup: Backup, connection: Connection) -> ExitCode
 
 impl Backup {
     async fn save(mut self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        let recipients = Recipients::parse(&self.encrypt_to);
+        let recipients =
+            recipients.map_err(|error| Failure::Invalid(format!("--encrypt-to: {error}")))?;
         let client = connection.client_for(host, Some(TIMEOUT)).await?;
-        let to = self.open(host)?;
+        let to = self.open(host, recipients.extension())?;
         let is_file = matches!(to, To::File(_));
         let query = BackupQuery {
             blobs: self.blobs,
@@ -101,6 +126,8 @@ impl Backup {
         };
         let mut sink = Sink {
             to,
+            encryption: recipients.encrypt()?,
+            recipients,
             bytes: 0,
             progress: Progress::every(host, TELL),
         };
@@ -109,11 +136,7 @@ impl Backup {
             .await
             .map_err(|error| self.unwritten(error))?
             .map_err(explain)?;
-        let finished = match sink.to {
-            To::File(draft) => draft.finish(),
-            To::Stream(mut output) => output.finish(),
-        };
-        finished.map_err(|error| self.unwritten(error))?;
+        sink.finish().map_err(|error| self.unwritten(error))?;
         warn_of_gaps(&head);
         let line = format!(
             "saved {} ({}): {}",
@@ -135,7 +158,7 @@ impl Backup {
         Ok(())
     }
 
-    fn open(&mut self, host: &Host) -> Result<To, Failure> {
+    fn open(&mut self, host: &Host, extension: &str) -> Result<To, Failure> {
         if self.file.as_os_str() == "-" {
             return match io::stdout().is_terminal() {
                 true => Err(Failure::Invalid(
@@ -144,17 +167,21 @@ impl Backup {
                 false => Ok(To::Stream(Output::open(None)?)),
             };
         }
+        let magic = if self.encrypt_to.is_empty() {
+            MAGIC
+        } else {
+            AGE_MAGIC
+        };
         let time = holdfast_api::rfc3339(host.unix_time()).replace(':', "");
-        let opened =
-            Place::find(&mut self.file, &format!("holdfast-{time}.backup")).and_then(|place| {
-                match place {
-                    Place::File(path) if !may_replace(&path, MAGIC) => {
-                        Err(io::Error::other("it already exists and is not a backup"))
-                    }
-                    Place::File(path) => Draft::begin(&path).map(To::File),
-                    Place::Stream => Output::open(Some(&self.file)).map(To::Stream),
+        let opened = Place::find(&mut self.file, &format!("holdfast-{time}.{extension}")).and_then(
+            |place| match place {
+                Place::File(path) if !may_replace(&path, magic) => {
+                    Err(io::Error::other("it already exists and is not a backup"))
                 }
-            });
+                Place::File(path) => Draft::begin(&path).map(To::File),
+                Place::Stream => Output::open(Some(&self.file)).map(To::Stream),
+            },
+        );
         opened.map_err(|error| self.unwritten(error))
     }
 

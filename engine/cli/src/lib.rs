@@ -10,6 +10,7 @@ pub mod progress;
 pub mod restore;
 pub mod status;
 pub mod upload;
+pub mod verify;
 
 use crate::os::{environment, without_parents};
 use clap::{Args, ValueEnum};

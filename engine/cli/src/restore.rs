@@ -12,12 +12,15 @@ use crate::os::{
 use clap::Args;
 use holdfast_cluster::{
     Catalog,
-    backup::{BackupError, Head, Target, check, restore},
+    backup::{BackupError, Head, Identities, Target, check_with, restore},
     config::ClusterSection,
 };
-use holdfast_host::{Host, tokio_host::make_files_private};
+use holdfast_host::{Host, read_file, tokio_host::make_files_private};
 use rand_chacha::rand_core::RngCore;
 use std::{path::PathBuf, process::ExitCode};
+
+/// Maximum size of a file with private keys.
+const MAX_IDENTITY_BYTES: u64 = 1 << 20;
 
 /// Create the data directory of a new cluster from a backup
 #[derive(Debug, Args)]
@@ -45,6 +48,9 @@ pub struct Restore {
     /// the backup then read again instead of waiting for changes indefinitely
     #[arg(long, value_name = "NUMBER", default_value = "0", value_parser = clap::value_parser!(u64).range(..1 << 48))]
     skip_revisions: u64,
+    /// A file with the age private key of an encrypted backup
+    #[arg(long, value_name = "FILE")]
+    identity: Option<PathBuf>,
     /// Only verify the backup and show its contents
     #[arg(long, conflicts_with_all = ["data", "cluster_name"])]
     check: bool,
@@ -86,10 +92,11 @@ impl Restore {
             ));
         };
         let target = self.target(host)?;
+        let keys = self.keys(host).await?;
         make_files_private();
         let done = host.blocking(move |disk| match &target {
-            None => check(disk, &file),
-            Some(target) => restore(disk, &file, target, catalog),
+            None => check_with(disk, &file, &keys),
+            Some(target) => restore(disk, (&file, &keys), target, catalog),
         });
         let head = done.await.map_err(|error| {
             Failure::Incomplete(match error {
@@ -110,6 +117,20 @@ impl Restore {
             false => self.tell(&head),
         }
         Ok(())
+    }
+
+    async fn keys(&self, host: &Host) -> Result<Identities, Failure> {
+        let Some(file) = &self.identity else {
+            return Ok(Identities::default());
+        };
+        let invalid = |error: &dyn std::error::Error| {
+            Failure::Invalid(format!("--identity {}: {error}", file.display()))
+        };
+        let path = without_parents(file)?;
+        let text = host
+            .blocking(move |disk| read_file(disk, &path, MAX_IDENTITY_BYTES))
+            .await;
+        Identities::parse(&text.map_err(|error| invalid(&error))?).map_err(|error| invalid(&error))
     }
 
     fn target(&self, host: &Host) -> Result<Option<Target>, Failure> {

@@ -2,18 +2,22 @@ use super::{Connection, Failure, finish, print_json};
 use clap::Args;
 use holdfast_client::{
     Client, ClientError,
-    wire::{NodeStatus, StatusReply},
+    wire::{Alarm, NodeStatus, StatusReply},
 };
 use holdfast_host::Host;
 use std::{
+    collections::BTreeMap,
     io::{self, Write},
     process::ExitCode,
 };
 
+/// The alarms that fail `--digest`.
+const DATA_ALARMS: [&str; 3] = ["corrupt", "diverged", "lost-writes"];
+
 /// Show node status.
 #[derive(Debug, Args)]
 pub struct Status {
-    /// Include digests of the keys and the tables; they match on nodes that have applied the same entries
+    /// Compare digests of all replicated data among the endpoints; fail if they differ or if data is corrupt
     #[arg(long)]
     digest: bool,
     /// First wait up to --timeout for each node to become ready; fail if one does not
@@ -100,10 +104,12 @@ impl Status {
         &self,
         answers: Vec<(String, Result<NodeStatus, ClientError>)>,
     ) -> Result<(), Failure> {
-        let all: Vec<StatusReply> = answers
+        let nodes: Vec<NodeStatus> = answers
             .into_iter()
-            .map(|(_, answer)| answer.map(|node| node.status))
+            .map(|(_, answer)| answer)
             .collect::<Result<_, _>>()?;
+        compare_digests(&nodes)?;
+        let all: Vec<StatusReply> = nodes.into_iter().map(|node| node.status).collect();
         // A cluster that has always had one member has no data ID.
         let is_alone = |status: &StatusReply| status.members.len() == 1 && status.leader.is_some();
         let known = || {
@@ -121,10 +127,10 @@ impl Status {
             }
             eprintln!("warning: {why}");
         }
-        match all
-            .iter()
-            .find(|status| self.healthy && !status.alarms.is_empty())
-        {
+        let fails = |alarm: &Alarm| {
+            self.healthy || self.digest && DATA_ALARMS.contains(&alarm.name.as_str())
+        };
+        match all.iter().find(|status| status.alarms.iter().any(fails)) {
             Some(status) => Err(Failure::Incomplete(format!(
                 "node {} has an alarm",
                 status.node
@@ -132,6 +138,45 @@ impl Status {
             None => Ok(()),
         }
     }
+}
+
+/// Fails if two members have different digests at the same index, and warns of data that could not be compared.
+fn compare_digests(nodes: &[NodeStatus]) -> Result<(), Failure> {
+    // The first node and its digest, by cluster, part and index.
+    let mut first = BTreeMap::new();
+    let mut indexes = BTreeMap::new();
+    for NodeStatus {
+        status, digests, ..
+    } in nodes
+    {
+        let keys = status
+            .digest
+            .iter()
+            .map(|digest| ("keys", status.applied, digest));
+        let others = digests
+            .iter()
+            .map(|(part, reply)| (part.as_str(), reply.index, &reply.digest));
+        for (part, index, digest) in keys.chain(others) {
+            let cluster = (&status.cluster_id, &status.data_id);
+            let (node, expected) = *first
+                .entry((cluster, part, index))
+                .or_insert((status.node, digest));
+            if expected != digest && node != status.node {
+                return Err(Failure::Incomplete(format!(
+                    "nodes {node} and {} have different data in `{part}` at entry {index}",
+                    status.node
+                )));
+            }
+            let other = *indexes.entry((cluster, part)).or_insert(index);
+            if other != index {
+                eprintln!(
+                    "warning: `{part}` of node {} is at entry {index}, so it was not compared with entry {other}",
+                    status.node
+                );
+            }
+        }
+    }
+    Ok(())
 }
 
 type Answers = [(String, Result<NodeStatus, ClientError>)];

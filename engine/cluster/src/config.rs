@@ -1,14 +1,18 @@
 //! The sections of a node's configuration that do not belong to a service.
 
+mod backup;
 mod check;
 mod explain;
 mod http;
 mod peer_tls;
+mod scrub;
 mod tls;
 
+pub use backup::BackupSection;
 pub use explain::explain;
 pub use http::HttpSection;
 pub use peer_tls::PeerTlsSection;
+pub use scrub::ScrubSection;
 pub use tls::TlsSection;
 
 use fnv::FnvHasher;
@@ -36,6 +40,8 @@ pub struct Config {
     pub http: HttpSection,
     pub tls: TlsSection,
     pub peer_tls: PeerTlsSection,
+    pub scrub: ScrubSection,
+    pub backup: BackupSection,
     pub kv: KvSection,
     pub etcd: EtcdSection,
     pub has_auth: bool,

@@ -6,6 +6,7 @@
 //! <data>/replica/    log, hard state, snapshots
 //! <data>/groups/     the same for each group except the first
 //! <data>/tables.db   the tables of the services, as of one index of the log
+//! <data>/quarantine/ the files of each group from before its last repair
 //! <data>/blobs/      content-addressed blobs
 //! <data>/dht/        the node's DHT tables
 //! <data>/gnutella/   shares, hashes, known hosts and downloads of Gnutella
@@ -29,12 +30,14 @@ const FORMAT: u32 = 2;
 /// The same layout, once the store holds data of version 14. Older programs would skip its commands, so they must
 /// reject the directory.
 const SEALED: u32 = 3;
+/// The same layout, once all members have data version 18. Older programs would not update the tables' checksums.
+const CHECKSUMMED: u32 = 4;
 /// Held while a running node changes its identity file, which two tasks can do.
 static IDENTITY_WRITE_LOCK: std::sync::Mutex<()> = std::sync::Mutex::new(());
 /// Maximum size of the identity file.
 const MAX_IDENTITY_BYTES: u64 = 64 << 10;
 /// The name of the tables file.
-const TABLES: &str = "tables.db";
+pub(crate) const TABLES: &str = "tables.db";
 const CHECKSUM: &str = "crc32c = ";
 /// The name of the file that marks an unfinished restore.
 pub(crate) const RESTORING: &str = "restoring";
@@ -190,27 +193,43 @@ impl Identity {
         })
     }
 
-    /// Writes the identity file while the node runs.
-    pub(crate) fn update(&self, disk: &mut dyn Disk, data_dir: &Path) -> Result<(), FolderError> {
+    /// Changes the identity file while the node runs.
+    pub(crate) fn update(
+        disk: &mut dyn Disk,
+        data_dir: &Path,
+        change: impl FnOnce(Identity) -> Identity,
+    ) -> Result<(), FolderError> {
         let _guard = IDENTITY_WRITE_LOCK.lock();
-        self.write(disk, data_dir)
+        let Some(old) = Identity::find(disk, data_dir)? else {
+            return Ok(());
+        };
+        match change(old.clone()) {
+            new if new == old => Ok(()),
+            new => new.write(disk, data_dir),
+        }
     }
 
-    /// Makes programs older than data version 14 reject `data_dir`. Call it periodically, because a later write of
-    /// the data ID can undo it.
+    /// Makes programs older than data version 14 reject `data_dir`.
     #[doc(hidden)]
     pub fn seal(disk: &mut dyn Disk, data_dir: &Path) {
-        let _guard = IDENTITY_WRITE_LOCK.lock();
-        let sealed = Identity::find(disk, data_dir).and_then(|found| match found {
-            Some(own) if own.format == FORMAT => {
-                let format = SEALED;
-                Identity { format, ..own }.write(disk, data_dir)
-            }
-            _ => Ok(()),
-        });
-        if let Err(error) = sealed {
+        Identity::raise_format(disk, data_dir, SEALED);
+    }
+
+    /// Makes programs older than data version 18 reject `data_dir`. Returns whether that has succeeded.
+    pub(crate) fn seal_checksums(disk: &mut dyn Disk, data_dir: &Path) -> bool {
+        Identity::raise_format(disk, data_dir, CHECKSUMMED)
+    }
+
+    fn raise_format(disk: &mut dyn Disk, data_dir: &Path, format: u32) -> bool {
+        let raise = |own: Identity| Identity {
+            format: own.format.max(format),
+            ..own
+        };
+        let sealed = Identity::update(disk, data_dir, raise);
+        if let Err(error) = &sealed {
             tracing::warn!(%error, "cannot seal the data directory against older versions");
         }
+        sealed.is_ok()
     }
 
     /// Returns the cluster ID.
@@ -287,7 +306,7 @@ pub enum FolderError {
     },
     /// The directory was written by an incompatible version of this program.
     #[error(
-        "the data directory {folder} has format {found}; this program supports formats {FORMAT} and {SEALED}"
+        "the data directory {folder} has format {found}; this program supports formats {FORMAT} to {CHECKSUMMED}"
     )]
     OtherFormat {
         /// The data directory.
@@ -525,7 +544,7 @@ fn compare(data_dir: &Path, text: &[u8], expected: &Identity) -> Result<Identity
             file: data_dir.join("identity"),
         });
     };
-    if ![FORMAT, SEALED].contains(&found.format) {
+    if !(FORMAT..=CHECKSUMMED).contains(&found.format) {
         return Err(FolderError::OtherFormat {
             folder: data_dir,
             found: found.format,
@@ -551,7 +570,7 @@ fn compare(data_dir: &Path, text: &[u8], expected: &Identity) -> Result<Identity
 }
 
 /// Checks that a directory with this identity has the log, snapshot and tables needed to start.
-fn check_parts(
+pub(crate) fn check_parts(
     disk: &mut dyn Disk,
     data_dir: &Path,
     identity: &Identity,

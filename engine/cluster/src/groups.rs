@@ -1,13 +1,16 @@
 //! A node's Raft groups other than the first. Each replicates one service, with its log and snapshots in
 //! `<data>/groups`.
 
-use crate::{backup::Taken, wire::GroupReply};
-use holdfast_api::{Problem, ProblemKind};
+use crate::{
+    backup::{Taken, Taking},
+    wire::GroupReply,
+};
+use holdfast_api::{Problem, ProblemKind, backend::unread};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::Kv;
 use holdfast_replica::{
-    Cluster, Consistency, Extras, GroupConfig, MemberRole, ReplicaHandle, RequestError, Settings,
-    StartError, StateMachine, Status, tasks::TaskStatus,
+    Cluster, Consistency, DiskHandle, Extras, GroupConfig, MemberRole, ReplicaHandle, RequestError,
+    Settings, StartError, StateMachine, Status, tasks::TaskStatus,
 };
 use std::{
     collections::BTreeMap,
@@ -22,6 +25,9 @@ use tokio::sync::watch;
 
 /// The number of election timeouts without a request after which a group quiesces.
 const QUIESCE_AFTER_TIMEOUTS: u32 = 10;
+
+/// The advice for corruption on a single node.
+pub(crate) const RESTORE_ADVICE: &str = "Run `engine restore` with the latest backup";
 
 /// The groups running on this node. Clones share state.
 #[derive(Clone)]
@@ -56,15 +62,22 @@ impl Default for Groups {
     }
 }
 
-/// A running replica with any type of state machine.
-trait Group: Send + Sync {
+/// A running replica with any type of state machine. See [`ReplicaHandle`] for the methods.
+pub(crate) trait Group: Send + Sync {
     fn status(&self) -> BoxFuture<'_, Result<Status, RequestError>>;
+    fn applied(&self) -> u64;
+    fn disk(&self) -> DiskHandle;
+    fn confirm_current(&self) -> BoxFuture<'_, Result<(), RequestError>>;
     fn capture(
         &self,
         consistency: Consistency,
+        index: Option<u64>,
         temp_path: PathBuf,
-    ) -> BoxFuture<'_, Result<Taken, Problem>>;
-    fn tasks(&self) -> Vec<TaskStatus>;
+    ) -> BoxFuture<'_, Result<Option<Taking>, Problem>>;
+    fn scrub(&self, bytes_per_second: u64) -> BoxFuture<'_, Result<u64, RequestError>>;
+    fn compare(&self) -> BoxFuture<'_, Result<(), RequestError>>;
+    fn corruption(&self) -> Option<String>;
+    fn split_at(&self) -> Option<u64>;
     fn shutdown(&self) -> BoxFuture<'_, ()>;
 }
 
@@ -73,16 +86,46 @@ impl<S: StateMachine> Group for ReplicaHandle<S> {
         Box::pin(ReplicaHandle::status(self))
     }
 
+    fn applied(&self) -> u64 {
+        *ReplicaHandle::applied(self).borrow()
+    }
+
+    fn disk(&self) -> DiskHandle {
+        ReplicaHandle::disk(self)
+    }
+
+    fn confirm_current(&self) -> BoxFuture<'_, Result<(), RequestError>> {
+        Box::pin(ReplicaHandle::confirm_current(self))
+    }
+
     fn capture(
         &self,
         consistency: Consistency,
+        index: Option<u64>,
         temp_path: PathBuf,
-    ) -> BoxFuture<'_, Result<Taken, Problem>> {
-        Box::pin(async move { Ok(Taken::of(self, consistency, temp_path).await?.0) })
+    ) -> BoxFuture<'_, Result<Option<Taking>, Problem>> {
+        Box::pin(async move {
+            let pending = self.capture_at(consistency, index, temp_path).await;
+            let finish =
+                |pending| -> Taking { Box::pin(async { Ok(Taken::of::<S>(pending).await?.0) }) };
+            Ok(pending.map_err(unread)?.map(finish))
+        })
     }
 
-    fn tasks(&self) -> Vec<TaskStatus> {
-        self.disk().tasks()
+    fn scrub(&self, bytes_per_second: u64) -> BoxFuture<'_, Result<u64, RequestError>> {
+        Box::pin(ReplicaHandle::scrub(self, bytes_per_second))
+    }
+
+    fn compare(&self) -> BoxFuture<'_, Result<(), RequestError>> {
+        Box::pin(ReplicaHandle::compare(self))
+    }
+
+    fn corruption(&self) -> Option<String> {
+        ReplicaHandle::corruption(self)
+    }
+
+    fn split_at(&self) -> Option<u64> {
+        ReplicaHandle::split_at(self)
     }
 
     fn shutdown(&self) -> BoxFuture<'_, ()> {
@@ -118,38 +161,30 @@ impl Groups {
     pub(crate) fn tasks(&self) -> Vec<TaskStatus> {
         self.lock()
             .values()
-            .flat_map(|group| group.tasks())
+            .flat_map(|group| group.disk().tasks())
             .collect()
     }
 
-    /// Captures a group's data for a backup. Returns `None` if the group is disabled on this node.
-    pub(crate) async fn capture(
-        &self,
-        name: &str,
-        consistency: Consistency,
-        temp_path: PathBuf,
-    ) -> Option<Result<Taken, Problem>> {
-        let required = self
-            .required
+    /// Returns the running groups, by name.
+    pub(crate) fn running(&self) -> BTreeMap<String, Arc<dyn Group>> {
+        self.lock().clone()
+    }
+
+    /// Returns a group whose data a backup needs, or `None` if the group is disabled on this node.
+    pub(crate) fn for_backup(&self, name: &str) -> Option<Result<Arc<dyn Group>, Problem>> {
+        self.required
             .lock()
             .expect("no panic under this lock")
-            .contains_key(name);
-        if !required {
-            return None;
-        }
+            .get(name)?;
         let group = self.lock().get(name).cloned();
-        Some(
-            match group.filter(|_| !self.corruptions().contains_key(name)) {
-                Some(group) => group.capture(consistency, temp_path).await,
-                None => Err(Problem::new(
-                    ProblemKind::Unavailable,
-                    format!(
-                        "the group `{name}` on this node is starting or corrupt: see `engine status` for details. Disabled \
-                     services are omitted from a backup"
-                    ),
-                )),
-            },
-        )
+        let group = group.filter(|_| !self.corruptions().contains_key(name));
+        Some(group.ok_or_else(|| {
+            let detail = format!(
+                "the group `{name}` on this node is starting or corrupt: see `engine status` for details. Disabled \
+                 services are omitted from a backup"
+            );
+            Problem::new(ProblemKind::Unavailable, detail)
+        }))
     }
 
     /// Registers a group that the node should run, and without which it is not ready.
@@ -257,6 +292,12 @@ impl Groups {
             .send_replace(Some(format!("group `{name}`: {why}")));
     }
 
+    /// Makes the node restart.
+    pub(crate) fn restart_node(&self, reason: String) {
+        self.starts_again.store(true, Ordering::Relaxed);
+        self.failed.send_replace(Some(reason));
+    }
+
     /// Records corruption in a group's data that does not stop the node.
     pub(crate) fn record_corruption(&self, name: &str, message: &str) {
         tracing::error!(group = name, "{message}");
@@ -297,10 +338,16 @@ impl Groups {
         let own = host.clone();
         host.spawn("group-failure", async move {
             if let Ok(why) = failed.wait_for(Option::is_some).await {
-                if own.is_stopped(&name) {
+                let is_alone = group.disk().standing().borrow().is_alone;
+                if own.is_stopped(&name) || group.is_contradicted() {
                     return groups.abandon(&name, why.as_deref().unwrap_or_default());
                 }
-                if tolerates_failure {
+                if is_alone && group.corruption().is_some() && !group.starts_again() {
+                    let why = why.as_deref().unwrap_or_default();
+                    return groups
+                        .abandon(&name, &format!("it has stopped: {why}. {RESTORE_ADVICE}"));
+                }
+                if tolerates_failure && !group.starts_again() {
                     let known = groups.corruptions().remove(&name).unwrap_or_default();
                     let why = why.as_deref().unwrap_or_default();
                     return groups.abandon(&name, &format!("it has stopped: {why}; {known}"));
@@ -342,6 +389,10 @@ pub struct Starter {
     /// The replica of the first group.
     pub first: ReplicaHandle<Kv>,
     pub groups: Groups,
+    /// The node's data directory.
+    pub data: PathBuf,
+    /// Whether corrupt data is replaced with a copy from the other members.
+    pub repairs: bool,
     /// The directory that has a subdirectory for each group.
     pub directory: PathBuf,
     pub segment_bytes: u64,

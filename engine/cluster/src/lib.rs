@@ -15,6 +15,7 @@ pub mod config;
 pub mod credentials;
 #[doc(hidden)]
 pub mod disk_group;
+mod disk_start;
 pub mod folder;
 mod group_bootstrap;
 #[doc(hidden)]
@@ -25,11 +26,16 @@ mod lineage;
 #[doc(hidden)]
 pub mod maintenance;
 mod mutant;
+mod quarantine;
 pub mod recover;
+#[doc(hidden)]
+pub mod repair;
 #[doc(hidden)]
 pub mod replica;
 #[doc(hidden)]
 pub mod supervision;
+#[doc(hidden)]
+pub mod verify;
 pub mod wire;
 
 pub use mutant::Mutant;
@@ -58,6 +64,16 @@ impl Catalog {
         let groups = self.manifests.iter().filter_map(|manifest| manifest.group);
         let groups = groups.filter(|group| group.kind == StateKind::Tables);
         groups.map(|group| group.name).collect()
+    }
+
+    /// Returns a number that is equal in programs whose replicas have the same tables.
+    fn build(&self) -> u64 {
+        let names = self
+            .manifests
+            .iter()
+            .map(|manifest| manifest.service.name.as_bytes());
+        let services = names.fold(0, crc32c::crc32c_append);
+        u64::from(holdfast_replica::DATA_VERSION) << 32 | u64::from(services)
     }
 
     /// Returns the names of the alarms that services can raise.

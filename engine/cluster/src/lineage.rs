@@ -206,8 +206,9 @@ pub fn persist_data_id(
             return;
         };
         if data_id != identity.data_id() {
-            let identity = identity.with_data_id(data_id);
-            let written = inner.blocking(move |disk| identity.update(disk, &path));
+            let written = inner.blocking(move |disk| {
+                Identity::update(disk, &path, |own| own.with_data_id(data_id))
+            });
             if let Err(error) = written.await {
                 tracing::warn!(%error, "cannot write the data ID to the identity file");
             }

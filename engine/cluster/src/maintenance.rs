@@ -1,14 +1,15 @@
 //! A node's background maintenance: it compacts the store, reloads certificates, gives up leadership when the disk
-//! hangs, and raises alarms.
+//! hangs, verifies and repairs files, and raises alarms.
 
 mod alarms;
+mod integrity;
 mod split_brain;
 
 pub(crate) use alarms::Reading;
 
 use crate::{
     Catalog, Mutant,
-    config::Config,
+    config::{Config, ScrubSection},
     credentials::Credentials,
     groups::{Groups, Starter},
     supervision,
@@ -30,10 +31,11 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
+use tokio::sync::watch;
 
 /// The names of the node's own alarms, each with whether it is logged here. The replica logs the others when they
 /// occur.
-pub(crate) const ALARMS: [(&str, bool); 11] = [
+pub(crate) const ALARMS: [(&str, bool); 15] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
@@ -45,6 +47,10 @@ pub(crate) const ALARMS: [(&str, bool); 11] = [
     ("quota", true),
     ("certificate", true),
     ("other-cluster", true),
+    ("corrupt", true),
+    ("diverged", true),
+    ("lost-writes", true),
+    ("backup", true),
 ];
 /// Interval between checks of the certificate files and the alarms.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -68,6 +74,10 @@ pub struct Maintenance {
     /// The running services, in start order.
     services: Arc<Mutex<Vec<Arc<dyn Lifecycle>>>>,
     split_brain: SplitBrainDetector,
+    scrub: ScrubSection,
+    can_repair_first_group: bool,
+    /// The error of the scheduled backup, while it keeps failing.
+    pub(crate) backup_error: watch::Sender<Option<String>>,
 }
 
 impl Maintenance {
@@ -78,6 +88,7 @@ impl Maintenance {
         credentials: Credentials,
         mutant: Option<Mutant>,
     ) -> Maintenance {
+        starter.first.set_build(catalog.build());
         Maintenance {
             host: starter.host.clone(),
             replica: starter.first.clone(),
@@ -89,6 +100,9 @@ impl Maintenance {
             catalog,
             services: Arc::default(),
             split_brain: SplitBrainDetector::new(config),
+            scrub: config.scrub.clone(),
+            can_repair_first_group: crate::repair::is_possible(config),
+            backup_error: watch::Sender::default(),
         }
     }
 
@@ -122,7 +136,8 @@ impl Maintenance {
             self.keeper.run().await;
         });
         let compaction = supervision::run_task(&self.host, "kv", "kv-compaction", compaction);
-        both(compaction, both(self.watch(), self.watch_disk())).await;
+        let watches = both(self.watch(), self.watch_disk());
+        both(both(compaction, Box::pin(self.scrub())), watches).await;
         unreachable!("the maintenance loop never ends")
     }
 
@@ -166,6 +181,7 @@ impl Maintenance {
                 tracing::info!(alarm = alarm.name, "alarm cleared");
             }
             raised = now;
+            self.repair().await;
         }
     }
 
@@ -201,7 +217,12 @@ impl Maintenance {
             false => None,
         };
         let disk_timeout = (writing_for < SLOW_WRITE).then_some(SLOW_WRITE);
-        let services = self.check_services(disk_timeout, page).await;
+        let mut services = self.integrity_alarms();
+        services.extend(self.backup_error.borrow().as_ref().map(|error| Alarm {
+            name: "backup".to_owned(),
+            detail: format!("the scheduled backup has failed: {error}"),
+        }));
+        services.extend(self.check_services(disk_timeout, page).await);
         let cluster = self.replica.cluster().borrow().clone();
         Reading {
             services,

@@ -4,7 +4,8 @@ use crate::folder::{DataFolder, FolderError, Identity, Recovered};
 use holdfast_host::{BoxFuture, Disk, Host, read_file, write_durably};
 use holdfast_kv::Kv;
 use holdfast_replica::{
-    GroupReaches, Reach, StoreError, StoreOptions, go_on_alone, reach, reach_of_groups,
+    GroupReaches, Reach, ReplicaHandle, StoreError, StoreOptions, go_on_alone, reach,
+    reach_of_groups,
 };
 use holdfast_tables::CallError;
 use std::{io, path::Path, time::Duration};
@@ -105,6 +106,32 @@ pub fn recover_alone(
         last_index,
         members,
     })
+}
+
+/// Pauses invoices and payouts whenever the replica finds evidence of lost writes. Runs until it is aborted.
+#[doc(hidden)]
+pub async fn pause_on_lost_writes<'a>(
+    first: &ReplicaHandle<Kv>,
+    data_dir: &Path,
+    pause: impl Fn() -> BoxFuture<'a, Result<(), CallError>>,
+) {
+    let (host, mut evidence) = (first.host(), first.lost_writes());
+    if evidence.borrow().is_some() {
+        evidence.mark_changed();
+    }
+    while evidence.changed().await.is_ok() {
+        loop {
+            // With the marker, the next start completes the pause.
+            let own = data_dir.to_owned();
+            let marked = host
+                .blocking(move |disk| write_durably(disk, &own, UNPAUSED, b""))
+                .await;
+            if marked.is_ok() && pause_if_recovered(host, data_dir, &pause).await.is_ok() {
+                break;
+            }
+            host.sleep(PAUSE_RETRY_INTERVAL).await;
+        }
+    }
 }
 
 /// Returns whether the marker file exists, or true if that cannot be determined.

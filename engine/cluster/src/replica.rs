@@ -1,7 +1,6 @@
 //! Settings and helpers shared by all replicas of a node.
 
 use crate::config::RaftSection;
-use holdfast_host::Host;
 use holdfast_kv::Kv;
 use holdfast_replica::{
     ENVELOPE_BYTES, ReplicaHandle, SNAPSHOT_CHUNK_BYTES, StoreOptions, lowest_version,
@@ -16,13 +15,20 @@ pub const MAX_COMMAND_BYTES: usize = 8 << 20;
 pub const VERSION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns a function that queries the other members for the lowest data version in the cluster.
-pub fn version_query(host: &Host, replica: &ReplicaHandle<Kv>) -> AskVersion {
-    let (host, cluster, standing) = (host.clone(), replica.cluster(), replica.disk().standing());
-    Arc::new(move || {
-        let (host, id) = (host.clone(), standing.borrow().id);
-        let members = cluster.borrow().members.clone();
-        Box::pin(async move { lowest_version(&host, id, &members, VERSION_TIMEOUT).await })
-    })
+pub fn version_query(replica: &ReplicaHandle<Kv>) -> AskVersion {
+    let replica = replica.clone();
+    Arc::new(move || Box::pin(cluster_version(replica.clone())))
+}
+
+/// Returns the lowest data version of the members, or 0 if one of them does not respond.
+pub(crate) async fn cluster_version(replica: ReplicaHandle<Kv>) -> u32 {
+    // A node that is still receiving the log knows only some of the members.
+    if replica.confirm_current().await.is_err() {
+        return 0;
+    }
+    let own = replica.disk().standing().borrow().id;
+    let members = replica.cluster().borrow().members.clone();
+    lowest_version(replica.host(), own, &members, VERSION_TIMEOUT).await
 }
 
 /// Returns the storage options of a node's replica, for a program that opens it without running the node.

@@ -79,6 +79,19 @@ pub struct NodeStatus {
     /// The background tasks of the services.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tasks: Vec<TaskReply>,
+    /// Digests of the tables and of each service's group, by name, if `digest` was requested.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub digests: BTreeMap<String, DigestReply>,
+}
+
+/// A digest of one state machine. It matches on nodes that have the same index.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct DigestReply {
+    /// The index of the last command that the state machine has applied.
+    pub index: u64,
+    /// The digest in hexadecimal.
+    pub digest: String,
 }
 
 // A derived implementation cannot read the numeric keys of `members` through `flatten`.
@@ -86,7 +99,9 @@ impl<'de> Deserialize<'de> for NodeStatus {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<NodeStatus, D::Error> {
         let json = serde_json::Value::deserialize(deserializer)?;
         let tasks = Option::deserialize(&json["tasks"]).map_err(D::Error::custom)?;
+        let digests = Option::deserialize(&json["digests"]).map_err(D::Error::custom)?;
         Ok(NodeStatus {
+            digests: digests.unwrap_or_default(),
             status: StatusReply::deserialize(&json).map_err(D::Error::custom)?,
             tasks: tasks.unwrap_or_default(),
         })

@@ -14,5 +14,5 @@ use std::path::Path;
 /// # Errors
 /// [`BackupError`]. An unusable backup changes nothing. After a disk failure, the restore must be repeated.
 pub fn restore(disk: &mut dyn Disk, backup: &Path, target: &Target) -> Result<Head, BackupError> {
-    holdfast_cluster::backup::restore(disk, backup, target, &CATALOG)
+    holdfast_cluster::backup::restore(disk, (backup, &Default::default()), target, &CATALOG)
 }

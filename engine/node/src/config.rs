@@ -10,8 +10,8 @@ mod tests;
 pub use crate::http::units::{format_duration, parse_bytes, parse_duration};
 pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, parse_grant};
 pub use holdfast_cluster::config::{
-    ClusterSection, ConfigError, HttpSection, LimitsSection, NodeSection, PeerTlsSection,
-    RaftSection, TlsSection,
+    BackupSection, ClusterSection, ConfigError, HttpSection, LimitsSection, NodeSection,
+    PeerTlsSection, RaftSection, ScrubSection, TlsSection,
 };
 pub use services::*;
 pub use set::Setting;
@@ -53,6 +53,8 @@ impl NodeConfig {
             http: self.http.clone(),
             tls: self.tls.clone(),
             peer_tls: self.peer_tls.clone(),
+            scrub: self.scrub.clone(),
+            backup: self.backup.clone(),
             kv: self.kv,
             etcd: self.etcd.clone(),
             has_auth: self.auth.is_on(),
@@ -94,6 +96,8 @@ impl NodeConfig {
                 .iter()
                 .find_map(|launcher| launcher.validate(&node))
         })
+        .or_else(|| self.scrub.validation_error())
+        .or_else(|| self.backup.validation_error())
         .or_else(|| self.tls.validation_error())
         .or_else(|| self.peer_tls.validation_error())
         .or_else(|| base.check_times())

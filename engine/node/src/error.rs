@@ -223,6 +223,16 @@ impl From<JoinError> for NodeError {
 }
 
 impl NodeError {
+    /// Returns whether the first group's files or the identity file are corrupt or missing.
+    pub(crate) fn is_corruption(&self) -> bool {
+        match self {
+            NodeError::Folder(FolderError::Damaged { .. } | FolderError::PartLost { .. }) => true,
+            NodeError::Replica(StartError::Store { error, .. }) => error.is_corruption(),
+            NodeError::Tables { error, .. } => error.is_corruption(),
+            _ => false,
+        }
+    }
+
     /// Returns advice for the operator, unless the message already includes it.
     pub fn advice(&self) -> Option<String> {
         let listen = |key: &str, error: &io::Error| {
@@ -306,6 +316,7 @@ pub fn advice_on_storage(failure: &str) -> Option<String> {
     const DENIED: &str = "The user who runs the node must own the data directory and its contents (chown -R); alternatively, choose another \
      directory (--data)";
     let known = [
+        (" is corrupt", CORRUPTION_ADVICE),
         ("No space left", FULL),
         ("disk is full", FULL),
         ("quota exceeded", FULL),

@@ -6,14 +6,14 @@ use holdfast_cluster::{
     bootstrap,
     credentials::Credentials,
     folder::{DataFolder, Identity},
-    known_peers, supervision,
+    known_peers, repair, supervision,
 };
 use holdfast_host::{
     BoxFuture, Host, TaskHandle,
     race::{First, both, first},
 };
 use holdfast_kv::{Kv, etcd::Etcd};
-use holdfast_replica::{Extras, ReplicaHandle, StateMachine};
+use holdfast_replica::{ReplicaHandle, StateMachine};
 use holdfast_tables::TablesHandle;
 use start::{JoinInfo, Parts, load, serve};
 use std::{any::Any, convert::Infallible, io, net::SocketAddr, time::Duration};
@@ -66,7 +66,7 @@ impl Node {
         config.validate()?;
         let credentials = Credentials::load(&host, &config.base(), hooks.node_mutant).await?;
         let among_peers = credentials.among_peers();
-        let configured_members = config.cluster.peers.keys().copied().collect();
+        let configured_members: Vec<u64> = config.cluster.peers.keys().copied().collect();
         #[cfg(feature = "dht")]
         let config = crate::discovery::completed_with_mutant(&host, config, hooks.node_mutant)
             .await
@@ -75,8 +75,35 @@ impl Node {
         if config.cluster.peers.is_empty() && !config.discovers_members() {
             config.cluster.peers = known_peers::last_configured(&host, &config.node).await;
         }
-        let (data_dir, start) =
-            bootstrap::open(&host, &among_peers, &config.base(), hooks.mutant).await?;
+        let base = config.base();
+        repair::before_start(&among_peers, &base).await?;
+        loop {
+            let inputs = (
+                configured_members.clone(),
+                credentials.clone(),
+                hooks.clone(),
+            );
+            match Box::pin(Node::open(host.clone(), &config, inputs)).await {
+                Err(error) if error.is_corruption() && repair::is_possible(&base) => {
+                    repair::first_group(&among_peers, &base, &error.to_string()).await?;
+                }
+                started => return started,
+            }
+        }
+    }
+
+    async fn open(
+        host: Host,
+        config: &NodeConfig,
+        (configured_members, credentials, hooks): (Vec<u64>, Credentials, TestHooks),
+    ) -> Result<Node, NodeError> {
+        let (data_dir, start) = bootstrap::open(
+            &host,
+            &credentials.among_peers(),
+            &config.base(),
+            hooks.mutant,
+        )
+        .await?;
         if !config.discovers_members() {
             known_peers::save(&host, &config.base()).await;
         }
@@ -85,7 +112,7 @@ impl Node {
             is_settled: start.is_settled,
             has_begun: start.has_begun,
         };
-        match serve(&host, &config, &data_dir, join_info, credentials, hooks).await {
+        match serve(&host, config, &data_dir, join_info, credentials, hooks).await {
             Ok(parts) => Ok(Node {
                 host,
                 data_dir,
@@ -100,16 +127,25 @@ impl Node {
     }
 
     /// Runs background maintenance: compacts old key versions, monitors the quota, expires leases, reloads renewed
-    /// certificates, logs alarms, and transfers leadership when the disk hangs. The future never completes. For a
+    /// certificates, logs alarms, scrubs and repairs files, takes scheduled backups, and transfers leadership when the
+    /// disk hangs. The future never completes. For a
     /// long-running node, run it concurrently with the node and drop it before shutdown.
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
         let (maintenance, etcd) = (self.parts.api.maintenance.clone(), self.etcd());
+        let (tables, backups) = (
+            self.tables().clone(),
+            holdfast_cluster::api::scheduled_backups(&self.parts.api.dispatcher.parts),
+        );
         Box::pin(async move {
             let host = maintenance.host.clone();
             let leases = supervision::run_task(&host, "kv", "etcd-leases", etcd.tend());
-            match first(maintenance.run(), leases).await {
-                First::One(never) | First::Other(never) => never,
-            }
+            let fence = Box::pin(maintenance.fence_old_versions(&tables, &etcd));
+            both(
+                both(Box::pin(maintenance.clone().run()), leases),
+                both(fence, backups),
+            )
+            .await;
+            unreachable!("the maintenance never ends")
         })
     }
 
@@ -186,11 +222,7 @@ impl Node {
         name: &str,
         machine: S,
     ) -> Result<ReplicaHandle<S>, NodeError> {
-        Ok(self
-            .parts
-            .starter
-            .start(name, machine, Extras::default())
-            .await?)
+        Ok(self.parts.starter.start_or_repair(name, machine).await?)
     }
 
     /// Returns the client address.

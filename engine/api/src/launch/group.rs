@@ -104,7 +104,12 @@ impl StartContext {
     ) -> (LateGroup, BoxFuture<'static, Option<TablesHandle>>) {
         let directory = self.state_directory(spec);
         let open = tables_opener(&self.setup.host, spec, directory, cache_bytes, services);
-        let open = move |disk: &mut dyn Disk, _| Ok(open(disk).map_err(io::Error::other)?);
+        let open = move |disk: &mut dyn Disk, _| {
+            Ok(open(disk).map_err(|error| match error.is_corruption() {
+                true => io::Error::new(io::ErrorKind::InvalidData, error),
+                false => io::Error::other(error),
+            })?)
+        };
 
         let (group, started) = self.add_group(spec, open, Tables::changed);
         let started = async move {

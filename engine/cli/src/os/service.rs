@@ -13,7 +13,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 /// The user ID of root.
 const ROOT: u32 = 0;
 /// Name prefixes of the entries in a data directory.
-const OWN_NAMES: [&str; 13] = [
+const OWN_NAMES: [&str; 14] = [
     "lock",
     "identity",
     "replica",
@@ -25,6 +25,7 @@ const OWN_NAMES: [&str; 13] = [
     "gnutella",
     "peers",
     "roster",
+    "quarantine",
     "pause-after-recovery",
     "lost+found",
 ];

@@ -1,13 +1,17 @@
 use super::{Call, Problem, ProblemKind, State, json_reply, json_response};
 use crate::{
     groups,
-    wire::{GroupReply, NodeStatus, StatusReply, TaskReply, TransferRequest},
+    wire::{DigestReply, GroupReply, NodeStatus, StatusReply, TaskReply, TransferRequest},
 };
 use holdfast_api::{Query, ReplyBody, backend::unread, openapi};
 use holdfast_kv::Kv;
 use holdfast_raft::Role;
-use holdfast_replica::{Consistency, DiskMachine, RequestError, tasks::TaskState};
+use holdfast_replica::{Consistency, RequestError, tasks::TaskState};
 use http::{HeaderValue, Response, StatusCode, header};
+use std::collections::BTreeMap;
+
+/// The name of the first group's tables among the digests.
+const TABLES: &str = "tables";
 
 impl State {
     pub(super) async fn status(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
@@ -25,9 +29,9 @@ impl State {
             Err(_) if self.host.is_stopped("kv") => Kv::new(),
             store => store?,
         };
-        let tables_digest = match status.digest {
-            Some(_) => Some(self.digest_of_tables().await?),
-            None => None,
+        let digests = match wants_digest {
+            true => self.digests().await?,
+            false => BTreeMap::new(),
         };
         let data_id = self.replica.disk().standing().borrow().birth;
         let status = StatusReply {
@@ -52,7 +56,7 @@ impl State {
             compact_revision: store.compact_revision(),
             keys: store.key_count(),
             digest: status.digest.map(|digest| format!("{digest:016x}")),
-            tables_digest: tables_digest.map(|digest| format!("{digest:016x}")),
+            tables_digest: digests.get(TABLES).map(|tables| tables.digest.clone()),
             failed: self.backend.failure(),
             groups: self.group_replies().await,
             data_id: match data_id {
@@ -63,7 +67,11 @@ impl State {
             alarms: self.maintenance.read(None).await.alarms(),
         };
         let tasks = self.task_replies();
-        Ok(json_reply(&NodeStatus { status, tasks }))
+        Ok(json_reply(&NodeStatus {
+            status,
+            tasks,
+            digests,
+        }))
     }
 
     fn task_replies(&self) -> Vec<TaskReply> {
@@ -102,13 +110,38 @@ impl State {
         replies
     }
 
-    async fn digest_of_tables(&self) -> Result<u64, Problem> {
-        let tables = &self.backend.tables;
-        let hash = tables.with_tables(Consistency::Stale, |tables, disk, now| {
-            tables.content_hash(disk, now)
-        });
-        let hash = hash.await.map_err(|error| self.problem_for(error))?;
-        hash.map_err(|error| Problem::new(ProblemKind::Internal, error.to_string()))
+    /// Hashes the tables and the groups. One that is corrupt is omitted, and raises an alarm.
+    async fn digests(&self) -> Result<BTreeMap<String, DigestReply>, Problem> {
+        let groups = self
+            .groups
+            .running()
+            .into_iter()
+            .map(|(name, group)| (name, group.disk()));
+        let mut digests = BTreeMap::new();
+        for (name, disk) in [(TABLES.to_owned(), self.replica.disk())]
+            .into_iter()
+            .chain(groups)
+        {
+            let hashed = disk.call(Consistency::Stale, |access| {
+                let hash = access.machine.content_hash(access.disk, access.now);
+                let is_corrupt = access.machine.corruption().is_some();
+                (access.machine.applied(), hash, is_corrupt)
+            });
+            match hashed.await {
+                Ok((index, Ok(hash), _)) => {
+                    let digest = format!("{hash:016x}");
+                    digests.insert(name, DigestReply { index, digest });
+                }
+                Ok((_, Err(_), true)) => {}
+                Ok((_, Err(error), false)) => {
+                    return Err(Problem::new(ProblemKind::Unavailable, error.to_string()));
+                }
+                // An embedding program's group may have no disk state machine.
+                Err(RequestError::Stopped) if name != TABLES => {}
+                Err(error) => return Err(self.problem_for(error)),
+            }
+        }
+        Ok(digests)
     }
 
     pub(super) async fn transfer(

@@ -18,7 +18,7 @@ const BUFFERED_FRAMES: usize = 4;
 
 /// Takes a node's backups, one at a time. Clones share state.
 #[derive(Clone)]
-pub(super) struct Backups {
+pub(crate) struct Backups {
     pub node: Maintenance,
     origin: Origin,
     /// Held while a backup is being sent.

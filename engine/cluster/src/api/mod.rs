@@ -9,11 +9,15 @@ mod health;
 mod metrics;
 mod table;
 
+pub(crate) use backup::Backups;
 pub use backup::blobs_disabled;
 pub use table::{MANIFEST, SERVICE};
 
-use crate::{config::Config, groups::Groups, maintenance::Maintenance};
-use backup::Backups;
+use crate::{
+    config::{BackupSection, Config},
+    groups::Groups,
+    maintenance::Maintenance,
+};
 use bytes::Bytes;
 use health::Readiness;
 use holdfast_api::{
@@ -25,7 +29,7 @@ use holdfast_api::{
     call::{json_reply, json_response},
     table::{Call, scopes},
 };
-use holdfast_host::Host;
+use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::{
     Kv,
     api::{KvApi, KvLimits},
@@ -52,6 +56,7 @@ struct State {
     readiness: Readiness,
     maintenance: Maintenance,
     backups: Backups,
+    schedule: BackupSection,
     etcd: Etcd,
 }
 
@@ -148,12 +153,23 @@ pub fn start(
         readiness,
         maintenance: maintenance.clone(),
         backups,
+        schedule: config.backup.clone(),
         etcd,
     });
     Dispatcher {
         grpc,
         ..config.settings().dispatcher(backend, services, parts)
     }
+}
+
+/// Takes the scheduled backups. The future ends at once if there are none.
+pub fn scheduled_backups(parts: &Parts) -> BoxFuture<'static, ()> {
+    let state: &State = parts.get().expect("`start` inserts the node's state");
+    let (backups, section) = (state.backups.clone(), state.schedule.clone());
+    Box::pin(async move {
+        let report = |error| drop(backups.node.backup_error.send_replace(error));
+        crate::backup::schedule::run(&backups, &section, report).await;
+    })
 }
 
 /// Marks the node as not ready and ends its watches with a closing message.

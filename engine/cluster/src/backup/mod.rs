@@ -15,14 +15,20 @@
 //! A file written by `etcdctl snapshot save` continues with zero padding to a multiple of 512 bytes, followed by the
 //! SHA-256 of all preceding bytes.
 
+mod cut;
+mod encryption;
 mod format;
 mod restore;
+pub(crate) mod schedule;
 mod take;
 
+pub(crate) use cut::{Taken, Taking};
+#[doc(hidden)]
+pub use encryption::{AGE_MAGIC, Encryption, Identities, InvalidKey, Recipients};
 pub use format::{Decoder, Frame, MAGIC};
-pub use restore::{Target, check, restore};
+pub use restore::{Target, check, check_with, restore};
 pub use take::BlobSource;
-pub(crate) use take::{Backup, Origin, Taken};
+pub(crate) use take::{Backup, Origin};
 
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, io, path::PathBuf};

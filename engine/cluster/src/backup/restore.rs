@@ -1,7 +1,8 @@
 //! Restores a backup into the data directory of a new single-member cluster.
 
 use super::{
-    BLOB, BackupError, Decoder, Frame, GROUP, Head, KEYS, Place, TABLES, format::FRAME_BYTES,
+    AGE_MAGIC, BLOB, BackupError, Decoder, Frame, GROUP, Head, Identities, KEYS, Place, TABLES,
+    format::FRAME_BYTES,
 };
 use crate::{
     Catalog, Mutant,
@@ -11,7 +12,9 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_blobs::BlobId;
-use holdfast_host::{Disk, FileId, OpenMode, UnixTime, write_all_at, write_durably};
+use holdfast_host::{
+    Disk, FileId, FrozenFile, OpenMode, UnixTime, read_exact_at, write_all_at, write_durably,
+};
 use holdfast_kv::{DEFAULT_MEMORY_BYTES, Kv};
 use holdfast_planted::planted;
 use holdfast_replica::{
@@ -25,6 +28,7 @@ use std::{
     error::Error,
     io::{self, Read},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 /// The temporary file name of a group's on-disk data until its replica is written.
@@ -54,7 +58,17 @@ pub struct Target {
 /// # Errors
 /// [`BackupError`]
 pub fn check(disk: &mut dyn Disk, backup: &Path) -> Result<Head, BackupError> {
-    Reader::with(disk, backup, |reader, head| {
+    check_with(disk, backup, &Identities::default())
+}
+
+/// Like [`check`], for a backup that may be encrypted.
+#[doc(hidden)]
+pub fn check_with(
+    disk: &mut dyn Disk,
+    backup: &Path,
+    keys: &Identities,
+) -> Result<Head, BackupError> {
+    Reader::with(disk, backup, keys, |reader, head| {
         while reader.frame()? != Frame::End {}
         reader.check_trailer().map(|()| head)
     })
@@ -64,7 +78,7 @@ pub fn check(disk: &mut dyn Disk, backup: &Path) -> Result<Head, BackupError> {
 #[doc(hidden)]
 pub fn restore(
     disk: &mut dyn Disk,
-    backup: &Path,
+    (backup, keys): (&Path, &Identities),
     target: &Target,
     catalog: &Catalog,
 ) -> Result<Head, BackupError> {
@@ -74,7 +88,7 @@ pub fn restore(
         why: why.to_string(),
     };
     ensure_unused(disk, data_dir)?;
-    check(disk, backup)?;
+    check_with(disk, backup, keys)?;
     disk.create_dir(data_dir)
         .map_err(|error| write_error(&error))?;
     let lock = disk
@@ -84,7 +98,7 @@ pub fn restore(
             _ => write_error(&error),
         })?;
     let restored = ensure_unused(disk, data_dir).and_then(|()| {
-        Reader::with(disk, backup, |reader, head| {
+        Reader::with(disk, backup, keys, |reader, head| {
             fill(reader, &head, target, catalog).map_err(|error| match error.downcast() {
                 Ok(own) => *own,
                 Err(other) => write_error(&*other),
@@ -185,12 +199,12 @@ fn fill(
 /// Notifies the services that their tables were restored. Services that move money then pause.
 fn notify_services(
     disk: &mut dyn Disk,
-    tables: &Path,
+    path: &Path,
     head: &Head,
     catalog: &Catalog,
 ) -> Result<(), Box<dyn Error>> {
     let options = TablesOptions {
-        path: tables.to_owned(),
+        path: path.to_owned(),
         cache_kib: 1 << 10,
         mutant: None,
         witness: None,
@@ -201,7 +215,9 @@ fn notify_services(
     );
     let mut tables = Tables::open(disk, now, services, options, ChaCha8Rng::seed_from_u64(0))?;
     tables.restored(disk, now)?;
-    Ok(Box::new(tables).close(disk, now)?)
+    Box::new(tables).close(disk, now)?;
+    // The first start computes the checksums under the file's final name.
+    Ok(disk.remove(&path.with_file_name(format!("{STAGING_FILE}-checksums")))?)
 }
 
 fn clear_parts(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), FolderError> {
@@ -280,10 +296,51 @@ fn copy_parts(
     }
 }
 
+/// Returns a reader of the plaintext if the file is encrypted.
+fn decrypt(
+    disk: &mut dyn Disk,
+    (file, path): (FileId, &Path),
+    keys: &Identities,
+) -> Result<Option<Box<dyn Read>>, BackupError> {
+    let mut magic = [0; AGE_MAGIC.len()];
+    let is_encrypted = read_exact_at(disk, file, 0, &mut magic).is_ok() && magic == AGE_MAGIC;
+    let failed = |message| Err(BackupError::Read(io::Error::other(message)));
+    match (is_encrypted, keys.is_empty()) {
+        (false, true) => Ok(None),
+        (true, true) => {
+            failed("the backup is encrypted: pass the file with its private key as --identity")
+        }
+        (false, false) => failed("the backup is not encrypted: omit --identity"),
+        (true, false) => {
+            let file = disk.freeze(path).map_err(BackupError::Read)?;
+            let plaintext = keys
+                .decrypt(Ciphertext { file, at: 0 })
+                .map_err(BackupError::Read)?;
+            Ok(Some(Box::new(plaintext)))
+        }
+    }
+}
+
+struct Ciphertext {
+    file: Arc<dyn FrozenFile>,
+    at: u64,
+}
+
+impl Read for Ciphertext {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = (self.file.bytes() - self.at).min(buffer.len() as u64) as usize;
+        self.file.read_exact_at(self.at, &mut buffer[..length])?;
+        self.at += length as u64;
+        Ok(length)
+    }
+}
+
 /// A frame reader for a backup file. Its [`Read`] implementation yields the bytes of the current part.
 struct Reader<'a> {
     disk: &'a mut dyn Disk,
     file: FileId,
+    /// The plaintext, if the file is encrypted.
+    decrypted: Option<Box<dyn Read>>,
     at: u64,
     buffer: Vec<u8>,
     decoder: Decoder,
@@ -296,11 +353,14 @@ impl Reader<'_> {
     fn with<T>(
         disk: &mut dyn Disk,
         path: &Path,
+        keys: &Identities,
         read: impl FnOnce(&mut Reader<'_>, Head) -> Result<T, BackupError>,
     ) -> Result<T, BackupError> {
         let file = disk.open(path, OpenMode::Read).map_err(BackupError::Read)?;
+        let decrypted = decrypt(disk, (file, path), keys).inspect_err(|_| disk.close(file))?;
         let mut reader = Reader {
             disk,
+            decrypted,
             file,
             at: 0,
             buffer: vec![0; FRAME_BYTES],
@@ -324,8 +384,15 @@ impl Reader<'_> {
 
     /// Reads more input. Returns false at end of file.
     fn feed(&mut self) -> Result<bool, BackupError> {
-        let read = self.disk.read_at(self.file, self.at, &mut self.buffer);
-        let read = read.map_err(BackupError::Read)?;
+        let read = match &mut self.decrypted {
+            Some(plaintext) => plaintext
+                .read(&mut self.buffer)
+                .map_err(|error| self.decoder.corrupt(error))?,
+            None => self
+                .disk
+                .read_at(self.file, self.at, &mut self.buffer)
+                .map_err(BackupError::Read)?,
+        };
         self.at += read as u64;
         self.decoder.feed(&self.buffer[..read]);
         Ok(read > 0)
@@ -347,6 +414,12 @@ impl Reader<'_> {
 
     /// Verifies what follows the last frame: either nothing, or the padding and hash of an etcd snapshot.
     fn check_trailer(&mut self) -> Result<(), BackupError> {
+        if self.decrypted.is_some() {
+            while self.feed()? {
+                self.decoder.frame()?;
+            }
+            return self.decoder.frame().map(drop);
+        }
         let end = self.decoder.position();
         let size = self.disk.len(self.file).map_err(BackupError::Read)?;
         if size == end {

@@ -1,7 +1,8 @@
 //! Takes a backup on a running node.
 
 use super::{
-    BLOB, Frame, GROUP, Head, KEYS, Place, TABLES,
+    BLOB, Frame, GROUP, Head, KEYS, TABLES,
+    cut::{Cut, Taken},
     format::{Encoder, FRAME_BYTES},
 };
 use crate::{Mutant, folder::replica_of, maintenance::Maintenance};
@@ -11,46 +12,9 @@ use holdfast_blobs::{BlobId, BlobInfo, Blobs, StoreError};
 use holdfast_host::{BoxFuture, Host, OpenMode, read_exact_at};
 use holdfast_kv::Kv;
 use holdfast_planted::planted;
-use holdfast_replica::{
-    Consistency, DATA_VERSION, HeldFile, HeldPart, ReplicaHandle, StateFiles, StateMachine,
-};
+use holdfast_replica::{Consistency, DATA_VERSION, HeldFile, HeldPart, StateFiles};
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 use tokio::sync::mpsc;
-
-/// One group's on-disk data, pinned until this value is dropped.
-pub(crate) struct Taken {
-    position: Place,
-    file: HeldFile,
-}
-
-impl Taken {
-    /// Captures a replica's on-disk data and its in-memory state as of the same entry.
-    pub async fn of<S: StateMachine>(
-        replica: &ReplicaHandle<S>,
-        consistency: Consistency,
-        temp_path: PathBuf,
-    ) -> Result<(Taken, S), Problem> {
-        let captured = replica
-            .capture(consistency, temp_path)
-            .await
-            .map_err(unread)?;
-        let captured = captured.map_err(|error| {
-            Problem::new(
-                ProblemKind::Unavailable,
-                format!("this node cannot take a backup: {error}"),
-            )
-        })?;
-        let position = Place {
-            number: 0,
-            index: captured.state.applied(),
-            term: captured.state.applied_term(),
-            time: captured.state.last_time(),
-            on_disk: captured.on_disk,
-        };
-        let file = captured.file;
-        Ok((Taken { position, file }, captured.state.machine().clone()))
-    }
-}
 
 /// Access to a node's blobs for a backup.
 #[doc(hidden)]
@@ -80,9 +44,7 @@ pub(crate) struct Backup {
 }
 
 impl Backup {
-    /// Captures the data of all groups. The first group comes last: its tables describe ledger transactions before they
-    /// are created, so every captured transaction has its description. Take one backup at a time, and call
-    /// [`clean_up`](Backup::clean_up) after each.
+    /// Captures the data of all groups. Take one backup at a time, and call [`clean_up`](Backup::clean_up) after each.
     pub async fn take(
         node: &Maintenance,
         origin: Origin,
@@ -92,34 +54,25 @@ impl Backup {
         if planted!(node.mutant, BackupStale) {
             consistency = Consistency::Stale;
         }
-        // This read ensures that all previously created groups are known.
-        node.replica.read(consistency).await.map_err(unread)?;
+        let Cut {
+            mut main,
+            keys,
+            groups: taken,
+            left_out,
+        } = Cut::take(node, consistency).await?;
         let status = node.replica.status().await.map_err(unread)?;
         let is_stale = consistency == Consistency::Stale;
-        let records = node.replica.cluster().borrow().groups.clone();
-        let (mut groups, mut files, mut left_out) = (BTreeMap::new(), Vec::new(), Vec::new());
-        for (name, record) in records {
-            let Some(taken) = node
-                .groups
-                .capture(&name, consistency, temp_path_of(node, &name))
-                .await
-            else {
-                left_out.push(name);
-                continue;
-            };
-            let (Taken { position, file }, number) = (taken?, record.number);
+        let (mut groups, mut files) = (BTreeMap::new(), Vec::new());
+        for (name, Taken { position, file }) in taken {
             files.push((format!("{GROUP}{name}"), file));
-            groups.insert(name, Place { number, ..position });
-            node.host.delay_point("backup").await;
+            groups.insert(name, position);
         }
-        let (mut main, keys) =
-            Taken::of(&node.replica, consistency, temp_path_of(node, TABLES)).await?;
-        // After a restart, an on-disk state machine is ahead of its log until a leader confirms those entries. If
-        // restored that way, it would skip new entries up to that index.
+        // A state machine that is restored ahead of its log would skip new entries up to its own index.
         for position in groups.values_mut().chain([&mut main.position]) {
-            if !planted!(node.mutant, RestoredLogBehind) {
-                position.index = position.index.max(position.on_disk);
-            }
+            position.index = match planted!(node.mutant, RestoredLogBehind) {
+                true if position.on_disk > 1 => position.on_disk - 1,
+                _ => position.index.max(position.on_disk),
+            };
         }
         if main.position.index == 0 || groups.values().any(|position| position.index == 0) {
             let detail = "this node has not received the cluster's data yet";
@@ -141,7 +94,7 @@ impl Backup {
             has_blobs: blobs.is_some(),
             is_stale,
             unconfirmed: if is_stale {
-                status.last_index.saturating_sub(status.applied)
+                status.last_index.saturating_sub(main.position.index)
             } else {
                 0
             },
@@ -190,7 +143,7 @@ impl Backup {
 
 /// Returns the path for a temporary copy of a part. Only tables are copied. Files ending in `.tmp` are removed at
 /// startup.
-fn temp_path_of(node: &Maintenance, part: &str) -> PathBuf {
+pub(super) fn temp_path_of(node: &Maintenance, part: &str) -> PathBuf {
     replica_of(&node.data).join(format!("backup-{part}.tmp"))
 }
 
@@ -232,18 +185,22 @@ impl Out<'_> {
     }
 
     async fn send_held(&mut self, name: String, file: HeldFile) -> io::Result<()> {
-        let checked = file.clone();
-        if !self.host.blocking(move |disk| checked.is_whole(disk)).await {
-            return Err(io::Error::other(format!("a file of {name} is corrupt")));
-        }
-        self.send(Frame::Part(name)).await?;
+        self.send(Frame::Part(name.clone())).await?;
         for part in file.parts() {
             match part {
                 HeldPart::Bytes(bytes) => self.send_bytes(bytes.clone().into()).await?,
-                HeldPart::File(path) => self.send_file(path.clone()).await?,
+                HeldPart::File(path) => match self.send_file(path.clone()).await {
+                    // The check below reports it.
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => break,
+                    sent => sent?,
+                },
             }
         }
-        Ok(())
+        // Checking afterwards also covers corruption that occurs during a slow transfer.
+        match self.host.blocking(move |disk| file.is_whole(disk)).await {
+            true => Ok(()),
+            false => Err(io::Error::other(format!("a file of {name} is corrupt"))),
+        }
     }
 
     async fn send_file(&mut self, path: PathBuf) -> io::Result<()> {

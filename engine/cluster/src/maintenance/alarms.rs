@@ -40,7 +40,7 @@ pub(crate) struct Reading {
     pub credentials: Vec<String>,
     /// The peers that run as another cluster of the same name.
     pub conflicting_peers: Vec<u64>,
-    /// The alarms that services have raised.
+    /// The alarms about the data and its backups, and those that services have raised.
     pub services: Vec<Alarm>,
 }
 

@@ -1,7 +1,11 @@
-//! Pauses the services that move money after `engine cluster recover`, before their workers start.
+//! Pauses the services that move money after `engine cluster recover`, before their workers start, and whenever there
+//! is evidence of lost writes.
 
 use holdfast_api::launch::{LaunchError, Launcher, StartContext, Step};
-use holdfast_cluster::recover::pause_if_recovered;
+use holdfast_cluster::{
+    groups::Starter,
+    recover::{pause_if_recovered, pause_on_lost_writes},
+};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_tables::{CallError, TablesHandle};
 
@@ -17,7 +21,19 @@ impl Launcher for RecoveryPause {
                 return Ok(());
             }
 
-            let backend = context.backend();
+            let backend = context.backend().clone();
+            let starter: &Starter = context
+                .setup
+                .resources
+                .get()
+                .expect("the node has inserted it");
+            let (first, data, own) = (starter.first.clone(), starter.data.clone(), backend.clone());
+            context
+                .tasks
+                .push(backend.host.spawn("pause-on-lost-writes", async move {
+                    pause_on_lost_writes(&first, &data, || pause(&own.host, &own.tables)).await;
+                }));
+
             let pause = || pause(&backend.host, &backend.tables);
             let paused = pause_if_recovered(&backend.host, &context.setup.node.data, pause).await;
             paused.map_err(LaunchError::service)

@@ -37,6 +37,7 @@ pub enum Command {
     Status(holdfast_cli::status::Status),
     Backup(holdfast_cli::backup::Backup),
     Restore(holdfast_cli::restore::Restore),
+    Verify(holdfast_cli::verify::Verify),
     /// Show and change cluster membership
     #[command(subcommand)]
     Cluster(holdfast_cli::cluster::Cluster),
@@ -124,6 +125,12 @@ impl Command {
             }
             Command::Restore(restore) => {
                 os::run(|host| holdfast_cli::restore::run(host, restore, connection, &CATALOG))
+            }
+            Command::Verify(_) if connection.is_for_nodes() => {
+                conflict("`verify` reads a local directory and does not contact a node")
+            }
+            Command::Verify(verify) => {
+                os::run(|host| holdfast_cli::verify::run(host, verify, connection, &CATALOG))
             }
             Command::Cluster(cluster) => match cluster.conflict(&connection) {
                 Some(message) => conflict(message),

@@ -171,6 +171,12 @@ impl Launch for Serve {
 /// Converts the paths in a configuration to a form that the host's disk accepts.
 pub fn resolve_paths(config: &mut NodeConfig) -> Result<(), ConfigError> {
     config.node.data = resolved(&config.node.data)?;
+    config.backup.directory = config
+        .backup
+        .directory
+        .as_deref()
+        .map(resolved)
+        .transpose()?;
     for file in config.credential_paths() {
         *file = file.as_deref().map(resolved).transpose()?;
     }

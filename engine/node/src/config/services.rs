@@ -33,8 +33,8 @@ use super::auth::{AuditSection, AuthSection};
 use crate::bridges::*;
 use holdfast_api::launch::Launcher;
 use holdfast_cluster::config::{
-    ClusterSection, HttpSection, LimitsSection, NodeSection, PeerTlsSection, RaftSection,
-    TlsSection,
+    BackupSection, ClusterSection, HttpSection, LimitsSection, NodeSection, PeerTlsSection,
+    RaftSection, ScrubSection, TlsSection,
 };
 use serde::Deserialize;
 use std::path::PathBuf;
@@ -78,6 +78,10 @@ sections! {
     auth: AuthSection,
     /// `[audit]`: the audit log.
     audit: AuditSection,
+    /// `[scrub]`: background verification and repair of the data.
+    scrub: ScrubSection,
+    /// `[backup]`: scheduled backups.
+    backup: BackupSection,
     /// `[kv]`: quota and history of the key-value store.
     kv: KvSection,
     /// `[etcd]`: the etcd-compatible API.

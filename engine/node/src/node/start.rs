@@ -16,9 +16,10 @@ use holdfast_api::{
 use holdfast_cluster::{
     bootstrap::{persist_data_id, same_cluster_check},
     credentials::Credentials,
-    folder::DataFolder,
+    folder::{DataFolder, FolderError},
     groups::{Groups, Starter},
     maintenance::Maintenance,
+    repair::was_repaired,
     replica::version_query,
 };
 use holdfast_host::{Host, TaskHandle};
@@ -180,6 +181,12 @@ async fn join(
     hooks: &TestHooks,
     pulse: &Arc<Pulse>,
 ) -> Result<(Starter, TablesHandle), NodeError> {
+    let path = data_dir.path().to_owned();
+    let was_repaired = host
+        .blocking(move |disk| {
+            was_repaired(disk, &path).map_err(|error| FolderError::Disk { path, error })
+        })
+        .await?;
     let tables = open_tables(host, data_dir, hooks).await?;
     let changed = tables.changed();
     let extras = Extras {
@@ -189,7 +196,7 @@ async fn join(
         birth: data_dir.identity().data_id(),
         folder: data_dir.identity().directory_id(),
         is_settled: join_info.is_settled,
-        has_begun: join_info.has_begun,
+        has_begun: join_info.has_begun || was_repaired,
         kin: Some(same_cluster_check(&config.base())),
     };
     let store = Kv::new()
@@ -200,7 +207,7 @@ async fn join(
     let among_peers = credentials.among_peers();
     let replica = replica_config(config, data_dir, hooks);
     let settings = replica.settings.clone();
-    let replica = ReplicaHandle::start_with(among_peers.clone(), replica, store, extras).await?;
+    let replica = ReplicaHandle::start_with(among_peers, replica, store, extras).await?;
     if let Ok(status) = replica.status().await {
         let mut unknown = join_info.configured_members;
         unknown.retain(|id| status.members.iter().all(|member| member.id != *id));
@@ -210,12 +217,13 @@ async fn join(
         }
     }
 
-    let tables =
-        TablesHandle::new(replica.disk(), changed).asking(version_query(&among_peers, &replica));
+    let tables = TablesHandle::new(replica.disk(), changed).asking(version_query(&replica));
     let starter = Starter {
         host: host.clone(),
         first: replica,
         groups: Groups::default(),
+        data: data_dir.path().to_owned(),
+        repairs: config.scrub.repair,
         directory: data_dir.groups(),
         segment_bytes: config.raft.segment_bytes,
         snapshot_chunk_bytes: hooks.snapshot_chunk_bytes,

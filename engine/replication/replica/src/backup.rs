@@ -1,12 +1,13 @@
 //! Capturing a group's state for a backup, and bootstrapping a new group from such a state.
 
 use crate::{
-    DiskAccess, DiskMachineError, GroupRecord, HeldFile, State, StateMachine, Store, StoreCommand,
-    StoreError, StoreOptions, snapshot,
+    DiskAccess, DiskMachineError, GroupRecord, HeldFile, RequestError, State, StateMachine, Store,
+    StoreCommand, StoreError, StoreOptions, snapshot,
 };
 use holdfast_host::Disk;
 use holdfast_raft::{HardState, Index, Term};
 use std::{collections::BTreeMap, path::Path};
+use tokio::sync::oneshot;
 
 /// The complete state of a replica as of one log index.
 #[derive(Debug)]
@@ -30,6 +31,19 @@ impl<S> Captured<S> {
             file: access.machine.pin(access.disk, access.now, spare)?,
             on_disk: access.machine.applied(),
         })
+    }
+}
+
+/// A capture whose log index is fixed, and whose disk state machine may still be copying its data.
+#[derive(Debug)]
+pub struct PendingCapture<S>(
+    pub(crate) oneshot::Receiver<Result<Result<Captured<S>, DiskMachineError>, RequestError>>,
+);
+
+impl<S> PendingCapture<S> {
+    /// Waits for the data.
+    pub async fn finish(self) -> Result<Result<Captured<S>, DiskMachineError>, RequestError> {
+        self.0.await.unwrap_or(Err(RequestError::Stopped))
     }
 }
 
@@ -70,7 +84,8 @@ impl<S: StateMachine> Restored<S> {
         let mut state = State::restored(self, node);
         state.seal();
         let meta = state.meta();
-        disk.rename(file, &directory.join(snapshot::machine_name(&meta)))?;
+        let checksum = snapshot::file_checksum(disk, file)?;
+        snapshot::publish_machine_file(disk, file, checksum, directory, &meta)?;
         snapshot::write(disk, directory, group, &meta, &state, on_disk, None)?;
         let hard_state = HardState {
             term: meta.term,

@@ -232,6 +232,24 @@ pub trait DiskMachine: Any + Send {
         None
     }
 
+    /// Returns the first corruption that the state machine has found and that only a copy from another member can repair.
+    /// It must never return data that it cannot verify, and the replica continues as long as commands succeed.
+    fn corruption(&self) -> Option<String> {
+        None
+    }
+
+    /// Verifies about `bytes` of the stored data, starting at `offset`. Returns the next offset, or `None` at the end.
+    /// The default implementation verifies nothing.
+    fn scrub(
+        &mut self,
+        disk: &mut dyn Disk,
+        offset: u64,
+        bytes: u64,
+    ) -> Result<Option<u64>, DiskMachineError> {
+        let _ = (disk, offset, bytes);
+        Ok(None)
+    }
+
     /// Returns a hash of all content, equal on replicas that applied the same commands. O(content).
     fn content_hash(&mut self, disk: &mut dyn Disk, now: UnixTime)
     -> Result<u64, DiskMachineError>;

@@ -1,7 +1,8 @@
 use crate::{
     Consistency, DiskApplied, DiskCommand, DiskMachine, DiskMachineError, HeldFile, RequestError,
     RequestId, SnapshotFile, State, StateMachine, StoreError,
-    driver::{after_read, propose, try_send},
+    driver::{Findings, after_read, propose, try_send},
+    node_state::NodeState,
     snapshot::{self, MachineFile},
     storage::Done,
 };
@@ -77,6 +78,7 @@ pub struct DiskHandle {
     /// Whether a panic in a call resumes in the caller instead of in the state machine's task.
     pub(crate) contains_panics: bool,
     pub(crate) tasks: crate::tasks::Registry,
+    pub(crate) node: Arc<NodeState>,
 }
 
 impl DiskHandle {
@@ -84,6 +86,7 @@ impl DiskHandle {
     /// If no result is received, the command may still have been applied, so the state machine must detect retries.
     pub async fn propose(&self, payload: Bytes) -> Result<(Index, Bytes), RequestError> {
         let request = |reply| DiskRequest::Propose { payload, reply };
+        self.node.unpaused(&self.host).await;
         match propose(&self.host, &self.requests, request).await? {
             (index, crate::Outcome::Applied(outcome)) => Ok((index, outcome)),
             (_, other) => unreachable!("only the in-memory state machine returns {other:?}"),
@@ -170,6 +173,7 @@ pub(crate) struct DiskTask<S> {
     pub directory: PathBuf,
     /// Set before the task fails, if a restart can repair the state machine.
     pub starts_again: Arc<AtomicBool>,
+    pub findings: Arc<Findings>,
     /// The work queue. Commands are bounded by Raft's limit on unapplied entries, and calls by the limit on pending
     /// requests.
     pub queue: mpsc::UnboundedReceiver<Work<S>>,
@@ -207,21 +211,35 @@ impl<S: StateMachine> DiskTask<S> {
                 let _ = self.done.send(Done::Failed(DiskMachineError(why).into()));
                 return;
             }
-            match end {
-                Ok(false) => {}
-                Ok(true) => {
-                    let (machine, now) = (self.machine, self.host.unix_time());
-                    let closed = host.blocking(move |disk| machine.close(disk, now)).await;
-                    if let Err(error) = closed {
-                        tracing::warn!(%error, "failed to close the disk state machine cleanly");
+            let corruption = self.machine.corruption();
+            if let Some(corruption) = &corruption {
+                self.findings.note_corruption(corruption);
+            }
+            match (end, corruption) {
+                (Ok(false), _) => {}
+                (Ok(true), _) => return self.close().await,
+                (Err(error), corruption) => {
+                    let error = corruption.map_or(error, StoreError::Inconsistent);
+                    let restarts = error.is_corruption();
+                    let _ = self.done.send(Done::Failed(error));
+                    // The node restarts in this process, so the files must be closed.
+                    if restarts {
+                        self.close().await;
                     }
                     return;
                 }
-                Err(error) => {
-                    let _ = self.done.send(Done::Failed(error));
-                    return;
-                }
             }
+        }
+    }
+
+    async fn close(self) {
+        let (machine, now) = (self.machine, self.host.unix_time());
+        if let Err(error) = self
+            .host
+            .blocking(move |disk| machine.close(disk, now))
+            .await
+        {
+            tracing::warn!(%error, "failed to close the disk state machine cleanly");
         }
     }
 
@@ -315,11 +333,7 @@ impl<S: StateMachine> DiskTask<S> {
         remove_if_there(disk, &self.directory.join(COPY_NAME))
     }
 
-    fn install(
-        &mut self,
-        disk: &mut dyn Disk,
-        file: &SnapshotFile,
-    ) -> Result<(), DiskMachineError> {
+    fn install(&mut self, disk: &mut dyn Disk, file: &SnapshotFile) -> Result<(), StoreError> {
         install(
             &mut *self.machine,
             disk,
@@ -353,25 +367,24 @@ pub(crate) fn install(
     now: UnixTime,
     directory: &Path,
     file: &SnapshotFile,
-) -> Result<(), DiskMachineError> {
+) -> Result<(), StoreError> {
     let received = directory.join(snapshot::machine_name(&file.meta));
     let applied = machine.applied();
-    let found = snapshot::find_machine_file(disk, directory, file, applied);
-    match found.map_err(|error| DiskMachineError(error.to_string()))? {
-        MachineFile::Known => remove_if_there(disk, &received),
+    match snapshot::find_machine_file(disk, directory, file, applied)? {
+        MachineFile::Known => Ok(remove_if_there(disk, &received)?),
         MachineFile::There(expected) => {
             machine.replace(disk, now, &received)?;
             let found = machine.applied();
             match found == expected {
                 true => Ok(()),
-                false => Err(DiskMachineError(format!(
+                false => Err(StoreError::Inconsistent(format!(
                     "snapshot data ends at entry {found}, expected entry {expected}"
                 ))),
             }
         }
-        MachineFile::Missing => Err(DiskMachineError(format!(
-            "its data is missing or older than the snapshot at entry {}, so entries after {applied} are lost on this \
-             node. Other members have them: move this data directory aside and start the node with an empty one",
+        MachineFile::Missing => Err(StoreError::Inconsistent(format!(
+            "the tables or segments are missing or older than the snapshot at entry {}, so entries after {applied} \
+             are lost on this node",
             file.meta.index
         ))),
     }

@@ -1,38 +1,36 @@
 mod cluster;
 mod files;
 mod handle;
+mod integrity;
 mod outputs;
 mod propose;
+mod recover;
 mod report;
 mod snapshots;
+mod start;
 mod stop;
 
 use crate::{
-    Consistency, DiskHandle, Extras, GroupCommand, Members, Mutant, Observer, Outcome, Replica,
-    ReplicaConfig, RequestError, Session, Standing, StartError, StateMachine, Status,
-    StorageStatus, Store, StoreError, StoreOptions, Timings,
-    disk_task::{self, CallWork, DiskRequest, DiskTask, Work},
-    exclusion,
-    groups::Beside,
+    Consistency, DiskHandle, GroupCommand, Members, Message, Observer, Outcome, Replica,
+    RequestError, Session, Standing, StateMachine, Status, StorageStatus, StoreOptions, Timings,
+    control::{Comparison, Control},
+    disk_task::{CallWork, DiskRequest, Work},
     hints::PeerHints,
     snapshot::WholeSnapshot,
     stall::Writes,
-    storage::{Done, Storage, Stored},
-    transport::{
-        Arrival, Callable, Callers, DirectoryIds, Gossip, GroupEndpoint, Last, Link, Outboxes,
-        PeerPort,
-    },
+    storage::{Done, Stored},
+    transport::{Arrival, Gossip, Last, Outboxes, PeerPort},
 };
 use bytes::Bytes;
 pub use cluster::Cluster;
-use cluster::{Followed, wake_on_cluster_change};
+use cluster::Followed;
 use files::FileWork;
 pub(crate) use handle::{after_read, propose, try_send};
 use holdfast_host::{Host, Moment, Sleep, TaskHandle};
-use holdfast_planted::planted;
 use holdfast_raft::{Configuration, Index, NodeId};
+pub(crate) use integrity::Findings;
+use integrity::VersionCheck;
 use propose::Proposed;
-use rand_chacha::rand_core::RngCore;
 use std::{
     collections::BTreeMap,
     future::poll_fn,
@@ -42,24 +40,13 @@ use std::{
         atomic::{AtomicBool, AtomicU64},
     },
     task::Poll,
-    time::Duration,
 };
-use stop::Stopping;
+use stop::{Failure, Stopping};
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// Maximum number of messages and connection events queued for the core. When the queue is full, reading from peers
-/// pauses.
-const ARRIVALS: usize = 1024;
-/// Maximum number of local client requests queued for the core. Further requests are rejected.
-const REQUESTS: usize = 4096;
 /// Maximum number of inputs handled before their outputs are processed. A batch shares one log fsync and one append
 /// message.
 const BATCH: usize = 512;
-/// Idle timeout for the connections of an additional group.
-const IDLE: Duration = Duration::from_secs(10);
-/// The period after startup during which a replica stops if a peer has a newer recovery id.
-const SETTLING: Duration = Duration::from_secs(60);
-
 enum Request<S> {
     Propose {
         session: Option<Session>,
@@ -83,6 +70,10 @@ enum Request<S> {
     },
     Group {
         command: GroupCommand,
+        reply: oneshot::Sender<Result<(Index, Outcome), RequestError>>,
+    },
+    Control {
+        control: Control,
         reply: oneshot::Sender<Result<(Index, Outcome), RequestError>>,
     },
     Shutdown {
@@ -126,6 +117,9 @@ pub struct ReplicaHandle<S> {
     pub(crate) writes: Writes,
     /// The configured peer addresses.
     pub(crate) configured: Arc<BTreeMap<NodeId, String>>,
+    /// The replica's directory, and the layout of its files.
+    pub(crate) files: Arc<(PathBuf, StoreOptions)>,
+    pub(crate) findings: Arc<Findings>,
 }
 
 impl<S> Clone for ReplicaHandle<S> {
@@ -146,329 +140,9 @@ impl<S> Clone for ReplicaHandle<S> {
             hints: self.hints.clone(),
             writes: self.writes.clone(),
             configured: self.configured.clone(),
+            files: self.files.clone(),
+            findings: self.findings.clone(),
         }
-    }
-}
-
-impl<S: StateMachine> ReplicaHandle<S> {
-    /// Recovers the state on disk and joins the group.
-    pub async fn start(host: Host, config: ReplicaConfig, machine: S) -> Result<Self, StartError> {
-        Self::start_with(host, config, machine, Extras::default()).await
-    }
-
-    /// Like `start`, with optional components and settings.
-    pub async fn start_with(
-        host: Host,
-        config: ReplicaConfig,
-        machine: S,
-        extras: Extras<S>,
-    ) -> Result<Self, StartError> {
-        Self::begin(host, config, machine, extras, None).await
-    }
-
-    /// Starts a replica of the first group or of an additional group.
-    pub(crate) async fn begin(
-        host: Host,
-        config: ReplicaConfig,
-        machine: S,
-        extras: Extras<S>,
-        beside: Option<Beside>,
-    ) -> Result<Self, StartError> {
-        let Extras {
-            mut disk_machine,
-            observer,
-            recovery,
-            birth: data_id,
-            folder,
-            is_settled,
-            has_begun,
-            kin: same_cluster_check,
-        } = extras;
-        let folder = if planted!(config.settings.mutant, FolderNotTold) {
-            0
-        } else {
-            folder
-        };
-        let mut rng = host.rng("replica");
-        let origin = rng.next_u64();
-        let options = StoreOptions {
-            segment_bytes: config.segment_bytes,
-            max_entry_bytes: Replica::<S>::max_entry_bytes(&config.settings) as u32,
-            group: config.cluster,
-            node: config.settings.raft.id,
-            snapshot_chunk_bytes: config.snapshot_chunk_bytes,
-            mutant: config.settings.mutant,
-        };
-        let directory = config.directory.clone();
-        let (wall, mutant) = (host.unix_time(), config.settings.mutant);
-        let opened = host
-            .blocking(move |disk| {
-                let opened = (|| {
-                    disk.create_dir(&directory)?;
-                    if let Some(why) = exclusion::refused(disk, &directory)?
-                        && !planted!(mutant, RefusalForgotten)
-                    {
-                        return Err(StoreError::Refused(why));
-                    }
-                    let (store, recovered) = Store::open(disk, &directory, options, machine)?;
-                    if let (Some(machine), Some(file)) = (&mut disk_machine, &recovered.snapshot) {
-                        disk_task::install(&mut **machine, disk, wall, &directory, file)?;
-                    }
-                    Ok::<_, StoreError>((store, recovered))
-                })();
-                match (opened, disk_machine) {
-                    (Ok((store, recovered)), machine) => Ok((store, recovered, machine)),
-                    (Err(error), machine) => {
-                        // Close the state machine cleanly, but report the original error rather than any error from
-                        // closing.
-                        if let Some(machine) = machine {
-                            let _ = machine.close(disk, wall);
-                        }
-                        Err(error)
-                    }
-                }
-            })
-            .await;
-        let (store, mut recovered, disk_machine) = opened.map_err(|error| StartError::Store {
-            directory: config.directory.display().to_string(),
-            error,
-        })?;
-        let files = disk_machine
-            .as_ref()
-            .and_then(|machine| machine.shared_files());
-        let store = store.sharing(files.clone());
-        let contains_panics = host.supervisor().is_some();
-        if contains_panics {
-            recovered.state.contain_panics();
-        }
-        let was_repaired = recovered.repaired.is_some();
-        let is_new = recovered.entries.is_empty() && recovered.snapshot.is_none();
-        let starts_again = Arc::new(AtomicBool::new(false));
-        if let Some(repaired) = &recovered.repaired {
-            tracing::info!(%repaired, "truncated a torn write at the end of the log");
-        }
-        let listener = match &beside {
-            Some(_) => None,
-            None => {
-                let listener = host.network.listen(config.listen).await;
-                Some(listener.map_err(|error| StartError::Listen {
-                    address: config.listen,
-                    error,
-                })?)
-            }
-        };
-        let now = host.now();
-        let settings = config.settings.clone();
-        let (arrival_send, arrivals) = mpsc::channel(ARRIVALS);
-        let durable = (recovered.state.applied(), recovered.state.machine().clone());
-        let mut replica = Replica::new(settings, recovered, origin, rng, now.as_nanos())?;
-        let mut others: Vec<_> = config.peers.keys().copied().collect();
-        others.retain(|peer| *peer != config.settings.raft.id);
-        if let Some(beside) = &beside {
-            replica.rest_after(now.as_nanos(), beside.rest_after.as_nanos() as u64);
-            wake_on_cluster_change(&host, beside.cluster.clone(), arrival_send.clone());
-        }
-        replica.ask_others_first(now.as_nanos(), others, has_begun);
-        if let Some(observer) = &observer {
-            observer.started(&replica, was_repaired);
-        }
-        let (requests, request_queue) = mpsc::channel(REQUESTS);
-        let (standing_send, standing) = watch::channel(Standing::default());
-        let settled_at = match is_settled {
-            true => now,
-            false => now.saturating_add(SETTLING),
-        };
-        let last = Arc::new(Last::default());
-        let data_id = match replica.state().members().data_id() {
-            0 => data_id,
-            known => known,
-        };
-        let data_id = Arc::new(AtomicU64::new(data_id));
-        let link = Link {
-            group: 0,
-            idle: None,
-            host: host.clone(),
-            cluster: if planted!(config.settings.mutant, RecoveryNotTold) {
-                config.cluster
-            } else {
-                config.cluster ^ recovery.0
-            },
-            id: config.settings.raft.id,
-            initial_members: Arc::new(config.settings.raft.membership.voters.clone()),
-            recovery,
-            data_id: if planted!(config.settings.mutant, BirthNotTold) {
-                Arc::default()
-            } else {
-                data_id.clone()
-            },
-            directory_id: folder,
-            directory_ids: DirectoryIds::default(),
-            standing: standing.clone(),
-            settled_at,
-            last: last.clone(),
-            ack_timeout: Duration::from_nanos(config.settings.raft.election_timeout * 2),
-            same_cluster_check,
-            files,
-            arrivals: arrival_send,
-        };
-        if beside.is_none() && folder != 0 {
-            link.directory_ids.set(replica.state().members().folders());
-            replica.handle_folder(link.id, folder);
-        }
-        // A node presents the same identity to its peers in all groups.
-        let link = match &beside {
-            None => link,
-            Some(beside) => Link {
-                group: beside.number,
-                idle: Some(IDLE),
-                cluster: beside.port.link().cluster,
-                recovery: beside.port.link().recovery,
-                data_id: beside.port.link().data_id.clone(),
-                directory_id: beside.port.link().directory_id,
-                directory_ids: beside.port.link().directory_ids.clone(),
-                ..link
-            },
-        };
-        let (number, hints, writes) = match &beside {
-            None => (0, PeerHints::default(), Writes::default()),
-            Some(beside) => (beside.number, beside.hints.clone(), beside.writes.clone()),
-        };
-        let own_address = config.peers.get(&config.settings.raft.id);
-        let own_address = own_address.cloned().unwrap_or_default();
-        let callable = Callable::default();
-        // A member may connect before this node knows its address.
-        let known = replica.raft().configuration().members();
-        known.into_iter().for_each(|member| callable.add(member));
-        let gossip = match &beside {
-            None => Gossip::new(&link, &hints),
-            Some(beside) => beside.port.gossip(),
-        };
-        let mut outboxes = Outboxes::start(&link, &config.peers, &hints, &callable, &gossip);
-        let configured = Arc::new(config.peers.clone());
-        // Without these addresses the replica could not respond to the leader, and so would never apply the entries
-        // that contain them.
-        if !planted!(config.settings.mutant, AddressesNotRead) {
-            for (peer, address) in replica.state().members().addresses() {
-                outboxes.note(peer, address);
-            }
-        }
-        let endpoint = GroupEndpoint {
-            link,
-            callable,
-            gossip: gossip.clone(),
-            callers: Callers::default(),
-        };
-        let (port, acceptor) = match (&beside, listener) {
-            (Some(beside), _) => {
-                beside.port.open(endpoint);
-                (beside.port.clone(), None)
-            }
-            (None, listener) => {
-                let listener = listener.expect("the first group listens");
-                let port = PeerPort::new(listener.local_addr(), endpoint, config.settings.mutant);
-                let accepting = port.clone().accept(listener);
-                (port, Some(host.spawn("replica-accept", accepting)))
-            }
-        };
-        let (store_send, store_queue) = mpsc::unbounded_channel();
-        let (done_send, done) = mpsc::unbounded_channel();
-        let storage = Storage {
-            host: host.clone(),
-            store,
-            number,
-            writes: writes.clone(),
-            queue: store_queue,
-            done: done_send.clone(),
-        };
-        let storage = host.spawn("replica-storage", storage.run());
-        let disk_task = disk_machine.map(|machine| {
-            let (send, queue) = mpsc::unbounded_channel();
-            let task = DiskTask {
-                host: host.clone(),
-                machine,
-                group: beside.as_ref().map(|beside| beside.name.clone()),
-                directory: config.directory.clone(),
-                starts_again: starts_again.clone(),
-                queue,
-                done: done_send.clone(),
-            };
-            (send, host.spawn("replica-disk", task.run()))
-        });
-        let (disk_requests, disk_queue) = mpsc::channel(REQUESTS);
-        let (applied_send, applied) = watch::channel(replica.state().applied());
-        let (failed_send, failed) = watch::channel(None);
-        let (cluster_send, cluster) = watch::channel(Arc::default());
-        let mut driver = Driver {
-            cluster: cluster_send,
-            published_cluster: None,
-            port: port.clone(),
-            number,
-            followed: beside.map(|beside| Followed::new(beside.cluster)),
-            host: host.clone(),
-            group: config.cluster,
-            directory: config.directory,
-            snapshot_chunk_bytes: config.snapshot_chunk_bytes,
-            replica,
-            waiters: BTreeMap::new(),
-            requests: request_queue,
-            disk_requests: disk_queue,
-            disk_task,
-            whole: None,
-            files: FileWork::default(),
-            standing: standing_send,
-            arrivals,
-            done,
-            done_sender: done_send,
-            outboxes,
-            store: store_send,
-            storage: Some(storage),
-            acceptor,
-            applied: applied_send,
-            failed: failed_send,
-            timer: None,
-            stats: StorageStatus::default(),
-            timings: Arc::default(),
-            slow_sync_logged_at: None,
-            logged_leader: None,
-            counters: BTreeMap::new(),
-            observer,
-            stopping: None,
-            own_address,
-            next_waiting_warning: None,
-            is_rejected: false,
-            started_at: now,
-            settled_at,
-            last,
-            data_id,
-            contradicted: None,
-            is_new,
-            starts_again: starts_again.clone(),
-        };
-        driver.note_durable(durable.0, durable.1);
-        host.spawn("replica", driver.run());
-        Ok(ReplicaHandle {
-            host: host.clone(),
-            identity: config.cluster,
-            port,
-            cluster,
-            digesting: Arc::default(),
-            starting: Arc::default(),
-            requests,
-            disk: DiskHandle {
-                host,
-                contains_panics,
-                requests: disk_requests,
-                standing,
-                tasks: Default::default(),
-            },
-            applied,
-            failed,
-            starts_again,
-            gossip,
-            hints,
-            writes,
-            configured,
-        })
     }
 }
 
@@ -525,13 +199,20 @@ struct Driver<S> {
     /// Whether a peer has rejected this replica as a non-member.
     is_rejected: bool,
     started_at: Moment,
-    /// The end of [`SETTLING`].
+    /// The time after which a peer's newer recovery id no longer stops this replica.
     settled_at: Moment,
     last: Arc<Last>,
     /// The data id, or zero while it is unknown.
     data_id: Arc<AtomicU64>,
     /// The index of a locally committed entry that conflicts with the leader's log.
     contradicted: Option<Index>,
+    findings: Arc<Findings>,
+    comparison: Comparison,
+    /// The index at which a majority has another state than this replica.
+    diverged_at: Option<Index>,
+    version_checks: BTreeMap<NodeId, VersionCheck>,
+    /// The task that announces this node's epochs. Only the first group has one.
+    announcer: Option<TaskHandle>,
     /// Whether the replica started without any data.
     is_new: bool,
     /// Set when the replica fails only because it needs a restart.
@@ -555,7 +236,10 @@ impl<S: StateMachine> Driver<S> {
         let fatal = loop {
             self.drain_outputs();
             if let Some(index) = self.contradicted {
-                break Some(stop::contradicted(index));
+                break Some(Failure::Contradicted(index));
+            }
+            if let Some(index) = self.diverged_at {
+                break Some(Failure::Diverged(index));
             }
             if self.is_done_stopping() {
                 break None;
@@ -569,6 +253,7 @@ impl<S: StateMachine> Driver<S> {
             Some(acceptor) => acceptor.abort(),
             None => self.port.close(self.number),
         }
+        self.announcer.iter().for_each(TaskHandle::abort);
         self.end_file_work().await;
         match fatal {
             Some(error) => self.fail(error).await,
@@ -620,7 +305,7 @@ impl<S: StateMachine> Driver<S> {
 
     /// Handles one input and any others that are queued, up to [`BATCH`]. Proposals in the batch are replicated
     /// together.
-    fn handle_batch(&mut self, first: Input<S>) -> Result<(), StoreError> {
+    fn handle_batch(&mut self, first: Input<S>) -> Result<(), Failure> {
         let mut proposals = Vec::new();
         self.handle(first, &mut proposals)?;
         for _ in 1..BATCH {
@@ -654,11 +339,14 @@ impl<S: StateMachine> Driver<S> {
         self.host.now().as_nanos()
     }
 
-    fn handle(&mut self, input: Input<S>, proposals: &mut Vec<Proposed>) -> Result<(), StoreError> {
+    fn handle(&mut self, input: Input<S>, proposals: &mut Vec<Proposed>) -> Result<(), Failure> {
         let now = self.now();
         match input {
             Input::Timer => self.replica.handle_timeout(now),
             Input::Arrival(Arrival::Message(message)) => {
+                if matches!(message, Message::SnapshotReceived { received: 0, .. }) {
+                    self.verify_sent_snapshot(now);
+                }
                 let wall = self.host.unix_time().as_nanos();
                 self.replica.handle_message(now, wall, message);
             }
@@ -682,7 +370,12 @@ impl<S: StateMachine> Driver<S> {
             Input::Arrival(Arrival::NonMember(peer)) => self.check_duplicate_bootstrap(peer)?,
             Input::Arrival(Arrival::LeftBehind(peer)) => self.check_superseded_by_recovery(peer)?,
             Input::Arrival(Arrival::Elsewhere(peer)) => self.join_elsewhere(peer)?,
-            Input::Stored(Done::Failed(error)) => return Err(error),
+            Input::Arrival(Arrival::RolledBack(peer)) => return Err(Failure::RolledBack(peer)),
+            Input::Stored(Done::Failed(error)) => return Err(Failure::of_storage(error)),
+            Input::Stored(Done::Hashed(index, hash)) => self.handle_hashed(now, index, hash),
+            Input::Stored(Done::VersionChecked(peer, passed)) => {
+                self.handle_version_check(peer, passed)
+            }
             Input::Stored(Done::Batch {
                 done,
                 commands,
@@ -741,6 +434,7 @@ impl<S: StateMachine> Driver<S> {
                 Err(rejection) => capture(self.replica.state())(Err(rejection.into())),
             },
             Request::Status { with_state, reply } => {
+                self.note_state_corruption();
                 let state = with_state.then(|| self.replica.state().clone());
                 let _ = reply.send((self.status(), state));
             }
@@ -756,6 +450,9 @@ impl<S: StateMachine> Driver<S> {
                         let _ = reply.send(Err(self.explained(rejection).into()));
                     }
                 }
+            }
+            Request::Control { control, reply } => {
+                proposals.push((crate::Target::Group, control.encode(), reply));
             }
             Request::Shutdown { reply } => self.begin_shutdown(now, reply),
         }

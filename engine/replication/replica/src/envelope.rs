@@ -133,6 +133,11 @@ impl Envelope {
         })
     }
 
+    /// Returns whether `bytes` is an envelope for the group itself, without decoding it.
+    pub(crate) fn is_for_group(bytes: &[u8]) -> bool {
+        bytes.starts_with(&[VERSION, OF_GROUP])
+    }
+
     /// Returns `bytes` with the timestamp replaced, or `None` if it is not an envelope. The leader uses this to
     /// timestamp forwarded proposals.
     pub fn stamp(bytes: &Bytes, time: u64) -> Option<Bytes> {

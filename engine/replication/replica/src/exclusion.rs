@@ -32,10 +32,10 @@ pub(crate) fn refused(disk: &mut dyn Disk, directory: &Path) -> io::Result<Optio
     }
 }
 
-/// Removes the marker.
+/// Removes the marker, and any [`Mark`](crate::Mark).
 pub(crate) fn readmit(disk: &mut dyn Disk, directory: &Path) -> io::Result<()> {
     match disk.remove(&directory.join(FILE)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => disk.sync_dir(directory),
+        _ => crate::Mark::clear(disk, directory),
     }
 }

@@ -136,7 +136,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             settings,
         };
         let extras = Extras {
-            has_begun: !record.founders.contains(&own),
+            has_begun: extras.has_begun || !record.founders.contains(&own),
             ..extras
         };
         let beside = Beside {

@@ -12,17 +12,21 @@
 
 mod backup;
 mod compat;
+mod control;
 mod core;
 mod disk_machine;
 mod disk_task;
 mod driver;
 mod envelope;
+mod epochs;
 mod exclusion;
 mod groups;
 mod hints;
+mod marks;
 mod members;
 mod message;
 mod mutant;
+mod node_state;
 mod observer;
 mod recovery;
 mod segment_files;
@@ -42,10 +46,11 @@ pub mod tasks;
 mod timings;
 mod transfer;
 mod transport;
+mod verify;
 mod wire;
 
 pub use crate::core::{Event, Output, Replica};
-pub use backup::{Captured, Restored};
+pub use backup::{Captured, PendingCapture, Restored};
 pub use compat::*;
 pub use disk_machine::{
     DiskApplied, DiskCommand, DiskMachine, DiskMachineError, HeldFile, HeldPart, KnownParts,
@@ -54,8 +59,10 @@ pub use disk_machine::{
 pub use disk_task::{DiskAccess, DiskHandle, Standing};
 pub use driver::{Cluster, ReplicaHandle};
 pub use envelope::{ENVELOPE_BYTES, Envelope, RequestId, Session, Target};
+pub use epochs::EPOCHS_FILE;
 pub use exclusion::refuse;
 pub use groups::{GroupConfig, GroupReaches, reach_of_groups};
+pub use marks::Mark;
 pub use members::{GroupCommand, GroupRecord, Members, MembershipError};
 pub use message::Message;
 pub use mutant::Mutant;
@@ -78,4 +85,6 @@ pub use store::{
 pub use timings::{Latencies, Timings};
 pub use transport::{
     DATA_VERSION, Fetched, Gossip, MAX_GOSSIP_BYTES, Met, await_members, lowest_version, meet,
+    meet_group,
 };
+pub use verify::verify_replica;

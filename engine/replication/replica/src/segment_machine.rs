@@ -105,6 +105,16 @@ impl<M: SegmentMachine> DiskMachine for M {
         self.files().damage.get().cloned()
     }
 
+    fn scrub(
+        &mut self,
+        disk: &mut dyn Disk,
+        offset: u64,
+        bytes: u64,
+    ) -> Result<Option<u64>, DiskMachineError> {
+        let scrubbed = self.segments().0.scrub(disk, offset, bytes);
+        scrubbed.map_err(|error| self.files().fail(disk, &error))
+    }
+
     fn content_hash(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<u64, DiskMachineError> {
         self.digest(disk)
     }

@@ -25,12 +25,14 @@
 
 mod head;
 mod incoming;
+mod machine_file;
 mod made;
 mod own;
 mod whole;
 
 use head::Head;
 pub use incoming::Incoming;
+pub use machine_file::{file_checksum, publish_machine_file, verify_machine_file};
 pub use whole::WholeSnapshot;
 
 use crate::{
@@ -293,6 +295,7 @@ pub fn remove_before(disk: &mut dyn Disk, directory: &Path, index: u64) -> io::R
     for name in disk.list(directory)? {
         let whole = name.strip_suffix(".part").and_then(|n| n.get(..NAME_BYTES));
         let is_old = |name: &str| parse_name(name).is_some_and(|(i, _)| i < index);
+        let whole = whole.or(name.strip_suffix(machine_file::CHECKSUM_SUFFIX));
         if is_old(whole.unwrap_or(&name)) {
             disk.remove(&directory.join(&name))?;
         }
@@ -322,6 +325,20 @@ pub fn load<S: StateMachine>(
     });
     disk.close(file);
     result.map_err(|error| error.of(&name))
+}
+
+/// Verifies the checksum of the snapshot with the given index and term, and returns its size.
+pub fn verify_file(
+    disk: &mut dyn Disk,
+    directory: &Path,
+    identity: u64,
+    (index, term): (u64, u64),
+) -> Result<u64, StoreError> {
+    let name = format!("snapshot-{index:016x}-{term:016x}");
+    let file = disk.open(&directory.join(&name), OpenMode::Read)?;
+    let verified = verify(disk, file, identity);
+    disk.close(file);
+    Ok(verified.map_err(|error| error.of(&name))?.0.bytes)
 }
 
 impl ReadError {

@@ -47,6 +47,16 @@ pub trait StateFiles {
     /// Reads all files, and fails if any is corrupt.
     fn verify(&self) -> io::Result<()>;
 
+    /// Returns the total size of the files, which paces a scrub. The default, 0, exempts them from it.
+    fn file_bytes(&self) -> u64 {
+        0
+    }
+
+    /// Returns the first corruption that a read has found.
+    fn corruption(&self) -> Option<String> {
+        None
+    }
+
     /// Removes all files that this state does not reference. Called on the state that a replica recovered at startup.
     fn clear_up(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<()>;
 

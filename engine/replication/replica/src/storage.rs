@@ -5,7 +5,7 @@ use crate::{
     stall::Writes,
 };
 use holdfast_host::Host;
-use holdfast_raft::Index;
+use holdfast_raft::{Index, NodeId};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::mpsc;
 
@@ -68,6 +68,10 @@ pub(crate) enum Done<S> {
     NotWhole,
     /// The state machine's files have changed.
     Tidied,
+    /// The state at the index of a comparison has this hash.
+    Hashed(Index, u64),
+    /// A joining member's version was checked. If it is new enough, this has the member's incarnation.
+    VersionChecked(NodeId, Option<u64>),
     Failed(StoreError),
 }
 

@@ -76,6 +76,19 @@ pub enum StoreError {
     Refused(String),
 }
 
+impl StoreError {
+    /// Returns whether files are corrupt or missing, so that reopening them would not help.
+    pub fn is_corruption(&self) -> bool {
+        match self {
+            StoreError::Log(error) => error.is_corruption(),
+            StoreError::Register(error) => error.is_corruption(),
+            StoreError::Disk(error) => holdfast_host::is_corruption(error),
+            StoreError::Snapshot { .. } | StoreError::Inconsistent(_) => true,
+            StoreError::DiskMachine(_) | StoreError::Refused(_) => false,
+        }
+    }
+}
+
 /// A storage command from the core. Commands are executed sequentially, in order.
 #[derive(Clone, Debug)]
 pub enum StoreCommand<S> {
@@ -215,11 +228,28 @@ impl<S: StateMachine> Store<S> {
         if !planted!(options.mutant, LostVoteForgiven) {
             check_vote_not_lost(disk, directory)?;
         }
-        let (register, value) = Register::open(
+        let (mut register, value) = Register::open(
             disk,
             &directory.join("hard-state"),
             register_options(&options),
         )?;
+        Store::recover(
+            disk,
+            directory,
+            options,
+            template,
+            (register.clone(), value),
+        )
+        .inspect_err(|_| register.close(disk))
+    }
+
+    fn recover(
+        disk: &mut dyn Disk,
+        directory: &Path,
+        options: StoreOptions,
+        template: S,
+        (register, value): (Register, Option<Vec<u8>>),
+    ) -> Result<(Self, Recovered<S>), StoreError> {
         if value.is_some() && !planted!(options.mutant, LostLogForgiven) {
             check_log_not_lost(disk, directory)?;
         }
@@ -246,16 +276,15 @@ impl<S: StateMachine> Store<S> {
                 None => strange = strange.or(Some((record.position, record.kind))),
             },
         )?;
-        if let Some((position, kind)) = strange {
-            return Err(StoreError::Inconsistent(format!(
+        let fitted = match (strange, &snapshot) {
+            (Some((position, kind)), _) => Err(StoreError::Inconsistent(format!(
                 "log record {position} has unknown kind {kind}"
-            )));
-        }
-        if let Some(file) = &snapshot {
-            fit_log_to_snapshot(disk, &mut log, &mut entries, &file.meta)?;
-        } else if log.first() != 1 {
-            return Err(uncovered(log.first()));
-        }
+            ))),
+            (None, Some(file)) => fit_log_to_snapshot(disk, &mut log, &mut entries, &file.meta),
+            (None, None) if log.first() != 1 => Err(uncovered(log.first())),
+            (None, None) => Ok(()),
+        };
+        fitted.inspect_err(|_| log.abandon(disk))?;
         let recovered = Recovered {
             hard_state,
             snapshot,
@@ -477,6 +506,7 @@ impl<S: StateMachine> Store<S> {
         };
         self.register.stage(disk, &encode(&last))?;
         self.register.sync(disk)?;
+        self.register.close(disk);
         self.log.close(disk)?;
         Ok(())
     }
@@ -524,6 +554,20 @@ pub fn check_files(
     newest.map_or(Ok(false), |name| {
         snapshot::needs_machine(disk, directory, name)
     })
+}
+
+/// Reads the hard state without changing anything.
+pub(crate) fn peek_hard_state(
+    disk: &mut dyn Disk,
+    directory: &Path,
+    options: &StoreOptions,
+) -> Result<HardState, StoreError> {
+    let value = Register::peek(
+        disk,
+        &directory.join("hard-state"),
+        register_options(options),
+    )?;
+    value.map_or(Ok(HardState::default()), |bytes| decode(&bytes))
 }
 
 fn uncovered(first: Index) -> StoreError {
@@ -621,7 +665,7 @@ fn fit_log_to_snapshot(
     Ok(())
 }
 
-fn log_options(options: &StoreOptions) -> holdfast_log::Options {
+pub(crate) fn log_options(options: &StoreOptions) -> holdfast_log::Options {
     holdfast_log::Options {
         segment_bytes: options.segment_bytes,
         max_record_bytes: options.max_entry_bytes + 8,

@@ -7,6 +7,7 @@
 use crate::{
     Message, RecoveryId, SameClusterCheck, SharedFiles, Standing,
     hints::PeerHints,
+    node_state::NodeState,
     wire::{self, Hello},
 };
 use holdfast_host::{Host, Moment, Stream, TaskHandle};
@@ -28,6 +29,7 @@ use tokio::{
     sync::{mpsc, watch},
 };
 
+mod announce;
 mod files;
 mod gossip;
 mod inbound;
@@ -36,10 +38,11 @@ mod port;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use announce::announce_epochs;
 pub use files::Fetched;
 pub use gossip::{Gossip, MAX_GOSSIP_BYTES};
 use inbound::{read_frame, read_hello, receive};
-pub use meeting::{DATA_VERSION, Met, await_members, lowest_version, meet};
+pub use meeting::{DATA_VERSION, Met, await_members, lowest_version, meet, meet_group};
 pub(crate) use port::{Callers, GroupEndpoint, PeerPort};
 
 /// Maximum number of messages queued for one peer. Further messages are dropped, which Raft treats as message loss.
@@ -94,6 +97,8 @@ pub(crate) enum Arrival {
     /// A peer is running in this node's cluster, but in a different group from the one that this replica is waiting
     /// for.
     Elsewhere(NodeId),
+    /// A peer has seen a later state of this node's data directory.
+    RolledBack(NodeId),
 }
 
 /// State shared by inbound and outbound connections.
@@ -126,6 +131,7 @@ pub(crate) struct Link {
     pub same_cluster_check: Option<SameClusterCheck>,
     /// The disk state machine's files that other members can fetch.
     pub files: Option<Arc<dyn SharedFiles>>,
+    pub node: Arc<NodeState>,
     pub arrivals: mpsc::Sender<Arrival>,
 }
 
@@ -357,7 +363,8 @@ struct Sender {
     rejections: LogLimiter,
     /// Whether to dial the hinted address instead of the configured one. The address that last worked is preferred.
     is_at_hint: bool,
-    /// Whether the handshake includes the expected data directory id. The locally known id may be out of date.
+    /// Whether the handshake includes the peer's expected data directory id and its epoch. The id may be out of date, and
+    /// the peer may have been downgraded.
     is_strict: bool,
     queue: mpsc::Receiver<Message>,
     bytes: Arc<AtomicUsize>,
@@ -426,7 +433,9 @@ impl Sender {
     async fn connect(&self) -> io::Result<(String, Stream)> {
         let hint = self.hints.get(self.peer).filter(|_| self.is_at_hint);
         let mut hello = self.link.hello(self.link.cluster, self.peer);
-        if !self.is_strict {
+        if self.is_strict {
+            hello.seen = self.link.node.epochs.seen(self.peer);
+        } else {
             hello.expected = 0;
         }
         let address = hint.unwrap_or_else(|| self.address.clone());
@@ -577,6 +586,7 @@ impl Link {
             group: self.group,
             directory_id: self.directory_id,
             expected: self.directory_ids.of(peer),
+            seen: None,
         }
     }
 

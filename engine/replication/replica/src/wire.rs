@@ -7,6 +7,7 @@
 //!      9..     body: postcard, a Hello first, then Messages
 //! ```
 
+use crate::epochs::Epoch;
 use holdfast_raft::NodeId;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -16,8 +17,8 @@ pub const VERSION: u8 = 1;
 pub const HEADER_BYTES: usize = 9;
 /// Maximum size of a frame body. Appends and snapshot chunks are much smaller.
 pub const MAX_BODY_BYTES: usize = 16 << 20;
-/// Maximum body size of a [`Hello`], which has seven integers.
-pub const MAX_HELLO_BYTES: usize = 70;
+/// Maximum body size of a [`Hello`], which has ten integers.
+pub const MAX_HELLO_BYTES: usize = 100;
 
 /// The handshake frame, sent first on every connection. It identifies the caller, the intended recipient and the
 /// cluster.
@@ -38,6 +39,8 @@ pub struct Hello {
     pub directory_id: u64,
     /// The data directory id that the caller expects of the recipient, or zero if it is unknown.
     pub expected: u64,
+    /// The recipient's last epoch that the caller has seen. Only a recipient that has announced one can decode it.
+    pub seen: Option<Epoch>,
 }
 
 impl Hello {
@@ -45,16 +48,21 @@ impl Hello {
     pub fn encode(&self, out: &mut Vec<u8>) {
         let names = (self.cluster, self.from, self.to);
         let later = (self.data_id, self.group, self.directory_id, self.expected);
-        match later {
-            (0, 0, ..) => encode(&names, out),
-            later => encode(&(names, later), out),
+        match (later, self.seen) {
+            ((0, 0, ..), None) => encode(&names, out),
+            ((0, 0, ..), Some(seen)) => encode(&(names, [0_u64; 4], seen), out),
+            (later, None) => encode(&(names, later), out),
+            (later, Some(seen)) => encode(&(names, later, seen), out),
         }
     }
 
     /// Decodes a frame's body. See [`decode`].
     pub fn decode(header: &[u8; HEADER_BYTES], body: &[u8]) -> Result<Hello, FrameError> {
-        let ((cluster, from, to), (data_id, group, directory_id, expected)) = decode(header, body)
-            .or_else(|_| decode(header, body).map(|names| (names, (0, 0, 0, 0))))?;
+        let decoded = decode(header, body)
+            .map(|(names, later, seen)| (names, later, Some(seen)))
+            .or_else(|_| decode(header, body).map(|(names, later)| (names, later, None)))
+            .or_else(|_| decode(header, body).map(|names| (names, (0, 0, 0, 0), None)));
+        let ((cluster, from, to), (data_id, group, directory_id, expected), seen) = decoded?;
         Ok(Hello {
             cluster,
             from,
@@ -63,6 +71,7 @@ impl Hello {
             group,
             directory_id,
             expected,
+            seen,
         })
     }
 }
@@ -236,6 +245,11 @@ mod tests {
                 group,
                 directory_id,
                 expected: directory_id,
+                seen: (group != 0).then_some(Epoch {
+                    series: u64::MAX,
+                    counter: u64::MAX,
+                    run: u64::MAX,
+                }),
             };
             let mut bytes = vec![0xaa];
             hello.encode(&mut bytes);

@@ -104,9 +104,7 @@ impl TablesHandle {
         if version <= LAST_UNREPORTED_VERSION || version <= self.version.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let mut known = self
-            .read(Consistency::Stale, |reader| reader.version())
-            .await?;
+        let mut known = self.required_version().await?;
         if known < version {
             known = query_version().await;
         }
@@ -115,6 +113,12 @@ impl TablesHandle {
             true => Ok(()),
             false => Err(CallError::NotUpgraded),
         }
+    }
+
+    /// Returns the highest data version that a command applied on this replica has required, or 0.
+    pub async fn required_version(&self) -> Result<u32, CallError> {
+        self.read(Consistency::Stale, |reader| reader.version())
+            .await
     }
 
     /// Replicates a service's command and waits until this replica has applied it. If `caller` is set, the command is

@@ -32,6 +32,7 @@ pub use handle::{AskVersion, CallError, Proposed, TablesHandle};
 pub use holdfast_sqlite::{
     Error as DatabaseError, Migration, Schema,
     rusqlite::{Row, params},
+    verify as verify_database,
 };
 pub use mutant::Mutant;
 pub use outbox::{Effect, MAX_ATTEMPTS};

@@ -9,9 +9,9 @@ use bytes::Bytes;
 use holdfast_host::{Disk, Supervisor, UnixTime, contained};
 use holdfast_planted::planted;
 use holdfast_raft::Index;
-use holdfast_replica::{DiskCommand, DiskMachine, DiskMachineError, HeldFile};
+use holdfast_replica::{DATA_VERSION, DiskCommand, DiskMachine, DiskMachineError, HeldFile};
 use holdfast_sqlite::{
-    Database, Error, Migration, Options, Schema,
+    Database, Error, Migration, Options, PageChecksums, Schema,
     rusqlite::{Transaction, params},
 };
 use rand_chacha::ChaCha8Rng;
@@ -20,7 +20,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 use tokio::sync::watch;
 
@@ -148,6 +148,8 @@ pub struct Tables {
     revocations: u64,
     /// The database file, while it is being sent to another replica.
     held: Option<HeldFile>,
+    /// The first corruption that was found outside the calls of the database.
+    corruption: Arc<OnceLock<String>>,
 }
 
 impl Tables {
@@ -168,6 +170,7 @@ impl Tables {
             changed: watch::Sender::new(0),
             revocations: 0,
             held: None,
+            corruption: Arc::default(),
         };
         tables.reopen(disk, now)?;
         Ok(tables)
@@ -186,6 +189,30 @@ impl Tables {
         };
         let path = &self.options.path;
         let mut database = Database::open(disk, now, path, self.rng.clone(), &options)?;
+        if let Err(error) = self.load(&mut database, disk, now) {
+            // This releases the lock. The first error is the one to report.
+            let _ = database.close(disk, now);
+            return Err(error);
+        }
+        self.database = Some(database);
+        self.changed.send_replace(self.applied);
+        self.show(disk, now, When::Opened)
+    }
+
+    /// Reads the applied index, checks that this program supports the data, and applies deferred commands.
+    fn load(
+        &mut self,
+        database: &mut Database,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        let version = database.read(disk, now, |connection| Reader::new(connection).version())?;
+        if version > DATA_VERSION {
+            let message = format!(
+                "the tables need data version {version}, but this program has {DATA_VERSION}: upgrade it"
+            );
+            return Err(io::Error::new(io::ErrorKind::Unsupported, message).into());
+        }
         self.applied = database.read(disk, now, |connection| {
             connection.set_prepared_statement_cache_capacity(STATEMENTS);
             Reader::new(connection).one("SELECT log_index FROM applied", [], |row| {
@@ -197,13 +224,9 @@ impl Tables {
                 let sql = "SELECT DISTINCT owner FROM migrations ORDER BY owner";
                 Reader::new(connection).all(sql, [], |row| row.get::<_, String>(0))
             })?;
-            if let Err(error) = owners
+            owners
                 .iter()
-                .try_for_each(|owner| self.services.require(owner))
-            {
-                database.close(disk, now)?;
-                return Err(error);
-            }
+                .try_for_each(|owner| self.services.require(owner))?;
         }
         self.services.stopped.clear();
         if database.read(disk, now, |connection| {
@@ -213,9 +236,7 @@ impl Tables {
                 replay(&mut self.services, Reader::new(transaction)).map_err(Error::from)
             })?;
         }
-        self.database = Some(database);
-        self.changed.send_replace(self.applied);
-        self.show(disk, now, When::Opened)
+        Ok(())
     }
 
     fn show(&mut self, disk: &mut dyn Disk, now: UnixTime, when: When) -> Result<(), Error> {
@@ -263,6 +284,32 @@ impl Tables {
             }
             Ok(())
         })
+    }
+
+    /// Returns a held file that is verified against `checksums` before it is sent.
+    fn checked_file(&self, path: &Path, checksums: PageChecksums) -> HeldFile {
+        let file = HeldFile::new(path);
+        let (held, corruption) = (file.clone(), self.corruption.clone());
+        let is_database = path == self.options.path;
+        file.checked(move |disk| {
+            let Err(error) = checksums.verify(disk) else {
+                return true;
+            };
+            // A revoked file may have changed.
+            if is_database && held.is_held() && holdfast_host::is_corruption(&error) {
+                corruption.get_or_init(|| error.to_string());
+            }
+            false
+        })
+    }
+
+    /// Converts an error that stops the replica, and records it if it is corruption.
+    fn fail(&self, error: Error) -> DiskMachineError {
+        if error.is_corruption() {
+            self.corruption
+                .get_or_init(|| format!("{}: {error}", self.options.path.display()));
+        }
+        fatal(error)
     }
 
     /// Revokes the held database file, because it is about to change.
@@ -336,9 +383,9 @@ impl DiskMachine for Tables {
             }
             Ok::<_, Error>(outcomes)
         });
-        let outcomes = outcomes.map_err(fatal)?;
+        let outcomes = outcomes.map_err(|error| self.fail(error))?;
         if apart {
-            let written = database.transaction(disk, now, |transaction| {
+            let written = self.database().transaction(disk, now, |transaction| {
                 set_applied(transaction, last).map_err(Error::from)
             });
             written.map_err(fatal)?;
@@ -373,9 +420,21 @@ impl DiskMachine for Tables {
     ) -> Result<HeldFile, DiskMachineError> {
         self.take_back();
         self.database().hold(disk, now).map_err(fatal)?;
-        let held = HeldFile::new(&self.options.path);
+        let checksums = self.database().checksums();
+        let held = self.checked_file(&self.options.path, checksums);
         self.held = Some(held.clone());
         Ok(held)
+    }
+
+    fn pin(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+        spare: &Path,
+    ) -> Result<HeldFile, DiskMachineError> {
+        self.copy_to(disk, now, spare)?;
+        let checksums = PageChecksums::scan(disk, spare).map_err(|error| fatal(error.into()))?;
+        Ok(self.checked_file(spare, checksums))
     }
 
     fn release(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), DiskMachineError> {
@@ -394,14 +453,9 @@ impl DiskMachine for Tables {
         // Close cleanly, so that no write-ahead log remains that could be applied to the copy.
         database.close(disk, now).map_err(fatal)?;
         let path = &self.options.path;
-        let wal = PathBuf::from(format!("{}-wal", path.display()));
         let io = |error: io::Error| DiskMachineError(format!("tables: {error}"));
-        match disk.remove(&wal) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(io(error)),
-            _ => {}
-        }
         let directory = path.parent().unwrap_or(Path::new(""));
-        disk.sync_dir(directory).map_err(io)?;
+        Database::detach(disk, path).map_err(io)?;
         disk.rename(source, path).map_err(io)?;
         disk.sync_dir(directory).map_err(io)?;
         if let Some(source) = source.parent() {
@@ -409,7 +463,23 @@ impl DiskMachine for Tables {
         }
         // Rows that a worker has loaded may no longer exist.
         self.revocations += 1;
-        self.reopen(disk, now).map_err(fatal)
+        self.reopen(disk, now).map_err(|error| self.fail(error))
+    }
+
+    fn corruption(&self) -> Option<String> {
+        let found = self.database.as_ref().and_then(Database::corruption);
+        found
+            .map(str::to_owned)
+            .or_else(|| self.corruption.get().cloned())
+    }
+
+    fn scrub(
+        &mut self,
+        disk: &mut dyn Disk,
+        offset: u64,
+        bytes: u64,
+    ) -> Result<Option<u64>, DiskMachineError> {
+        self.database().scrub(disk, offset, bytes).map_err(fatal)
     }
 
     fn content_hash(
@@ -426,8 +496,12 @@ impl DiskMachine for Tables {
         now: UnixTime,
     ) -> Result<(), DiskMachineError> {
         self.take_back();
-        let database = self.database.take().expect("the database is open");
-        database.close(disk, now).map_err(fatal)
+        // A failed replacement leaves no database.
+        let closed = self
+            .database
+            .take()
+            .map(|database| database.close(disk, now));
+        closed.unwrap_or(Ok(())).map_err(fatal)
     }
 }
 

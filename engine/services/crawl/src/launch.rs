@@ -24,7 +24,7 @@ pub const GROUP: GroupSpec = GroupSpec {
     kind: StateKind::Tables,
     files: "tables",
     lazy_since: Some(8),
-    remedy: "Restore a backup, or move `groups/crawl` out of the data directory to start with no jobs or URLs",
+    remedy: "Restore a backup, or move `groups/crawl` and `replica/group-crawl` out of the data directory to start with no jobs or URLs",
 };
 
 impl Launcher for CrawlSection {

@@ -104,6 +104,7 @@ class Life(Case):
         for restore in [lambda: shutil.copytree(self.folder / "after 310", ledger), lambda: None]:
             self.stop()
             shutil.rmtree(ledger)
+            (self.folder / "data/replica/group-ledger").unlink()
             restore()
             self.serve("ledger.enabled=true")
             self.until(lambda: self.balances() == whole)

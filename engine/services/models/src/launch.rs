@@ -23,7 +23,7 @@ const GROUP: GroupSpec = GroupSpec {
     kind: StateKind::Tables,
     files: "tables",
     lazy_since: Some(12),
-    remedy: "Restore a backup, or move `groups/models` out of the data directory and add the models again",
+    remedy: "Restore a backup, or move `groups/models` and `replica/group-models` out of the data directory and add the models again",
 };
 
 const CACHE_BYTES: u64 = 8 << 20;

@@ -199,6 +199,8 @@ class Life(Case):
         self.stop()
         with contextlib.closing(sqlite3.connect(self.folder / "data/groups/models/tables/models.db")) as tables, tables:
             tables.execute("UPDATE model_blobs SET bytes = zeroblob(length(bytes))")
+        # The corruption predates the page checksums.
+        (self.folder / "data/groups/models/tables/models.db-checksums").unlink()
         self.serve()
         self.assertIn("add the same file again", self.infer(status=503)["error"])
         self.say("add", "churn", "forest.onnx", "--no-traffic")

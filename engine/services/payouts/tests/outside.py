@@ -150,6 +150,7 @@ class Outside(Case):
         before = self.balances()
         self.stop()
         shutil.rmtree(self.folder / "data/groups/ledger")
+        (self.folder / "data/replica/group-ledger").unlink()
         self.serve("ledger.enabled=true")
         self.until(lambda: self.accounts() == before)
 

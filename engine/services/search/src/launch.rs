@@ -21,7 +21,7 @@ const GROUP: GroupSpec = GroupSpec {
     lazy_since: Some(6),
     remedy: "Replace this file with an intact copy and restart the node. If there is no copy, move `groups/search/indexes` out \
      of the data directory: the next start rebuilds the indexes if the log is still complete. If that start fails, \
-     move all of `groups/search` out and reindex the documents",
+     move `groups/search` and `replica/group-search` out and reindex the documents",
 };
 
 /// The data version that introduced extended commands.

@@ -9,7 +9,7 @@ use std::{
     process::Command,
 };
 
-const SERVICES: [&str; 4] = [
+pub const SERVICES: [&str; 4] = [
     "--set",
     "ledger.enabled=true",
     "--set",
@@ -17,7 +17,7 @@ const SERVICES: [&str; 4] = [
 ];
 
 /// Reads something from each service.
-fn answers(node: &Engine) -> Vec<String> {
+pub fn answers(node: &Engine) -> Vec<String> {
     let questions: [&[&str]; 6] = [
         &["kv", "export"],
         &["kv", "get", "a", "--revision", "2"],
@@ -32,7 +32,7 @@ fn answers(node: &Engine) -> Vec<String> {
     answers
 }
 
-fn fill(node: &Engine, folder: &tempfile::TempDir) {
+pub fn fill(node: &Engine, folder: &tempfile::TempDir) {
     let books = within(folder, "books.csv");
     fs::write(&books, "title,year\nThe long river,2001\nHills,1999\n").expect("written");
     let commands: [&[&str]; 8] = [

@@ -13,7 +13,7 @@ use std::{
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A configuration file for each of `count` nodes; `rest` is said to all of them.
-fn write_files(folder: &Path, count: usize, rest: &str) -> Vec<PathBuf> {
+pub fn write_files(folder: &Path, count: usize, rest: &str) -> Vec<PathBuf> {
     let ports = free_ports(2 * count);
     let peers: Vec<String> = (0..count)
         .map(|at| format!("{} = \"127.0.0.1:{}\"", at + 1, ports[at]))

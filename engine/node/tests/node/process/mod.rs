@@ -9,6 +9,7 @@ mod deploy;
 mod encryption;
 mod engine;
 mod folder;
+mod integrity;
 mod large;
 mod life;
 mod listeners;
@@ -28,6 +29,8 @@ mod blobs;
 mod dht;
 #[path = "../../../../services/discovery/tests/on_node/process.rs"]
 mod discovery;
+#[path = "../../../../services/documents/tests/on_node/process.rs"]
+mod documents;
 #[path = "../../../../services/kv/tests/on_node/process_etcd_flags.rs"]
 mod etcd_flags;
 #[path = "../../../../services/gnutella/tests/on_node/process.rs"]

@@ -1,10 +1,13 @@
 //! Membership changes: the leader moves the group towards the desired membership in the replicated state.
 
 use super::{Output, Replica};
-use crate::{GroupCommand, Mutant, Rejection, RequestId, StateMachine, Target, members::Step};
+use crate::{
+    GroupCommand, Mutant, Rejection, RequestId, State, StateMachine, Target, control::Control,
+    members::Step,
+};
 use bytes::Bytes;
 use holdfast_planted::planted;
-use holdfast_raft::{Change, Event, Mode, Nanos, NodeId, Role, Transition};
+use holdfast_raft::{Change, Entry, Event, Index, Mode, Nanos, NodeId, Role, Transition};
 
 /// Maximum number of entries that a learner may lag when it is promoted to voter. It catches up on these before the
 /// next entries are committed.
@@ -27,6 +30,19 @@ impl<S: StateMachine> Replica<S> {
     /// See [`Raft::note_cluster_members`](holdfast_raft::Raft::note_cluster_members).
     pub(crate) fn note_cluster_members(&mut self, members: impl IntoIterator<Item = NodeId>) {
         self.raft.note_cluster_members(members);
+    }
+
+    /// Queues an applied entry for the driver, if it is a control entry.
+    pub(super) fn note_control(&mut self, entry: &Entry) {
+        if let Some(control) = Control::of(entry) {
+            self.controls
+                .push_back((entry.index, control, self.state.clone()));
+        }
+    }
+
+    /// Returns the next applied control entry, if its index is below `before`.
+    pub(crate) fn poll_control(&mut self, before: Index) -> Option<(Index, Control, State<S>)> {
+        self.controls.pop_front_if(|(index, ..)| *index < before)
     }
 
     /// Records that `peer` has connected and supports membership changes.

@@ -3,12 +3,13 @@
 use super::{ReplicaHandle, Request};
 use crate::{
     Captured, Consistency, DiskHandle, DiskMachineError, Gossip, GroupCommand, MembershipError,
-    Outcome, Rejection, RequestError, Session, State, StateMachine, Status, disk_task::CallWork,
+    Outcome, PendingCapture, Rejection, RequestError, Session, State, StateMachine, Status,
+    control::Control, disk_task::CallWork,
 };
 use bytes::Bytes;
 use holdfast_host::Host;
 use holdfast_raft::{Index, NodeId};
-use std::{net::SocketAddr, path::PathBuf, sync::atomic::Ordering};
+use std::{net::SocketAddr, path::PathBuf, sync::atomic::Ordering, time::Duration};
 use tokio::sync::{mpsc, oneshot, watch};
 
 impl<S: StateMachine> ReplicaHandle<S> {
@@ -39,6 +40,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             payload,
             reply,
         };
+        self.disk.node.unpaused(&self.host).await;
         propose(&self.host, &self.requests, request).await
     }
 
@@ -60,18 +62,48 @@ impl<S: StateMachine> ReplicaHandle<S> {
         consistency: Consistency,
         spare: PathBuf,
     ) -> Result<Result<Captured<S>, DiskMachineError>, RequestError> {
-        let (reply, captured) = oneshot::channel();
+        let pending = self.capture_at(consistency, None, spare).await?;
+        pending.expect("any index is accepted").finish().await
+    }
+
+    /// Like [`capture`](Self::capture), but returns as soon as the index is fixed. Returns `None`, without copying
+    /// anything, if `index` is set and the state that satisfies `consistency` is at another.
+    pub async fn capture_at(
+        &self,
+        consistency: Consistency,
+        index: Option<Index>,
+        spare: PathBuf,
+    ) -> Result<Option<PendingCapture<S>>, RequestError> {
+        let (reply, pending) = oneshot::channel();
         let capture = move |state: &State<S>| -> CallWork {
+            if index.is_some_and(|index| index != state.applied()) {
+                let _ = reply.send(None);
+                return Box::new(|_| {});
+            }
+            let (finished, captured) = oneshot::channel();
+            let _ = reply.send(Some(PendingCapture(captured)));
             let state = state.clone();
             Box::new(move |access| {
-                let _ = reply.send(access.map(|access| Captured::new(state, access, &spare)));
+                let _ = finished.send(access.map(|access| Captured::new(state, access, &spare)));
             })
         };
         self.request(Request::Capture {
             consistency,
             capture: Box::new(capture),
         })?;
-        captured.await.unwrap_or(Err(RequestError::Stopped))
+        pending.await.map_err(|_| RequestError::Stopped)
+    }
+
+    /// Makes every member delay its clients' commands, in all groups, for at most `duration`. Zero ends the delay.
+    /// Members that run a data version before 18 ignore it.
+    pub async fn pause_proposals(&self, duration: Duration) -> Result<(), RequestError> {
+        let millis = duration.as_millis().try_into().unwrap_or(u32::MAX);
+        self.control(Control::Pause { millis }).await
+    }
+
+    pub(crate) async fn control(&self, control: Control) -> Result<(), RequestError> {
+        let request = |reply| Request::Control { control, reply };
+        propose(&self.host, &self.requests, request).await.map(drop)
     }
 
     /// Returns the replica's status.

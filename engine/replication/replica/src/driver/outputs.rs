@@ -6,7 +6,7 @@ use crate::{
     disk_task::{Due, OnDisk, Work},
     storage::Stored,
 };
-use holdfast_raft::NodeId;
+use holdfast_raft::{Index, NodeId};
 
 impl<S: StateMachine> Driver<S> {
     /// Queues work for the disk state machine, if there is one.
@@ -32,6 +32,7 @@ impl<S: StateMachine> Driver<S> {
                     }
                 }
                 Output::TakeWholeSnapshot { meta, state } => {
+                    self.yield_if_corrupt(self.now());
                     let due = Due { meta, state };
                     match self.disk_task {
                         Some(_) => self.on_disk(Work::Hold(due)),
@@ -48,9 +49,13 @@ impl<S: StateMachine> Driver<S> {
                     self.read_chunk(to, offset);
                 }
                 Output::ApplyOnDisk { command, request } => {
+                    self.handle_controls(command.index);
                     self.on_disk(Work::Apply { command, request });
                 }
-                Output::InstallOnDisk { file } => self.on_disk(Work::Install(file)),
+                Output::InstallOnDisk { file } => {
+                    self.handle_controls(file.meta.index);
+                    self.on_disk(Work::Install(file));
+                }
                 Output::Store(command) => {
                     // A closed queue means that storage has failed. Its error arrives separately.
                     let _ = self.store.send(Stored::Command(command));
@@ -98,6 +103,7 @@ impl<S: StateMachine> Driver<S> {
                 }
             }
         }
+        self.handle_controls(Index::MAX);
         if let Some(observer) = &self.observer {
             observer.settled(&self.replica);
         }
@@ -115,7 +121,7 @@ impl<S: StateMachine> Driver<S> {
     }
 
     fn send(&mut self, to: NodeId, message: Message) {
-        if !self.outboxes.send(to, message) {
+        if self.may_send(to, &message) && !self.outboxes.send(to, message) {
             *self.counters.entry("messages_dropped").or_default() += 1;
         }
     }

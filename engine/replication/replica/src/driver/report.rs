@@ -113,6 +113,7 @@ impl<S: StateMachine> Driver<S> {
         if self.logged_leader == Some((leader, term)) {
             return;
         }
+        self.port.link().node.epochs.note_leader();
         let before = self.logged_leader.replace((leader, term));
         let before = before.map(|(leader, _)| leader);
         let group = self.name();

@@ -1,12 +1,45 @@
 //! Leadership transfer, shutdown and fatal errors.
 
 use super::Driver;
-use crate::{Mutant, StateMachine, StoreError, disk_task::Work, exclusion, storage::Stored};
-use holdfast_host::Moment;
+use crate::{Mark, Mutant, StateMachine, StoreError, disk_task::Work, exclusion, storage::Stored};
+use holdfast_host::{Disk, Moment};
 use holdfast_planted::planted;
-use holdfast_raft::{Index, Role};
-use std::time::Duration;
+use holdfast_raft::{Index, NodeId, Role};
+use std::{io, sync::atomic::Ordering, time::Duration};
 use tokio::sync::oneshot;
+
+/// The reason that a replica stops.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Failure {
+    /// An I/O error. The files are not touched again.
+    #[error(transparent)]
+    Storage(StoreError),
+    /// A corrupt file that the replica cannot continue without.
+    #[error(transparent)]
+    Corrupt(StoreError),
+    /// The replica has concluded from its peers' messages that it must not continue.
+    #[error(transparent)]
+    Decision(#[from] StoreError),
+    #[error(
+        "entry {0} was committed here, but the other members have a different entry at that index; their data \
+         directories may have been restored from older copies. To join them, move this data directory aside and start \
+         with an empty one. To keep this node's data instead, stop them and run `engine cluster recover` on this node"
+    )]
+    Contradicted(Index),
+    #[error("the state at entry {0} differs from that of a majority of the members")]
+    Diverged(Index),
+    #[error("the data directory is an older copy: node {0} has seen a later state of it")]
+    RolledBack(NodeId),
+}
+
+impl Failure {
+    pub(super) fn of_storage(error: StoreError) -> Failure {
+        match error.is_corruption() {
+            true => Failure::Corrupt(error),
+            false => Failure::Storage(error),
+        }
+    }
+}
 
 /// A shutdown in progress: its waiters and the deadline for the leadership transfer.
 pub(super) struct Stopping {
@@ -65,28 +98,66 @@ impl<S: StateMachine> Driver<S> {
 
 impl<S: StateMachine> Driver<S> {
     /// Stops the replica after a fatal error, and reports the error.
-    pub(super) async fn fail(&mut self, error: StoreError) {
-        let is_sound = matches!(error, StoreError::Inconsistent(_) | StoreError::Refused(_));
-        match is_sound {
-            true => tracing::error!(%error, "stopping the replica"),
-            false => tracing::error!(%error, "storage failed; stopping the replica"),
-        }
-        if is_sound {
-            self.close().await;
-        }
-        let forgets = planted!(self.replica.settings().mutant, RefusalForgotten);
-        if let StoreError::Refused(why) = &error
-            && !forgets
-        {
-            let (why, directory) = (why.clone(), self.directory.clone());
-            let marked = self
-                .host
-                .blocking(move |disk| exclusion::refuse(disk, &directory, &why));
-            if let Err(error) = marked.await {
-                tracing::error!(%error, "failed to mark the data as unusable");
+    pub(super) async fn fail(&mut self, failure: Failure) {
+        let error = failure.to_string();
+        match failure {
+            Failure::Storage(_) => tracing::error!(error, "storage failed; stopping the replica"),
+            _ => {
+                tracing::error!(error, "stopping the replica");
+                self.close().await;
             }
         }
-        self.failed.send_replace(Some(error.to_string()));
+
+        let link = self.port.link().clone();
+        let is_alone = self.replica.raft().configuration().is_alone(link.id);
+        let (directory, reason) = (self.directory.clone(), error.clone());
+        let marked = match failure {
+            Failure::Contradicted(_) | Failure::Decision(StoreError::Refused(_)) => {
+                if matches!(failure, Failure::Contradicted(_)) {
+                    self.findings.is_contradicted.store(true, Ordering::Relaxed);
+                    link.announce_divergence().await;
+                }
+                let forgets = planted!(self.replica.settings().mutant, RefusalForgotten);
+                let refuse = move |disk: &mut dyn Disk| match forgets {
+                    true => Ok(()),
+                    false => exclusion::refuse(disk, &directory, &reason),
+                };
+                self.host.blocking(refuse).await
+            }
+            Failure::Storage(_) | Failure::Decision(_) => Ok(()),
+            Failure::Corrupt(_) if is_alone => {
+                self.findings.note_corruption(&error);
+                Ok(())
+            }
+            Failure::RolledBack(_) => {
+                let marked = self.mark(Mark::RolledBack, reason).await;
+                if marked.is_ok() {
+                    link.node.epochs.forgive();
+                    link.save_epochs().await;
+                }
+                marked
+            }
+            Failure::Corrupt(_) | Failure::Diverged(_) => self.mark(Mark::Unusable, reason).await,
+        };
+        if let Err(error) = marked {
+            tracing::error!(%error, "failed to mark the data as unusable");
+        }
+        self.failed.send_replace(Some(error));
+    }
+
+    /// Marks the data, and requests the restart that replaces it.
+    fn mark(&self, mark: Mark, reason: String) -> impl Future<Output = io::Result<()>> + use<S> {
+        let (host, directory, starts_again) = (
+            self.host.clone(),
+            self.directory.clone(),
+            self.starts_again.clone(),
+        );
+        async move {
+            host.blocking(move |disk| mark.set(disk, &directory, &reason))
+                .await?;
+            starts_again.store(true, Ordering::Relaxed);
+            Ok(())
+        }
     }
 
     /// Closes the log and the disk state machine cleanly.
@@ -103,13 +174,4 @@ impl<S: StateMachine> Driver<S> {
             task.await;
         }
     }
-}
-
-/// Returns the error for a committed entry that conflicts with the leader's log.
-pub(super) fn contradicted(index: Index) -> StoreError {
-    StoreError::Refused(format!(
-        "entry {index} was committed here, but the other members have a different entry at that index; their data \
-         directories may have been restored from older copies. To join them, move this data directory aside and start \
-         with an empty one. To keep this node's data instead, stop them and run `engine cluster recover` on this node"
-    ))
 }

@@ -1,11 +1,10 @@
 //! Receiving a snapshot from the leader.
 
 use super::{
-    ReadError, SnapshotFile, Source, file_name,
+    ReadError, SnapshotFile, Source, checksum_of, file_name,
     head::{self, Head},
-    machine_name,
     own::OwnParts,
-    publish, read, read_state, write,
+    publish, publish_machine_file, read, read_state, write,
 };
 use crate::{CorruptSnapshot, Mutant, SharedFiles, StateMachine, StoreError, state::State};
 use bytes::Bytes;
@@ -56,7 +55,12 @@ struct MachinePart {
     path: PathBuf,
     /// Its byte range in the snapshot.
     range: Range<u64>,
-    /// The checksum of all snapshot bytes received so far.
+}
+
+/// The last index and the checksum of a verified disk state machine file.
+#[derive(Clone, Copy, Default)]
+struct OnDisk {
+    applied: Index,
     checksum: u32,
 }
 
@@ -115,7 +119,7 @@ impl Incoming {
         };
         let there = disk.len(self.handle)?.min(self.file.bytes);
         let synced = |there: u64| there - there % self.stride;
-        let Some(mut machine) = self.open_machine(disk, &head)? else {
+        let Some(machine) = self.open_machine(disk, &head)? else {
             self.received = synced(there);
             self.head = head[..head.len().min(self.received as usize)].to_vec();
             return disk.set_len(self.handle, self.received);
@@ -141,17 +145,6 @@ impl Incoming {
         let state_at = machine.state_at();
         disk.set_len(machine.handle, of_machine)?;
         disk.set_len(self.handle, state_at + of_state)?;
-        let parts = [
-            (self.handle, 0..start),
-            (machine.handle, 0..of_machine),
-            (self.handle, state_at..state_at + of_state),
-        ];
-        for (handle, range) in parts {
-            Source::new(disk, handle, range).pass_on(|_, chunk| {
-                machine.checksum = crc32c::crc32c_append(machine.checksum, chunk);
-                Ok(())
-            })?;
-        }
         let received = start + of_machine + of_state;
         (self.received, self.head, self.machine) = (received, head, Some(machine));
         Ok(())
@@ -171,7 +164,6 @@ impl Incoming {
             handle: disk.open(&path, OpenMode::Create)?,
             path,
             range: head.file,
-            checksum: 0,
         }))
     }
 
@@ -248,10 +240,9 @@ impl Incoming {
             self.head.extend(now);
             bytes = later;
             if Head::bytes(&self.head).is_ok_and(|wanted| wanted == self.head.len())
-                && let Some(mut machine) = self.open_machine(disk, &self.head)?
+                && let Some(machine) = self.open_machine(disk, &self.head)?
             {
                 disk.set_len(machine.handle, 0)?;
-                machine.checksum = crc32c::crc32c(&self.head[..self.received as usize]);
                 self.machine = Some(machine);
             }
         }
@@ -261,7 +252,7 @@ impl Incoming {
     /// Writes the next bytes to the main file or the disk state machine's file, according to their offset.
     fn write_next(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> io::Result<()> {
         let at = self.received;
-        let Some(machine) = &mut self.machine else {
+        let Some(machine) = &self.machine else {
             return write_all_at(disk, self.handle, at, bytes);
         };
         let end = at + bytes.len() as u64;
@@ -278,8 +269,6 @@ impl Incoming {
             let offset = at + behind as u64 - machine.range.end + machine.state_at();
             write_all_at(disk, self.handle, offset, &bytes[behind..])?;
         }
-        let content = cut(self.file.bytes.saturating_sub(4));
-        machine.checksum = crc32c::crc32c_append(machine.checksum, &bytes[..content]);
         Ok(())
     }
 
@@ -317,7 +306,7 @@ impl Incoming {
                     false => Err(not_announced()),
                 },
             )
-            .map(|(_, state)| (0, state)),
+            .map(|(_, state)| (OnDisk::default(), state)),
             Some(machine) => self.read_beside(disk, machine, identity, template),
         };
         match result {
@@ -333,27 +322,39 @@ impl Incoming {
         }
     }
 
-    /// Verifies a snapshot that includes the disk state machine's file. Returns that file's last index and the
-    /// in-memory state.
+    /// Verifies a snapshot that includes the disk state machine's file. The files are read back, so that a lost write is
+    /// detected too.
     fn read_beside<S: StateMachine>(
         &self,
         disk: &mut dyn Disk,
         machine: &MachinePart,
         identity: u64,
         template: &S,
-    ) -> Result<(Index, State<S>), ReadError> {
-        if machine.checksum != self.file.checksum {
-            return Err(ReadError::corrupt("checksum does not match"));
-        }
-        let head = Head::decode(&self.head).map_err(ReadError::Corrupt)?;
+    ) -> Result<(OnDisk, State<S>), ReadError> {
         let state_at = machine.state_at();
         let end = disk.len(self.handle)?.saturating_sub(4);
-        if head.identity != identity || head.meta != self.file.meta || end < state_at {
+        if end < state_at || disk.len(machine.handle)? != machine.bytes() {
+            return Err(ReadError::corrupt("it is truncated"));
+        }
+        let checksum = checksum_of(disk, machine.handle, machine.bytes())?;
+        let of_head = crc32c::crc32c(&self.head);
+        let mut whole = crc32c::crc32c_combine(of_head, checksum, machine.bytes() as usize);
+        Source::new(disk, self.handle, state_at..end).pass_on(|_, chunk| {
+            whole = crc32c::crc32c_append(whole, chunk);
+            Ok(())
+        })?;
+        if whole != self.file.checksum {
+            return Err(ReadError::corrupt("checksum does not match"));
+        }
+
+        let head = Head::decode(&self.head).map_err(ReadError::Corrupt)?;
+        if head.identity != identity || head.meta != self.file.meta {
             return Err(ReadError::Corrupt(not_announced()));
         }
         let body = state_at..end;
         let state = read_state(disk, self.handle, (template, &self.directory), body)?;
-        Ok((head.on_disk, state))
+        let applied = head.on_disk;
+        Ok((OnDisk { applied, checksum }, state))
     }
 
     /// Renames the files to their final names. The disk state machine's file is renamed first, because the snapshot
@@ -362,7 +363,7 @@ impl Incoming {
         &self,
         disk: &mut dyn Disk,
         identity: u64,
-        on_disk: Index,
+        on_disk: OnDisk,
         state: &State<S>,
         mutant: Option<Mutant>,
     ) -> Result<SnapshotFile, StoreError> {
@@ -370,13 +371,20 @@ impl Incoming {
         disk.close(self.handle);
         if let Some(machine) = &self.machine {
             disk.close(machine.handle);
-            disk.rename(&machine.path, &directory.join(machine_name(meta)))?;
-            disk.sync_dir(directory)?;
+            publish_machine_file(disk, &machine.path, on_disk.checksum, directory, meta)?;
         } else if state.files().is_none() {
             publish(disk, directory, &self.path, meta)?;
             return Ok(self.file.clone());
         }
-        let file = write(disk, directory, identity, meta, state, on_disk, mutant)?;
+        let file = write(
+            disk,
+            directory,
+            identity,
+            meta,
+            state,
+            on_disk.applied,
+            mutant,
+        )?;
         disk.remove(&self.path)?;
         Ok(file)
     }

@@ -57,6 +57,13 @@ impl WholeSnapshot {
             let path = directory.join(&name);
             let head = with_file(disk, &path, |disk, file| Ok(head::load(disk, file)))?
                 .map_err(|error: ReadError| error.of(&name))?;
+            // The receiver would accept a corrupt state, because the checksum is computed anew.
+            super::verify_file(
+                disk,
+                directory,
+                head.identity,
+                (own.meta.index, own.meta.term),
+            )?;
             let state = Part::File(path, head.file.end..own.bytes - 4);
             WholeSnapshot::join(disk, head, held, vec![state]).map(Some)
         })

@@ -2,7 +2,7 @@
 
 use super::{
     ACKNOWLEDGED, Arrival, GroupEndpoint, Link, NO_MEMBER, PeerPort, READ_AHEAD, SILENT_BYTES,
-    files, meeting,
+    announce::ANNOUNCING, files, meeting,
 };
 use crate::{
     Message,
@@ -32,6 +32,17 @@ pub(super) async fn receive(
     let hello = hello
         .await
         .map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
+    if port.is_from_member(&hello) {
+        if let Some(seen) = hello.seen {
+            first.check_epoch(hello.from, seen).await;
+        }
+        if hello.group == ANNOUNCING {
+            return first.hear(hello.from, &mut stream).await;
+        }
+    }
+    if first.node.epochs.is_fenced() || hello.group == ANNOUNCING {
+        return Ok(());
+    }
     let Some(endpoint) = port.endpoint_for(&hello) else {
         return Ok(());
     };

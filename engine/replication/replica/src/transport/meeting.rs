@@ -20,7 +20,7 @@ use tokio::{
 };
 
 /// The data version that this build can write. Older versions ignore command types that were added later.
-pub const DATA_VERSION: u32 = 17;
+pub const DATA_VERSION: u32 = 18;
 
 /// The group identity in the [`Hello`] of a caller that only requests a description of the group.
 pub(super) const ASKING: u64 = u64::MAX;
@@ -113,14 +113,26 @@ impl Met {
 /// # Errors
 /// Returns an error if the peer does not respond. Version 1 never responds.
 pub async fn meet(host: &Host, from: NodeId, to: NodeId, address: &str) -> io::Result<Met> {
+    meet_group(host, from, to, address, 0).await
+}
+
+/// Like [`meet`], for the group with this number. A peer that does not run the group closes the connection.
+pub async fn meet_group(
+    host: &Host,
+    from: NodeId,
+    to: NodeId,
+    address: &str,
+    group: u64,
+) -> io::Result<Met> {
     let hello = Hello {
         cluster: ASKING,
         from,
         to,
         data_id: 0,
-        group: 0,
+        group,
         directory_id: 0,
         expected: 0,
+        seen: None,
     };
     let mut stream = call(host, address, hello).await?;
     match stream.read_u8().await? {

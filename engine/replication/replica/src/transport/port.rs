@@ -104,6 +104,16 @@ impl PeerPort {
         &self.0.first.link
     }
 
+    /// Returns whether a caller is a member of this cluster, in its current data directory, that means this node.
+    pub(super) fn is_from_member(&self, hello: &Hello) -> bool {
+        let GroupEndpoint { link, callable, .. } = &self.0.first;
+        let is_same_cluster = hello.cluster == link.cluster && !link.is_foreign(hello.data_id);
+        is_same_cluster
+            && hello.to == link.id
+            && callable.has(hello.from)
+            && !link.is_replaced(hello)
+    }
+
     /// Returns the links of all running groups.
     pub fn links(&self) -> Vec<Link> {
         let endpoints = self.endpoints();

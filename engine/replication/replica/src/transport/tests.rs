@@ -23,6 +23,7 @@ fn link(runtime: &Runtime, timeout: Duration) -> (Link, mpsc::Receiver<Arrival>)
         standing: watch::channel(Standing::default()).1,
         same_cluster_check: None,
         files: None,
+        node: Arc::default(),
         settled_at: Moment::from_nanos(0),
         last: Arc::default(),
         ack_timeout: timeout,

@@ -361,6 +361,7 @@ fn a_locked_command_ends_with_its_lock_and_the_folder_is_closed_to_older_program
 
     member.stop();
     let identity = fs::read_to_string(folder.path().join("default.etcd/identity"));
-    assert!(identity.expect("it is there").contains("format = 3"));
+    let identity = identity.expect("it is there");
+    assert!(identity.contains("format = 3") || identity.contains("format = 4"));
     Member::start(&folder, &mut etcd(&flags)).await_line(READY);
 }

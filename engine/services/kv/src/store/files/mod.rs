@@ -37,7 +37,7 @@ use std::{
 pub const DEFAULT_MEMORY_BYTES: u64 = 128 << 20;
 
 /// The advice to the operator when a file cannot be read.
-const REMEDY: &str = "The other members have the data: move this node's data directory aside and restart with an empty one. A single-node \
+const REMEDY: &str = "A member repairs itself from the others, unless scrub.repair is false. A single-node \
  cluster must be restored from a backup";
 
 /// Unwraps the result of a file read. The store cannot respond without it, and a replica that continued would diverge
@@ -357,6 +357,14 @@ impl Kv {
 impl StateFiles for Kv {
     fn has_files(&self) -> bool {
         self.older.is_some()
+    }
+
+    fn file_bytes(&self) -> u64 {
+        self.file_sizes().1
+    }
+
+    fn corruption(&self) -> Option<String> {
+        self.older.as_ref()?.layers.latest.room.cache.corruption()
     }
 
     fn wants_snapshot(&self) -> bool {

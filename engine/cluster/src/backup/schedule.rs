@@ -1,0 +1,207 @@
+//! Scheduled backups, and their retention.
+
+use super::Recipients;
+use crate::{api::Backups, config::BackupSection};
+use holdfast_api::{auth::Actor, parse_rfc3339, rfc3339};
+use holdfast_host::{Disk, Host, OpenMode, UnixTime, write_all_at};
+use holdfast_replica::Consistency;
+use std::{
+    error::Error,
+    io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// The name of the backup that is being written.
+const PARTIAL: &str = "scheduled.partial";
+const PREFIX: &str = "scheduled-";
+/// The maximum delay after a failed backup, and between two looks at the wall clock.
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+
+type AnyError = Box<dyn Error + Send + Sync>;
+
+/// Takes backups for as long as the future is polled. `report` receives the error of each attempt, or `None`.
+pub(crate) async fn run(
+    backups: &Backups,
+    section: &BackupSection,
+    report: impl Fn(Option<String>),
+) {
+    let Some(directory) = &section.directory else {
+        return;
+    };
+    let host = &backups.node.host;
+    // Until then, this node cannot know whether the cluster is able to take a backup.
+    let mut standing = backups.node.replica.disk().standing();
+    if standing
+        .wait_for(|standing| standing.leader.is_some())
+        .await
+        .is_err()
+    {
+        return;
+    }
+    let mut failures = 0;
+    loop {
+        let delay = match take_if_due(backups, section, directory).await {
+            Ok(delay) => {
+                failures = 0;
+                report(None);
+                delay
+            }
+            Err(error) => {
+                failures += 1;
+                // One failure is normal while a node starts.
+                if failures > 1 {
+                    report(Some(format!("{}: {error}", directory.display())));
+                }
+                section.interval.min(Duration::from_secs(2) * failures)
+            }
+        };
+        host.sleep(delay.min(RETRY_INTERVAL)).await;
+    }
+}
+
+/// Returns the time until the next backup is due.
+async fn take_if_due(
+    backups: &Backups,
+    section: &BackupSection,
+    directory: &Path,
+) -> Result<Duration, AnyError> {
+    let (host, own) = (&backups.node.host, directory.to_owned());
+    let existing = host.blocking(move |disk| list(disk, &own)).await?;
+    let now = host.unix_time();
+    // A name from the future, left by a wrong clock, must not suppress backups.
+    let ages = existing
+        .iter()
+        .filter_map(|(time, _)| now.as_nanos().checked_sub(time.as_nanos()));
+    let age = ages.min().map(Duration::from_nanos);
+    if let Some(age) = age.filter(|age| *age < section.interval) {
+        return Ok(section.interval - age);
+    }
+
+    let recipients = Recipients::parse(&section.encrypt_to)?;
+    let path = directory.join(file_name(now, &recipients));
+    let partial = directory.join(PARTIAL);
+    if let Err(error) = write(backups, &recipients, &partial).await {
+        // The next attempt overwrites the file.
+        let _ = host.blocking(move |disk| disk.remove(&partial)).await;
+        return Err(error);
+    }
+
+    let excess = (existing.len() + 1).saturating_sub(section.keep as usize);
+    let (directory, published) = (directory.to_owned(), path.clone());
+    host.blocking(move |disk| {
+        disk.rename(&partial, &published)?;
+        disk.sync_dir(&directory)?;
+        existing[..excess]
+            .iter()
+            .try_for_each(|(_, old)| disk.remove(old))
+    })
+    .await?;
+    tracing::info!(file = %path.display(), "scheduled backup saved");
+    Ok(Duration::ZERO)
+}
+
+async fn write(backups: &Backups, recipients: &Recipients, path: &Path) -> Result<(), AnyError> {
+    let host = &backups.node.host;
+    let started = backups
+        .start(Actor::Anonymous, Consistency::Linearizable, None)
+        .await;
+    let mut chunks = started.map_err(|problem| problem.detail)?;
+    let (mut encryption, mut decoder) = (recipients.encrypt()?, super::Decoder::default());
+    let mut length = 0;
+    while let Some(chunk) = chunks.recv().await {
+        let chunk = chunk.map_err(|_| "the backup was interrupted; see the node's log")?;
+        decoder.feed(&chunk);
+        while let Some(frame) = decoder.frame()? {
+            if let super::Frame::Head(head) = frame
+                && let Some(name) = head.left_out.first()
+            {
+                return Err(format!(
+                    "`{name}` is disabled on this node, so the backup would lack it"
+                )
+                .into());
+            }
+        }
+        length = append(host, path, length, encryption.update(&chunk)?).await?;
+    }
+    decoder.finish()?;
+    append(host, path, length, encryption.finish()?).await?;
+
+    let path = path.to_owned();
+    let synced = host.blocking(move |disk| {
+        let file = disk.open(&path, OpenMode::Write)?;
+        let synced = disk.sync(file);
+        disk.close(file);
+        synced
+    });
+    Ok(synced.await?)
+}
+
+/// Writes `bytes` at `offset`, as the end of the file. Returns the file's new length.
+async fn append(host: &Host, path: &Path, offset: u64, bytes: Vec<u8>) -> io::Result<u64> {
+    let path = path.to_owned();
+    host.blocking(move |disk| {
+        let file = disk.open(&path, OpenMode::Create)?;
+        let written = disk
+            .set_len(file, offset)
+            .and_then(|()| write_all_at(disk, file, offset, &bytes));
+        disk.close(file);
+        written.map(|()| offset + bytes.len() as u64)
+    })
+    .await
+}
+
+/// Returns a name such as `scheduled-2027-01-31T020000Z.backup`.
+fn file_name(time: UnixTime, recipients: &Recipients) -> String {
+    let time: String = rfc3339(time)
+        .chars()
+        .take("YYYY-MM-DDTHH:MM:SS".len())
+        .filter(|it| *it != ':')
+        .collect();
+    format!("{PREFIX}{time}Z.{}", recipients.extension())
+}
+
+fn time_of(name: &str) -> Option<UnixTime> {
+    let name = name.strip_prefix(PREFIX)?;
+    let time = name
+        .strip_suffix(".age")
+        .unwrap_or(name)
+        .strip_suffix(".backup")?;
+    let (hour, rest) = time.split_at_checked("YYYY-MM-DDTHH".len())?;
+    let (minute, second) = rest.split_at_checked(2)?;
+    parse_rfc3339(&format!("{hour}:{minute}:{second}"))
+}
+
+/// Lists the scheduled backups, oldest first. Other files are never removed.
+fn list(disk: &mut dyn Disk, directory: &Path) -> io::Result<Vec<(UnixTime, PathBuf)>> {
+    disk.create_dir(directory)?;
+    let names = disk.list_any(directory)?;
+    let backups = names
+        .iter()
+        .filter_map(|name| Some((time_of(name.to_str()?)?, directory.join(name))));
+    Ok(backups.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_names_of_scheduled_backups_have_a_time() {
+        let time = parse_rfc3339("2027-01-31T02:03:04Z").expect("a time");
+        let name = file_name(time, &Recipients::default());
+        assert_eq!(name, "scheduled-2027-01-31T020304Z.backup");
+        assert_eq!(
+            (time_of(&name), time_of(&format!("{name}.age"))),
+            (Some(time), Some(time))
+        );
+        for other in [
+            PARTIAL,
+            "holdfast-2027-01-31T020304Z.backup",
+            "scheduled-ä.backup",
+            &format!("{name}.old"),
+        ] {
+            assert_eq!(time_of(other), None, "{other}");
+        }
+    }
+}

@@ -1,0 +1,387 @@
+//! Opens the files of a service's group, repairs them if necessary, and starts its replica.
+
+use crate::{
+    groups::{RESTORE_ADVICE, Starter},
+    quarantine::{self, HARD_STATE},
+    repair::{POLL_INTERVAL, has_quorum_elsewhere},
+};
+use holdfast_api::launch::{GroupSpec, OpenMachine};
+use holdfast_host::Disk;
+use holdfast_replica::{
+    DiskHandle, DiskMachine, Extras, Fetched, Mark, ReplicaHandle, RequestError, StartError,
+    StateMachine, StoreError,
+};
+use holdfast_segments::{Segment, SegmentsError, restore};
+use std::{io, path::PathBuf};
+use tokio::sync::watch;
+
+/// The temporary name of a file fetched from another member.
+const FETCHED: &str = "fetched.tmp";
+/// The advice for corruption in a cluster whose nodes do not repair themselves.
+const REBUILD_ADVICE: &str =
+    "Start this node with an empty data directory: the other members will replicate the data to it";
+
+/// A group that is about to start.
+pub(crate) struct DiskStart {
+    pub spec: &'static GroupSpec,
+    pub open: OpenMachine,
+    pub handle_sender: watch::Sender<Option<Result<DiskHandle, String>>>,
+}
+
+/// The reason that an attempt to start has failed.
+enum Obstacle {
+    /// The data must be replaced.
+    Corrupt(String),
+    /// Only the operator can decide what happens to the data.
+    Refused(String),
+    /// An error that stops the node.
+    Fatal(String),
+    NodeStopped,
+}
+
+impl From<io::Error> for Obstacle {
+    fn from(error: io::Error) -> Self {
+        Obstacle::Fatal(error.to_string())
+    }
+}
+
+impl DiskStart {
+    /// Starts the replica. If the group cannot be used, reports the reason and returns `None`.
+    pub async fn run(self, mut starter: Starter) -> Option<DiskHandle> {
+        let GroupSpec { name, title, .. } = *self.spec;
+        let mut attempt = self.start(&mut starter).await;
+        while let Err(Obstacle::Corrupt(reason)) = &attempt {
+            attempt = match refill(&starter, name, reason).await {
+                Ok(()) => self.start(&mut starter).await,
+                Err(obstacle) => Err(obstacle),
+            };
+        }
+        let replica = match attempt {
+            Ok(replica) => replica,
+            Err(Obstacle::Corrupt(reason) | Obstacle::Refused(reason)) => {
+                let message = format!("{title} cannot be used: {reason}");
+                starter.groups.abandon(name, &message);
+                self.handle_sender.send_replace(Some(Err(message)));
+                return None;
+            }
+            Err(Obstacle::Fatal(reason)) => {
+                starter.groups.fail(name, &reason);
+                return None;
+            }
+            Err(Obstacle::NodeStopped) => return None,
+        };
+
+        self.handle_sender.send_replace(Some(Ok(replica.disk())));
+        // Other corruption is repaired at the next start.
+        let advice = match starter.tolerates_failure {
+            true => format!(". {}", self.remedy(&starter)),
+            false => String::new(),
+        };
+        let (mut failed, handle_sender) = (replica.failed(), self.handle_sender);
+        starter.host.spawn("disk-group-failure", async move {
+            if let Ok(why) = failed.wait_for(Option::is_some).await {
+                let why = why.as_deref().unwrap_or_default();
+                let message = format!("{title} cannot be used: {why}{advice}");
+                handle_sender.send_replace(Some(Err(message)));
+            }
+        });
+        Some(replica.disk())
+    }
+
+    fn directory(&self, starter: &Starter) -> PathBuf {
+        starter.directory.join(self.spec.name)
+    }
+
+    async fn start(&self, starter: &mut Starter) -> Result<ReplicaHandle<()>, Obstacle> {
+        let name = self.spec.name;
+        let had_data = check_marks(starter, name).await?;
+        let (machine, corruption) = self.open(starter).await?;
+        starter.tolerates_failure = corruption.is_some();
+
+        // A sole initial member bootstraps a group without asking, which is wrong if others have joined since.
+        let own = starter.settings.raft.id;
+        let record = starter.first.cluster().borrow().groups.get(name).cloned();
+        let may_bootstrap = !had_data && record.is_some_and(|record| record.founders == [own]);
+        let extras = Extras {
+            disk_machine: Some(machine),
+            has_begun: may_bootstrap && has_other_members(starter).await?,
+            ..Extras::default()
+        };
+        starter.groups.mark_repaired(name);
+        let replica = match starter.start(name, (), extras).await {
+            Ok(replica) => replica,
+            Err(_)
+                if starter
+                    .first
+                    .status()
+                    .await
+                    .is_err_and(|it| it == RequestError::Stopped) =>
+            {
+                return Err(Obstacle::NodeStopped);
+            }
+            Err(error) => {
+                return Err(match &error {
+                    StartError::Store {
+                        error: StoreError::Refused(why),
+                        ..
+                    } => Obstacle::Refused(why.clone()),
+                    StartError::Store { error: cause, .. } if cause.is_corruption() => {
+                        Obstacle::Corrupt(error.to_string())
+                    }
+                    _ => Obstacle::Fatal(error.to_string()),
+                });
+            }
+        };
+
+        if let Some(corruption) = corruption {
+            let message = format!("{corruption}. {}", self.remedy(starter));
+            starter.groups.record_corruption(name, &message);
+        }
+        if !had_data {
+            note_data(starter, name, &replica);
+        }
+        Ok(replica)
+    }
+
+    /// Returns advice for a corrupt file that no other member can supply.
+    fn remedy(&self, starter: &Starter) -> String {
+        match is_alone(starter) {
+            true => format!(
+                "{}. Otherwise run `engine restore` with the latest backup",
+                self.spec.remedy
+            ),
+            false => REBUILD_ADVICE.to_owned(),
+        }
+    }
+
+    /// Opens the files. A corrupt segment is first requested from the other members, which is cheaper than a new copy of
+    /// the group. Returns the state machine, and any corruption that it has to run with.
+    async fn open(
+        &self,
+        starter: &Starter,
+    ) -> Result<(Box<dyn DiskMachine>, Option<String>), Obstacle> {
+        let (host, name, mut corruption) = (&starter.host, self.spec.name, None);
+        loop {
+            let (open, repairs) = (self.open.clone(), corruption.is_none());
+            let (file, why) = match host.blocking(move |disk| open(disk, repairs)).await {
+                Ok(machine) => return Ok((machine, corruption)),
+                Err(SegmentsError::Damaged { file, why })
+                    if repairs && Segment::of_file(&file, 0).is_some() =>
+                {
+                    (file, why)
+                }
+                Err(error) if !repairs && error.is_corruption() && is_alone(starter) => {
+                    let remedy = self.remedy(starter);
+                    return Err(Obstacle::Refused(format!("{error}. {remedy}")));
+                }
+                Err(error) if error.is_corruption() => {
+                    return Err(Obstacle::Corrupt(error.to_string()));
+                }
+                Err(error) => return Err(Obstacle::Fatal(error.to_string())),
+            };
+
+            let problem = format!("the file {file} is corrupt ({why})");
+            match self.fetch(starter, &file).await {
+                Fetched::There => tracing::warn!(
+                    file,
+                    why,
+                    "replaced a corrupt file with another member's copy"
+                ),
+                _ if can_refill(starter, name).await? => return Err(Obstacle::Corrupt(problem)),
+                Fetched::Nowhere => {
+                    corruption = Some(format!("{problem}, and no other member has it"))
+                }
+                Fetched::Unknown => {
+                    if !starter.groups.corruptions().contains_key(name) {
+                        let message = format!(
+                            "{problem}. This node keeps requesting it from the other members until all have responded. \
+                             If it is corrupt on all members, replace it with an intact copy on one of them"
+                        );
+                        starter.groups.record_corruption(name, &message);
+                    }
+                    host.sleep(2 * POLL_INTERVAL).await;
+                }
+            }
+        }
+    }
+
+    /// Replaces a segment with another member's copy.
+    async fn fetch(&self, starter: &Starter, file: &str) -> Fetched {
+        let directory = self.directory(starter).join(self.spec.files);
+        let (copy, name) = (directory.join(FETCHED), file.to_owned());
+        let fetched = starter.first.fetch_file(self.spec.name, file, &copy).await;
+        if fetched == Fetched::There
+            && let Err(error) = starter
+                .host
+                .blocking(move |disk| restore(disk, &directory, &name, &copy))
+                .await
+        {
+            tracing::warn!(%error, "cannot use a file fetched from another member");
+            return Fetched::Unknown;
+        }
+        fetched
+    }
+}
+
+impl Starter {
+    /// Starts a group whose state is in memory, and first replaces its files if they are corrupt.
+    pub async fn start_or_repair<S: StateMachine>(
+        &self,
+        name: &str,
+        machine: S,
+    ) -> Result<ReplicaHandle<S>, StartError> {
+        let to_error = |obstacle| StartError::Store {
+            directory: self.directory.join(name).display().to_string(),
+            error: StoreError::Refused(match obstacle {
+                Obstacle::Corrupt(why) | Obstacle::Refused(why) | Obstacle::Fatal(why) => why,
+                Obstacle::NodeStopped => "the node has stopped".to_owned(),
+            }),
+        };
+        let mut has_begun = false;
+        loop {
+            let reason = match check_marks(self, name).await {
+                Err(Obstacle::Corrupt(reason)) => reason,
+                Err(obstacle) => return Err(to_error(obstacle)),
+                Ok(_) => {
+                    self.groups.mark_repaired(name);
+                    let extras = Extras {
+                        has_begun,
+                        ..Extras::default()
+                    };
+                    match self.start(name, machine.clone(), extras).await {
+                        Err(StartError::Store { error, .. })
+                            if self.repairs && error.is_corruption() =>
+                        {
+                            error.to_string()
+                        }
+                        started => return started,
+                    }
+                }
+            };
+            refill(self, name, &reason).await.map_err(to_error)?;
+            has_begun = true;
+        }
+    }
+}
+
+/// Fails if the group's files are marked or missing. Returns whether this node has had the group's data.
+async fn check_marks(starter: &Starter, name: &str) -> Result<bool, Obstacle> {
+    let (own, data) = (name.to_owned(), starter.data.clone());
+    let directory = starter.directory.join(name);
+    let inspect = move |disk: &mut dyn Disk| -> io::Result<_> {
+        let had_data = quarantine::noted_groups(disk, &data)?.contains(&own);
+        let is_lost = had_data && !quarantine::contains(disk, &directory, HARD_STATE)?;
+        Ok((had_data, is_lost, Mark::find(disk, &directory)?))
+    };
+    let (had_data, is_lost, mark) = starter.host.blocking(inspect).await?;
+    match mark {
+        Some((Mark::Corrupt, reason)) if can_refill(starter, name).await? => {
+            Err(Obstacle::Corrupt(reason))
+        }
+        // Another member has stopped for a repair at the same time.
+        Some((Mark::Corrupt, _)) => {
+            let directory = starter.directory.join(name);
+            starter
+                .host
+                .blocking(move |disk| Mark::clear(disk, &directory))
+                .await?;
+            Ok(had_data)
+        }
+        Some((_, reason)) => Err(Obstacle::Corrupt(reason)),
+        None if is_lost => Err(Obstacle::Corrupt(format!(
+            "the files in `groups/{name}` are missing"
+        ))),
+        None => Ok(had_data),
+    }
+}
+
+/// Waits until the other members have the group's data, and then quarantines this node's copy.
+async fn refill(starter: &Starter, name: &str, reason: &str) -> Result<(), Obstacle> {
+    let message = format!(
+        "{reason}. The node repairs itself once the other members have a quorum without it"
+    );
+    if !is_alone(starter) {
+        starter.groups.record_corruption(name, &message);
+    }
+    loop {
+        if !has_other_members(starter).await? {
+            let discard = quarantine::how_to_discard(name);
+            return Err(Obstacle::Refused(format!(
+                "{reason}. {RESTORE_ADVICE}; {discard}"
+            )));
+        }
+        if !starter.repairs {
+            return Err(Obstacle::Refused(format!("{reason}. {REBUILD_ADVICE}")));
+        }
+        if has_quorum_elsewhere(&starter.first, Some(name)).await {
+            break;
+        }
+        starter.host.sleep(POLL_INTERVAL).await;
+    }
+
+    tracing::warn!(
+        group = name,
+        "moving the data to `quarantine`; the other members will send a new copy"
+    );
+    let (data, name, reason) = (starter.data.clone(), name.to_owned(), reason.to_owned());
+    let moved = starter
+        .host
+        .blocking(move |disk| quarantine::move_group(disk, &data, &name, &reason));
+    Ok(moved.await?)
+}
+
+/// Returns whether this node knows of no other member.
+fn is_alone(starter: &Starter) -> bool {
+    starter.first.cluster().borrow().members.len() <= 1
+}
+
+/// Returns whether the cluster has other members. It waits for a quorum, because the known members may be outdated.
+async fn has_other_members(starter: &Starter) -> Result<bool, Obstacle> {
+    let mut standing = starter.first.disk().standing();
+    loop {
+        let has_leader = standing
+            .wait_for(|standing| standing.leader.is_some())
+            .await
+            .is_ok();
+        match starter.first.confirm_current().await {
+            Ok(()) => break,
+            Err(RequestError::Rejected(_)) if has_leader => starter.host.sleep(POLL_INTERVAL).await,
+            Err(_) => return Err(Obstacle::NodeStopped),
+        }
+    }
+    let cluster = starter.first.cluster().borrow().clone();
+    Ok(cluster
+        .members
+        .keys()
+        .any(|member| *member != starter.settings.raft.id))
+}
+
+async fn can_refill(starter: &Starter, name: &str) -> Result<bool, Obstacle> {
+    if starter
+        .first
+        .status()
+        .await
+        .is_err_and(|error| error == RequestError::Stopped)
+    {
+        return Err(Obstacle::NodeStopped);
+    }
+    Ok(starter.repairs && has_quorum_elsewhere(&starter.first, Some(name)).await)
+}
+
+/// Records that this node has the group's data, as soon as it has applied an entry.
+fn note_data(starter: &Starter, name: &'static str, replica: &ReplicaHandle<()>) {
+    let (host, data, mut applied) = (
+        starter.host.clone(),
+        starter.data.clone(),
+        replica.applied(),
+    );
+    starter.host.spawn("disk-group-note", async move {
+        if applied.wait_for(|applied| *applied > 0).await.is_ok()
+            && let Err(error) = host
+                .blocking(move |disk| quarantine::note_group(disk, &data, name))
+                .await
+        {
+            tracing::warn!(group = name, %error, "cannot record that the group has data");
+        }
+    });
+}

@@ -1,0 +1,66 @@
+//! Opening a replica's files at startup.
+
+use crate::{
+    DiskMachine, Mark, Mutant, Recovered, StateMachine, Store, StoreError, StoreOptions, disk_task,
+    exclusion, snapshot,
+};
+use holdfast_host::{Disk, UnixTime};
+use holdfast_planted::planted;
+use std::path::Path;
+
+/// Opens the store, and reconciles the disk state machine with it.
+pub(super) fn open<S: StateMachine>(
+    disk: &mut dyn Disk,
+    now: UnixTime,
+    (directory, options): (&Path, StoreOptions),
+    template: S,
+    machine: Option<&mut (dyn DiskMachine + 'static)>,
+) -> Result<(Store<S>, Recovered<S>), StoreError> {
+    disk.create_dir(directory)?;
+    if let Some(why) = exclusion::refused(disk, directory)?
+        && !planted!(options.mutant, RefusalForgotten)
+    {
+        return Err(StoreError::Refused(why));
+    }
+    if let Some((Mark::RolledBack | Mark::Unusable, why)) = Mark::find(disk, directory)? {
+        return Err(StoreError::Inconsistent(why));
+    }
+
+    let (mut store, mut recovered) = Store::open(disk, directory, options, template)?;
+    if let Some(machine) = machine
+        && let Err(error) = reconcile(disk, now, directory, machine, &mut recovered)
+    {
+        // The first error is the one to report.
+        let _ = store.close(disk, 0);
+        let corruption = machine.corruption().or(machine.damage());
+        return Err(corruption.map_or(error, StoreError::Inconsistent));
+    }
+    Ok((store, recovered))
+}
+
+fn reconcile<S>(
+    disk: &mut dyn Disk,
+    now: UnixTime,
+    directory: &Path,
+    machine: &mut dyn DiskMachine,
+    recovered: &mut Recovered<S>,
+) -> Result<(), StoreError> {
+    let mut last = 0;
+    if let Some(file) = &recovered.snapshot {
+        snapshot::verify_machine_file(disk, directory, &file.meta)?;
+        disk_task::install(machine, disk, now, directory, file)?;
+        last = file.meta.index;
+    }
+
+    // An entry is applied only after it is committed and durable in this log.
+    let last = recovered.entries.last().map_or(last, |entry| entry.index);
+    let applied = machine.applied();
+    if applied > last {
+        return Err(StoreError::Inconsistent(format!(
+            "the log ends at entry {last}, but entry {applied} has been applied"
+        )));
+    }
+    // A leader must not overwrite these entries, because their effects would stay.
+    recovered.hard_state.commit = recovered.hard_state.commit.max(applied);
+    Ok(())
+}

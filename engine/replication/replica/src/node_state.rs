@@ -1,0 +1,61 @@
+//! The state that all replicas of one node share.
+
+use crate::{ReplicaHandle, epochs::Epochs};
+use holdfast_host::{Host, Moment};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use tokio::sync::watch;
+
+#[derive(Default)]
+pub(crate) struct NodeState {
+    pub epochs: Epochs,
+    /// The time until which proposals wait, if a backup has asked for that.
+    pub paused_until: watch::Sender<Option<Moment>>,
+    /// See [`ReplicaHandle::require_version`].
+    pub required_version: AtomicU32,
+    /// See [`ReplicaHandle::set_build`].
+    pub build: AtomicU64,
+}
+
+impl NodeState {
+    /// Waits while proposals are paused.
+    pub async fn unpaused(&self, host: &Host) {
+        let Some(until) = *self.paused_until.borrow() else {
+            return;
+        };
+        let remaining = until.since(host.now());
+        if !remaining.is_zero() {
+            let mut pause = self.paused_until.subscribe();
+            // The timeout ends the pause too.
+            let _ = host
+                .timeout(remaining, pause.wait_for(Option::is_none))
+                .await;
+        }
+    }
+}
+
+impl<S> ReplicaHandle<S> {
+    /// Declares the data version that the cluster's data needs. As leader, this node then admits no older program that
+    /// has an empty data directory.
+    pub fn require_version(&self, version: u32) {
+        let required = &self.port.link().node.required_version;
+        required.fetch_max(version, Ordering::Relaxed);
+    }
+
+    /// Identifies the program that this node runs. Only nodes with the same build compare their states, because
+    /// another may have other tables.
+    pub fn set_build(&self, build: u64) {
+        self.port.link().node.build.store(build, Ordering::Relaxed);
+    }
+
+    /// Returns the number of members that could tell this node's data directory from a copy that predates this run.
+    #[doc(hidden)]
+    pub fn peers_with_epoch(&self) -> usize {
+        self.port.link().node.epochs.announced().len()
+    }
+
+    /// Returns a watch on evidence that the cluster may have lost acknowledged writes, because a member ran from an
+    /// older copy of its data.
+    pub fn lost_writes(&self) -> watch::Receiver<Option<String>> {
+        self.port.link().node.epochs.lost_writes.subscribe()
+    }
+}
