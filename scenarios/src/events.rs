@@ -2,7 +2,7 @@
 
 use holdfast_sim::{
     draw::{Domain, Draws},
-    plan::{Action, Event, Plan, Reaction, Trigger},
+    plan::{Action, Corruption, Event, Plan, Reaction, Trigger},
 };
 
 const US: u64 = 1_000;
@@ -105,11 +105,11 @@ impl EventMenu {
 
     /// Adds the events of the plan's seed. Each kind is enabled in only some seeds.
     ///
-    /// Read errors and full disks are never drawn, because the engine does not yet survive all of them.
+    /// Full disks are never drawn, because the engine does not yet survive all of them.
     pub(crate) fn draw(&self, plan: &mut Plan) {
         type Draw = fn(&EventMenu, &mut Draws, u32) -> Action;
         // The share of seeds, the maximum number of events, and the action, given a random node.
-        let kinds: [(f64, u64, Draw); 9] = [
+        let kinds: [(f64, u64, Draw); 11] = [
             (0.75, 10, |menu, draws, _| Action::On(menu.trigger(draws))),
             (0.15, 3, |_, _, node| Action::WriteError { node }),
             (0.1, 1, |_, draws, node| Action::SlowNode {
@@ -125,6 +125,11 @@ impl EventMenu {
             (0.1, 1, |_, draws, _| Action::Upgrade {
                 from: *draws.pick(&OLD_VERSIONS),
             }),
+            (0.15, 3, |_, _, node| Action::ReadError { node }),
+            (0.4, 4, |_, draws, node| Action::Corrupt {
+                node,
+                kind: *draws.pick(Corruption::ALL),
+            }),
         ];
         // Such a plan tests a cluster's first moments without faults.
         if plan.horizon_ns < 5 * SECOND {
@@ -134,16 +139,23 @@ impl EventMenu {
         for ((share, max, draw), entity) in kinds.into_iter().zip(FIRST_ENTITY..) {
             let mut draws = Draws::new(plan.seed, Domain::Plan, entity);
             let count = u64::from(draws.chance(share)) * draws.range(1, max + 1);
+            let mut victim = None;
             for _ in 0..count {
                 let node = draws.range(0, plan.nodes.into()) as u32;
-                let action = draw(self, &mut draws, node);
+                let mut action = draw(self, &mut draws, node);
+                // Only a minority of the disks may be corrupted.
+                if let Action::Corrupt { node, .. } = &mut action {
+                    *node = *victim.get_or_insert(*node);
+                }
                 // Leave time for procedures of several steps, and for triggers to fire.
                 let latest = match action {
                     Action::Upgrade { .. } | Action::ReplaceMember { .. } => plan.horizon_ns / 2,
                     _ => plan.horizon_ns / 10 * 9,
                 };
                 let at_ns = draws.range(SECOND, latest);
-                if self.supports(&action) {
+                // The checks of the peer-to-peer scenarios read the nodes' disks, and would receive the error.
+                let hits_check = !self.has_cluster && matches!(action, Action::ReadError { .. });
+                if self.supports(&action) && !hits_check {
                     plan.add_event(at_ns, action);
                 }
             }
@@ -276,7 +288,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!((kinds.len(), points.len()), (9, POINTS.len()));
+        assert_eq!((kinds.len(), points.len()), (11, POINTS.len()));
     }
 
     #[test]

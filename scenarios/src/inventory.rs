@@ -4,9 +4,10 @@ use crate::events::point_names;
 use holdfast_record::coverage::Inventory;
 
 /// The kinds of fault and operator action, under the names by which records count them.
-const FAULTS: [&str; 33] = [
+const FAULTS: [&str; 39] = [
     "ambush",
     "backup",
+    "bit_flip",
     "bridge",
     "clock_drift",
     "clock_step",
@@ -20,6 +21,9 @@ const FAULTS: [&str; 33] = [
     "late_news",
     "lose_disk",
     "loss",
+    "lost_write",
+    "misdirected_write",
+    "missing_directory",
     "one_way",
     "packet_duplicated",
     "packet_held",
@@ -31,6 +35,7 @@ const FAULTS: [&str; 33] = [
     "replace_member",
     "restart",
     "restore",
+    "rollback",
     "slow_disk",
     "slow_node",
     "sync_error",
@@ -38,6 +43,7 @@ const FAULTS: [&str; 33] = [
     "trigger",
     "upgrade",
     "write_error",
+    "zeroed_page",
 ];
 
 /// Returns the node's HTTP operations, the kinds of fault, and the engine's fault points.

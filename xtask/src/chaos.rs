@@ -11,18 +11,20 @@ const OUTPUT_DIRECTORY: &str = "reports/runs/chaos";
 /// Run real nodes under injected faults, and check client responses against the log
 ///
 /// Uses the simulator's workload and checks. Each node gets its own network and a small disk, in Linux namespaces.
-/// Nodes are killed and paused, disks fill up, and links are cut, some in one direction only.
+/// In `raft-kv`, nodes are killed and paused, disks fill up, and links are cut, some in one direction only. In
+/// `corruption`, the files of one node are corrupted while all services are under load.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   cargo xtask chaos raft-kv --time 5m
   cargo xtask chaos --nodes 5 --seed 7
+  cargo xtask chaos corruption --time 200s
 
 Requires `ip` (iproute2), `setpriv` and `unshare` (util-linux), and permission to create namespaces.")]
 pub struct Arguments {
     /// The scenario to run
-    #[arg(default_value = "raft-kv", value_parser = ["raft-kv"])]
+    #[arg(default_value = "raft-kv", value_parser = ["raft-kv", "corruption"])]
     pub scenario: String,
-    /// Duration of the run, such as 90s or 5m
+    /// Duration of the run, such as 90s or 5m. `corruption` corrupts one place per second of it
     #[arg(long, value_name = "TIME", default_value = "1m", value_parser = time)]
     pub time: Duration,
     /// Number of nodes
@@ -52,6 +54,11 @@ pub(crate) fn time(text: &str) -> Result<Duration, String> {
 
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
+    let is_corruption = arguments.scenario == "corruption";
+    if is_corruption && arguments.nodes < 3 {
+        let problem = "`corruption` needs at least three nodes";
+        return Err(XtaskError::Usage(problem.into()));
+    }
     let binaries = cargo::build(root, &["engine", "chaos"], Output::Text)?;
     let directory = root
         .join(OUTPUT_DIRECTORY)
@@ -72,6 +79,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     if !rustix::process::geteuid().is_root() {
         command.args(["--user", "--map-root-user"]);
     }
+    let places = is_corruption.then(|| arguments.time.as_secs().to_string());
     let status = command
         .args(["--net", "--mount", "--pid", "--fork", "--kill-child"])
         .arg(&binaries["chaos"])
@@ -82,6 +90,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         .args(["--seconds", &arguments.time.as_secs().to_string()])
         .args(["--nodes", &arguments.nodes.to_string()])
         .args(["--seed", &arguments.seed.to_string()])
+        .args(places.iter().flat_map(|places| ["--places", places]))
         .status()
         .map_err(XtaskError::io("start `setpriv` (Debian: util-linux)"))?;
     match status.code() {

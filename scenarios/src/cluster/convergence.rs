@@ -3,13 +3,18 @@
 use super::{
     PEER_PORT, name,
     operator::{Operator, describe},
+    process::SCRUB_INTERVAL,
 };
 use holdfast_node::{
     client::{Client, ClientError},
     http::ProblemKind,
-    wire::{StatusReply, cluster::ClusterMember},
+    wire::{Alarm, StatusReply, cluster::ClusterMember},
 };
-use holdfast_sim::{check::Violation, full::World};
+use holdfast_sim::{
+    check::Violation,
+    full::World,
+    plan::{Action, Event},
+};
 use std::{collections::BTreeMap, time::Duration};
 
 /// The name of the first group in messages.
@@ -65,6 +70,7 @@ pub(super) async fn check(operator: &Operator) -> Result<(), Violation> {
         statuses.iter().try_for_each(has_caught_up)?;
         Ok(statuses)
     };
+    await_repairs(operator).await?;
     let mut before = operator
         .retry("see all members catch up", caught_up)
         .await?;
@@ -75,6 +81,8 @@ pub(super) async fn check(operator: &Operator) -> Result<(), Violation> {
     let check_node = |node| check_open_files(&operator.world, node, allows_removed);
     let files = || async { operator.nodes().try_for_each(check_node) };
     operator.retry("see unused files closed", files).await?;
+
+    compare_groups(operator, &client).await?;
 
     for _ in 0..COMPARISONS {
         operator.host.sleep(Duration::from_millis(100)).await;
@@ -90,6 +98,53 @@ pub(super) async fn check(operator: &Operator) -> Result<(), Violation> {
             return compare(&before);
         }
         before = now;
+    }
+    Ok(())
+}
+
+/// Gives the scrub time to find all corruption, and waits until no node reports any.
+async fn await_repairs(operator: &Operator) -> Result<(), Violation> {
+    let corrupts = |event: &Event| matches!(event.action, Action::Corrupt { .. });
+    if operator.world.events().iter().any(corrupts) {
+        operator.host.sleep(2 * SCRUB_INTERVAL).await;
+    }
+    let client = operator.client(operator.nodes());
+    let is_about_data =
+        |alarm: &&Alarm| ["corrupt", "diverged", "lost-writes"].contains(&alarm.name.as_str());
+    operator
+        .retry("see all data repaired", || async {
+            for endpoint in client.endpoints() {
+                let status = client.status(endpoint).await.map_err(describe)?;
+                if let Some(alarm) = status.alarms.iter().find(is_about_data) {
+                    return Err(format!("node-{} reports {alarm:?}", status.node));
+                }
+            }
+            Ok(())
+        })
+        .await
+}
+
+/// Checks that the state machines that have applied the same commands have the same digest.
+async fn compare_groups(operator: &Operator, client: &Client) -> Result<(), Violation> {
+    let mut first = BTreeMap::new();
+    for (node, endpoint) in (0..).zip(client.endpoints()) {
+        let status = || async {
+            client
+                .node_status_with_digest(endpoint)
+                .await
+                .map_err(describe)
+        };
+        for (part, reply) in operator.retry("read the digests", status).await?.digests {
+            let key = (part.clone(), reply.index);
+            let (other, expected) = first.entry(key).or_insert((node, reply.digest.clone()));
+            if *expected != reply.digest {
+                let (index, digest, other) = (reply.index, reply.digest, name(*other));
+                let message = format!(
+                    "at entry {index}, the digest of `{part}` is {digest}, but {expected} on {other}"
+                );
+                return Err(Violation::new("equal-state", message).at(node));
+            }
+        }
     }
     Ok(())
 }

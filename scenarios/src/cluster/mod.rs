@@ -2,6 +2,7 @@
 
 mod backup;
 mod convergence;
+mod corruption;
 mod operator;
 mod process;
 
@@ -9,11 +10,13 @@ pub(crate) use operator::operate;
 pub(crate) use process::{Life, Process, start_processes};
 
 use crate::raft_kv::settings::Chosen;
+use holdfast_kv::Kv;
 use holdfast_node::{
-    TestHooks,
+    Node, TestHooks,
     config::NodeConfig,
     http::{ApiKey, Planted},
 };
+use holdfast_replica::ReplicaHandle;
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
@@ -73,6 +76,8 @@ pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     config.node.listen = SocketAddr::new(World::ip(node), CLIENT_PORT);
     config.node.peer_listen = SocketAddr::new(World::ip(node), PEER_PORT);
     config.node.insecure = true;
+    // A repair would hide a bug that corrupts data.
+    config.scrub.repair = false;
     disable_heavy_services(&mut config);
     // These services are enabled only by their own scenarios.
     (config.crawl.enabled, config.invoices.enabled) = (false, false);
@@ -212,9 +217,17 @@ struct Cluster {
 
 #[derive(Default)]
 struct State {
-    /// The shutdown signal and the tables of each node's latest process.
-    processes: BTreeMap<u32, (Arc<Notify>, TablesHandle)>,
+    /// Each node's latest process.
+    processes: BTreeMap<u32, Running>,
     healed_at: Duration,
+}
+
+struct Running {
+    incarnation: u32,
+    /// The shutdown signal.
+    stop: Arc<Notify>,
+    tables: TablesHandle,
+    replica: ReplicaHandle<Kv>,
 }
 
 impl Cluster {
@@ -243,20 +256,32 @@ impl Cluster {
     }
 
     /// Registers a process that has started. Returns the signal on which it must shut down.
-    fn register(&self, node: u32, tables: TablesHandle) -> Arc<Notify> {
+    fn register(&self, node: u32, incarnation: u32, running: &Node) -> Arc<Notify> {
         let stop = Arc::new(Notify::new());
-        self.state().processes.insert(node, (stop.clone(), tables));
+        let process = Running {
+            incarnation,
+            stop: stop.clone(),
+            tables: running.tables().clone(),
+            replica: running.replica().clone(),
+        };
+        self.state().processes.insert(node, process);
         stop
     }
 
     fn stop(&self, node: u32) {
-        if let Some((stop, _)) = self.state().processes.get(&node) {
-            stop.notify_one();
+        if let Some(process) = self.state().processes.get(&node) {
+            process.stop.notify_one();
         }
     }
 
     fn tables(&self, node: u32) -> Option<TablesHandle> {
-        Some(self.state().processes.get(&node)?.1.clone())
+        Some(self.state().processes.get(&node)?.tables.clone())
+    }
+
+    fn replica(&self, node: u32, incarnation: u32) -> Option<ReplicaHandle<Kv>> {
+        let state = self.state();
+        let process = state.processes.get(&node)?;
+        (process.incarnation == incarnation).then(|| process.replica.clone())
     }
 }
 

@@ -1,6 +1,6 @@
 //! The operator: performs a plan's operator actions during the faults, by the procedures in the manual.
 
-use super::{Cluster, PEER_PORT, Phase, backup, convergence, endpoints, name};
+use super::{Cluster, PEER_PORT, Phase, backup, convergence, corruption, endpoints, name};
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Client, ClientConfig, ClientError},
@@ -20,7 +20,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct Operator {
     pub world: World,
     pub host: Host,
-    cluster: Arc<Cluster>,
+    pub cluster: Arc<Cluster>,
 }
 
 /// Runs the operator until the cluster has [settled](super::settle). Does nothing in a world without a cluster.
@@ -66,6 +66,9 @@ impl Operator {
                 }
                 Action::ReplaceMember { node } => self.replace(node).await?,
                 Action::Backup { node } => backup::verify(self, node).await?,
+                Action::Corrupt { node, kind } => {
+                    corruption::inject(self, node, kind, event.at_ns).await?
+                }
                 _ => {}
             }
         }
@@ -124,7 +127,7 @@ impl Operator {
     }
 
     /// Shuts a node down gracefully, and waits until its process has ended. It then restarts.
-    async fn shut_down(&self, node: u32) -> Result<(), Violation> {
+    pub(super) async fn shut_down(&self, node: u32) -> Result<(), Violation> {
         let incarnation = self.world.incarnation(node);
         self.retry(&format!("shut down {}", name(node)), || async {
             if !self.world.is_running(node) || self.world.incarnation(node) != incarnation {

@@ -22,6 +22,8 @@ use tokio::sync::Notify;
 const DRAIN: Duration = Duration::from_millis(500);
 /// The time after which a log entry that a node has received is taken to be durable.
 const SYNC_TIME: Duration = Duration::from_millis(200);
+/// The interval between scrubs and comparisons, in the runs that have them.
+pub(super) const SCRUB_INTERVAL: Duration = Duration::from_secs(4);
 /// The [`Domain::Workload`] entity for the sizes of snapshot transfers.
 const TRANSFERS: u64 = u64::MAX - 16;
 
@@ -70,8 +72,13 @@ impl Onlooker for LeaderTracker {}
 /// Starts a node on each machine of the plan.
 pub(crate) fn start_processes(world: &World, process: impl Process) {
     let process: Arc<dyn Process> = Arc::new(process);
-    let replaces = |event: &Event| matches!(event.action, Action::ReplaceMember { .. });
-    if world.events().iter().any(replaces) {
+    let loses_data = |event: &Event| {
+        matches!(
+            event.action,
+            Action::ReplaceMember { .. } | Action::Corrupt { .. }
+        )
+    };
+    if world.events().iter().any(loses_data) {
         world.limit_disk_loss();
     }
     world.shared::<Cluster>().enter(Phase::Faults);
@@ -106,6 +113,13 @@ fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, Te
         hooks.snapshot_chunk_bytes = chunk_bytes as usize;
         hooks.snapshot_window = chunk_bytes * draws.range(2, 9);
     }
+    let corrupts =
+        |event: &Event| matches!(event.action, Action::Corrupt { node: it, .. } if it == node);
+    config.scrub.repair = world.events().iter().any(corrupts);
+    if config.scrub.repair || draws.chance(0.2) {
+        config.scrub.interval = SCRUB_INTERVAL;
+        config.scrub.bytes_per_second = 1 << 30;
+    }
     process.configure(node, &mut config, &mut hooks);
 
     if config.auth.mode == AuthMode::Keys {
@@ -135,7 +149,7 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
             Err(error) if process.expects_start_error(&error) => return,
             Err(error) => return life.cannot_start(&error),
         };
-        let stop = cluster.register(node, running.tables().clone());
+        let stop = cluster.register(node, world.incarnation(node), &running);
 
         let endless = first(running.tend(), protect_groups(&world, node, &running));
         let background = first(endless, process.accompany(&host, node, &running));

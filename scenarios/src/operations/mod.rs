@@ -80,7 +80,7 @@ const BUGS: &[Planted] = zoo! {
             "a key that was removed from the file is still accepted";
         "O5" "restored-log-behind" "holdfast-node" OfScenario(Mutant::RestoredLogBehind as u8),
             "this project, found by this scenario during its development",
-            "after restoring a stale backup of a newly started node, the tables skip new commands";
+            "a restored log ends before the last entry that the tables have applied";
         "O6" "hung-leader-stays" "holdfast-node" OfScenario(Mutant::HungLeaderStays as u8),
             "this project: heartbeats do not touch the disk, so no follower campaigns",
             "a leader with a hung disk stays leader until it rejects all writes";

@@ -3,7 +3,7 @@
 //! A write goes to the page cache, and a sync makes it durable. Killing a process loses nothing. A power cut decides
 //! whether each unsynced 512-byte sector is written, lost, torn or garbled, and whether each unsynced file length and
 //! directory change is persisted. Operations take time, and may be short or fail. The disk never changes a byte, length
-//! or name that a completed sync covers (except for bit rot injected with [`SimDisk::rot`]), never resurrects a lost
+//! or name that a completed sync covers (except for injected corruption, such as [`SimDisk::rot`]), never resurrects a lost
 //! write, and never tears a rename within one directory.
 //!
 //! The whole disk is a plain value. Pages are copy-on-write and shared between the cache, durable storage and clones,
@@ -12,6 +12,7 @@
 mod cut;
 mod file;
 mod names;
+mod tamper;
 #[cfg(test)]
 mod tests;
 

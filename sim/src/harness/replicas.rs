@@ -1,5 +1,9 @@
 use super::history::{Fingerprint, History};
-use crate::{draw::Draws, full::World};
+use crate::{
+    draw::Draws,
+    full::World,
+    plan::{Action, Event},
+};
 use holdfast_host::Host;
 use holdfast_raft::Index;
 use holdfast_replica::{Consistency, DiskMachine};
@@ -94,9 +98,12 @@ impl Replicas {
         if self.world.disk(node, |disk| disk.files().is_empty()) {
             self.seen().history.forget(node);
         }
+        let corrupts =
+            |event: &Event| matches!(event.action, Action::Corrupt { node: it, .. } if it == node);
         Arc::new(TablesWitness {
             replicas: self.clone(),
             node,
+            may_be_corrupted: self.world.events().iter().any(corrupts),
         })
     }
 
@@ -227,6 +234,8 @@ impl Replicas {
 struct TablesWitness {
     replicas: Replicas,
     node: u32,
+    /// Whether the tables may reopen at an earlier entry, after corruption or a repair.
+    may_be_corrupted: bool,
 }
 
 impl Witness for TablesWitness {
@@ -236,6 +245,9 @@ impl Witness for TablesWitness {
             return;
         };
         let mut seen = self.replicas.seen();
+        if self.may_be_corrupted && matches!(when, When::Opened) {
+            seen.history.forget(self.node);
+        }
         let checked = seen.history.take(self.node, when, applied, fingerprint);
         drop(seen);
         if let Err((property, message)) = checked {

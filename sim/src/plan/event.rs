@@ -84,6 +84,51 @@ pub enum Action {
     Restore { node: u32 },
     /// All nodes report the data version `from`, until the operator has restarted them in turn.
     Upgrade { from: u32 },
+    /// The node's replicated data is silently corrupted, if a majority of the disks stays intact.
+    Corrupt { node: u32, kind: Corruption },
+}
+
+/// The way in which a disk corrupts data. The file and the block are drawn from the seed and the event's time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Corruption {
+    /// One bit changes.
+    BitFlip,
+    /// A block of 4 KiB reads as zeros.
+    ZeroedPage,
+    /// A block has the contents of another, from the same or another file.
+    MisdirectedWrite,
+    /// A block has its earlier contents again.
+    LostWrite,
+    /// All files of one Raft group disappear.
+    MissingDirectory,
+    /// The whole disk returns to an image from before the node's last restart.
+    Rollback,
+}
+
+impl Corruption {
+    /// All kinds.
+    pub const ALL: &[Corruption] = &[
+        Corruption::BitFlip,
+        Corruption::ZeroedPage,
+        Corruption::MisdirectedWrite,
+        Corruption::LostWrite,
+        Corruption::MissingDirectory,
+        Corruption::Rollback,
+    ];
+
+    /// Returns the name used in plans and reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Corruption::BitFlip => "bit_flip",
+            Corruption::ZeroedPage => "zeroed_page",
+            Corruption::MisdirectedWrite => "misdirected_write",
+            Corruption::LostWrite => "lost_write",
+            Corruption::MissingDirectory => "missing_directory",
+            Corruption::Rollback => "rollback",
+        }
+    }
 }
 
 /// A fault that starts when a node reaches a fault point; see [`holdfast_host::Probe`].
@@ -165,6 +210,7 @@ impl Action {
             Action::Backup { .. } => "backup",
             Action::Restore { .. } => "restore",
             Action::Upgrade { .. } => "upgrade",
+            Action::Corrupt { .. } => "corrupt",
         }
     }
 
@@ -189,6 +235,7 @@ impl Action {
             | Action::TransferLeadership { node }
             | Action::ReplaceMember { node }
             | Action::Backup { node }
+            | Action::Corrupt { node, .. }
             | Action::Restore { node } => Some(node),
         }
     }

@@ -43,11 +43,16 @@ fn address(node: u64) -> String {
 }
 
 impl Machines {
-    /// Creates the network and all machines, and starts their nodes.
-    pub fn start(engine: &Path, folder: &Path, nodes: u64) -> Result<Machines, String> {
+    /// Creates the network and all machines, and starts their nodes. `config` continues the section `[raft]`.
+    pub fn start(
+        engine: &Path,
+        folder: &Path,
+        nodes: u64,
+        config: &str,
+    ) -> Result<Machines, String> {
         let io = |error: std::io::Error| format!("{}: {error}", folder.display());
         std::fs::create_dir_all(folder).map_err(io)?;
-        std::fs::write(folder.join("engine.toml"), CONFIG).map_err(io)?;
+        std::fs::write(folder.join("engine.toml"), [CONFIG, config].concat()).map_err(io)?;
         // `ip` stores namespace names under `/run`; the new mount hides those of the host.
         for line in [
             "mount -t tmpfs tmpfs /run",
@@ -104,6 +109,22 @@ impl Machines {
         self.folder.join(format!("disk-{node}"))
     }
 
+    /// Returns a node's data directory.
+    pub fn data(&self, node: u64) -> PathBuf {
+        self.disk(node).join("data")
+    }
+
+    /// Runs a command of the engine. Returns its output if it fails.
+    pub fn command(&self, arguments: &[&str]) -> Result<(), String> {
+        let output = Command::new(&self.engine).args(arguments).output();
+        let output = output.map_err(|error| error.to_string())?;
+        let text = [output.stdout, output.stderr].concat();
+        match output.status.success() {
+            true => Ok(()),
+            false => Err(String::from_utf8_lossy(&text).into_owned()),
+        }
+    }
+
     /// Starts a node unless it is already running.
     pub fn start_node(&mut self, node: u64) {
         let at = (node - 1) as usize;
@@ -126,7 +147,7 @@ impl Machines {
             .arg("--config")
             .arg(self.folder.join("engine.toml"))
             .arg("--data")
-            .arg(self.disk(node).join("data"))
+            .arg(self.data(node))
             .args(["--listen", &format!("{}:7480", address(node))])
             .args(["--peer-listen", &format!("{}:7481", address(node))])
             .stdout(Stdio::null())

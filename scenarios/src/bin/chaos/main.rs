@@ -6,8 +6,10 @@
     reason = "a tool on a developer's machine: it starts processes and reads files, and no simulator ever runs it"
 )]
 
+mod corruption;
 mod faults;
 mod machines;
+mod records;
 
 use clap::Parser;
 use faults::Faults;
@@ -37,28 +39,34 @@ struct Arguments {
     /// Seed for the fault schedule.
     #[arg(long)]
     seed: u64,
+    /// Corrupt this many places in one node's files, instead of injecting the other faults.
+    #[arg(long)]
+    places: Option<u64>,
 }
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let machines = match Machines::start(&arguments.engine, &arguments.folder, arguments.nodes) {
+    let config = arguments.places.map_or("", |_| corruption::CONFIG);
+    let started = Machines::start(
+        &arguments.engine,
+        &arguments.folder,
+        arguments.nodes,
+        config,
+    );
+    let mut machines = match started {
         Ok(machines) => machines,
         Err(problem) => {
             eprintln!("error: {problem}");
             return ExitCode::from(2);
         }
     };
-    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let host = tokio_host::host(arguments.folder.clone(), runtime.handle().clone());
-    let nodes = Nodes::new(&host, machines.endpoints());
-    let ended = runtime.block_on(run(&nodes, machines, &arguments));
+    let ended = match arguments.places {
+        Some(places) => corruption::run(&mut machines, arguments.seed, places),
+        None => run_raft_kv(machines, &arguments).map_err(|violation| violation.to_string()),
+    };
     match ended {
-        Ok(history) => {
-            let unknown = history.iter().filter(|one| one.returned.is_none()).count();
-            println!(
-                "chaos: PASSED, {} operations, {unknown} with unknown outcome; no lost writes, stale reads or duplicates",
-                history.len()
-            );
+        Ok(summary) => {
+            println!("chaos: PASSED, {summary}");
             ExitCode::SUCCESS
         }
         Err(violation) => {
@@ -67,6 +75,18 @@ fn main() -> ExitCode {
             ExitCode::from(1)
         }
     }
+}
+
+fn run_raft_kv(machines: Machines, arguments: &Arguments) -> Result<String, Violation> {
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let host = tokio_host::host(arguments.folder.clone(), runtime.handle().clone());
+    let nodes = Nodes::new(&host, machines.endpoints());
+    let history = runtime.block_on(run(&nodes, machines, arguments))?;
+    let unknown = history.iter().filter(|one| one.returned.is_none()).count();
+    Ok(format!(
+        "{} operations, {unknown} with unknown outcome; no lost writes, stale reads or duplicates",
+        history.len()
+    ))
 }
 
 async fn run(
