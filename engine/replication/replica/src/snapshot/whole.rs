@@ -57,7 +57,7 @@ impl WholeSnapshot {
             let path = directory.join(&name);
             let head = with_file(disk, &path, |disk, file| Ok(head::load(disk, file)))?
                 .map_err(|error: ReadError| error.of(&name))?;
-            // The receiver would accept a corrupt state, because the checksum is computed anew.
+            // The receiver would accept a corrupt state, because the checksum is recomputed.
             super::verify_file(
                 disk,
                 directory,

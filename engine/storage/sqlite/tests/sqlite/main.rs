@@ -1,0 +1,4 @@
+//! Integration tests of the database.
+
+mod checksums;
+mod database;
