@@ -104,12 +104,10 @@ impl EventMenu {
     }
 
     /// Adds the events of the plan's seed. Each kind is enabled in only some seeds.
-    ///
-    /// Full disks are never drawn, because the engine does not yet survive all of them.
     pub(crate) fn draw(&self, plan: &mut Plan) {
         type Draw = fn(&EventMenu, &mut Draws, u32) -> Action;
         // The share of seeds, the maximum number of events, and the action, given a random node.
-        let kinds: [(f64, u64, Draw); 11] = [
+        let kinds: [(f64, u64, Draw); 13] = [
             (0.75, 10, |menu, draws, _| Action::On(menu.trigger(draws))),
             (0.15, 3, |_, _, node| Action::WriteError { node }),
             (0.1, 1, |_, draws, node| Action::SlowNode {
@@ -129,6 +127,14 @@ impl EventMenu {
             (0.4, 4, |_, draws, node| Action::Corrupt {
                 node,
                 kind: *draws.pick(Corruption::ALL),
+            }),
+            (0.12, 2, |_, draws, node| Action::FullDisk {
+                node,
+                for_ns: draws.magnitude(10 * MS, 5 * SECOND),
+            }),
+            (0.15, 2, |_, draws, node| Action::NearlyFullDisk {
+                node,
+                for_ns: draws.magnitude(SECOND, 8 * SECOND),
             }),
         ];
         // Such a plan tests a cluster's first moments without faults.
@@ -288,7 +294,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!((kinds.len(), points.len()), (11, POINTS.len()));
+        assert_eq!((kinds.len(), points.len()), (13, POINTS.len()));
     }
 
     #[test]

@@ -4,7 +4,7 @@ use crate::events::point_names;
 use holdfast_record::coverage::Inventory;
 
 /// The kinds of fault and operator action, under the names by which records count them.
-const FAULTS: [&str; 39] = [
+const FAULTS: [&str; 40] = [
     "ambush",
     "backup",
     "bit_flip",
@@ -24,6 +24,7 @@ const FAULTS: [&str; 39] = [
     "lost_write",
     "misdirected_write",
     "missing_directory",
+    "nearly_full_disk",
     "one_way",
     "packet_duplicated",
     "packet_held",

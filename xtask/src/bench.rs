@@ -10,10 +10,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The name and description of each benchmark.
-pub const BENCHES: [(&str, &str); 27] = [
+pub const BENCHES: [(&str, &str); 29] = [
     (
         "together",
         "all services on one cluster: idle memory and CPU; each service under mixed load and alone",
+    ),
+    (
+        "isolation",
+        "each service flooded with its largest requests on a node with 1 GiB: peak memory, and kv reads vs. the idle node",
     ),
     (
         "sim",
@@ -26,6 +30,10 @@ pub const BENCHES: [(&str, &str); 27] = [
     (
         "log",
         "the log: records appended and fsynced, vs. SQLite on the same disk",
+    ),
+    (
+        "checksums",
+        "SQLite with page checksums: updates and reads, vs. plain SQLite on the same disk",
     ),
     (
         "raft",
@@ -164,7 +172,8 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let etcd = etcd.map(|home| home.to_string_lossy().into_owned());
     let script = root.join(format!("scenarios/benches/{name}.py"));
     let mut arguments = match name.as_str() {
-        "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" | "together" => {
+        "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" | "together"
+        | "isolation" => {
             vec![script.to_str().expect("the workspace's path is UTF-8")]
         }
         "gnutella" => vec!["bench"],
@@ -246,7 +255,7 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
             Worker::new(home.join("bin/python3")).with_engine(engine),
         ]);
     }
-    if name == "together" {
+    if name == "together" || name == "isolation" {
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![Worker::new("python3".into()).with_engine(engine)]);
     }

@@ -9,8 +9,8 @@
 //! There are two kinds of keys. Keys in the configuration ([`ConfiguredKeys`]) are accepted only by nodes with that
 //! configuration; they provide initial access to a cluster and are removed by restarting without them. All other keys
 //! are created, listed and revoked through `/v1/keys`, stored in the replicated tables, and accepted by every node.
-//! Such a key cannot have a scope that its creator lacks. It can outlive its creator, so when revoking a key, also
-//! review the keys it created (`created_by`).
+//! Such a key cannot have a scope that its creator lacks, and cannot expire later. Revoking a key does not revoke the keys
+//! that it created (`created_by`). A [`TokenVerifier`] adds JSON Web Tokens, which are sent in place of a key.
 //!
 //! A revoked key is rejected immediately by the node that handled the revocation, and by every other node within
 //! `auth.cache_ttl` of applying the command. A watch opened with the key ends within a further second. A partitioned
@@ -18,13 +18,17 @@
 //!
 //! Cluster nodes authenticate each other differently: see [`PeerNetwork`](crate::PeerNetwork).
 
+mod jwt;
 mod store;
 
+pub use jwt::{KeyError, KeyLocation, TokenPolicy, TokenVerifier};
 pub use store::{CachedKeys, ConfiguredKeys, KeyStore, StoreError, StoredKey};
 
-use crate::{ApiKey, Grant, KeyId, MalformedKey, Problem, ProblemKind, Scope, percent_decode};
+use crate::{
+    ApiKey, Grant, Grants, KeyId, MalformedKey, Problem, ProblemKind, Scope, percent_decode,
+};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
-use holdfast_host::Host;
+use holdfast_host::{Host, UnixTime};
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 use std::{
     fmt,
@@ -38,12 +42,17 @@ use std::{
 pub const API_KEY_HEADER: &str = "x-api-key";
 /// The query parameter for the API key, for clients that cannot send headers.
 const KEY: &str = "key";
+/// The same for a JSON Web Token (RFC 6750, section 2.3).
+const ACCESS_TOKEN: &str = "access_token";
 
 /// Authenticates requests.
 pub struct Authenticator {
     host: Host,
-    /// The key stores, queried in order. `None` disables authentication and allows everything.
-    stores: Option<Vec<Arc<dyn KeyStore>>>,
+    /// The key stores, queried in order.
+    stores: Vec<Arc<dyn KeyStore>>,
+    tokens: Option<Arc<TokenVerifier>>,
+    /// While this is not set, every request is allowed.
+    is_required: Arc<AtomicBool>,
     /// Set while a node without API keys must deny anonymous access.
     is_locked: Arc<AtomicBool>,
 }
@@ -66,13 +75,20 @@ impl fmt::Display for Actor {
     }
 }
 
+/// The permissions of a key or token.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Access {
+    grants: Grants,
+    expires: Option<UnixTime>,
+}
+
 /// A client's identity and permissions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The originator of the request.
     pub actor: Actor,
-    /// The key with its grants. `None` allows everything, because authentication is disabled.
-    grants: Option<Arc<StoredKey>>,
+    /// `None` allows everything, because authentication is disabled.
+    grants: Option<Arc<Access>>,
     /// Whether authentication is disabled but the node is [locked](Authenticator::locked_by).
     is_locked_out: bool,
 }
@@ -85,6 +101,33 @@ impl Identity {
             grants: None,
             is_locked_out: false,
         }
+    }
+
+    fn of(id: KeyId, access: Access) -> Identity {
+        Identity {
+            actor: Actor::Key(id),
+            grants: Some(Arc::new(access)),
+            is_locked_out: false,
+        }
+    }
+
+    /// Returns the expiry time of the client's key or token, if it has one.
+    pub fn expires(&self) -> Option<UnixTime> {
+        self.grants.as_ref()?.expires
+    }
+
+    /// Returns the name prefixes to which `scope` is limited. It is empty if the client has the scope for all names or for
+    /// none.
+    pub fn prefixes(&self, scope: Scope) -> Vec<&str> {
+        let limited = self.grants.iter().filter(|key| !key.grants.cover(scope));
+        limited
+            .flat_map(|key| key.grants.prefixes_for(scope))
+            .collect()
+    }
+
+    /// Fails with 403 unless the client has `scope` for the object with this name.
+    pub fn check_name(&self, scope: Scope, name: impl AsRef<[u8]>) -> Result<(), Problem> {
+        self.check_keys(scope, |prefix| name.as_ref().starts_with(prefix))
     }
 
     fn check_lock(&self, scope: Scope) -> Result<(), Problem> {
@@ -128,8 +171,14 @@ impl Identity {
             return self.check(scope);
         }
         let prefixes = prefixes().collect::<Vec<_>>().join("`, `");
-        let detail =
-            format!("the API key has the scope {scope} only for keys with the prefix `{prefixes}`");
+        let objects = if scope.area() == "kv" {
+            "keys"
+        } else {
+            "names"
+        };
+        let detail = format!(
+            "the API key has the scope {scope} only for {objects} with the prefix `{prefixes}`"
+        );
         Err(insufficient(scope.as_str(), detail))
     }
 
@@ -148,19 +197,32 @@ impl Identity {
 impl Authenticator {
     /// Creates an authenticator that allows every request.
     pub fn open(host: &Host) -> Authenticator {
-        Authenticator {
-            host: host.clone(),
-            stores: None,
-            is_locked: Arc::default(),
-        }
+        Authenticator::with_stores(host, Vec::new()).required_while(Arc::default())
     }
 
     /// Creates an authenticator that accepts keys from any of `stores`.
     pub fn with_stores(host: &Host, stores: Vec<Arc<dyn KeyStore>>) -> Authenticator {
         Authenticator {
             host: host.clone(),
-            stores: Some(stores),
+            stores,
+            tokens: None,
+            is_required: Arc::new(true.into()),
             is_locked: Arc::default(),
+        }
+    }
+
+    /// Also accepts the JSON Web Tokens that `tokens` verifies.
+    #[must_use]
+    pub fn with_tokens(self, tokens: Option<Arc<TokenVerifier>>) -> Authenticator {
+        Authenticator { tokens, ..self }
+    }
+
+    /// Requires a key only while `is_required` is set, and otherwise allows every request.
+    #[must_use]
+    pub fn required_while(self, is_required: Arc<AtomicBool>) -> Authenticator {
+        Authenticator {
+            is_required,
+            ..self
         }
     }
 
@@ -173,7 +235,7 @@ impl Authenticator {
 
     /// Whether clients must present a key.
     pub fn asks_for_keys(&self) -> bool {
-        self.stores.is_some()
+        self.is_required.load(Ordering::Relaxed)
     }
 
     /// Authenticates a request by the API key in its headers.
@@ -181,26 +243,29 @@ impl Authenticator {
     /// # Errors
     /// 401 if the key is missing or rejected, 400 if there is more than one, 503 if a store is unavailable.
     pub async fn identify(&self, headers: &HeaderMap) -> Result<Identity, Problem> {
-        let Some(stores) = &self.stores else {
+        if !self.asks_for_keys() {
             return Ok(Identity {
                 actor: Actor::Anonymous,
                 grants: None,
                 is_locked_out: self.is_locked.load(Ordering::Relaxed),
             });
-        };
-        let key = presented(headers)?;
-        for store in stores {
+        }
+        let credential = presented(headers)?;
+        if let Some(tokens) = self.tokens.as_ref().filter(|_| jwt::is_token(&credential)) {
+            let (id, access) = Box::pin(tokens.verify(&credential)).await?;
+            return Ok(Identity::of(id, access));
+        }
+
+        let key = parse(&credential)?;
+        for store in &self.stores {
             let found = store
                 .find(key.id())
                 .await
                 .map_err(|error| Problem::new(ProblemKind::Unavailable, error.to_string()))?;
             if let Some(stored) = found {
                 self.check_key(&key, &stored)?;
-                return Ok(Identity {
-                    actor: Actor::Key(key.id()),
-                    grants: Some(stored),
-                    is_locked_out: false,
-                });
+                let (grants, expires) = (stored.grants.clone(), stored.expires);
+                return Ok(Identity::of(key.id(), Access { grants, expires }));
             }
         }
         Err(invalid("unknown API key"))
@@ -208,7 +273,7 @@ impl Authenticator {
 
     /// Invalidates a cached key after this node has changed it, so that the next request looks it up again.
     pub fn forget(&self, id: KeyId) {
-        for store in self.stores.iter().flatten() {
+        for store in &self.stores {
             store.forget(id);
         }
     }
@@ -247,9 +312,11 @@ pub fn take_from_query<B>(request: &mut Request<B>) {
 /// is preserved.
 fn without_key(uri: &Uri) -> Option<(Uri, HeaderValue)> {
     let key_in = |part: &str| {
-        let (_, value) = part.split_once('=').filter(|(name, _)| *name == KEY)?;
+        let (name, value) = part
+            .split_once('=')
+            .filter(|(name, _)| [KEY, ACCESS_TOKEN].contains(name))?;
         let key = String::from_utf8(percent_decode(value).ok()?.into()).ok()?;
-        (key.parse::<ApiKey>() != Err(MalformedKey::Form)).then_some(key)
+        (has_key_form(&key) || name == ACCESS_TOKEN && jwt::is_token(&key)).then_some(key)
     };
     let query = uri.query()?;
     let key = query.split('&').find_map(key_in)?;
@@ -262,8 +329,12 @@ fn without_key(uri: &Uri) -> Option<(Uri, HeaderValue)> {
     Some((uri.parse().ok()?, header))
 }
 
-/// Extracts the API key from the request headers.
-fn presented(headers: &HeaderMap) -> Result<ApiKey, Problem> {
+fn has_key_form(text: &str) -> bool {
+    text.parse::<ApiKey>() != Err(MalformedKey::Form)
+}
+
+/// Extracts the API key or token from the request headers.
+fn presented(headers: &HeaderMap) -> Result<String, Problem> {
     let bearer = headers
         .get_all(header::AUTHORIZATION)
         .iter()
@@ -292,7 +363,7 @@ fn presented(headers: &HeaderMap) -> Result<ApiKey, Problem> {
     let text = value.to_str().unwrap_or("");
     match is_bearer {
         true => authorized(text),
-        false => parse(text),
+        false => Ok(text.to_owned()),
     }
 }
 
@@ -301,12 +372,11 @@ fn parse(text: &str) -> Result<ApiKey, Problem> {
         .map_err(|error: MalformedKey| invalid(error.to_string()))
 }
 
-/// Parses the key in the `Authorization` header. Third-party clients send it as a password, or as `id:key` in base64.
-fn authorized(text: &str) -> Result<ApiKey, Problem> {
+/// Extracts the key from the `Authorization` header. Third-party clients send it as a password, or as `id:key` in base64.
+fn authorized(text: &str) -> Result<String, Problem> {
     // Unleash client libraries send the key without a scheme.
-    match text.parse() {
-        Err(MalformedKey::Form) => {}
-        key => return key.map_err(|error: MalformedKey| invalid(error.to_string())),
+    if has_key_form(text) || jwt::is_token(text) {
+        return Ok(text.to_owned());
     }
     // The scheme is case-insensitive (RFC 9110, §11.1).
     let (scheme, credentials) = text.split_once(' ').unwrap_or((text, ""));
@@ -316,8 +386,8 @@ fn authorized(text: &str) -> Result<ApiKey, Problem> {
     let pair = pair.and_then(|bytes| String::from_utf8(bytes).ok());
     let second = pair.as_deref().and_then(|pair| pair.split_once(':'));
     match (scheme.to_ascii_lowercase().as_str(), second) {
-        ("bearer", _) | ("apikey", None) => parse(credentials),
-        ("basic" | "apikey", Some((_, key))) => parse(key),
+        ("bearer", _) | ("apikey", None) => Ok(credentials.to_owned()),
+        ("basic" | "apikey", Some((_, key))) => Ok(key.to_owned()),
         _ => Err(invalid(
             "the Authorization header must be `Bearer <key>`, `ApiKey <key>`, or `Basic` with the key as the password",
         )),
@@ -363,7 +433,7 @@ mod tests {
             format!("bearer {key}"),
             format!("ApiKey {key}"),
         ] {
-            assert!(authorized(&text).is_ok(), "{text}");
+            assert_eq!(authorized(&text).as_deref(), Ok(key));
         }
         for other in ["/a?keys=1", "/v1/kv/watch?key=a1", "/v1/kv/watch?key=hf_x"] {
             assert!(without_key(&uri(other.to_owned())).is_none(), "{other}");

@@ -1,5 +1,5 @@
-use crate::{Problem, ProblemKind, Socket};
-use bytes::{Bytes, BytesMut};
+use crate::{Problem, ProblemKind, Socket, budget::Reservation};
+use bytes::Bytes;
 use holdfast_host::{BoxFuture, Host};
 use http::{HeaderMap, header};
 use http_body_util::BodyExt;
@@ -15,6 +15,10 @@ use tokio::sync::mpsc;
 const DRAIN_BYTES: usize = 16 << 20;
 /// The timeout for draining a body.
 const DRAIN_TIME: Duration = Duration::from_secs(2);
+/// The same limits for a request that its client should retry, and whose response must therefore arrive.
+const RETRYABLE_DRAIN: (usize, Duration) = (1 << 30, Duration::from_secs(30));
+/// The number of copies of a body that a request holds: as received, decoded, and in its command.
+const BODY_COPIES: u64 = 3;
 /// The maximum size of a response chunk. A client's progress is measured by the chunks it reads.
 const CHUNK_BYTES: usize = 64 << 10;
 
@@ -121,6 +125,7 @@ pub struct Upload {
     awaits_continue: bool,
     /// Whether reading the body timed out.
     is_late: bool,
+    memory: Option<Reservation>,
 }
 
 impl Upload {
@@ -132,7 +137,80 @@ impl Upload {
             awaits_continue: expects
                 .is_some_and(|e| e.as_bytes().eq_ignore_ascii_case(b"100-continue")),
             is_late: false,
+            memory: None,
         }
+    }
+
+    /// Returns the request's memory reservation, from which a buffered body is taken.
+    pub fn memory(&mut self, host: &Host) -> &Reservation {
+        self.memory
+            .get_or_insert_with(|| Reservation::new(host, ""))
+    }
+
+    pub(crate) fn set_memory(&mut self, memory: Reservation) {
+        self.memory = Some(memory);
+    }
+
+    /// Reserves the memory for `bytes` more of a buffered body.
+    async fn reserve(&mut self, host: &Host, bytes: usize) -> Result<(), Problem> {
+        self.memory(host)
+            .grow(host, bytes as u64 * BODY_COPIES)
+            .await
+    }
+
+    /// Checks the declared length before anything is read, reserves memory for it, and returns it.
+    async fn begin(&mut self, host: &Host, limit: usize) -> Result<usize, Problem> {
+        if self.announced() > limit as u64 {
+            return Err(too_large(limit));
+        }
+        let announced = self.announced() as usize;
+        self.reserve(host, announced).await?;
+        self.awaits_continue = false;
+        Ok(announced)
+    }
+
+    /// Appends a chunk to a body, of which `announced` bytes are already reserved.
+    async fn append(
+        &mut self,
+        host: &Host,
+        all: &mut Vec<u8>,
+        chunk: &[u8],
+        (announced, limit): (usize, usize),
+    ) -> Result<(), Problem> {
+        if all.len() + chunk.len() > limit {
+            return Err(too_large(limit));
+        }
+        if announced == 0 {
+            self.reserve(host, chunk.len()).await?;
+        }
+        all.reserve_exact(announced.saturating_sub(all.len()));
+        all.extend_from_slice(chunk);
+        Ok(())
+    }
+
+    async fn read_frames(
+        &mut self,
+        host: &Host,
+        announced: usize,
+        limit: usize,
+    ) -> Result<Bytes, Problem> {
+        let mut all = Vec::new();
+        // A body that arrives in one frame is not copied.
+        let mut whole = None;
+        while let Some(frame) = self.body.frame().await {
+            let frame = frame
+                .map_err(|error| Problem::bad_request(format!("the body is malformed: {error}")))?;
+            let Ok(data) = frame.into_data() else {
+                continue;
+            };
+            if data.len() == announced && announced > 0 {
+                whole = Some(data);
+            } else {
+                self.append(host, &mut all, &data, (announced, limit))
+                    .await?;
+            }
+        }
+        Ok(whole.unwrap_or_else(|| all.into()))
     }
 
     /// Reads the whole body: at most `limit` bytes, within `timeout`.
@@ -142,13 +220,9 @@ impl Upload {
         limit: usize,
         timeout: Duration,
     ) -> Result<Bytes, Problem> {
-        // Reject an excessive declared length before reading anything.
-        if self.body.size_hint().lower() > limit as u64 {
-            return Err(too_large(limit));
-        }
-        self.awaits_continue = false;
+        let announced = self.begin(host, limit).await?;
         match host
-            .timeout(timeout, read_frames(&mut self.body, limit))
+            .timeout(timeout, self.read_frames(host, announced, limit))
             .await
         {
             Ok(read) => read,
@@ -173,6 +247,7 @@ impl Upload {
         limit: usize,
         timeout: Duration,
     ) -> Result<Bytes, Problem> {
+        let announced = self.begin(host, limit).await?;
         let (mut all, mut since) = (Vec::new(), host.now());
         while let Some(chunk) = self
             .piece(
@@ -185,10 +260,8 @@ impl Upload {
             if (all.len() + chunk.len()) >> 20 > all.len() >> 20 {
                 since = host.now();
             }
-            all.extend_from_slice(&chunk);
-            if all.len() > limit {
-                return Err(too_large(limit));
-            }
+            self.append(host, &mut all, &chunk, (announced, limit))
+                .await?;
         }
         Ok(all.into())
     }
@@ -228,12 +301,22 @@ impl Upload {
 
     /// Discards the rest of the body, within limits, before the response is sent. Closing a connection with incoming
     /// data resets it, and a client that is still sending would never see the error.
-    pub async fn drain(mut self, host: &Host) {
+    pub async fn drain(self, host: &Host) {
+        self.discard(host, (DRAIN_BYTES, DRAIN_TIME)).await;
+    }
+
+    /// Like [`drain`](Self::drain), before a response that tells the client to retry.
+    pub(crate) async fn drain_for_retry(self, host: &Host) {
+        self.discard(host, RETRYABLE_DRAIN).await;
+    }
+
+    async fn discard(mut self, host: &Host, (max_bytes, timeout): (usize, Duration)) {
+        self.memory = None;
         if self.awaits_continue || self.is_late || self.body.is_end_stream() {
             return;
         }
         let drained = async {
-            let mut left = DRAIN_BYTES;
+            let mut left = max_bytes;
             while let Some(Ok(frame)) = self.body.frame().await {
                 let len = frame.data_ref().map_or(0, Bytes::len);
                 match left.checked_sub(len) {
@@ -243,32 +326,8 @@ impl Upload {
             }
         };
         // A slower client still gets the response.
-        let _ = host.timeout(DRAIN_TIME, drained).await;
+        let _ = host.timeout(timeout, drained).await;
     }
-}
-
-async fn read_frames(body: &mut Incoming, limit: usize) -> Result<Bytes, Problem> {
-    let mut first = Bytes::new();
-    let mut rest = BytesMut::new();
-    while let Some(frame) = body.frame().await {
-        let frame = frame
-            .map_err(|error| Problem::bad_request(format!("the body is malformed: {error}")))?;
-        let Ok(data) = frame.into_data() else {
-            continue;
-        };
-        if first.len() + rest.len() + data.len() > limit {
-            return Err(too_large(limit));
-        }
-        if first.is_empty() {
-            first = data;
-        } else {
-            rest.extend_from_slice(&data);
-        }
-    }
-    if rest.is_empty() {
-        return Ok(first);
-    }
-    Ok([first, rest.freeze()].concat().into())
 }
 
 fn too_large(limit: usize) -> Problem {

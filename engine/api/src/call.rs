@@ -2,6 +2,7 @@
 
 use crate::{
     Consistency, Problem, Query, ReplyBody,
+    budget::{Reservation, json_bytes},
     idempotency::{Fingerprint, IdempotencyKey, REPLAYED_HEADER},
     origin,
     page::{Position, next_link},
@@ -23,7 +24,28 @@ impl Call<'_> {
     /// Reads the JSON body without decoding it.
     pub async fn json_body(&mut self) -> Result<Bytes, Problem> {
         origin::check_json(self.head)?;
-        self.read_body().await
+        let body = self.read_body().await?;
+        self.reserve(json_bytes(&body)).await?;
+        Ok(body)
+    }
+
+    /// Returns the request's memory reservation.
+    pub fn memory(&mut self) -> Reservation {
+        self.body.memory(&self.backend.host).clone()
+    }
+
+    /// Reserves memory until the request ends. See [`Reservation::grow`].
+    pub async fn reserve(&mut self, bytes: u64) -> Result<(), Problem> {
+        self.memory().grow(&self.backend.host, bytes).await
+    }
+
+    /// Fails with 403 unless the client has the operation's scope for the object with this name. The empty name stands
+    /// for all objects.
+    pub fn check_name(&self, name: impl AsRef<[u8]>) -> Result<(), Problem> {
+        match (&self.identity, self.operation.scope()) {
+            (Some(identity), Some(scope)) => identity.check_name(scope, name),
+            _ => Ok(()),
+        }
     }
 
     /// Reads the body, up to the operation's limit.

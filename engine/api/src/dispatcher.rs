@@ -1,8 +1,9 @@
 use crate::{
-    Backend, Handler, Parts, PathValues, Problem, ProblemKind, REQUEST_ID_HEADER, ReplyBody,
-    RequestIds, Router, Upload,
+    AllowedHosts, Backend, Handler, Parts, PathValues, Problem, ProblemKind, REQUEST_ID_HEADER,
+    ReplyBody, RequestIds, Router, Scope, Upload,
     audit::{Audit, Record},
     auth::{self, Actor, Identity},
+    budget::{Reservation, admit_write, charge_response, offloaded},
     grpc::{self, GrpcServices},
     origin::Origins,
     rate::{RateLimiter, Standing},
@@ -59,7 +60,19 @@ impl Dispatcher {
         let Some(operation) = operation else {
             return Err(method_not_allowed(path, &head.method));
         };
+        if let Some(hosts) = self
+            .parts
+            .get::<AllowedHosts>()
+            .filter(|_| operation.access != Access::Probe)
+        {
+            hosts.check(head)?;
+        }
         let identity = self.admit(operation.access, guard).await?;
+
+        let host = &self.backend.host;
+        let service = operation.scope().map_or("", Scope::area);
+        let memory = Reservation::new(host, service);
+        body.set_memory(memory.clone());
         let call = Call {
             operation,
             path: values,
@@ -70,9 +83,17 @@ impl Dispatcher {
             backend: &self.backend,
             parts: &self.parts,
         };
-        let host = &self.backend.host;
+        // A scope's prefix applies to the path parameter `name`. Handlers check all other names.
+        if let Some(name) = call.path.find("name") {
+            call.check_name(name)?;
+        }
+        if operation.needs_disk_space() {
+            admit_write(host, service, call.body.announced()).await?;
+        }
+
         host.delay_point("request").await;
-        let result = self.isolate((operation.run)(call)).await?;
+        let running = pin!(self.isolate((operation.run)(call)));
+        let result = offloaded(host, &memory, running).await?;
         if result.is_ok() && operation.effect == Effect::Change {
             host.delay_point("acknowledge").await;
         }
@@ -86,7 +107,7 @@ impl Dispatcher {
                 problem.kind.slug()
             );
         }
-        result
+        charge_response(result?, memory, operation)
     }
 
     /// Handles a gRPC call.
@@ -102,11 +123,11 @@ impl Dispatcher {
         }
         let found = self.grpc.find(head.uri.path())?;
         let identity = self.admit(found.access, guard).await?;
-        // The handler does not receive the caller's identity, so it cannot enforce a key prefix.
-        if let (Some(identity), Access::Scope(scope)) = (identity, found.access) {
-            identity.check(scope)?;
+        let mut request = Request::from_parts(head.clone(), body);
+        // The handler checks names against a scope's prefix.
+        if let Some(identity) = identity {
+            request.extensions_mut().insert(identity);
         }
-        let request = Request::from_parts(head.clone(), body);
         self.isolate(pin!(found.call(&self.backend.host, request)))
             .await
     }
@@ -214,10 +235,15 @@ impl Handler for Dispatcher {
             } else {
                 let mut body = Upload::new(&head.headers, body);
                 let result = self.answer(found, &mut body, &mut guard).await;
-                body.drain(host).await;
-                result.unwrap_or_else(|problem| {
+                let response = result.unwrap_or_else(|problem| {
                     problem.into_response_for(head.uri.path(), &head.headers)
-                })
+                });
+                if matches!(response.status().as_u16(), 429 | 503) {
+                    body.drain_for_retry(host).await;
+                } else {
+                    body.drain(host).await;
+                }
+                response
             };
             if guard.actor != Actor::Anonymous {
                 let end = refused(self.backend.clone(), head.headers.clone());
@@ -250,6 +276,19 @@ impl Handler for Dispatcher {
             self.backend.metrics.answered(label, status, took);
             response
         })
+    }
+
+    fn is_probe(&self, path: &str) -> bool {
+        let access = match self.router.find(path) {
+            Ok((path, _)) => path
+                .operation(&Method::GET)
+                .map(|operation| operation.access),
+            Err(_) => self.grpc.find(path).ok().map(|found| found.access),
+        };
+        matches!(
+            access,
+            Some(Access::Probe | Access::Scope(Scope::STATUS_READ))
+        )
     }
 }
 

@@ -25,6 +25,14 @@ const KEY_LEN: usize = PREFIX.len() + ID_LEN + 1 + SECRET_LEN + CHECKSUM_LEN;
 pub struct KeyId([u8; ID_LEN]);
 
 impl KeyId {
+    /// Returns the id that stands for a token's subject: the start of the subject's SHA-256 hash.
+    pub(crate) fn of_subject(subject: &str) -> KeyId {
+        let hash = HEXLOWER.encode(digest(&SHA256, subject.as_bytes()).as_ref());
+        hash[..ID_LEN]
+            .parse()
+            .expect("hexadecimal digits are in the alphabet")
+    }
+
     /// Returns the id as text.
     pub fn as_str(&self) -> &str {
         std::str::from_utf8(&self.0).expect("key ids are ASCII")

@@ -12,8 +12,8 @@ mod group;
 pub use group::{ClusterHandle, GroupSpec, OpenMachine, StateKind, tables_opener};
 
 use crate::{
-    Acceptor, Backend, Dispatcher, HttpLimits, Origins, Parts, Planted, RequestIds, Router,
-    grpc::GrpcServices, lifecycle::Lifecycle, rate::RateLimiter, table::Service,
+    Acceptor, AllowedHosts, Backend, Dispatcher, HttpLimits, Origins, Parts, Planted, RequestIds,
+    Router, grpc::GrpcServices, lifecycle::Lifecycle, rate::RateLimiter, table::Service,
 };
 use holdfast_host::{BoxFuture, Host, Listener, TaskHandle};
 use holdfast_http::{Addresses, tls::Roots};
@@ -119,7 +119,7 @@ pub struct NodeSettings {
     pub peer_listen: SocketAddr,
     /// `node.insecure`.
     pub is_insecure: bool,
-    /// Whether clients need API keys.
+    /// Whether clients need API keys or certificates.
     pub has_auth: bool,
     /// Whether clients connect over TLS.
     pub has_tls: bool,
@@ -129,6 +129,8 @@ pub struct NodeSettings {
     pub http: HttpLimits,
     /// `http.origins`.
     pub origins: Vec<String>,
+    /// The names that clients may use, if they are restricted.
+    pub hosts: Option<AllowedHosts>,
     /// `limits.requests_per_second`.
     pub requests_per_second: u64,
     /// `limits.burst`.
@@ -141,8 +143,11 @@ impl NodeSettings {
         &self,
         backend: Arc<Backend>,
         services: &[&'static Service],
-        parts: Parts,
+        mut parts: Parts,
     ) -> Dispatcher {
+        if let Some(hosts) = &self.hosts {
+            parts.insert(hosts.clone());
+        }
         Dispatcher {
             parts,
             router: Router::new(services),
@@ -178,6 +183,8 @@ pub struct Setup {
     pub planted: Planted,
     /// Values passed from one step to a later one, or from a bridge to a service.
     pub resources: Parts,
+    /// The node's memory and disk.
+    pub capacity: crate::budget::Capacity,
 }
 
 impl Setup {

@@ -6,11 +6,13 @@
 //! 9457), lists are [paginated](page), an [`Idempotency-Key`](idempotency) identifies a retry, an
 //! [entity tag](conditional) identifies a version, and [`Scope`]s control access.
 
+mod allowed_hosts;
 pub mod audit;
 pub mod auth;
 pub mod backend;
 mod begin;
 mod body;
+pub mod budget;
 pub mod call;
 pub mod client;
 mod compat;
@@ -54,6 +56,8 @@ pub mod typed;
 pub mod units;
 mod value;
 
+#[doc(hidden)]
+pub use allowed_hosts::AllowedHosts;
 pub use backend::{Backend, Limits, Parts};
 pub use begin::{Begin, Planted};
 pub use body::{BrokenOff, ReplyBody, Talk, Upload};

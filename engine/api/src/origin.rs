@@ -10,7 +10,7 @@ use std::net::IpAddr;
 
 /// The number of seconds for which a browser may cache a preflight response.
 const PREFLIGHT_MAX_AGE: HeaderValue = HeaderValue::from_static("600");
-const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, PUT, POST, DELETE");
+const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, PUT, POST, PATCH, DELETE");
 
 /// The origins allowed to call the node from a browser.
 #[derive(Clone, Debug)]
@@ -96,12 +96,12 @@ fn is_own(head: &Parts, scheme: &str, origin: &str) -> bool {
 }
 
 /// Returns the authority that the client used to reach this node.
-fn target_authority(head: &Parts) -> Option<Authority> {
+pub(crate) fn target_authority(head: &Parts) -> Option<Authority> {
     let in_target = head.uri.authority().cloned();
     in_target.or_else(|| head.headers.get(header::HOST)?.to_str().ok()?.parse().ok())
 }
 
-fn is_address(authority: &Authority) -> bool {
+pub(crate) fn is_address(authority: &Authority) -> bool {
     let host = authority.host();
     let host = host.trim_start_matches('[').trim_end_matches(']');
     host == "localhost" || host.parse::<IpAddr>().is_ok()

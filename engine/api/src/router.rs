@@ -24,9 +24,14 @@ impl PathValues {
     /// # Panics
     /// Panics if the template has no such parameter, which means that the route table and the operation disagree.
     pub fn get(&self, name: &str) -> Bytes {
-        let value = self.0.iter().find(|(one, _)| *one == name);
-        let (_, value) = value.expect("the parameter is in the path template");
-        value.clone()
+        self.find(name)
+            .expect("the parameter is in the path template")
+            .clone()
+    }
+
+    pub(crate) fn find(&self, name: &str) -> Option<&Bytes> {
+        let (_, value) = self.0.iter().find(|(one, _)| *one == name)?;
+        Some(value)
     }
 }
 

@@ -1,6 +1,9 @@
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use std::{borrow::Cow, collections::BTreeSet, fmt, str::FromStr};
 
+/// The areas whose operations check the names that a grant's prefix must match.
+const PREFIX_AREAS: [&str; 6] = ["kv", "documents", "search", "columns", "flags", "models"];
+
 /// A permission that an operation requires: `area:verb`, or a single word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Scope(&'static str);
@@ -47,6 +50,11 @@ impl Scope {
         Scope::ADMIN,
     ];
 
+    /// Returns the part before the colon, which names a service.
+    pub fn area(self) -> &'static str {
+        self.0.split_once(':').map_or(self.0, |(area, _)| area)
+    }
+
     /// Returns the scope as text.
     pub fn as_str(self) -> &'static str {
         self.0
@@ -62,8 +70,8 @@ impl fmt::Display for Scope {
 /// A permission granted to an API key: a single scope, a wildcard for either half (`kv:*`, `*:read`), or `*` for
 /// everything.
 ///
-/// A wildcard also covers scopes added in later versions. Key-value grants can be restricted to a key prefix:
-/// `kv:read:app/`, `kv:*:app/`.
+/// A wildcard also covers scopes added in later versions. Grants for keys, documents, indexes, tables, flag sets and models
+/// can be restricted to a name prefix: `kv:read:app/`, `documents:*:team/`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Grant(String);
 
@@ -71,7 +79,7 @@ pub struct Grant(String);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{given}` is not a valid scope; expected one of {known}, a wildcard such as kv:* or *:read, or * for everything. \
-     A kv scope can end in a key prefix (without *), such as kv:read:app/"
+     A scope of kv, documents, search, columns, flags or models can end in a name prefix (without *), such as kv:read:app/"
 )]
 pub struct UnknownScope {
     given: String,
@@ -84,7 +92,7 @@ impl JsonSchema for Grant {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let about = "A scope such as `kv:read`, a wildcard (`kv:*`, `*:read`, `*`), or a `kv` scope with a key prefix (`kv:read:app/`).";
+        let about = "A scope such as `kv:read`, a wildcard (`kv:*`, `*:read`, `*`), or a scope with a name prefix (`kv:read:app/`).";
         json_schema!({"type": "string", "format": "scope", "description": about})
     }
 }
@@ -97,8 +105,11 @@ impl Grant {
 
     /// Splits the grant into its scope and its key prefix, which may be empty.
     fn parts(&self) -> (&str, &str) {
-        let rest = self.0.strip_prefix("kv:");
-        match rest.and_then(|rest| rest.split_once(':')) {
+        let halves = self
+            .0
+            .split_once(':')
+            .filter(|(area, _)| PREFIX_AREAS.contains(area));
+        match halves.and_then(|(_, rest)| rest.split_once(':')) {
             Some((_, prefix)) if !prefix.is_empty() => {
                 (&self.0[..self.0.len() - prefix.len() - 1], prefix)
             }
@@ -188,7 +199,10 @@ impl Grant {
     /// Whether the prefix is a plain string. False for `app/*`, which is intended as a pattern but would match no key.
     fn has_plain_prefix(&self) -> bool {
         let (_, prefix) = self.parts();
-        !prefix.ends_with('*') && !prefix.chars().any(char::is_control)
+        // Index names can be patterns, so their prefix must not be one.
+        let is_pattern =
+            prefix.ends_with('*') || self.0.starts_with("search:") && prefix.contains('*');
+        !is_pattern && !prefix.chars().any(char::is_control)
     }
 
     /// Whether it is syntactically a valid grant for some service.

@@ -1,3 +1,5 @@
+mod overflow;
+
 use crate::{
     Acceptor, HostExecutor, HostIo, HostTimer, Problem, ProblemKind, ReplyBody, grpc, http_date,
     streams::{Streams, Watched},
@@ -13,6 +15,7 @@ use hyper::{
     server::conn::{http1, http2},
     service::service_fn,
 };
+use overflow::Overflow;
 use std::{
     convert::Infallible,
     future::Future,
@@ -26,7 +29,7 @@ use std::{
 };
 use tokio::{
     io::AsyncReadExt,
-    sync::{OwnedSemaphorePermit, Semaphore, watch},
+    sync::{Semaphore, watch},
 };
 
 /// The HTTP/2 client connection preface (RFC 9113, §3.4).
@@ -49,7 +52,8 @@ const SHUTDOWN_IDLE_TIMEOUT: Duration = Duration::from_millis(500);
 /// A server's limits and timeouts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HttpLimits {
-    /// The maximum number of concurrent connections; further ones wait to be accepted.
+    /// The maximum number of concurrent connections; further ones are served only [probes](Handler::is_probe) until
+    /// one of those closes.
     pub max_connections: usize,
     /// The maximum size of a request head (path, query and headers), in bytes. A head up to twice this size gets a
     /// problem document; a larger one gets only a status code.
@@ -69,6 +73,11 @@ pub trait Handler: Send + Sync + 'static {
         request: Request<Incoming>,
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>>;
+
+    /// Returns whether requests for this path are served even beyond the connection limit.
+    fn is_probe(&self, _path: &str) -> bool {
+        false
+    }
 }
 
 /// A server's connection counters.
@@ -162,29 +171,35 @@ impl Server {
 }
 
 async fn accept(mut listener: Listener, slots: Arc<Semaphore>, shared: Connection) {
+    let mut overflow = Overflow::new(slots.clone());
     let mut was_full = false;
     loop {
-        let is_full = slots.available_permits() == 0;
-        if is_full && !was_full {
+        let (stream, peer) = match listener.accept().await {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                tracing::warn!(%error, "failed to accept an HTTP connection");
+                shared.host.sleep(ACCEPT_RETRY_DELAY).await;
+                continue;
+            }
+        };
+
+        let connection = shared.clone();
+        if let Ok(slot) = slots.clone().try_acquire_owned() {
+            was_full = false;
+            shared.host.spawn("http-connection", async move {
+                let _slot = slot;
+                connection.serve(stream, peer).await;
+            });
+            continue;
+        }
+        if !std::mem::replace(&mut was_full, true) {
             let limit = shared.limits.max_connections;
             tracing::warn!(
                 limit,
                 "HTTP connection limit reached; new connections must wait"
             );
         }
-        was_full = is_full;
-        let slot = slots.clone().acquire_owned().await;
-        let slot = slot.expect("the semaphore is never closed");
-        match listener.accept().await {
-            Ok((stream, peer)) => {
-                let task = shared.clone().serve(stream, peer, slot);
-                shared.host.spawn("http-connection", task);
-            }
-            Err(error) => {
-                tracing::warn!(%error, "failed to accept an HTTP connection");
-                shared.host.sleep(ACCEPT_RETRY_DELAY).await;
-            }
-        }
+        overflow.serve(connection, stream, peer).await;
     }
 }
 
@@ -204,14 +219,13 @@ struct Connection {
 /// A guard that counts a connection as open until it is dropped.
 struct Open {
     stats: Arc<ServerStats>,
-    _slot: OwnedSemaphorePermit,
 }
 
 impl Open {
-    fn new(stats: Arc<ServerStats>, slot: OwnedSemaphorePermit) -> Self {
+    fn new(stats: Arc<ServerStats>) -> Self {
         stats.accepted.fetch_add(1, Ordering::Relaxed);
         stats.open.fetch_add(1, Ordering::Relaxed);
-        Open { stats, _slot: slot }
+        Open { stats }
     }
 }
 
@@ -222,8 +236,8 @@ impl Drop for Open {
 }
 
 impl Connection {
-    async fn serve(mut self, stream: Stream, peer: SocketAddr, slot: OwnedSemaphorePermit) {
-        let _open = Open::new(self.stats.clone(), slot);
+    async fn serve(mut self, stream: Stream, peer: SocketAddr) {
+        let _open = Open::new(self.stats.clone());
         let mut phases = self.phases.clone();
         let Some(mut stream) = self.handshake(stream, peer).await else {
             return;

@@ -450,11 +450,29 @@ impl Operation {
                 P::InsufficientScope,
                 P::RateLimited,
                 P::Unavailable,
+                P::Overloaded,
             ],
         };
-        let groups = [any, guarded, body].into_iter();
+        let stored: &[P] = if self.needs_disk_space() {
+            &[P::QuotaReached]
+        } else {
+            &[]
+        };
+        let groups = [any, guarded, body, stored].into_iter();
         let groups = groups.chain(self.refusals.iter().copied());
         groups.flatten().copied()
+    }
+
+    /// Whether the dispatcher checks the [disk budget](crate::budget::DiskBudget) for this operation.
+    pub(crate) fn needs_disk_space(&self) -> bool {
+        // An operator must be able to act on a full disk. In the other areas, one operation can both add and delete data,
+        // so their services check the budget themselves.
+        const EXEMPT: [&str; 5] = ["admin", "keys", "kv", "search", "columns"];
+        self.effect == Effect::Change
+            && self.method != Method::DELETE
+            && self
+                .scope()
+                .is_some_and(|scope| !EXEMPT.contains(&scope.area()))
     }
 
     /// Returns the required scope, if any.

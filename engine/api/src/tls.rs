@@ -38,9 +38,22 @@ impl TlsAcceptor {
     /// # Errors
     /// [`TlsError`] if they cannot be parsed or do not match.
     pub fn from_pem(host: &Host, chain: &[u8], key: &[u8]) -> Result<TlsAcceptor, TlsError> {
+        TlsAcceptor::verifying(host, chain, key, None)
+    }
+
+    /// Like [`from_pem`](Self::from_pem). With `client_roots`, clients need a certificate that one of them has signed.
+    ///
+    /// # Errors
+    /// Also [`TlsError`] if the roots cannot be parsed.
+    pub fn verifying(
+        host: &Host,
+        chain: &[u8],
+        key: &[u8],
+        client_roots: Option<&str>,
+    ) -> Result<TlsAcceptor, TlsError> {
         // PEM is ASCII (RFC 7468), but surrounding text in the file may be in any encoding.
         let (chain, key) = (String::from_utf8_lossy(chain), String::from_utf8_lossy(key));
-        let config = tls::server(host, &chain, &key)?;
+        let config = tls::server_verifying(host, &chain, &key, client_roots)?;
         Ok(TlsAcceptor(Mutex::new(config.into())))
     }
 
@@ -121,6 +134,17 @@ impl TlsConnector {
         let mut config = Arc::unwrap_or_clone(tls::client(host, &Roots::Pem(roots))?);
         // Nodes prefer HTTP/2 when it is offered, and this client does not support it.
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        Ok(TlsConnector(Arc::new(config).into()))
+    }
+
+    /// Returns a connector that presents a client certificate, given its PEM chain and private key.
+    ///
+    /// # Errors
+    /// [`TlsError`] if they cannot be parsed or do not match.
+    pub fn with_certificate(&self, chain: &[u8], key: &[u8]) -> Result<TlsConnector, TlsError> {
+        let (chain, key) = (String::from_utf8_lossy(chain), String::from_utf8_lossy(key));
+        let mut config = Arc::unwrap_or_clone(self.0.config().clone());
+        tls::present_certificate(&mut config, &chain, &key)?;
         Ok(TlsConnector(Arc::new(config).into()))
     }
 

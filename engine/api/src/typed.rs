@@ -4,6 +4,7 @@ use crate::{
     Backend, Parts, Problem, Query, ReplyBody, Scope,
     auth::Identity,
     backend::{COMMAND, Carried, READ},
+    budget::Reservation,
     call::{cut, decode, json_reply, note_replay, reword_json_error},
     members,
     page::{ListRequest, PageRequest, Position},
@@ -78,6 +79,8 @@ pub struct RequestContext<'a> {
     pub identity: Identity,
     /// The caller for the audit log and for deduplicating retries. `None` for reads.
     pub(crate) caller: Option<Caller>,
+    scope: Option<Scope>,
+    memory: Reservation,
 }
 
 impl<'a> RequestContext<'a> {
@@ -93,7 +96,26 @@ impl<'a> RequestContext<'a> {
                 operation: const { T::OPERATION.for_callers() }.id.to_owned(),
                 idempotency: None,
             }),
+            scope: None,
+            memory: Reservation::new(&backend.host, ""),
         }
+    }
+
+    /// Reserves memory until the request ends. See [`Reservation::grow`].
+    pub async fn reserve(&self, bytes: u64) -> Result<(), Problem> {
+        self.memory.grow(&self.backend.host, bytes).await
+    }
+
+    /// Returns the scope that the operation requires.
+    pub fn scope(&self) -> Option<Scope> {
+        self.scope
+    }
+
+    /// Fails with 403 unless the client has the operation's scope for the object with this name. The empty name stands
+    /// for all objects.
+    pub fn check_name(&self, name: &str) -> Result<(), Problem> {
+        self.scope
+            .map_or(Ok(()), |scope| self.identity.check_name(scope, name))
     }
 
     /// Returns the caller of a change, for a service whose tables are in another group.
@@ -311,7 +333,7 @@ impl Operation {
 }
 
 /// Deserializes a request. The error message names the invalid field.
-fn read_members<T: DeserializeOwned>(request: &Value) -> Result<T, String> {
+fn read_members<T: DeserializeOwned>(request: Value) -> Result<T, String> {
     serde_path_to_error::deserialize(request).map_err(describe_with_path)
 }
 
@@ -327,7 +349,7 @@ const fn types_of<T: Typed>() -> Types {
     Types {
         // The inline schema with its fields, not a reference.
         request: |generator| T::Request::json_schema(generator),
-        check: |request| read_members::<T::Request>(request).map(drop),
+        check: |request| read_members::<T::Request>(request.clone()).map(drop),
         show: |reply| match T::Reply::deserialize(reply) {
             Ok(reply) => T::show(&reply),
             // The response is from a newer node and has more fields.
@@ -346,7 +368,7 @@ pub async fn run<T: Typed>(mut call: Call<'_>) -> Result<Response<ReplyBody>, Pr
     let request = if const { !has_body::<T>() } {
         members::decode(named, query)?
     } else if const { has_parameters(T::PATH) } {
-        read_joined(&joined(named, &body)?)?
+        read_joined(joined(named, &body)?)?
     } else {
         decode(&body)?
     };
@@ -357,6 +379,14 @@ pub async fn run<T: Typed>(mut call: Call<'_>) -> Result<Response<ReplyBody>, Pr
     };
     let (headers, next) = (answer.headers, answer.next);
     Ok(finish(&call, response, headers, next, answer.is_replayed))
+}
+
+/// Decodes a request without a body, for a handler that builds its own response.
+pub async fn decode_request<'a, T: Typed>(
+    call: &mut Call<'a>,
+) -> Result<(RequestContext<'a>, T::Request), Problem> {
+    let Given { named, query, body } = given(T::PATH, call).await?;
+    Ok((asked(call, &body)?, members::decode(named, query)?))
 }
 
 const fn has_body<T: Typed>() -> bool {
@@ -409,6 +439,8 @@ fn asked<'a>(call: &mut Call<'a>, body: &Bytes) -> Result<RequestContext<'a>, Pr
         parts: call.parts,
         identity: identity.expect("typed operations require a scope"),
         caller,
+        scope: call.operation.scope(),
+        memory: call.memory(),
     })
 }
 
@@ -507,7 +539,7 @@ fn joined(named: Vec<(String, Bytes)>, body: &[u8]) -> Result<Value, Problem> {
     Ok(all.into())
 }
 
-fn read_joined<T: DeserializeOwned>(request: &Value) -> Result<T, Problem> {
+fn read_joined<T: DeserializeOwned>(request: Value) -> Result<T, Problem> {
     read_members(request).map_err(|error| Problem::bad_request(format!("invalid request: {error}")))
 }
 
@@ -608,7 +640,7 @@ mod tests {
         let body = body.expect("a change has one");
         assert_eq!(body, br#"{"note":"x&y","size":3}"#);
         let named = || vec![("id".to_owned(), Bytes::from("a/b c"))];
-        let read = |body: &[u8]| read_joined::<Thing>(&joined(named(), body)?);
+        let read = |body: &[u8]| read_joined::<Thing>(joined(named(), body)?);
         assert_eq!(read(&body), Ok(thing));
         for bad in [
             r#"{"id":"c","size":3}"#,

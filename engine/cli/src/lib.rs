@@ -72,6 +72,10 @@ pub struct Connection {
     /// [default: the environment variable HOLDFAST_CA_FILE]
     #[arg(long, value_name = "FILE", global = true)]
     ca_file: Option<PathBuf>,
+    /// PEM file with a client certificate and its private key, for nodes that require one
+    /// [default: the environment variable HOLDFAST_CLIENT_CERT]
+    #[arg(long, value_name = "FILE", global = true)]
+    client_cert: Option<PathBuf>,
     /// Print the output as JSON
     #[arg(long, global = true)]
     pub json: bool,
@@ -88,9 +92,10 @@ impl Connection {
         self.names_nodes() || self.timeout.is_some()
     }
 
-    /// Whether endpoints, an API key file or a CA file were given.
+    /// Whether endpoints, or files with credentials were given.
     pub fn names_nodes(&self) -> bool {
-        let has_file = self.api_key_file.is_some() || self.ca_file.is_some();
+        let has_file =
+            self.api_key_file.is_some() || self.ca_file.is_some() || self.client_cert.is_some();
         !self.endpoints.is_empty() || has_file
     }
 
@@ -155,6 +160,19 @@ impl Connection {
             let tls = TlsConnector::from_pem(host, &roots);
             let fault = |error| Failure::Credential(format!("{}: {error}", file.display()));
             config.tls = Some(tls.map_err(fault)?);
+        }
+        let certificate = self.client_cert.clone();
+        if let Some(file) =
+            certificate.or_else(|| environment("HOLDFAST_CLIENT_CERT").map(PathBuf::from))
+        {
+            let Some(tls) = &config.tls else {
+                return Err(Failure::Invalid(
+                    "--client-cert requires --ca-file and an https:// endpoint".to_owned(),
+                ));
+            };
+            let pem = read_credential(host, &file).await?;
+            let invalid = |error| Failure::Credential(format!("{}: {error}", file.display()));
+            config.tls = Some(tls.with_certificate(&pem, &pem).map_err(invalid)?);
         }
         Ok(config)
     }

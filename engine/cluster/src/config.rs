@@ -5,6 +5,7 @@ mod check;
 mod explain;
 mod http;
 mod peer_tls;
+mod quotas;
 mod scrub;
 mod tls;
 
@@ -12,11 +13,12 @@ pub use backup::BackupSection;
 pub use explain::explain;
 pub use http::HttpSection;
 pub use peer_tls::PeerTlsSection;
+pub use quotas::QuotasSection;
 pub use scrub::ScrubSection;
 pub use tls::TlsSection;
 
 use fnv::FnvHasher;
-use holdfast_api::{HttpLimits, launch::NodeSettings, units};
+use holdfast_api::{AllowedHosts, HttpLimits, launch::NodeSettings, units};
 use holdfast_kv::{EtcdSection, KvSection};
 use serde::{Deserialize, Deserializer, de};
 use std::{
@@ -37,6 +39,7 @@ pub struct Config {
     pub cluster: ClusterSection,
     pub raft: RaftSection,
     pub limits: LimitsSection,
+    pub quotas: QuotasSection,
     pub http: HttpSection,
     pub tls: TlsSection,
     pub peer_tls: PeerTlsSection,
@@ -70,14 +73,36 @@ impl Config {
             listen: self.node.listen,
             peer_listen: self.node.peer_listen,
             is_insecure: self.node.insecure,
-            has_auth: self.has_auth,
+            has_auth: self.authenticates_clients(),
             has_tls: self.tls.is_on(),
             command_bytes: self.limits.command_bytes as usize,
             http: self.http_limits(),
             origins: self.http.origins.clone(),
+            hosts: self.allowed_hosts(),
             requests_per_second: self.limits.requests_per_second,
             burst: self.limits.burst,
         }
+    }
+
+    fn authenticates_clients(&self) -> bool {
+        self.has_auth || self.tls.client_ca.is_some()
+    }
+
+    /// Returns the names that clients may use. By default they are restricted only where loopback is the sole protection.
+    fn allowed_hosts(&self) -> Option<AllowedHosts> {
+        let is_private = self.node.listen.ip().is_loopback()
+            && self
+                .etcd
+                .listen
+                .iter()
+                .all(|address| address.ip().is_loopback());
+        let origins = self.http.origins.iter().filter(|origin| *origin != "*");
+        let listed = self.http.hosts.iter().chain(origins);
+        let hosts = AllowedHosts::new(listed.chain(&self.etcd.client_urls));
+        if !self.http.hosts.is_empty() {
+            return Some(hosts);
+        }
+        (is_private && !self.has_auth && !self.tls.is_on()).then(|| hosts.with_single_labels())
     }
 
     /// Returns the limits of an HTTP listener.
@@ -236,6 +261,17 @@ impl Default for RaftSection {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LimitsSection {
+    /// The memory that the node may use. Defaults to the limit of its cgroup, or else the machine's memory. Default sizes
+    /// of caches, buffers and uploads are lowered to fit it, and one request may use up to half.
+    #[serde(deserialize_with = "optional_bytes")]
+    pub memory_bytes: Option<u64>,
+    /// The memory that concurrent requests share. Defaults to a quarter of `memory_bytes`, and at most 256 MiB per core.
+    #[serde(deserialize_with = "optional_bytes")]
+    pub request_memory_bytes: Option<u64>,
+    /// The free disk space below which only reads and deletes are accepted; 0 disables this. Defaults to 1 GiB, or a third
+    /// of the disk if that is less.
+    #[serde(deserialize_with = "optional_bytes")]
+    pub disk_reserve_bytes: Option<u64>,
     /// Maximum key size.
     #[serde(deserialize_with = "units::bytes")]
     pub key_bytes: u64,
@@ -256,7 +292,8 @@ pub struct LimitsSection {
     /// Maximum total size of the keys and values in one range response.
     #[serde(deserialize_with = "units::bytes")]
     pub range_bytes: u64,
-    /// Maximum number of concurrent client connections. The node accepts fewer if its open file limit is low.
+    /// Maximum number of concurrent client connections. The node accepts fewer if its open file limit is low. Probes and
+    /// status requests are served beyond it.
     pub connections: usize,
     /// Maximum number of concurrent watches and downloads.
     pub watches: usize,
@@ -284,9 +321,16 @@ pub struct LimitsSection {
     pub watch_progress: Duration,
 }
 
+fn optional_bytes<'de, D: Deserializer<'de>>(de: D) -> Result<Option<u64>, D::Error> {
+    units::bytes(de).map(Some)
+}
+
 impl Default for LimitsSection {
     fn default() -> Self {
         LimitsSection {
+            memory_bytes: None,
+            request_memory_bytes: None,
+            disk_reserve_bytes: None,
             key_bytes: 4 << 10,
             value_bytes: 1 << 20,
             command_bytes: 2 << 20,

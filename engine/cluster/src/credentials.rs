@@ -39,8 +39,8 @@ pub struct Credentials {
 /// The files for one port.
 #[derive(Clone, PartialEq, Eq)]
 enum Source {
-    /// Certificate and key.
-    Clients([PathBuf; 2]),
+    /// Certificate and key, and the CA certificates of clients if they need one.
+    Clients(Vec<PathBuf>),
     ClusterKey(PathBuf),
     /// Certificate, key and CA certificates, and the name required in members' certificates.
     Peers([PathBuf; 3], Option<String>),
@@ -66,10 +66,9 @@ enum Built {
 impl Source {
     fn all(config: &Config) -> Vec<Source> {
         let (tls, peers) = (config.tls.clone(), config.peer_tls.clone());
-        let clients = tls
-            .cert
-            .zip(tls.key)
-            .map(|files| Source::Clients(files.into()));
+        let clients = tls.cert.zip(tls.key).map(|(cert, key)| {
+            Source::Clients([cert, key].into_iter().chain(tls.client_ca).collect())
+        });
         let peers = match (peers.cluster_key, peers.cert, peers.key, peers.ca) {
             (Some(file), ..) => Some(Source::ClusterKey(file)),
             (_, Some(cert), Some(key), Some(ca)) => {
@@ -112,10 +111,13 @@ impl Source {
 
     fn build(&self, host: &Host, texts: &[String]) -> Result<Built, CredentialError> {
         let built = match self {
-            Source::Clients(_) => {
-                TlsAcceptor::from_pem(host, texts[0].as_bytes(), texts[1].as_bytes())
-                    .map(Built::Clients)
-            }
+            Source::Clients(_) => TlsAcceptor::verifying(
+                host,
+                texts[0].as_bytes(),
+                texts[1].as_bytes(),
+                texts.get(2).map(String::as_str),
+            )
+            .map(Built::Clients),
             Source::ClusterKey(_) => Mutual::from_secrets(host, &texts[0]).map(Built::Peers),
             Source::Peers(_, name) => {
                 let texts = [0, 1, 2].map(|file| texts[file].as_str());

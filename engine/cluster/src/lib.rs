@@ -6,10 +6,14 @@
 //! Hidden modules are internal to the node and may change.
 
 #[doc(hidden)]
+pub mod agreement;
+#[doc(hidden)]
 pub mod api;
 pub mod backup;
 #[doc(hidden)]
 pub mod bootstrap;
+#[doc(hidden)]
+pub mod budgets;
 pub mod config;
 #[doc(hidden)]
 pub mod credentials;

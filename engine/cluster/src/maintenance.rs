@@ -3,12 +3,14 @@
 
 mod alarms;
 mod integrity;
+mod space;
 mod split_brain;
 
 pub(crate) use alarms::Reading;
 
 use crate::{
     Catalog, Mutant,
+    agreement::Agreement,
     config::{Config, ScrubSection},
     credentials::Credentials,
     groups::{Groups, Starter},
@@ -17,6 +19,7 @@ use crate::{
 };
 use alarms::SLOW_WRITE;
 use holdfast_api::{
+    budget::Budgets,
     lifecycle::{HealthCheck, Lifecycle},
     metrics::Page,
 };
@@ -35,7 +38,7 @@ use tokio::sync::watch;
 
 /// The names of the node's own alarms, each with whether it is logged here. The replica logs the others when they
 /// occur.
-pub(crate) const ALARMS: [(&str, bool); 15] = [
+pub(crate) const ALARMS: [(&str, bool); 17] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
@@ -43,6 +46,8 @@ pub(crate) const ALARMS: [(&str, bool); 15] = [
     ("service-stopped", true),
     ("slow-disk", false),
     ("disk-space", true),
+    ("disk-full", true),
+    ("config-mismatch", true),
     ("quota-near", true),
     ("quota", true),
     ("certificate", true),
@@ -71,6 +76,7 @@ pub struct Maintenance {
     pub data: PathBuf,
     pub mutant: Option<Mutant>,
     pub catalog: &'static Catalog,
+    pub agreement: Agreement,
     /// The running services, in start order.
     services: Arc<Mutex<Vec<Arc<dyn Lifecycle>>>>,
     split_brain: SplitBrainDetector,
@@ -86,6 +92,7 @@ impl Maintenance {
         config: &Config,
         catalog: &'static Catalog,
         credentials: Credentials,
+        agreement: Agreement,
         mutant: Option<Mutant>,
     ) -> Maintenance {
         starter.first.set_build(catalog.build());
@@ -98,6 +105,7 @@ impl Maintenance {
             data: config.node.data.clone(),
             mutant,
             catalog,
+            agreement,
             services: Arc::default(),
             split_brain: SplitBrainDetector::new(config),
             scrub: config.scrub.clone(),
@@ -136,7 +144,8 @@ impl Maintenance {
             self.keeper.run().await;
         });
         let compaction = supervision::run_task(&self.host, "kv", "kv-compaction", compaction);
-        let watches = both(self.watch(), self.watch_disk());
+        let budgets = Box::pin(both(self.watch_space(), self.agreement.run()));
+        let watches = both(both(self.watch(), self.watch_disk()), budgets);
         both(both(compaction, Box::pin(self.scrub())), watches).await;
         unreachable!("the maintenance loop never ends")
     }
@@ -167,6 +176,7 @@ impl Maintenance {
             }
             self.split_brain.probe(&self.replica).await;
             let mut now = self.read(None).await.alarms();
+            self.agreement.publish();
             now.retain(|alarm| !ALARMS.contains(&(&alarm.name, false)));
             // Compare other alarms by name only, because their text contains numbers that change.
             let is_in = |all: &[Alarm], one: &Alarm| {
@@ -216,8 +226,14 @@ impl Maintenance {
             true => self.host.blocking(move |disk| disk.free_bytes(&data)).await,
             false => None,
         };
+        let budget = &Budgets::of(&self.host).disk;
+        if writing_for < SLOW_WRITE {
+            budget.note_free(free_bytes);
+        }
         let disk_timeout = (writing_for < SLOW_WRITE).then_some(SLOW_WRITE);
         let mut services = self.integrity_alarms();
+        services.extend(self.quota_alarms());
+        services.extend(self.agreement.alarms());
         services.extend(self.backup_error.borrow().as_ref().map(|error| Alarm {
             name: "backup".to_owned(),
             detail: format!("the scheduled backup has failed: {error}"),
@@ -238,6 +254,7 @@ impl Maintenance {
             size: size.unwrap_or_default(),
             quota: self.keeper.bounds().quota_bytes,
             free_bytes,
+            reserve_bytes: budget.reserve_bytes(),
             writing_for,
             failed_handshakes: self.credentials.failed_handshakes(),
             credentials: self.credentials.warnings(),

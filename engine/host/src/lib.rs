@@ -37,6 +37,7 @@ pub mod conformance;
 mod contain;
 mod disk;
 mod entropy;
+mod extension;
 mod network;
 mod probe;
 pub mod race;

@@ -7,6 +7,7 @@ use crate::{
     resume_panic,
 };
 use std::{
+    any::Any,
     collections::BTreeMap,
     future::{Future, poll_fn},
     pin::Pin,
@@ -133,6 +134,14 @@ impl Tasks for Supervisor {
         self.tasks.blocking(Box::new(|disk| {
             contained(|| job(disk)).unwrap_or_else(|panic| resume_panic(panic));
         }))
+    }
+
+    fn compute(&self, work: &mut dyn FnMut()) {
+        self.tasks.compute(work);
+    }
+
+    fn extension(&self) -> Option<&dyn Any> {
+        self.tasks.extension()
     }
 
     fn supervisor(&self) -> Option<&Supervisor> {

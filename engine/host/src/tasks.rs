@@ -1,5 +1,6 @@
 use crate::{Disk, Probe, Supervisor};
 use std::{
+    any::Any,
     fmt,
     future::Future,
     pin::Pin,
@@ -20,6 +21,16 @@ pub trait Tasks: Send + Sync + 'static {
     /// Runs a job that may block. The future completes when the job has returned and, in simulation, its device time
     /// has elapsed. Dropping the future does not stop a started job.
     fn blocking(&self, job: Job) -> BoxFuture<'static, ()>;
+
+    /// Runs a long computation on the calling thread, while the other tasks continue elsewhere.
+    fn compute(&self, work: &mut dyn FnMut()) {
+        work();
+    }
+
+    /// Returns the value that [`Host::with_extension`](crate::Host::with_extension) has attached, if any.
+    fn extension(&self) -> Option<&dyn Any> {
+        None
+    }
 
     /// Returns the supervisor of these tasks, if they have one.
     fn supervisor(&self) -> Option<&Supervisor> {

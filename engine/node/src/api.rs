@@ -66,4 +66,8 @@ impl Handler for Api {
         }
         self.dispatcher.handle(request, remote)
     }
+
+    fn is_probe(&self, path: &str) -> bool {
+        self.dispatcher.is_probe(path)
+    }
 }

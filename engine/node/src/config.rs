@@ -1,9 +1,12 @@
 //! The configuration of a node. Command-line flags override environment variables, which override the TOML file.
 
 mod auth;
+mod fit;
+mod jwt;
 mod reload;
 mod services;
 mod set;
+mod shared;
 #[cfg(test)]
 mod tests;
 
@@ -11,8 +14,9 @@ pub use crate::http::units::{format_duration, parse_bytes, parse_duration};
 pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, parse_grant};
 pub use holdfast_cluster::config::{
     BackupSection, ClusterSection, ConfigError, HttpSection, LimitsSection, NodeSection,
-    PeerTlsSection, RaftSection, ScrubSection, TlsSection,
+    PeerTlsSection, QuotasSection, RaftSection, ScrubSection, TlsSection,
 };
+pub use jwt::JwtSection;
 pub use services::*;
 pub use set::Setting;
 
@@ -50,6 +54,7 @@ impl NodeConfig {
             cluster: self.cluster.clone(),
             raft: self.raft.clone(),
             limits: self.limits.clone(),
+            quotas: self.quotas.clone(),
             http: self.http.clone(),
             tls: self.tls.clone(),
             peer_tls: self.peer_tls.clone(),
@@ -88,6 +93,7 @@ impl NodeConfig {
         .or_else(|| base.check_exposure())
         .or_else(|| self.http.validation_error(self.auth.is_on()))
         .or_else(|| self.auth.validation_error())
+        .or_else(|| self.jwt.validation_error(self.auth.is_on()))
         .or_else(|| self.etcd.fault())
         .or_else(|| {
             let node = base.settings();

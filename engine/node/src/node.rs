@@ -2,8 +2,9 @@ mod listeners;
 mod start;
 
 use crate::{config::NodeConfig, error::NodeError, test_hooks::TestHooks};
+use holdfast_api::budget::Capacity;
 use holdfast_cluster::{
-    bootstrap,
+    bootstrap, budgets,
     credentials::Credentials,
     folder::{DataFolder, Identity},
     known_peers, repair, supervision,
@@ -64,14 +65,18 @@ impl Node {
         hooks: TestHooks,
     ) -> Result<Node, NodeError> {
         config.validate()?;
+        let mut config = config;
+        let capacity = budgets::capacity(&host, &config.base()).await;
+        config.fit(capacity);
+        let host = budgets::attach(&host, &config.base(), capacity);
+
         let credentials = Credentials::load(&host, &config.base(), hooks.node_mutant).await?;
         let among_peers = credentials.among_peers();
         let configured_members: Vec<u64> = config.cluster.peers.keys().copied().collect();
         #[cfg(feature = "dht")]
-        let config = crate::discovery::completed_with_mutant(&host, config, hooks.node_mutant)
+        let mut config = crate::discovery::completed_with_mutant(&host, config, hooks.node_mutant)
             .await
             .map_err(Box::new)?;
-        let mut config = config;
         if config.cluster.peers.is_empty() && !config.discovers_members() {
             config.cluster.peers = known_peers::last_configured(&host, &config.node).await;
         }
@@ -83,7 +88,7 @@ impl Node {
                 credentials.clone(),
                 hooks.clone(),
             );
-            match Box::pin(Node::open(host.clone(), &config, inputs)).await {
+            match Box::pin(Node::open(host.clone(), &config, capacity, inputs)).await {
                 Err(error) if error.is_corruption() && repair::is_possible(&base) => {
                     repair::first_group(&among_peers, &base, &error.to_string()).await?;
                 }
@@ -95,6 +100,7 @@ impl Node {
     async fn open(
         host: Host,
         config: &NodeConfig,
+        capacity: Capacity,
         (configured_members, credentials, hooks): (Vec<u64>, Credentials, TestHooks),
     ) -> Result<Node, NodeError> {
         let (data_dir, start) = bootstrap::open(
@@ -111,6 +117,7 @@ impl Node {
             configured_members,
             is_settled: start.is_settled,
             has_begun: start.has_begun,
+            capacity,
         };
         match serve(&host, config, &data_dir, join_info, credentials, hooks).await {
             Ok(parts) => Ok(Node {
@@ -168,6 +175,11 @@ impl Node {
     /// read again.
     pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
         self.parts.api.maintenance.keeper.set_bounds(config.kv);
+        self.parts
+            .api
+            .maintenance
+            .agreement
+            .update(config.reloadable_shared_settings());
         Box::pin(async {
             self.parts
                 .api

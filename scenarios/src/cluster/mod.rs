@@ -192,6 +192,17 @@ pub(crate) fn time_since_faults(world: &World) -> Duration {
     world.now().saturating_sub(since)
 }
 
+/// Waits until the scrub has had time to find all injected corruption. A repair restarts its node, which loses what the
+/// node had only in memory.
+pub(crate) async fn await_repairs(world: &World) {
+    let mut events = world.events().into_iter();
+    if events.any(|event| matches!(event.action, Action::Corrupt { .. })) {
+        world.shared::<Cluster>().reached(Phase::Healed).await;
+        let remaining = (3 * process::SCRUB_INTERVAL).saturating_sub(time_since_faults(world));
+        world.sleep_until(world.now() + remaining).await;
+    }
+}
+
 /// The phases of a cluster's run, in order.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {

@@ -24,7 +24,7 @@ const DRAIN: Duration = Duration::from_millis(500);
 const SYNC_TIME: Duration = Duration::from_millis(200);
 /// The interval between scrubs and comparisons, in the runs that have them.
 pub(super) const SCRUB_INTERVAL: Duration = Duration::from_secs(4);
-/// The [`Domain::Workload`] entity for the sizes of snapshot transfers.
+/// The [`Domain::Workload`] entity for the sizes of snapshot transfers and of the memory budget.
 const TRANSFERS: u64 = u64::MAX - 16;
 
 /// The parts of a node's process that differ between scenarios.
@@ -119,6 +119,9 @@ fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, Te
     if config.scrub.repair || draws.chance(0.2) {
         config.scrub.interval = SCRUB_INTERVAL;
         config.scrub.bytes_per_second = 1 << 30;
+    }
+    if draws.chance(0.25) {
+        config.limits.request_memory_bytes = Some(draws.magnitude(16 << 10, 1 << 20));
     }
     process.configure(node, &mut config, &mut hooks);
 

@@ -197,6 +197,7 @@ pub(super) async fn serve(person: &mut Person) -> Option<Assignments> {
     }
 
     start_risky(person).await?;
+    crate::cluster::await_repairs(&person.world).await;
     // A node that lost exposures in a crash records them when their units return.
     for user in 0..USERS {
         visit(person, &mut served, user).await?;

@@ -112,6 +112,7 @@ pub struct SimDisk {
     unreliable: bool,
     injected: Vec<DiskFault>,
     space: Space,
+    is_nearly_full: bool,
     slowness: u64,
     elapsed: u64,
     /// The draws of directory operations.
@@ -154,6 +155,7 @@ impl SimDisk {
             unreliable: rates.iter().any(|rate| *rate > 0.0),
             injected: Vec::new(),
             space: Space::Free,
+            is_nearly_full: false,
             slowness: 1,
             elapsed: 0,
             draws: IoDraws::new(seed, node, 0),
@@ -358,6 +360,11 @@ impl SimDisk {
         self.space = space;
     }
 
+    /// Sets whether the disk reports very little free space. Writes still succeed.
+    pub fn set_nearly_full(&mut self, is_nearly_full: bool) {
+        self.is_nearly_full = is_nearly_full;
+    }
+
     /// Cancels injected faults that have not been triggered yet.
     pub fn repair(&mut self) {
         self.injected.clear();
@@ -558,6 +565,13 @@ fn device_error() -> Error {
 }
 
 impl Disk for SimDisk {
+    fn free_bytes(&mut self, _: &Path) -> Option<u64> {
+        match self.space {
+            Space::Full => Some(0),
+            Space::Free => self.is_nearly_full.then_some(4096),
+        }
+    }
+
     fn open(&mut self, path: &Path, mode: OpenMode) -> io::Result<FileId> {
         self.begin()?;
         self.spend(self.profile.read_ns);

@@ -92,6 +92,10 @@ fn failed<T>(result: &io::Result<T>) -> u64 {
 }
 
 impl Disk for NodeDisk<'_> {
+    fn free_bytes(&mut self, path: &Path) -> Option<u64> {
+        self.disk.free_bytes(path)
+    }
+
     fn open(&mut self, path: &Path, mode: OpenMode) -> io::Result<FileId> {
         self.admit()?;
         let result = self.disk.open(path, mode);

@@ -90,6 +90,11 @@ impl World {
                 self.with(|core| core.order_at(core.now + for_ns, Order::FreeSpace { node }));
                 format!("the disk is full for {:.3} s", for_ns as f64 / 1e9)
             }
+            Action::NearlyFullDisk { node, for_ns } => {
+                self.disk(node, |disk| disk.set_nearly_full(true));
+                self.with(|core| core.order_at(core.now + for_ns, Order::FreeSpace { node }));
+                format!("the disk is nearly full for {:.3} s", for_ns as f64 / 1e9)
+            }
             Action::SlowNode {
                 node,
                 factor,

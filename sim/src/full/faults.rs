@@ -61,7 +61,7 @@ pub(super) async fn marshal(world: World) {
                 Phase::End => world.fault_ends(step.fault),
             },
             Order::Event(index) => world.event_begins(index),
-            Order::FreeSpace { node } => world.disk(node, |disk| disk.set_space(Space::Free)),
+            Order::FreeSpace { node } => world.free_space(node),
             Order::Fork(seed_offset) => world.fork(seed_offset),
             Order::Heal => world.heal(),
             Order::Start { node, incarnation } => {
@@ -471,12 +471,17 @@ impl World {
         self.links(|links| links.calm());
         let nodes = self.with(|core| core.plan.nodes.min(core.nodes.len() as u32));
         for node in 0..nodes {
-            self.disk(node, |disk| {
-                disk.repair();
-                disk.set_space(Space::Free);
-            });
+            self.disk(node, |disk| disk.repair());
+            self.free_space(node);
             self.resume(node);
             self.start_if_down(node);
         }
+    }
+
+    fn free_space(&self, node: u32) {
+        self.disk(node, |disk| {
+            disk.set_space(Space::Free);
+            disk.set_nearly_full(false);
+        });
     }
 }

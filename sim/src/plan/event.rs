@@ -66,6 +66,8 @@ pub enum Action {
     WriteError { node: u32 },
     /// The node's files cannot grow for `for_ns`.
     FullDisk { node: u32, for_ns: u64 },
+    /// The node's disk reports almost no free space for `for_ns`, but its writes succeed.
+    NearlyFullDisk { node: u32, for_ns: u64 },
     /// For the rest of the run, the node's disk is `factor` times slower, and its packets take `delay_ns` longer.
     SlowNode {
         node: u32,
@@ -203,6 +205,7 @@ impl Action {
             Action::ReadError { .. } => "read_error",
             Action::WriteError { .. } => "write_error",
             Action::FullDisk { .. } => "full_disk",
+            Action::NearlyFullDisk { .. } => "nearly_full_disk",
             Action::SlowNode { .. } => "slow_node",
             Action::Restart { .. } => "restart",
             Action::TransferLeadership { .. } => "transfer_leadership",
@@ -219,7 +222,12 @@ impl Action {
         use Action::*;
         !matches!(
             self,
-            On(_) | ReadError { .. } | WriteError { .. } | FullDisk { .. } | SlowNode { .. }
+            On(_)
+                | ReadError { .. }
+                | WriteError { .. }
+                | FullDisk { .. }
+                | NearlyFullDisk { .. }
+                | SlowNode { .. }
         )
     }
 
@@ -230,6 +238,7 @@ impl Action {
             Action::ReadError { node }
             | Action::WriteError { node }
             | Action::FullDisk { node, .. }
+            | Action::NearlyFullDisk { node, .. }
             | Action::SlowNode { node, .. }
             | Action::Restart { node }
             | Action::TransferLeadership { node }
@@ -253,9 +262,12 @@ impl Action {
                 within(after_ns, 0, MAX_RUN_NS, field("on.then"))?;
                 within(for_ns, 0, MAX_RUN_NS, field("on.then"))
             }
-            Action::FullDisk { for_ns, .. } => {
-                within(*for_ns, 1, MAX_RUN_NS, field("full_disk.for_ns"))
-            }
+            Action::FullDisk { for_ns, .. } | Action::NearlyFullDisk { for_ns, .. } => within(
+                *for_ns,
+                1,
+                MAX_RUN_NS,
+                field(&format!("{}.for_ns", self.name())),
+            ),
             Action::SlowNode {
                 factor, delay_ns, ..
             } => {

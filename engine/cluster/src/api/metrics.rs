@@ -101,6 +101,17 @@ impl State {
             let is_raised = alarms.iter().any(|alarm| alarm.name == name);
             page.sample(&[("name", &name)], f64::from(u8::from(is_raised)));
         }
+        let memory = &holdfast_api::budget::Budgets::of(&self.host).memory;
+        page.gauge(
+            "holdfast_request_memory_bytes",
+            "Memory that requests in flight have reserved from the pool.",
+            memory.reserved() as f64,
+        );
+        page.counter(
+            "holdfast_request_memory_rejections_total",
+            "Requests rejected for lack of memory.",
+            memory.rejections() as f64,
+        );
         if let Some(free) = reading.free_bytes {
             page.gauge(
                 "holdfast_disk_free_bytes",

@@ -51,7 +51,7 @@ impl Config {
         let mut listened = [("node.listen", node.listen)].into_iter().chain(further);
         if let Some((key, address)) = listened.find(|(_, address)| is_open(*address))
             && !node.insecure
-            && !self.has_auth
+            && !self.authenticates_clients()
         {
             return Some(format!(
                 "{key} is {address}, which other machines can reach, and clients are not authenticated: anyone who can \
@@ -103,7 +103,19 @@ impl Config {
     /// Returns the first error about size limits.
     pub fn check_sizes(&self) -> Option<String> {
         let (raft, limits) = (&self.raft, &self.limits);
-        let ranges: [(&str, u64, u64, u64); 15] = [
+        let ranges: [(&str, u64, u64, u64); 17] = [
+            (
+                "limits.memory_bytes",
+                limits.memory_bytes.unwrap_or(u64::MAX),
+                64 << 20,
+                u64::MAX,
+            ),
+            (
+                "limits.request_memory_bytes",
+                limits.request_memory_bytes.unwrap_or(16 << 10),
+                16 << 10,
+                limits.memory_bytes.unwrap_or(u64::MAX),
+            ),
             ("limits.key_bytes", limits.key_bytes, 1, 64 << 10),
             ("limits.value_bytes", limits.value_bytes, 1, 4 << 20),
             (

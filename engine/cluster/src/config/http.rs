@@ -7,6 +7,10 @@ pub struct HttpSection {
     /// The origins whose web pages may call this node, such as `https://app.example.com`. If browsers open the console
     /// by a DNS name, list that origin too. `*` allows all origins and requires `auth.mode = "keys"`.
     pub origins: Vec<String>,
+    /// The host names by which clients may reach this node, besides IP addresses, `localhost` and the hosts of `origins`
+    /// and `etcd.client_urls`. `*` allows all. If this is empty, only names with a dot are checked, and only on loopback
+    /// without keys or TLS.
+    pub hosts: Vec<String>,
 }
 
 impl HttpSection {
@@ -21,6 +25,13 @@ impl HttpSection {
             return Some(format!(
                 "http.origins: `{bad}` is not a valid origin; expected a scheme, a host and an optional port, such as \
                  https://app.example.com"
+            ));
+        }
+        let is_name =
+            |text: &String| text == "*" || !text.is_empty() && !text.contains([':', '/', '*', ' ']);
+        if let Some(bad) = self.hosts.iter().find(|one| !is_name(one)) {
+            return Some(format!(
+                "http.hosts: `{bad}` is not a host name; expected one without a port, such as db.example.com"
             ));
         }
         (!has_keys && self.origins.iter().any(|one| one == "*")).then(|| {

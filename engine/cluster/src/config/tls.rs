@@ -10,6 +10,9 @@ pub struct TlsSection {
     pub cert: Option<PathBuf>,
     /// A PEM file with the certificate's private key.
     pub key: Option<PathBuf>,
+    /// A PEM file with CA certificates. If set, every client must present a certificate that one of them has signed.
+    /// Reloaded when it changes.
+    pub client_ca: Option<PathBuf>,
 }
 
 impl TlsSection {
@@ -26,6 +29,9 @@ impl TlsSection {
                 Some("tls.cert requires tls.key, the certificate's private key".into())
             }
             (None, Some(_)) => Some("tls.key requires tls.cert, the key's certificate".into()),
+            (None, None) if self.client_ca.is_some() => {
+                Some("tls.client_ca requires tls.cert and tls.key".into())
+            }
             _ => None,
         }
     }

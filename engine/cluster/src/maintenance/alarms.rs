@@ -13,7 +13,7 @@ const BEHIND_ENTRIES: u64 = 10_000;
 const SLOW_FOR: Duration = Duration::from_secs(60);
 /// A log write raises the slow-disk alarm once it has been in flight for this long.
 pub(super) const SLOW_WRITE: Duration = Duration::from_millis(500);
-/// The free disk space required in addition to that for the next snapshot of the keys.
+/// The free disk space required in addition to the reserve and the next snapshot of the keys.
 const HEADROOM_BYTES: u64 = 512 << 20;
 
 /// The state of a node at one point in time.
@@ -32,6 +32,7 @@ pub(crate) struct Reading {
     pub quota: u64,
     /// The free space on the data directory's disk.
     pub free_bytes: Option<u64>,
+    pub reserve_bytes: u64,
     /// The age of the oldest log write in flight.
     pub writing_for: Duration,
     /// The number of failed handshakes with peers.
@@ -170,10 +171,18 @@ impl Reading {
     }
 
     fn of_disk(&self) -> Option<Alarm> {
-        let needed = HEADROOM_BYTES + self.size.bytes + self.size.old_bytes;
+        if let Some(free) = self.free_bytes.filter(|free| *free < self.reserve_bytes) {
+            let detail = format!(
+                "the data directory's disk has only {} left, so the cluster accepts only reads and deletes. Delete data or \
+                 enlarge the disk",
+                format_bytes(free)
+            );
+            return Some(alarm("disk-full", detail));
+        }
+        let needed = self.reserve_bytes + HEADROOM_BYTES + self.size.bytes + self.size.old_bytes;
         let free = format_bytes(self.free_bytes.filter(|free| *free < needed)?);
         let detail = format!(
-            "the data directory's disk has only {free} left, and the node stops when it is full. Free up space on it"
+            "the data directory's disk has only {free} left, and writes are rejected before it is full. Free up space on it"
         );
         Some(alarm("disk-space", detail))
     }
@@ -265,6 +274,7 @@ mod tests {
             },
             quota: 0,
             free_bytes: None,
+            reserve_bytes: 0,
             writing_for: Duration::ZERO,
             failed_handshakes: 0,
             credentials: Vec::new(),
@@ -329,6 +339,13 @@ mod tests {
         let with = |free| raised(|reading| reading.free_bytes = free);
         assert!(with(None).is_empty() && with(Some((512 << 20) + 110)).is_empty());
         assert_eq!(with(Some((512 << 20) + 109)), ["disk-space"]);
+        let reserved = |free| {
+            raised(|reading| (reading.free_bytes, reading.reserve_bytes) = (Some(free), 100))
+        };
+        assert_eq!(
+            [reserved(99), reserved(100)].concat(),
+            ["disk-full", "disk-space"]
+        );
     }
 
     #[test]

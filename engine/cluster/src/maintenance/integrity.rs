@@ -22,7 +22,7 @@ const UPGRADE_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Maintenance {
     /// Returns the running groups with their names. The first has none.
-    fn all_groups(&self) -> Vec<(Option<String>, Arc<dyn Group>)> {
+    pub(super) fn all_groups(&self) -> Vec<(Option<String>, Arc<dyn Group>)> {
         let first: Arc<dyn Group> = Arc::new(self.replica.clone());
         let others = self
             .groups

@@ -18,7 +18,7 @@ use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{path::PathBuf, sync::Arc};
 use tokio::runtime::Handle;
 
-pub use limits::{make_files_private, raise_open_files};
+pub use limits::{available_cores, make_files_private, memory_limit, raise_open_files};
 
 /// Yields to other threads. Long jobs call it periodically; it has no effect on a simulation.
 pub fn yield_thread() {

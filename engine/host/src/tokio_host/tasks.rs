@@ -8,7 +8,7 @@ use std::{
     task::{Context, Poll},
 };
 use tokio::{
-    runtime::Handle,
+    runtime::{Handle, RuntimeFlavor},
     task::{JoinError, JoinHandle},
 };
 
@@ -50,6 +50,13 @@ impl Tasks for TokioTasks {
                 Err(Err(_cancelled)) => std::future::pending().await,
             }
         })
+    }
+
+    fn compute(&self, work: &mut dyn FnMut()) {
+        match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+            Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
+            _ => work(),
+        }
     }
 }
 

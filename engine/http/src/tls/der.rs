@@ -64,3 +64,11 @@ fn element(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (contents, rest) = rest.split_at_checked(len)?;
     Some((tag, contents, rest))
 }
+
+/// Returns the key in a `SubjectPublicKeyInfo`, without its algorithm.
+pub fn subject_public_key(info: &[u8]) -> Option<&[u8]> {
+    let (_, info, _) = element(info)?;
+    let (_, _, rest) = element(info)?;
+    // A bit string starts with the number of unused bits.
+    element(rest)?.1.strip_prefix(&[0])
+}

@@ -7,6 +7,8 @@ mod mutual;
 mod reason;
 mod verifier;
 
+#[doc(hidden)]
+pub use der::subject_public_key;
 pub use mutual::{MIN_SECRET_CHARS, Mutual};
 pub use reason::TlsReason;
 
@@ -16,6 +18,8 @@ use rustls::{
     client::WebPkiServerVerifier,
     crypto::{CryptoProvider, ring},
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject},
+    server::WebPkiClientVerifier,
+    sign::{CertifiedKey, SingleCertAndKey},
     time_provider::TimeProvider,
 };
 use std::{fmt, sync::Arc, time::Duration};
@@ -119,17 +123,55 @@ pub fn client(host: &Host, roots: &Roots) -> Result<Arc<ClientConfig>, TlsError>
     Ok(Arc::new(config))
 }
 
+/// Makes a client present a certificate, given its PEM chain (leaf first) and private key.
+///
+/// # Errors
+/// Returns a [`TlsError`] if the chain or key cannot be parsed, or if they do not match.
+pub fn present_certificate(
+    config: &mut ClientConfig,
+    chain: &str,
+    key: &str,
+) -> Result<(), TlsError> {
+    let chain = certificates("certificate chain", chain)?;
+    let own = CertifiedKey::from_der(chain, private_key(key)?, &provider())?;
+    config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(own));
+    Ok(())
+}
+
 /// Builds a server configuration that offers HTTP/2 and HTTP/1.1, from a PEM certificate chain (leaf first) and private
 /// key.
 ///
 /// # Errors
 /// Returns a [`TlsError`] if the chain or key cannot be parsed, or if they do not match.
 pub fn server(host: &Host, chain: &str, key: &str) -> Result<Arc<ServerConfig>, TlsError> {
+    server_verifying(host, chain, key, None)
+}
+
+/// Like [`server`]. With `client_roots`, every client must present a certificate that one of them has signed.
+///
+/// # Errors
+/// Also returns a [`TlsError`] if the roots cannot be parsed.
+pub fn server_verifying(
+    host: &Host,
+    chain: &str,
+    key: &str,
+    client_roots: Option<&str>,
+) -> Result<Arc<ServerConfig>, TlsError> {
+    let mut verifier = WebPkiClientVerifier::no_client_auth();
+    if let Some(roots) = client_roots {
+        let mut store = RootCertStore::empty();
+        for root in certificates("roots", roots)? {
+            store.add(root)?;
+        }
+        let built = WebPkiClientVerifier::builder_with_provider(store.into(), provider()).build();
+        verifier = built.map_err(|error| TlsError::Unusable(error.to_string()))?;
+    }
+
     let chain = certificates("certificate chain", chain)?;
     let key = private_key(key)?;
     let builder = ServerConfig::builder_with_details(provider(), HostTime::shared(host));
     let mut config = with_versions(builder)?
-        .with_no_client_auth()
+        .with_client_cert_verifier(verifier)
         .with_single_cert(chain, key)?;
     config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
     // All of a node's listeners share this configuration. PostgreSQL clients send this ALPN identifier since version

@@ -1,3 +1,4 @@
+mod allocator;
 mod lifecycle;
 
 pub use lifecycle::{Launch, live, run};

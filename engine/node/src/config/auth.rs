@@ -104,9 +104,6 @@ impl AuthSection {
     /// Returns the authenticator for this section. It accepts the keys listed here and those stored in the cluster's
     /// tables.
     pub fn authenticator(&self, host: &Host, tables: &TablesHandle) -> Authenticator {
-        if !self.is_on() {
-            return Authenticator::open(host);
-        }
         let makes_keys = |key: &&AuthKey| {
             let is_taken = key.expires.is_none_or(|expires| expires > host.unix_time());
             is_taken
@@ -115,7 +112,7 @@ impl AuthSection {
                     .iter()
                     .any(|grant| grant.covers(Scope::KEYS_WRITE))
         };
-        if !self.keys.iter().any(|key| makes_keys(&key)) {
+        if self.is_on() && !self.keys.iter().any(|key| makes_keys(&key)) {
             tracing::warn!(
                 "no unexpired key in auth.keys can create other keys: if the cluster's keys are lost, generate one \
                  with `engine keys new --scope '*'` and add it to the configuration"
@@ -141,6 +138,7 @@ impl AuthSection {
             )),
         ];
         Authenticator::with_stores(host, stores.into())
+            .required_while(Arc::new(self.is_on().into()))
     }
 
     pub(super) fn validation_error(&self) -> Option<String> {

@@ -10,7 +10,11 @@ impl NodeConfig {
             memory_bytes: self.kv.memory_bytes,
             ..newer.kv
         };
-        if self.tls.is_on() && newer.tls.is_on() {
+        // Only a restart may turn the verification of clients on or off.
+        if self.tls.is_on()
+            && newer.tls.is_on()
+            && self.tls.client_ca.is_some() == newer.tls.client_ca.is_some()
+        {
             self.tls = newer.tls;
         }
         if self.peer_tls.is_on() && newer.peer_tls.is_on() {

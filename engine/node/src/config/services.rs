@@ -28,13 +28,16 @@ pub use holdfast_peers::DhtSection;
 #[cfg(feature = "search")]
 pub use holdfast_search::SearchSection;
 
-use super::auth::{AuditSection, AuthSection};
+use super::{
+    auth::{AuditSection, AuthSection},
+    jwt::JwtSection,
+};
 #[allow(unused_imports, reason = "some builds have no bridge")]
 use crate::bridges::*;
 use holdfast_api::launch::Launcher;
 use holdfast_cluster::config::{
     BackupSection, ClusterSection, HttpSection, LimitsSection, NodeSection, PeerTlsSection,
-    RaftSection, ScrubSection, TlsSection,
+    QuotasSection, RaftSection, ScrubSection, TlsSection,
 };
 use serde::Deserialize;
 use std::path::PathBuf;
@@ -72,10 +75,14 @@ sections! {
     raft: RaftSection,
     /// `[limits]`: limits on client requests.
     limits: LimitsSection,
-    /// `[http]`: cross-origin requests.
+    /// `[quotas]`: limits on the disk space of services.
+    quotas: QuotasSection,
+    /// `[http]`: cross-origin requests and host names.
     http: HttpSection,
     /// `[auth]`: client authentication.
     auth: AuthSection,
+    /// `[jwt]`: JSON Web Tokens.
+    jwt: JwtSection,
     /// `[audit]`: the audit log.
     audit: AuditSection,
     /// `[scrub]`: background verification and repair of the data.
@@ -203,6 +210,10 @@ impl NodeConfig {
         vec![
             &mut self.tls.cert,
             &mut self.tls.key,
+            &mut self.tls.client_ca,
+            &mut self.jwt.jwks_ca,
+            &mut self.jwt.key_file,
+            &mut self.jwt.secret_file,
             #[cfg(feature = "dht")]
             &mut self.discovery.key_file,
             #[cfg(feature = "links")]

@@ -81,6 +81,11 @@ impl Settings {
         ];
         let ignored = take_files(flags, "listen-client-urls", &listening, files)?;
         self.warnings.extend(ignored);
+        verify_clients(flags, config)?;
+        let hosts = flags.list("host-whitelist");
+        if !hosts.is_empty() {
+            config.http.hosts = hosts.iter().map(|&host| host.into()).collect();
+        }
         let advertised = Url::all(flags, "advertise-client-urls")?;
         if !advertised.is_empty() {
             config.etcd.client_urls = advertised.iter().map(Url::to_string).collect();
@@ -251,6 +256,23 @@ fn defaults(name: &str, quota: u64) -> String {
          payouts.enabled = false
          experiments.enabled = false"
     )
+}
+
+/// As in etcd, a trusted CA alone makes client certificates mandatory.
+fn verify_clients(flags: &Flags, config: &mut NodeConfig) -> Result<(), String> {
+    let tls = &mut config.tls;
+    set(
+        &mut tls.client_ca,
+        flags.text("trusted-ca-file").map(PathBuf::from),
+    );
+    if flags.switch("client-cert-auth") == Some(true) && tls.client_ca.is_none() {
+        return Err(flags.fault("client-cert-auth", "this requires --trusted-ca-file"));
+    }
+    if flags.text("trusted-ca-file").is_some() && !tls.is_on() {
+        let why = "this requires https in --listen-client-urls, and --cert-file";
+        return Err(flags.fault("trusted-ca-file", why));
+    }
+    Ok(())
 }
 
 fn set<T>(target: &mut T, given: Option<impl Into<T>>) {

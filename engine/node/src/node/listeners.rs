@@ -112,4 +112,8 @@ impl Handler for Probes {
         let problem = Problem::new(ProblemKind::UnknownRoute, detail);
         Box::pin(std::future::ready(problem.into_response()))
     }
+
+    fn is_probe(&self, _path: &str) -> bool {
+        true
+    }
 }

@@ -11,9 +11,12 @@ use crate::{
 };
 use holdfast_api::{
     Server, ServerStats,
-    launch::{Launcher, Setup, StartContext},
+    auth::TokenVerifier,
+    budget::Capacity,
+    launch::{LaunchError, Launcher, Setup, StartContext},
 };
 use holdfast_cluster::{
+    agreement::Agreement,
     bootstrap::{persist_data_id, same_cluster_check},
     credentials::Credentials,
     folder::{DataFolder, FolderError},
@@ -34,6 +37,7 @@ pub(super) struct JoinInfo {
     pub configured_members: Vec<u64>,
     pub is_settled: bool,
     pub has_begun: bool,
+    pub capacity: Capacity,
 }
 
 /// The running parts of a node.
@@ -64,7 +68,16 @@ pub(super) async fn load(
         node: config.base().settings(),
         planted: hooks.for_services(),
         resources: Default::default(),
+        capacity: Capacity::default(),
     };
+    if let Some(tokens) = config
+        .jwt
+        .verifier(host)
+        .await
+        .map_err(LaunchError::service)?
+    {
+        setup.resources.insert(tokens);
+    }
     for launcher in launchers {
         launcher.load(&mut setup).await?;
     }
@@ -83,6 +96,7 @@ pub(super) async fn serve(
 ) -> Result<Parts, NodeError> {
     let launchers = config.launchers();
     let mut setup = load(host, config, &launchers, &hooks).await?;
+    setup.capacity = join_info.capacity;
 
     let address = config.node.listen;
     let listener = host.network.listen(address).await;
@@ -94,7 +108,7 @@ pub(super) async fn serve(
     }
 
     let pulse = Pulse::new(hooks.observer.clone());
-    let (starter, tables) = join(
+    let (starter, tables, agreement) = join(
         host,
         config,
         data_dir,
@@ -109,12 +123,24 @@ pub(super) async fn serve(
     let base = config.base();
     let acceptor = credentials.acceptor();
     let stats = Arc::new(ServerStats::default());
-    let maintenance = Maintenance::new(&starter, &base, &CATALOG, credentials, hooks.node_mutant);
+    let maintenance = Maintenance::new(
+        &starter,
+        &base,
+        &CATALOG,
+        credentials,
+        agreement,
+        hooks.node_mutant,
+    );
+    let authenticator = config
+        .auth
+        .authenticator(host, &tables)
+        .with_tokens(setup.resources.remove::<Arc<TokenVerifier>>())
+        .required_while(maintenance.agreement.requires_keys());
     let dispatcher = holdfast_cluster::api::start(
         &base,
         &maintenance,
         tables.clone(),
-        config.auth.authenticator(host, &tables),
+        authenticator,
         stats.clone(),
         &hooks.planted,
         (pulse, address),
@@ -180,7 +206,7 @@ async fn join(
     credentials: &Credentials,
     hooks: &TestHooks,
     pulse: &Arc<Pulse>,
-) -> Result<(Starter, TablesHandle), NodeError> {
+) -> Result<(Starter, TablesHandle, Agreement), NodeError> {
     let path = data_dir.path().to_owned();
     let was_repaired = host
         .blocking(move |disk| {
@@ -208,7 +234,11 @@ async fn join(
     let replica = replica_config(config, data_dir, hooks);
     let settings = replica.settings.clone();
     let replica = ReplicaHandle::start_with(among_peers, replica, store, extras).await?;
-    if let Ok(status) = replica.status().await {
+    let status = replica.status().await;
+    let is_new = status
+        .as_ref()
+        .is_ok_and(|status| status.applied == 0 && status.last_index == 0);
+    if let Ok(status) = status {
         let mut unknown = join_info.configured_members;
         unknown.retain(|id| status.members.iter().all(|member| member.id != *id));
         // `engine etcd` lists the initial members, some of which may have left since.
@@ -216,6 +246,16 @@ async fn join(
             tracing::warn!(nodes = ?unknown, "--peer lists nodes that are not members yet: add them with `engine cluster add`");
         }
     }
+
+    let agreement =
+        match Agreement::start(&replica, &config.base(), config.shared_settings(), is_new).await {
+            Ok(agreement) => agreement,
+            Err(error) => {
+                replica.shutdown().await;
+                let path = data_dir.path().to_owned();
+                return Err(FolderError::Disk { path, error }.into());
+            }
+        };
 
     let tables = TablesHandle::new(replica.disk(), changed).asking(version_query(&replica));
     let starter = Starter {
@@ -230,7 +270,7 @@ async fn join(
         settings,
         tolerates_failure: false,
     };
-    Ok((starter, tables))
+    Ok((starter, tables, agreement))
 }
 
 fn announce(config: &NodeConfig, server: &Server, replica: &ReplicaHandle<Kv>) {

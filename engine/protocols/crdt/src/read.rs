@@ -182,6 +182,57 @@ impl Document {
         members
     }
 
+    /// Appends the content of a root type as JSON, without building it in memory. Arrays and maps are written here, and
+    /// everything else by `write`.
+    pub fn write_json(&self, root: &str, out: &mut Vec<u8>, write: fn(&Held, &mut Vec<u8>)) {
+        match self.roots.get(root) {
+            Some(&number) => self.write_type(number, self.guess(number), 0, out, write),
+            None => out.extend(b"null"),
+        }
+    }
+
+    fn write_type(
+        &self,
+        number: u32,
+        shape: Shape<'_>,
+        depth: usize,
+        out: &mut Vec<u8>,
+        write: fn(&Held, &mut Vec<u8>),
+    ) {
+        let write_item = |item: &Item, prefix: &[u8], out: &mut Vec<u8>| {
+            if item.kind == Kind::Type {
+                out.extend(prefix);
+                self.write_type(item.begin, self.shape(item.begin), depth + 1, out, write);
+                return out.push(b',');
+            }
+            self.read_item(item, depth, &mut |held| {
+                out.extend(prefix);
+                write(&held, out);
+                out.push(b',');
+            });
+        };
+        let known = &self.types[number as usize];
+        let end = match shape {
+            Shape::Array if depth <= MAX_DEPTH => {
+                out.push(b'[');
+                self.items_of(known.list)
+                    .for_each(|item| write_item(item, b"", out));
+                b']'
+            }
+            Shape::Map if depth <= MAX_DEPTH => {
+                out.push(b'{');
+                for (key, list) in &known.members {
+                    let last = &self.items[self.lists[*list as usize].last as usize];
+                    write_item(last, format!("{}:", Value::from(&key[..])).as_bytes(), out);
+                }
+                b'}'
+            }
+            _ => return write(&self.read_type(number, shape, depth), out),
+        };
+        out.pop_if(|last| *last == b',');
+        out.push(end);
+    }
+
     /// Calls `emit` with each value in an item.
     fn read_item(&self, item: &Item, depth: usize, emit: &mut impl FnMut(Held)) {
         const READ: &str = "it was validated when it was decoded";

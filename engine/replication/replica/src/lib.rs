@@ -85,6 +85,6 @@ pub use store::{
 pub use timings::{Latencies, Timings};
 pub use transport::{
     DATA_VERSION, Fetched, Gossip, MAX_GOSSIP_BYTES, Met, await_members, lowest_version, meet,
-    meet_group,
+    meet_group, query_report,
 };
 pub use verify::verify_replica;

@@ -14,6 +14,8 @@ pub(crate) struct NodeState {
     pub required_version: AtomicU32,
     /// See [`ReplicaHandle::set_build`].
     pub build: AtomicU64,
+    /// See [`ReplicaHandle::set_report`].
+    pub report: watch::Sender<Vec<u8>>,
 }
 
 impl NodeState {
@@ -45,6 +47,11 @@ impl<S> ReplicaHandle<S> {
     /// another may have other tables.
     pub fn set_build(&self, build: u64) {
         self.port.link().node.build.store(build, Ordering::Relaxed);
+    }
+
+    /// Sets the bytes that [`query_report`](crate::query_report) returns for this node.
+    pub fn set_report(&self, report: Vec<u8>) {
+        self.port.link().node.report.send_replace(report);
     }
 
     /// Returns the number of members that could tell this node's data directory from a copy that predates this run.

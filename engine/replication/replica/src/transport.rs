@@ -42,7 +42,9 @@ pub(crate) use announce::announce_epochs;
 pub use files::Fetched;
 pub use gossip::{Gossip, MAX_GOSSIP_BYTES};
 use inbound::{read_frame, read_hello, receive};
-pub use meeting::{DATA_VERSION, Met, await_members, lowest_version, meet, meet_group};
+pub use meeting::{
+    DATA_VERSION, Met, await_members, lowest_version, meet, meet_group, query_report,
+};
 pub(crate) use port::{Callers, GroupEndpoint, PeerPort};
 
 /// Maximum number of messages queued for one peer. Further messages are dropped, which Raft treats as message loss.

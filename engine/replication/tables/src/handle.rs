@@ -188,10 +188,13 @@ impl TablesHandle {
         consistency: Consistency,
         read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
     ) -> Result<T, CallError> {
+        // This future is dropped when the client disconnects or its deadline passes, and the read is then skipped.
+        let waiting = Arc::new(());
+        let waiter = Arc::downgrade(&waiting);
         let response = self.with_tables(consistency, move |tables, disk, now| {
-            tables.read(disk, now, read)
+            (waiter.strong_count() > 0).then(|| tables.read(disk, now, read))
         });
-        Ok(response.await??)
+        Ok(response.await?.expect("the caller is waiting")?)
     }
 
     /// Runs `call` with direct access to the tables.

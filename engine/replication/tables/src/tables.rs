@@ -272,6 +272,11 @@ impl Tables {
             .read(disk, now, |connection| read(Reader::new(connection)))
     }
 
+    /// Returns some free pages to the file system. Returns whether it should be called again.
+    pub fn shrink(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<bool, Error> {
+        Ok(self.held.is_none() && self.database().shrink(disk, now)?)
+    }
+
     /// Notifies all services that the tables were restored from a backup. This modifies the tables outside the log, so
     /// it must happen before any replica uses them.
     pub fn restored(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {

@@ -4,7 +4,9 @@ use crate::{
     Tables,
     spool::{BackgroundTask, Spool},
 };
-use holdfast_api::{Backend, Consistency, LateGroup, Problem, ProblemKind, Scope};
+use holdfast_api::{
+    Backend, Consistency, LateGroup, Problem, ProblemKind, Scope, budget::admit_write,
+};
 use holdfast_columnar::{
     Catalog, Command, Done, File, Mutant, Sizes, Store, Transaction,
     sql::{Budget, Error, ErrorKind, Field, Result, Value},
@@ -110,6 +112,7 @@ pub(crate) fn error_of(problem: Problem) -> Error {
             ));
         }
         ProblemKind::Unauthenticated | ProblemKind::InsufficientScope => ErrorKind::Denied,
+        ProblemKind::QuotaReached => ErrorKind::Memory,
         ProblemKind::TooLarge => ErrorKind::Limit,
         ProblemKind::BadRequest | ProblemKind::RequestTimeout => ErrorKind::Invalid,
         _ => ErrorKind::Unavailable,
@@ -233,6 +236,12 @@ impl Columns {
         postcard::from_bytes(&outcome.map_err(error_of)?).expect("this node has encoded it")
     }
 
+    /// Rejects a write of about this size if the disk or the store's quota is full.
+    pub(crate) async fn admit_write(&self, bytes: usize) -> Result<()> {
+        let admitted = admit_write(self.host(), "columns", bytes as u64).await;
+        admitted.map_err(error_of)
+    }
+
     fn piece_bytes(&self) -> usize {
         PIECE_BYTES.min(self.options.command_bytes - PIECE_OVERHEAD)
     }
@@ -271,6 +280,7 @@ impl Columns {
                     .host()
                     .blocking(move |disk| spool.read(disk, offset, length as usize))
                     .await?;
+                self.admit_write(bytes.len()).await?;
                 self.send(&Command::Upload {
                     upload,
                     offset,

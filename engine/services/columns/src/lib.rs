@@ -9,6 +9,7 @@
 //!
 //! The SQL engine is in the `holdfast-sql` crate, and table storage is in `holdfast-columnar`.
 
+mod access;
 mod answer;
 pub mod api;
 mod catalog;

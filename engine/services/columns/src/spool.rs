@@ -98,6 +98,7 @@ impl Spool {
         self.hold(bytes)?;
         match self.memory.len() > MEMORY_BYTES {
             true => {
+                columns.admit_write(self.memory.len()).await?;
                 columns
                     .host()
                     .blocking(move |disk| self.add(disk, &[]).map(|()| self))

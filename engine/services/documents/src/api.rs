@@ -9,19 +9,21 @@ pub use versions::{
 
 use crate::{
     Change, Command, Documents, DocumentsError, Rooms, content,
+    load::{AS_VALUES, DECODED, Wanted},
     service::{self, Listed},
-    versions::read_version,
 };
 use holdfast_api::{
     Answer, Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, RequestContext,
     Scope,
     backend::{COMMAND, READ},
+    call::json_response,
     launch::Manifest,
     operations,
     page::{ListRequest, Position},
     table::{Answering, Call, Operation, Reply, Service},
     time, typed, typed_paths, wants_socket,
 };
+use holdfast_crdt::Document;
 use holdfast_tables::Reader;
 use http::{Method, Response};
 use schemars::JsonSchema;
@@ -145,9 +147,19 @@ operations! {
 }
 
 async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<DocumentsReply> {
-    let read = |reader: Reader<'_>, from: Option<After>, limit| {
+    let prefixes = Vec::from_iter(
+        asked
+            .identity
+            .prefixes(READS)
+            .into_iter()
+            .map(str::to_owned),
+    );
+    let read = move |reader: Reader<'_>, from: Option<After>, limit| {
         let after = from.map_or_else(String::new, |After(name)| name);
-        service::list(reader, &after, limit)
+        if prefixes.is_empty() {
+            return service::list(reader, &after, limit);
+        }
+        service::list_within(reader, &prefixes, &after, limit)
     };
     let position = |last: &Listed| After(last.name.clone());
     let found = asked
@@ -195,7 +207,11 @@ pub struct DocumentReply {
     pub content: Map<String, Value>,
 }
 
-async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
+async fn load(
+    asked: &RequestContext<'_>,
+    request: GetRequest,
+    factor: u64,
+) -> Result<Document, Problem> {
     let GetRequest {
         name,
         consistency,
@@ -205,14 +221,28 @@ async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<Do
         Some(_) => DocumentsError::NoVersion,
         None => DocumentsError::NotFound,
     };
-    let read = move |reader: Reader<'_>| match version {
-        Some(version) => read_version(reader, &name, &version),
-        None => service::read(reader, &name),
-    };
-    let found = asked.backend.read_tables(consistency, read).await?;
-    let document = found.ok_or_else(|| to_problem(missing))?;
-    let content = content::of(&document);
+    let found = Wanted {
+        name,
+        version,
+        consistency,
+    }
+    .load(asked, factor)
+    .await?;
+    found.ok_or_else(|| to_problem(missing))
+}
+
+async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
+    let content = content::of(&load(&asked, request, AS_VALUES).await?);
     Ok(DocumentReply { content }.into())
+}
+
+/// Like [`get`], but writes the response without building a [`DocumentReply`], which can be a hundred times larger.
+async fn get_as_text(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let (asked, request) = typed::decode_request::<Get>(&mut call).await?;
+    let mut json = br#"{"content":"#.to_vec();
+    content::write(&load(&asked, request, DECODED).await?, &mut json);
+    json.push(b'}');
+    Ok(json_response(json))
 }
 
 fn show_get(reply: &DocumentReply) -> String {
@@ -225,14 +255,14 @@ fn show_get(reply: &DocumentReply) -> String {
 
 fn get_or_edit(call: Call<'_>) -> Answering<'_> {
     if !wants_socket(&call.head.headers) {
-        return Box::pin(typed::run::<Get>(call));
+        return Box::pin(get_as_text(call));
     }
     Box::pin(async move {
         let name = String::from_utf8(call.path.get("name").to_vec());
         let name =
             name.map_err(|_| Problem::bad_request("the document name must be valid UTF-8"))?;
         let identity = call.identity.as_ref().expect("it asks for a scope");
-        let may_write = identity.check(WRITES).is_ok();
+        let may_write = identity.check_name(WRITES, &name).is_ok();
         let rooms = call.parts.get::<Rooms>().expect("the node brings them");
         let (rooms, place) = (rooms.clone(), call.backend.listeners.admit()?);
         Ok(Response::new(ReplyBody::Socket(Box::new(move |socket| {

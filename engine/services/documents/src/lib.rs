@@ -11,6 +11,7 @@ mod change;
 mod command;
 mod compat;
 pub mod content;
+mod load;
 mod mutant;
 mod room;
 mod service;

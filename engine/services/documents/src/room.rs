@@ -4,14 +4,15 @@ use crate::{
     Change, Command, Documents, DocumentsError, Mutant,
     awareness::{Awareness, ELSEWHERE, Told},
     command::{MAX_DOCUMENT_BYTES, MAX_UPDATE_BYTES},
+    load::{DECODED, Wanted},
     service::{self, News},
 };
 use bytes::Bytes;
-use holdfast_api::{Backend, Consistency, Problem, RequestContext, Socket};
+use holdfast_api::{Backend, Consistency, Problem, RequestContext, Socket, budget::admit_write};
 use holdfast_crdt::{ApplyError, Document, Reader, StateVector, authors, put_buffer, put_number};
 use holdfast_host::race::{First, first};
 use holdfast_replica::Gossip;
-use holdfast_tables::{CallError, Reader as Tables};
+use holdfast_tables::CallError;
 use rand_chacha::rand_core::RngCore;
 use std::{
     collections::BTreeMap,
@@ -244,10 +245,12 @@ impl Rooms {
         };
         let _turn = turn.lock().await;
         loop {
-            let own = name.to_owned();
-            let read = move |tables: Tables<'_>| service::read(tables, &own);
-            let read = asked.backend.read_tables(Consistency::Linearizable, read);
-            let mut document = read.await?.unwrap_or_default();
+            let wanted = Wanted {
+                name: name.to_owned(),
+                version: None,
+                consistency: Consistency::Linearizable,
+            };
+            let mut document = wanted.load(asked, DECODED).await?.unwrap_or_default();
             let mut author = self.0.author.load(Ordering::Relaxed);
             if document.state_vector().get(author) > MAX_CLOCK {
                 author = new_author(&self.0.backend);
@@ -382,7 +385,10 @@ impl Room {
         let backend = rooms.0.backend.clone();
         let own = name.clone();
         let read = backend.read_tables(Consistency::Stale, move |reader| {
-            Ok((service::read(reader, &own)?, service::grave(reader, &own)?))
+            Ok((
+                service::read_encoded(reader, &own)?,
+                service::grave(reader, &own)?,
+            ))
         });
         let Ok((document, dead)) = read.await else {
             // Joining clients retry.
@@ -392,7 +398,7 @@ impl Room {
             name,
             rooms,
             events,
-            document: document.unwrap_or_default(),
+            document: document.map(service::Encoded::decode).unwrap_or_default(),
             dead,
             people: BTreeMap::new(),
             awareness: Awareness::default(),
@@ -612,12 +618,19 @@ impl Room {
             updates: self.saving.clone(),
         };
         let (backend, events) = (self.rooms.0.backend.clone(), self.events.clone());
-        let document = self.name.clone();
+        let (document, size) = (
+            self.name.clone(),
+            self.saving.iter().map(Vec::len).sum::<usize>(),
+        );
         self.rooms
             .0
             .backend
             .host
             .spawn("document-save", async move {
+                // The edits stay in the room until there is space for them.
+                while admit_write(&backend.host, "documents", size as u64).await.is_err() {
+                    backend.host.sleep(AGAIN).await;
+                }
                 let stored = loop {
                     match backend.tables.propose::<Documents>(None, &command).await {
                         Ok(proposed) => break proposed.outcome.map(drop),

@@ -218,13 +218,45 @@ pub(crate) fn is_there(reader: Reader<'_>, name: &str) -> Result<bool, SqlError>
     Ok(stored(reader, name)?.is_some())
 }
 
-/// Reads a document.
-pub fn read(reader: Reader<'_>, name: &str) -> Result<Option<Document>, SqlError> {
+/// A document as it is stored. Decoding it takes far longer than reading it, so requests do that without the tables.
+pub(crate) struct Encoded {
+    pub state: Vec<u8>,
+    pub updates: Vec<(i64, Vec<u8>)>,
+}
+
+impl Encoded {
+    pub fn bytes(&self) -> usize {
+        self.state.len()
+            + self
+                .updates
+                .iter()
+                .map(|update| update.1.len())
+                .sum::<usize>()
+    }
+
+    pub fn decode(self) -> Document {
+        load(&self.state, &self.updates)
+    }
+}
+
+pub(crate) fn read_encoded(reader: Reader<'_>, name: &str) -> Result<Option<Encoded>, SqlError> {
     let Some(known) = stored(reader, name)? else {
         return Ok(None);
     };
-    let updates = updates(reader, name, known.merged)?;
-    Ok(Some(load(&state(reader, name)?, &updates)))
+    Ok(Some(Encoded {
+        updates: updates(reader, name, known.merged)?,
+        state: state(reader, name)?,
+    }))
+}
+
+/// Returns the stored size of a document, or 0 if it does not exist.
+pub(crate) fn size(reader: Reader<'_>, name: &str) -> Result<usize, SqlError> {
+    Ok(stored(reader, name)?.map_or(0, |known| known.bytes + known.rest))
+}
+
+/// Reads a document.
+pub fn read(reader: Reader<'_>, name: &str) -> Result<Option<Document>, SqlError> {
+    Ok(read_encoded(reader, name)?.map(Encoded::decode))
 }
 
 /// Returns the number of the latest update across all documents.
@@ -304,9 +336,35 @@ pub struct Listed {
 
 /// Lists the documents after `after`, in byte order of their names.
 pub fn list(reader: Reader<'_>, after: &str, limit: usize) -> Result<Vec<Listed>, SqlError> {
+    list_from(reader, (after, ""), limit)
+}
+
+/// Like [`list`], for the names that have one of these prefixes.
+pub(crate) fn list_within(
+    reader: Reader<'_>,
+    prefixes: &[String],
+    after: &str,
+    limit: usize,
+) -> Result<Vec<Listed>, SqlError> {
+    let mut all = Vec::new();
+    for prefix in prefixes {
+        let found = list_from(reader, (after, prefix), limit)?;
+        all.extend(found.into_iter().filter(|one| one.name.starts_with(prefix)));
+    }
+    all.sort_by(|one, other| one.name.cmp(&other.name));
+    all.dedup_by(|one, other| one.name == other.name);
+    all.truncate(limit);
+    Ok(all)
+}
+
+fn list_from(
+    reader: Reader<'_>,
+    (after, first): (&str, &str),
+    limit: usize,
+) -> Result<Vec<Listed>, SqlError> {
     let sql = "SELECT name, length(state) + rest, changed_at FROM documents
-               WHERE name > ?1 ORDER BY name LIMIT ?2";
-    reader.all(sql, params![after, limit as i64], |row| {
+               WHERE name >= max(?1, ?3) AND name <> ?1 ORDER BY name LIMIT ?2";
+    reader.all(sql, params![after, limit as i64, first], |row| {
         Ok(Listed {
             name: row.get(0)?,
             bytes: row.get::<_, i64>(1)? as u64,

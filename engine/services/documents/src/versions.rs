@@ -3,9 +3,9 @@
 use crate::{
     DocumentsError, Outcome,
     command::{MAX_VERSION_BYTES, MAX_VERSIONS},
-    service::{load, read},
+    service::{Encoded, read},
 };
-use holdfast_crdt::{Document, StateVector};
+use holdfast_crdt::StateVector;
 use holdfast_tables::{Change, Fault, Reader, SqlError, params};
 
 /// A version in a list.
@@ -74,12 +74,22 @@ pub fn list(reader: Reader<'_>, name: &str) -> Result<Vec<Version>, SqlError> {
 }
 
 /// Reads a version.
-pub fn read_version(
+pub(crate) fn read_encoded(
     reader: Reader<'_>,
     name: &str,
     version: &str,
-) -> Result<Option<Document>, SqlError> {
+) -> Result<Option<Encoded>, SqlError> {
     let sql = "SELECT state FROM document_versions WHERE name = ?1 AND version = ?2";
     let state = reader.first(sql, [name, version], |row| row.get::<_, Vec<u8>>(0))?;
-    Ok(state.map(|state| load(&state, &[])))
+    Ok(state.map(|state| Encoded {
+        state,
+        updates: Vec::new(),
+    }))
+}
+
+/// Returns the stored size of a version, or 0 if it does not exist.
+pub(crate) fn size(reader: Reader<'_>, name: &str, version: &str) -> Result<usize, SqlError> {
+    let sql = "SELECT length(state) FROM document_versions WHERE name = ?1 AND version = ?2";
+    let size = reader.first(sql, [name, version], |row| row.get::<_, i64>(0))?;
+    Ok(size.unwrap_or(0) as usize)
 }

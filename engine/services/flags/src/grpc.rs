@@ -13,6 +13,7 @@ use crate::{
 };
 use holdfast_api::{
     Backend, Problem, ProblemKind as P,
+    auth::Identity,
     grpc::{GrpcServices, stream, unary},
     table::Access,
 };
@@ -190,6 +191,12 @@ fn status(problem: Problem) -> Status {
     }
 }
 
+/// Checks the prefix of the caller's scope.
+fn check_access(caller: Option<&Identity>, set: &str) -> Result<(), Status> {
+    let checked = caller.map_or(Ok(()), |caller| caller.check_name(READS, set));
+    checked.map_err(|problem| Status::permission_denied(problem.detail))
+}
+
 type Told<A> = Response<ReceiverStream<Result<A, Status>>>;
 
 impl<const SERVICE: usize> Face<SERVICE> {
@@ -227,7 +234,9 @@ impl<const SERVICE: usize> Face<SERVICE> {
 
     async fn resolve<A: Resolved>(&self, asked: Request<Resolve>) -> Result<Response<A>, Status> {
         let headers = asked.metadata().clone().into_headers();
-        let set = self.set(selected(&headers, "")).await?;
+        let set = self
+            .set(asked.extensions().get(), selected(&headers, ""))
+            .await?;
         let Resolve { flag_key, context } = asked.into_inner();
         let context = Value::Object(from_struct(context.unwrap_or_default()));
         let answer = self.flags.expose(&set, &flag_key, &context).of(A::KIND);
@@ -257,7 +266,9 @@ impl<const SERVICE: usize> Face<SERVICE> {
         asked: Request<ResolveAll>,
     ) -> Result<Response<ResolvedAll>, Status> {
         let headers = asked.metadata().clone().into_headers();
-        let set = self.set(selected(&headers, "")).await?;
+        let set = self
+            .set(asked.extensions().get(), selected(&headers, ""))
+            .await?;
         let context = asked.into_inner().context.unwrap_or_default();
         let context = Value::Object(from_struct(context));
         let flags = set.flags.flags().filter_map(|flag| {
@@ -282,7 +293,8 @@ impl<const SERVICE: usize> Face<SERVICE> {
         }))
     }
 
-    async fn set(&self, name: &str) -> Result<Arc<LiveSet>, Status> {
+    async fn set(&self, caller: Option<&Identity>, name: &str) -> Result<Arc<LiveSet>, Status> {
+        check_access(caller, name)?;
         self.flags.set(name, None).await.map_err(status)
     }
 
@@ -337,7 +349,11 @@ impl<const SERVICE: usize> Face<SERVICE> {
         };
         // flagd's Node.js provider sends its selector only with evaluations, so a stream without one reports all sets.
         let name = selector(&headers, "").map(str::to_owned);
-        let is_wanted = move |set: &str| name.as_ref().is_none_or(|name| name == set);
+        let caller = asked.extensions().get::<Identity>().cloned();
+        let is_wanted = move |set: &str| {
+            name.as_ref().is_none_or(|name| name == set)
+                && check_access(caller.as_ref(), set).is_ok()
+        };
         let mut known: BTreeMap<String, Arc<LiveSet>> = sets
             .all()
             .map(|(name, set)| (name.to_owned(), set.clone()))
@@ -366,7 +382,10 @@ impl<const SERVICE: usize> Face<SERVICE> {
 
     async fn fetch(&self, asked: Request<SyncRequest>) -> Result<Response<Definition>, Status> {
         let headers = asked.metadata().clone().into_headers();
-        let set = self.set(selected(&headers, &asked.get_ref().selector));
+        let set = self.set(
+            asked.extensions().get(),
+            selected(&headers, &asked.get_ref().selector),
+        );
         Ok(Response::new(definition(&*set.await?, library(&headers))))
     }
 
@@ -374,7 +393,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
         let headers = asked.metadata().clone().into_headers();
         let name = selected(&headers, &asked.get_ref().selector).to_owned();
         let library = library(&headers);
-        let now = self.set(&name).await?;
+        let now = self.set(asked.extensions().get(), &name).await?;
         let mut known = now.version;
         self.told(definition(&now, library), move |sets| {
             let set = sets.get(&name).filter(|set| set.version != known)?;

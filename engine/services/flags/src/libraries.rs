@@ -74,6 +74,7 @@ async fn unleash(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 
     let headers = &call.head.headers;
     let name = selected(headers, project.as_deref().unwrap_or_default());
+    call.check_name(name)?;
     let set = live(call.parts).set(name, None).await?;
     let text = &set.written(Library::Unleash).text;
     let text = prefix.map_or_else(|| text.clone(), |prefix| with_prefix(text, &prefix));
@@ -103,6 +104,7 @@ async fn taken(_: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 async fn growthbook(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     finish(Query::parse(call.head.uri.query())?)?;
     let name = String::from_utf8_lossy(&call.path.get("set")).into_owned();
+    call.check_name(&name)?;
     let set = live(call.parts).set(&name, None).await?;
     let text = set.written(Library::GrowthBook).text.clone();
     let mut reply = tagged(&call.head.headers, text);
@@ -114,6 +116,7 @@ async fn growthbook(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 async fn growthbook_events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     finish(Query::parse(call.head.uri.query())?)?;
     let name = String::from_utf8_lossy(&call.path.get("set")).into_owned();
+    call.check_name(&name)?;
     // Browsers never reconnect after an error response, so a transient failure must not produce one.
     if let Err(problem) = live(call.parts).set(&name, None).await
         && problem.kind == ProblemKind::NotFound

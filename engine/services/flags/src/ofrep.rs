@@ -144,6 +144,8 @@ impl<'a> Evaluation<'a> {
 /// Reads the context of a request.
 async fn context(call: &mut Call<'_>) -> Result<Result<Value, Response<ReplyBody>>, Problem> {
     let body = call.read_body().await?;
+    call.reserve(holdfast_api::budget::json_bytes(&body))
+        .await?;
     let body: &[u8] = if body.trim_ascii().is_empty() {
         b"{}"
     } else {
@@ -196,9 +198,9 @@ async fn one(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         Err(refused) => return Ok(refused),
     };
     finish(Query::parse(call.head.uri.query())?)?;
-    let set = live(call.parts)
-        .set(selected(&call.head.headers, ""), None)
-        .await;
+    let name = selected(&call.head.headers, "");
+    call.check_name(name)?;
+    let set = live(call.parts).set(name, None).await;
     let set = match set {
         Err(problem) if problem.kind == P::NotFound => {
             let fault =
@@ -231,6 +233,7 @@ async fn all(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     };
     let headers = &call.head.headers;
     let name = selected(headers, "");
+    call.check_name(name)?;
     let set = live(call.parts).set(name, wanted).await?;
     let time = live(call.parts).time();
     let answers: Vec<(&Flag, Answer<'_>)> = set
@@ -282,6 +285,7 @@ async fn events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let shown = query.number("version")?;
     finish(query)?;
     let name = selected(&call.head.headers, &own).to_owned();
+    call.check_name(&name)?;
     // Browsers never reconnect after an error response, so even a possibly stale node opens the stream, and closes it
     // soon after.
     let _ = live(call.parts).sets().await;

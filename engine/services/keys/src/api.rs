@@ -23,8 +23,8 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "keys",
-    about: "API keys that every node of the cluster accepts. A new key cannot have a scope that the creating key lacks, but \
-     it can outlive that key. Keys in a node's configuration are not included.",
+    about: "API keys that every node of the cluster accepts. A new key cannot have a scope that the creating key lacks, and \
+     cannot expire later. Keys in a node's configuration are not included.",
     paths: &[
         Path {
             template: ALL,
@@ -142,16 +142,14 @@ async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<
 
 async fn create(asked: RequestContext<'_>, request: NewKeyRequest) -> HandlerResult<CreatedKey> {
     let grants = granted(&asked, &request.scopes)?;
-    let expires_at = request.expires_at.as_deref().map(time::parse);
+    let expires_at = expiry(&asked, request.expires_at.as_deref())?;
     let key = ApiKey::generate(&mut asked.backend.host.rng("api-key"));
     let command = Command::Create(NewKey {
         id: key.id(),
         hash: key.hash(),
         name: request.name,
         scopes: grants.iter().map(spelling::stored).collect(),
-        expires_at: expires_at
-            .transpose()
-            .map_err(|error| invalid("expires_at", &error.to_string()))?,
+        expires_at,
         created_by: asked.identity.actor.to_string(),
     });
     let carried = asked.propose::<Keys>(&command).await?;
@@ -233,6 +231,21 @@ async fn revoke(
     let carried = carried?;
     carried.outcome.map_err(to_problem)?;
     Ok(Answer::from(()).replayed(carried.replayed))
+}
+
+/// Returns the expiry time of a new key. It defaults to the caller's, and cannot be later.
+fn expiry(asked: &RequestContext<'_>, requested: Option<&str>) -> Result<Option<u64>, Problem> {
+    let requested = requested.map(time::parse).transpose();
+    let requested = requested.map_err(|error| invalid("expires_at", &error.to_string()))?;
+    let own = asked.identity.expires().map(|time| time.as_nanos());
+    if let Some(own) = own.filter(|own| requested > Some(*own)) {
+        let detail = format!(
+            "expires_at: a key cannot outlive its creator, which expires at {}",
+            time::format(own)
+        );
+        return Err(Problem::new(P::InsufficientScope, detail));
+    }
+    Ok(requested.or(own))
 }
 
 /// Parses the scopes for a new key. Rejects those that the caller does not have.

@@ -6,7 +6,9 @@ use crate::{
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, Setup, StartContext, StateKind, Step,
 };
-use holdfast_host::{Disk, Listener};
+use holdfast_host::{BoxFuture, Disk, Listener, ListenerSocket, Stream};
+use ipnet::IpNet;
+use std::{io, net::SocketAddr};
 
 #[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
@@ -36,7 +38,32 @@ pub struct LedgerTestHooks {
     pub part: Option<usize>,
 }
 
-struct TigerBeetleListener(Listener);
+/// A listener that closes connections from addresses outside `allow`, unless that is empty.
+struct TigerBeetleListener {
+    listener: Listener,
+    allow: Vec<IpNet>,
+}
+
+impl ListenerSocket for TigerBeetleListener {
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, SocketAddr)>> {
+        Box::pin(async {
+            loop {
+                let (stream, from) = self.listener.accept().await?;
+                let address = from.ip().to_canonical();
+                if self.allow.is_empty()
+                    || self.allow.iter().any(|network| network.contains(&address))
+                {
+                    return Ok((stream, from));
+                }
+                tracing::warn!(%from, "rejected a connection from an address that is not in ledger.allow");
+            }
+        })
+    }
+
+    fn local_addr(&self) -> SocketAddr {
+        self.listener.local_addr()
+    }
+}
 
 impl Launcher for LedgerSection {
     fn validate(&self, node: &NodeSettings) -> Option<String> {
@@ -47,7 +74,10 @@ impl Launcher for LedgerSection {
         Box::pin(async move {
             if let Some(address) = self.listen {
                 let listener = setup.listen("ledger.listen", address).await?;
-                setup.resources.insert(TigerBeetleListener(listener));
+                setup.resources.insert(TigerBeetleListener {
+                    listener,
+                    allow: self.allow.clone(),
+                });
             }
             Ok(())
         })
@@ -95,7 +125,7 @@ fn start(section: &LedgerSection, context: &mut StartContext) {
     let host = context.setup.host.clone();
     let members = context.cluster.members();
     let cluster = section.cluster;
-    let listener = context.setup.resources.remove();
+    let listener = context.setup.resources.remove::<TigerBeetleListener>();
     context.spawn("ledger", async move {
         let Some((books, next_expiry)) = started.await else {
             return;
@@ -109,9 +139,9 @@ fn start(section: &LedgerSection, context: &mut StartContext) {
             mutant: hooks.mutant,
         };
         match listener {
-            Some(TigerBeetleListener(listener)) => {
+            Some(listener) => {
                 tracing::info!(clients = %listener.local_addr(), "the ledger is listening for TigerBeetle clients");
-                server.serve(listener).await;
+                server.serve(Box::new(listener)).await;
             }
             None => server.end_reservations().await,
         }

@@ -1,5 +1,6 @@
-use serde::Deserialize;
-use std::net::SocketAddr;
+use ipnet::IpNet;
+use serde::{Deserialize, Deserializer, de};
+use std::net::{IpAddr, SocketAddr};
 
 /// `[ledger]`. The ledger is off by default. All members need this section, and each member that sets `listen` needs
 /// its own address.
@@ -9,10 +10,27 @@ pub struct LedgerSection {
     /// Enables the ledger. Must be the same on all cluster members. Setting `listen` also enables it.
     pub enabled: bool,
     /// The listen address for TigerBeetle clients. If unset, the ledger is reachable only over HTTP. Their protocol has
-    /// no authentication: keep it on loopback or a private network.
+    /// no authentication, so an address beyond loopback requires `allow`.
     pub listen: Option<SocketAddr>,
+    /// The addresses and networks that may connect to `listen`, such as `["10.0.0.5", "10.1.0.0/16"]`.
+    #[serde(deserialize_with = "networks")]
+    pub allow: Vec<IpNet>,
     /// The cluster id that TigerBeetle clients must use.
     pub cluster: u64,
+}
+
+fn networks<'de, D: Deserializer<'de>>(de: D) -> Result<Vec<IpNet>, D::Error> {
+    let parse = |text: &String| {
+        let network = text
+            .parse()
+            .or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
+        network.map_err(|_| {
+            de::Error::custom(format!(
+                "`{text}` is not an IP address, or a network such as 10.1.0.0/16"
+            ))
+        })
+    };
+    Vec::<String>::deserialize(de)?.iter().map(parse).collect()
 }
 
 impl LedgerSection {
@@ -23,12 +41,18 @@ impl LedgerSection {
 
     /// Returns an error message that names the key if the configuration is invalid.
     pub fn fault(&self, is_insecure: bool) -> Option<String> {
+        if !self.allow.is_empty() {
+            return self
+                .listen
+                .is_none()
+                .then(|| "ledger.allow has no effect without ledger.listen".to_owned());
+        }
         let listen = self.listen.filter(|listen| !listen.ip().is_loopback())?;
         (!is_insecure).then(|| {
             format!(
                 "ledger.listen is {listen}, which other machines can reach, and the TigerBeetle protocol has no \
-                 authentication: any client that connects can read and modify the ledger. Listen on 127.0.0.1, or pass \
-                 --insecure (node.insecure = true) if the network is trusted"
+                 authentication: any client that connects can read and modify the ledger. Listen on 127.0.0.1, or list \
+                 the clients' addresses in ledger.allow"
             )
         })
     }

@@ -5,10 +5,11 @@ use crate::{
     operation::{Operation, REGISTER, REGISTER_BYTES},
     sessions::Eviction,
 };
+use holdfast_api::budget::admit_write;
 use holdfast_host::{BoxFuture, Host, Listener, Stream};
 use holdfast_planted::planted;
 use holdfast_replica::{
-    Cluster, DiskHandle, RequestError,
+    Cluster, DiskHandle, Rejection, RequestError,
     tasks::{Next, Schedule, Task, TaskResult},
 };
 use std::{
@@ -191,6 +192,18 @@ impl TigerBeetleServer {
     async fn ask(&self, request: &Request<'_>) -> Result<Answer, RequestError> {
         let entry = Entry::Request(request.clone()).encode();
         let until = self.host.now().saturating_add(TIMEOUT);
+        // The protocol has no retryable error, so a client waits until there is disk space.
+        let creates = Operation::from_number(request.operation).is_some_and(Operation::creates);
+        while creates
+            && admit_write(&self.host, "ledger", entry.len() as u64)
+                .await
+                .is_err()
+        {
+            if self.host.now() >= until {
+                return Err(Rejection::Overloaded.into());
+            }
+            self.host.sleep(PAUSE).await;
+        }
         loop {
             match self.books.propose(entry.clone()).await {
                 Ok((_, answer)) => {

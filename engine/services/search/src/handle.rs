@@ -1,12 +1,15 @@
 //! Gives requests access to the node's indexes.
 
 use crate::{
+    access::source_bytes,
+    api::WRITES,
     elastic::Parameters,
     machine::{encode, encode_extended, in_store},
 };
 use bytes::Bytes;
 use holdfast_api::{
-    Backend, Consistency, DiskGroup, GroupCreator, LateGroup, Parts, Problem, ProblemKind,
+    Backend, Consistency, DiskGroup, GroupCreator, LateGroup, Parts, Problem, ProblemKind, Scope,
+    auth::Identity,
 };
 use holdfast_fulltext::{
     Absent, Action, Command, Done, Error, ErrorKind, ExtendedCommand, IndexInfo, Mutant, Store,
@@ -100,6 +103,8 @@ impl SearchHandle {
             backend,
             consistency: Consistency::Linearizable,
             parameters: None,
+            identity: None,
+            scope: WRITES,
         };
         let mut results = reach
             .write(documents.into_iter().map(write).collect())
@@ -163,10 +168,19 @@ pub(crate) struct Reach<'a> {
     pub consistency: Consistency,
     /// The parameters of an Elasticsearch API request. Nothing is proposed until the handler has consumed all of them.
     pub parameters: Option<&'a Parameters>,
+    /// The client, unless the request is from another service.
+    pub identity: Option<&'a Identity>,
+    /// The scope that the request's operation requires.
+    pub scope: Scope,
 }
 
 impl<'a> Reach<'a> {
-    pub fn new(backend: &'a Backend, parts: &'a Parts) -> Result<Reach<'a>, Problem> {
+    pub fn new(
+        backend: &'a Backend,
+        parts: &'a Parts,
+        identity: Option<&'a Identity>,
+        scope: Option<Scope>,
+    ) -> Result<Reach<'a>, Problem> {
         let off = || {
             Problem::new(
                 ProblemKind::NotFound,
@@ -180,6 +194,8 @@ impl<'a> Reach<'a> {
             backend,
             consistency: Consistency::Linearizable,
             parameters: None,
+            identity,
+            scope: scope.unwrap_or(WRITES),
         })
     }
 
@@ -207,7 +223,7 @@ impl<'a> Reach<'a> {
         names: &str,
         absent: Absent,
     ) -> Result<Vec<IndexInfo>, SearchError> {
-        let asked = names.to_owned();
+        let asked = self.readable(names)?;
         let found = self
             .look(move |store, _| store.describe(&asked, absent))
             .await?;
@@ -215,7 +231,7 @@ impl<'a> Reach<'a> {
     }
 
     pub async fn views(self, names: &str, absent: Absent) -> Result<Vec<Arc<View>>, SearchError> {
-        let asked = names.to_owned();
+        let asked = self.searchable(names)?;
         let found = self
             .look(move |store, disk| store.views(disk, &asked, absent))
             .await?;
@@ -223,7 +239,7 @@ impl<'a> Reach<'a> {
     }
 
     pub async fn view(self, name: &str, version: Option<u64>) -> Result<Arc<View>, SearchError> {
-        let asked = name.to_owned();
+        let asked = self.searchable(name)?;
         Ok(self
             .look(move |store, disk| store.view(disk, &asked, version))
             .await?
@@ -278,11 +294,13 @@ impl<'a> Reach<'a> {
     }
 
     pub async fn propose(self, command: Command) -> Result<Done, SearchError> {
+        self.admit(&command).await?;
         self.propose_encoded(encode(&command)).await
     }
 
     /// Proposes an extended command. The cluster must be [upgraded](Self::is_upgraded).
     pub async fn propose_extended(self, command: ExtendedCommand) -> Result<Done, SearchError> {
+        self.admit_extended(&command).await?;
         self.propose_encoded(encode_extended(&command)).await
     }
 
@@ -349,16 +367,11 @@ impl<'a> Reach<'a> {
 }
 
 fn bytes_of((write, options): &(Write, WriteOptions)) -> usize {
-    let source = match &write.action {
-        Action::Put(source) | Action::Create(source) => source.len(),
-        Action::Update(change, new) => change.len() + new.as_ref().map_or(0, String::len),
-        Action::Delete => 0,
-    };
     let names: usize = write
         .id
         .iter()
         .chain(&options.routing)
         .map(String::len)
         .sum();
-    WRITE_OVERHEAD + write.index.len() + names + source
+    WRITE_OVERHEAD + write.index.len() + names + source_bytes(&write.action)
 }

@@ -42,7 +42,13 @@ fn start(section: &SearchSection, context: &mut StartContext) {
     let setup = &context.setup;
     let defaults = StoreOptions::new(context.state_directory(&GROUP), setup.node.cluster_id);
     let buffer_bytes = section.buffer_bytes as usize;
+    // A merge builds its part in memory, and writes it before its inputs are removed.
+    let mut part_bytes = defaults.part_bytes as u64;
+    setup
+        .capacity
+        .fit(&mut part_bytes, defaults.part_bytes as u64, (32, 16));
     let store = StoreOptions {
+        part_bytes: part_bytes as usize,
         cache_bytes: section.cache_bytes as usize,
         buffer_bytes,
         small_bytes: defaults.small_bytes.min(buffer_bytes),

@@ -7,6 +7,7 @@
 //!
 //! The index is in the crate `holdfast-fulltext`, and the query syntax in `holdfast-lucene`.
 
+mod access;
 pub mod api;
 mod compat;
 mod config;

@@ -22,6 +22,9 @@ const WAL_BYTES_KEPT: u32 = 16 << 20;
 /// The number of pages in the write-ahead log that triggers a checkpoint.
 const CHECKPOINT_PAGES: u32 = 1000;
 
+/// The maximum number of pages that one call of [`Database::shrink`] frees.
+const SHRINK_PAGES: u32 = 512;
+
 /// Options for opening a database.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -247,6 +250,23 @@ impl Database {
         })
     }
 
+    /// Returns a bounded number of free pages to the file system. Returns whether there were any. The file must not be
+    /// [held](Database::hold). A database that an older version created keeps its free pages for reuse.
+    pub fn shrink(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<bool, Error> {
+        self.call(disk, now, |connection| {
+            let mut is_shrunk = false;
+            // The statement yields one row per page.
+            connection.pragma(None, "incremental_vacuum", SHRINK_PAGES, |_| {
+                is_shrunk = true;
+                Ok(())
+            })?;
+            if is_shrunk {
+                checkpoint(connection)?;
+            }
+            Ok(is_shrunk)
+        })
+    }
+
     /// Returns the checksums of the database file. They stay valid while the file is [held](Database::hold).
     pub fn checksums(&self) -> PageChecksums {
         self.health.file.checksums.clone()
@@ -404,6 +424,8 @@ fn connect(name: &str, options: &Options) -> Result<Connection, Error> {
     // Set the locking mode first, so that the write-ahead log's index is kept in process memory.
     let settings = [
         ("locking_mode", "EXCLUSIVE".to_owned()),
+        // This affects only a new database, and must precede its first write.
+        ("auto_vacuum", "INCREMENTAL".to_owned()),
         ("journal_mode", "WAL".to_owned()),
         ("synchronous", "FULL".to_owned()),
         ("temp_store", "MEMORY".to_owned()),

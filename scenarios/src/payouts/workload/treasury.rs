@@ -270,11 +270,12 @@ impl Workload {
         Ok(())
     }
 
-    /// Follows the manual's procedure. The backup is new, so there are no files to read again.
+    /// Follows the manual's procedure.
     pub(super) async fn recover_from_restore(&mut self) -> Checked {
         self.world.mark("restored");
         self.model.is_paused = true;
         self.check_nothing_moves().await?;
+        self.return_strays_to_inbox();
 
         // The unsent files must stay where they are until they are resolved, although the outbox is up.
         self.server.lock().is_outbox_down = false;
@@ -300,6 +301,18 @@ impl Workload {
         self.model.is_outbox_down = false;
         self.sync().await?;
         self.create_forgotten().await
+    }
+
+    /// Strays are the only files that the workload does not wait for, so the backup may predate their import.
+    fn return_strays_to_inbox(&mut self) {
+        let files = &mut self.server.lock().files;
+        for name in &self.strays {
+            let is_read = |path: &&String| path.starts_with("/in/read/") && path.ends_with(name);
+            let path = files.keys().find(is_read).cloned();
+            if let Some(content) = path.and_then(|path| files.remove(&path)) {
+                files.insert(format!("/in/{name}"), content);
+            }
+        }
     }
 
     /// Orders a payout that the bank has reported but that the backup lacks. It must await approval.

@@ -1,6 +1,6 @@
 //! The lifecycle of a node's process: startup, reloads and shutdown.
 
-use super::Serve;
+use super::{Serve, allocator::trim_heap};
 use holdfast_cli::{
     LogFormat,
     os::{
@@ -10,7 +10,7 @@ use holdfast_cli::{
 };
 use holdfast_host::{
     Host,
-    tokio_host::{make_files_private, raise_open_files},
+    tokio_host::{available_cores, make_files_private, memory_limit, raise_open_files},
 };
 use holdfast_node::{
     Node, advice_on_storage,
@@ -22,6 +22,11 @@ use tokio::signal::unix::Signal;
 
 /// The number of file descriptors reserved for a node's data, peers and outgoing requests.
 const RESERVED_DESCRIPTORS: u64 = 512;
+
+/// More work in flight than the cores can process only costs memory.
+const REQUEST_MEMORY_PER_CORE: u64 = 256 << 20;
+/// The smallest value of `limits.memory_bytes`.
+const MIN_MEMORY_BYTES: u64 = 64 << 20;
 
 /// A command that runs a node.
 pub trait Launch {
@@ -84,6 +89,17 @@ fn reserve_descriptors(config: &mut NodeConfig, open_files: u64) {
     }
 }
 
+/// Fills in the memory limits that the configuration leaves to the machine.
+fn limit_memory(config: &mut NodeConfig) {
+    let limits = &mut config.limits;
+    let detected = memory_limit().map(|bytes| bytes.max(MIN_MEMORY_BYTES));
+    limits.memory_bytes = limits.memory_bytes.or(detected);
+    let share = limits.memory_bytes.map_or(u64::MAX, |bytes| bytes / 4);
+    limits
+        .request_memory_bytes
+        .get_or_insert(share.min(available_cores() * REQUEST_MEMORY_PER_CORE));
+}
+
 /// Runs `engine serve`.
 pub async fn run(host: Host, serve: Serve) -> ExitCode {
     if !serve.check {
@@ -124,7 +140,9 @@ pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
     };
     let mut config = written.clone();
     reserve_descriptors(&mut config, raise_open_files());
+    limit_memory(&mut config);
     make_files_private();
+    host.spawn("heap-trim", trim_heap(host.clone()));
     let node = loop {
         // Member discovery can take a long time, so startup must be interruptible.
         let starting = Box::pin(start(&host, &launch, &config));

@@ -21,12 +21,12 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-fn key(seed: u64) -> ApiKey {
+pub fn key(seed: u64) -> ApiKey {
     ApiKey::generate(&mut ChaCha8Rng::seed_from_u64(seed))
 }
 
 /// What a configuration says of a key.
-fn entry(key: &ApiKey, scopes: &[&str]) -> AuthKey {
+pub fn entry(key: &ApiKey, scopes: &[&str]) -> AuthKey {
     let scopes = scopes.iter().map(|scope| scope.parse().expect("a scope"));
     AuthKey {
         id: key.id(),
@@ -37,13 +37,13 @@ fn entry(key: &ApiKey, scopes: &[&str]) -> AuthKey {
     }
 }
 
-fn guarded(config: &mut NodeConfig, keys: Vec<AuthKey>) {
+pub fn guarded(config: &mut NodeConfig, keys: Vec<AuthKey>) {
     config.auth.mode = AuthMode::Keys;
     config.auth.keys = keys;
 }
 
 /// A node with one key that may do everything, number 0, and others from 1 on that may do this.
-fn start(others: &[&[&str]]) -> TestNode {
+pub fn start(others: &[&[&str]]) -> TestNode {
     TestNode::start_with(|config| {
         let all = [&["*"][..]].into_iter().chain(others.iter().copied());
         let keys = all.zip(0..).map(|(scopes, seed)| entry(&key(seed), scopes));
@@ -51,7 +51,7 @@ fn start(others: &[&[&str]]) -> TestNode {
     })
 }
 
-fn bearer(key: &ApiKey) -> String {
+pub fn bearer(key: &ApiKey) -> String {
     format!("Authorization: Bearer {}", key.reveal())
 }
 

@@ -64,7 +64,7 @@ fn further_connections_wait_for_one_to_end() {
         stream.write_all(b"GET ").expect("sent");
     }
     let mut third = node.connect();
-    let request = b"GET /healthz HTTP/1.1\r\nHost: n\r\nConnection: close\r\n\r\n";
+    let request = b"GET /v1/kv/range?prefix= HTTP/1.1\r\nHost: n\r\nConnection: close\r\n\r\n";
     third.write_all(request).expect("sent");
     third.set_read_timeout(Some(SHORT)).expect("set");
     let error = third.read(&mut [0]).expect_err("no answer");

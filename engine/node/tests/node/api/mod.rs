@@ -3,6 +3,7 @@
 
 mod access;
 mod auth;
+mod budgets;
 mod client;
 mod conventions;
 mod groups;
@@ -12,6 +13,7 @@ mod manual;
 mod node;
 mod openapi;
 mod panics;
+mod prefixes;
 mod proxy;
 mod rate;
 mod schema;

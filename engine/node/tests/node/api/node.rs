@@ -28,7 +28,8 @@ pub struct TestNode {
     host: Host,
     /// The host of the first start.
     pub node_host: Host,
-    config: NodeConfig,
+    /// The configuration of the next start.
+    pub config: NodeConfig,
     _folder: TempDir,
 }
 

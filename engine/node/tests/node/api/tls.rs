@@ -261,3 +261,29 @@ fn start_error(data: &Path, cert: &Path, key: &Path) -> String {
         Err(error) => error.to_string(),
     }
 }
+
+#[test]
+fn only_clients_with_a_trusted_certificate_are_served() {
+    let (server, trusted, other) = (Identity::new(), Identity::new(), Identity::new());
+    let node = TestNode::start_unready(|config| {
+        config.tls.cert = Some(server.file("cert.pem"));
+        config.tls.key = Some(server.file("key.pem"));
+        config.tls.client_ca = Some(trusted.file("cert.pem"));
+    });
+    let is_served = |client: Option<&Identity>| {
+        let mut tls = TlsConnector::from_pem(node.host(), server.cert.pem().as_bytes()).unwrap();
+        if let Some(client) = client {
+            let [chain, key] =
+                ["cert.pem", "key.pem"].map(|name| std::fs::read(client.file(name)).unwrap());
+            tls = tls.with_certificate(&chain, &key).unwrap();
+        }
+        let mut config = ClientConfig::single_attempt(vec![format!("https://{}", node.address)]);
+        config.tls = Some(tls);
+        node.runtime
+            .block_on(Client::new(node.host(), config).ready())
+            .is_ok()
+    };
+
+    wait_for("a node that is ready", || is_served(Some(&trusted)));
+    assert!(!is_served(None) && !is_served(Some(&other)));
+}

@@ -1,5 +1,6 @@
 //! The binary `engine` as an operator meets it: how it starts, what it refuses, how it stops, what survives.
 
+mod agreement;
 mod backup;
 mod bounds;
 mod cluster;

@@ -24,10 +24,13 @@ use std::{
 /// Maximum unapplied payload bytes queued for the disk state machine. Above this limit, no further log entries are
 /// applied.
 const MAX_DISK_BACKLOG: usize = 32 << 20;
+/// The number of request timeouts for which a committed command waits for the disk state machine.
+const APPLY_TIMEOUTS: u64 = 24;
 
 /// A pending request.
 #[derive(Clone, Copy, Debug)]
 struct Waiting {
+    since: Nanos,
     kind: Kind,
     /// The term in which the request was made. Only that term's leader can execute it. `None` if a snapshot replaced
     /// entries that may have contained the request.
@@ -241,7 +244,7 @@ impl<S: StateMachine> Replica<S> {
             self.raft.handle_timeout(now);
         }
         while let Some((_, number)) = self.deadlines.pop_front_if(|(at, _)| *at <= now) {
-            self.reject(number, Rejection::TimedOut);
+            self.expire(now, number);
         }
         if self.raft.role() != Role::Leader {
             self.transfers.end_all();
@@ -508,10 +511,32 @@ impl<S: StateMachine> Replica<S> {
 
     fn await_outcome(&mut self, now: Nanos, number: u64, kind: Kind) {
         let term = Some(self.raft.term());
-        self.pending.insert(number, Waiting { kind, term });
+        self.pending.insert(
+            number,
+            Waiting {
+                kind,
+                term,
+                since: now,
+            },
+        );
         let deadline = now.saturating_add(self.settings.request_timeout);
         self.deadlines.push_back((deadline, number));
         assert!(self.pending.len() <= self.settings.max_pending);
+    }
+
+    /// Times a request out. A command that is committed and only waits for the disk state machine gets more time, because
+    /// its client would send it again.
+    fn expire(&mut self, now: Nanos, number: u64) {
+        let timeout = self.settings.request_timeout;
+        let is_extended = self.pending.get(&number).is_some_and(|waiting| {
+            waiting.term.is_none() && now.saturating_sub(waiting.since) < APPLY_TIMEOUTS * timeout
+        });
+        if is_extended {
+            self.deadlines
+                .push_back((now.saturating_add(timeout), number));
+        } else {
+            self.reject(number, Rejection::TimedOut);
+        }
     }
 
     /// Rejects a request if it is still pending.

@@ -130,7 +130,9 @@ impl<S: StateMachine> ReplicaHandle<S> {
         with_state: bool,
     ) -> Result<(Status, Option<State<S>>), RequestError> {
         let (reply, status) = oneshot::channel();
-        self.request(Request::Status { with_state, reply })?;
+        // Unlike a client's request, this waits for room in the queue.
+        let sent = self.requests.send(Request::Status { with_state, reply });
+        sent.await.map_err(|_| RequestError::Stopped)?;
         status.await.map_err(|_| RequestError::Stopped)
     }
 

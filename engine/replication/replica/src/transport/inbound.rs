@@ -53,7 +53,9 @@ pub(super) async fn receive(
         callers,
     } = &endpoint;
     if hello.cluster == meeting::ASKING && hello.to == link.id {
-        return link.write(&mut stream, &link.described().encode()).await;
+        let mut response = link.described().encode();
+        response.extend_from_slice(&link.node.report.borrow());
+        return link.write(&mut stream, &response).await;
     }
     if hello.cluster == files::FETCHING && hello.to == link.id && callable.has(hello.from) {
         return files::give(link, &mut stream, &mut body).await;

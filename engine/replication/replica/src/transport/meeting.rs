@@ -124,6 +124,37 @@ pub async fn meet_group(
     address: &str,
     group: u64,
 ) -> io::Result<Met> {
+    Ok(open_meeting(host, from, to, address, group).await?.0)
+}
+
+/// Requests the peer's [report](crate::ReplicaHandle::set_report), which follows the description of its first group. It
+/// is empty if the peer has none or runs an older release.
+///
+/// # Errors
+/// Returns an error if the peer does not respond.
+pub async fn query_report(
+    host: &Host,
+    from: NodeId,
+    to: NodeId,
+    address: &str,
+) -> io::Result<Vec<u8>> {
+    const MAX_REPORT_BYTES: u64 = 64 << 10;
+    let (_, stream) = open_meeting(host, from, to, address, 0).await?;
+    let mut report = Vec::new();
+    match stream.take(MAX_REPORT_BYTES).read_to_end(&mut report).await {
+        // A peer with TLS closes the connection without notice.
+        Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(error),
+        _ => Ok(report),
+    }
+}
+
+async fn open_meeting(
+    host: &Host,
+    from: NodeId,
+    to: NodeId,
+    address: &str,
+    group: u64,
+) -> io::Result<(Met, Stream)> {
     let hello = Hello {
         cluster: ASKING,
         from,
@@ -136,7 +167,7 @@ pub async fn meet_group(
     };
     let mut stream = call(host, address, hello).await?;
     match stream.read_u8().await? {
-        OTHER_GROUP => Met::read(&mut stream).await,
+        OTHER_GROUP => Ok((Met::read(&mut stream).await?, stream)),
         _ => Err(io::ErrorKind::InvalidData.into()),
     }
 }

@@ -36,6 +36,14 @@ fn conflict(name: &Name, what: &str) -> Error {
 }
 
 impl Catalog {
+    /// Removes the tables whose name `keep` rejects.
+    pub fn retain(&mut self, keep: impl Fn(&Name) -> bool) {
+        let tables = self.tables.iter().filter(|(name, _)| keep(name));
+        self.tables = tables
+            .map(|(name, table)| (name.clone(), table.clone()))
+            .collect();
+    }
+
     /// Returns the tables, ordered by name.
     pub fn tables(&self) -> impl Iterator<Item = (&Name, &Table)> {
         self.tables.iter()

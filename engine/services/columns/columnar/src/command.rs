@@ -118,7 +118,7 @@ pub struct Done {
 
 impl Step {
     /// Returns the table names that the step uses.
-    pub(crate) fn names(&self) -> Vec<&Name> {
+    pub fn names(&self) -> Vec<&Name> {
         match self {
             Step::Rename(old, new) => vec![old, new],
             Step::Create(name, _)

@@ -103,11 +103,13 @@ fn columns(parts: &Parts) -> Result<&Columns, Problem> {
 }
 
 fn session(call: &mut Call<'_>) -> Result<Session, Problem> {
-    Ok(Session::new(
+    let mut session = Session::new(
         columns(call.parts)?,
         call.identity.take().expect("the route asks for a scope"),
         Dialect::Postgres,
-    ))
+    );
+    session.memory = call.memory();
+    Ok(session)
 }
 
 /// Returns the idempotency key of a request whose body has this hash.

@@ -1,7 +1,7 @@
 //! The endpoints that list and describe tables.
 
 use super::{OF_READS, columns, problem, table_name};
-use crate::{catalog::user_tables, handle::READS};
+use crate::{access::visible, catalog::user_tables, handle::READS};
 use holdfast_api::{Consistency, HandlerResult, RequestContext, operations, table::Operation};
 use holdfast_columnar::{
     Table,
@@ -100,6 +100,7 @@ async fn list(asked: RequestContext<'_>, _: ListRequest) -> HandlerResult<ListRe
         .snapshot(Consistency::Linearizable)
         .await
         .map_err(problem)?;
+    let catalog = visible(&asked.identity, catalog);
     Ok(ListReply {
         tables: user_tables(&catalog)
             .map(|(name, table)| summary(name, table))
@@ -143,6 +144,7 @@ async fn handle_show(
         .snapshot(Consistency::Linearizable)
         .await
         .map_err(problem)?;
+    let catalog = visible(&asked.identity, catalog);
     let (name, table) = catalog
         .find(&table_name(&request.table).within(Name::PUBLIC))
         .map_err(problem)?;

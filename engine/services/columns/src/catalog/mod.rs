@@ -2,7 +2,11 @@
 
 mod system;
 
-use crate::{Columns, handle::error_of};
+use crate::{
+    Columns,
+    access::{check_table, visible},
+    handle::{READS, error_of},
+};
 use holdfast_api::auth::Identity;
 use holdfast_columnar::{
     self as columnar,
@@ -42,6 +46,7 @@ pub(crate) struct Scene {
     pub columns: Columns,
     pub catalog: columnar::Catalog,
     pub environment: Environment,
+    identity: Identity,
     search_path: Vec<String>,
     /// The loaded tables of other services, by their index in the node's list.
     own: BTreeMap<usize, Table>,
@@ -52,13 +57,15 @@ pub(crate) struct Scene {
 impl Scene {
     pub fn new(
         columns: &Columns,
+        identity: &Identity,
         catalog: columnar::Catalog,
         environment: Environment,
         search_path: Vec<String>,
     ) -> Scene {
         Scene {
             columns: columns.clone(),
-            catalog,
+            identity: identity.clone(),
+            catalog: visible(identity, catalog),
             environment,
             search_path,
             own: BTreeMap::new(),
@@ -88,15 +95,10 @@ impl Scene {
     }
 
     /// Loads a table of another service.
-    pub async fn load(
-        &mut self,
-        wanted: usize,
-        identity: &Identity,
-        memory: &mut Reservation,
-    ) -> Result<()> {
+    pub async fn load(&mut self, wanted: usize, memory: &mut Reservation) -> Result<()> {
         let columns = self.columns.clone();
         let (own, mut batches, mut last) = (&columns.own[wanted], Vec::new(), None);
-        identity.check(own.scope).map_err(error_of)?;
+        self.identity.check(own.scope).map_err(error_of)?;
         loop {
             let mut rows = (own.page)(last).await.map_err(error_of)?;
             let batch = Batch::of(own.fields.iter().map(|field| field.ty), &rows);
@@ -260,9 +262,9 @@ impl Scene {
 impl sql::Catalog for Scene {
     fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table> {
         let Some(full) = self.system_name(name).filter(|_| moment.is_none()) else {
-            return self
-                .stored(name)
-                .and_then(|(name, table)| table.view(name, moment));
+            let (name, table) = self.stored(name)?;
+            check_table(&self.identity, READS, name)?;
+            return table.view(name, moment);
         };
         match self
             .columns

@@ -4,12 +4,14 @@
 //! [ends](Session::end) it. Each statement sees the latest state of the tables that its transaction has not changed.
 
 mod control;
+mod cost;
 mod define;
 mod rows;
 mod settings;
 
 use crate::{
     Columns,
+    access::{check_table, visible},
     answer::Answer,
     catalog::{Scene, qualify, user_tables},
     clickhouse::settings::check_no_effect,
@@ -22,9 +24,10 @@ use holdfast_api::{
     Consistency,
     audit::{Audit, Record},
     auth::Identity,
+    budget,
 };
 use holdfast_columnar::{
-    Done, Draft, Key, Urge,
+    Done, Draft, Key, Step, Urge,
     sql::{
         Dialect, Environment, ErrorKind, Field, Planner, Query, Reservation, Result, Statement,
         Table, Type, Value,
@@ -42,6 +45,11 @@ use std::{
 
 /// The maximum number of attempts for a single-statement transaction that hits conflicts.
 const ATTEMPTS: u32 = 20;
+/// The maximum memory of a parsed statement, as a multiple of `columns.query_bytes`, and the least that this can be.
+const STATEMENT_FACTOR: u64 = 4;
+const MIN_STATEMENT_BYTES: u64 = 64 << 20;
+/// The assumed size of the rows that a statement replicates inline.
+const INLINE_BYTES: usize = 64 << 10;
 
 /// The parameter types of a statement, and its result columns, if any.
 type Description = (Vec<Type>, Option<Vec<Field>>);
@@ -130,6 +138,8 @@ pub(crate) struct Session {
     pub done: Option<Done>,
     /// The client address, if the session must record its commits in the audit log.
     pub audited: Option<SocketAddr>,
+    /// The memory of the current request, which includes its parsed statements.
+    pub memory: budget::Reservation,
     /// Whether all writes are rejected, regardless of the settings.
     is_read_only: bool,
     transaction: Option<Transaction>,
@@ -149,6 +159,7 @@ impl Session {
             report: Report::default(),
             done: None,
             audited: None,
+            memory: budget::Reservation::new(columns.host(), "columns"),
             is_read_only: false,
             transaction: None,
         }
@@ -201,8 +212,29 @@ impl Session {
             });
     }
 
+    /// Ends the memory reservation of the previous request.
+    pub fn release_memory(&mut self) {
+        self.memory = budget::Reservation::new(self.columns.host(), "columns");
+    }
+
+    async fn reserve_for(&self, text: &str) -> Result<()> {
+        let bytes = cost::statement_bytes(text);
+        let max_bytes =
+            (self.columns.options.query_bytes as u64 * STATEMENT_FACTOR).max(MIN_STATEMENT_BYTES);
+        if bytes > max_bytes {
+            return Err(ErrorKind::Limit.because(format!(
+                "parsing this statement needs about {} MiB, more than {STATEMENT_FACTOR} times columns.query_bytes: split \
+                 it, or load rows with COPY or a file import",
+                bytes >> 20
+            )));
+        }
+        let grown = self.memory.grow(self.columns.host(), bytes).await;
+        grown.map_err(error_of)
+    }
+
     /// Parses statements in a job, so that long input does not block the node's other tasks.
     pub async fn parse_clauses(&self, text: String) -> Result<Vec<Parsed>> {
+        self.reserve_for(&text).await?;
         let dialect = self.dialect;
         let database = self.settings.get("database").to_owned();
         self.columns
@@ -332,7 +364,7 @@ impl Session {
         scopes
             .into_iter()
             .filter(|(is_needed, _)| *is_needed)
-            .try_for_each(|(_, scope)| self.identity.check(scope))
+            .try_for_each(|(_, scope)| self.identity.check_keys(scope, |_| true))
             .map_err(error_of)?;
         let is_read_only = self.is_read_only;
         let transaction = self.transaction();
@@ -404,7 +436,13 @@ impl Session {
             parameters,
         };
         let (mut scene, mut memory, cancellation) = (
-            Scene::new(&self.columns, catalog, environment, search_path),
+            Scene::new(
+                &self.columns,
+                &self.identity,
+                catalog,
+                environment,
+                search_path,
+            ),
             Reservation::new("loading data from another service"),
             self.cancellation(),
         );
@@ -418,9 +456,7 @@ impl Session {
                 })
                 .await?;
             match scene.take_wanted() {
-                Some(wanted) if done.is_err() => {
-                    scene.load(wanted, &self.identity, &mut memory).await?
-                }
+                Some(wanted) if done.is_err() => scene.load(wanted, &mut memory).await?,
                 _ => return Ok((done?, Arc::new(memory))),
             }
         }
@@ -519,13 +555,19 @@ impl Session {
     }
 
     async fn optimize(&mut self, name: Option<&holdfast_columnar::sql::Name>) -> Result<Reply> {
+        let identity = self.identity.clone();
         let transaction = self.transaction();
         let search_path = transaction.settings.search_path();
-        let catalog = transaction.draft.catalog();
-        let tables: Vec<u64> = match name {
-            Some(name) => vec![catalog.find(&qualify(catalog, &search_path, name))?.1.id],
-            None => user_tables(catalog).map(|(_, table)| table.id).collect(),
+        let catalog = visible(&identity, transaction.draft.catalog().clone());
+        let found = match name {
+            Some(name) => vec![catalog.find(&qualify(&catalog, &search_path, name))?],
+            None => user_tables(&catalog).collect(),
         };
+        let id = |(name, table): (_, &holdfast_columnar::Table)| {
+            check_table(&identity, WRITES, name).map(|()| table.id)
+        };
+        let tables: Vec<u64> = found.into_iter().map(id).collect::<Result<_>>()?;
+        drop(catalog);
         // Drop the snapshot, which would keep the old files on disk.
         if !transaction.is_explicit && transaction.draft.is_empty() {
             transaction.draft = Draft::default();
@@ -540,6 +582,25 @@ impl Session {
             self.columns.merge(Urge::Optimize(table)).await?;
         }
         Ok(Reply::Done("VACUUM", None))
+    }
+
+    /// Checks a statement's effects against the client's scope and the disk budget. Files are checked as they are uploaded.
+    async fn admit(&self, effects: &[Effect]) -> Result<()> {
+        let mut adds_data = false;
+        for effect in effects {
+            let names = match effect {
+                Effect::Step(step) => step.names(),
+                Effect::Files(table, ..) => vec![table],
+            };
+            names
+                .into_iter()
+                .try_for_each(|name| check_table(&self.identity, WRITES, name))?;
+            adds_data |= matches!(effect, Effect::Step(Step::Create(..) | Step::Insert(..)));
+        }
+        if adds_data {
+            self.columns.admit_write(INLINE_BYTES).await?;
+        }
+        Ok(())
     }
 
     async fn change(&mut self, request: &Request) -> Result<Reply> {
@@ -562,6 +623,7 @@ impl Session {
             },
             _,
         ) = self.in_scene(request, rows::changes).await?;
+        self.admit(&effects).await?;
         let columns = self.columns.clone();
         let transaction = self.transaction();
         for effect in effects {

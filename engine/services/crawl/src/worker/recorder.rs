@@ -87,6 +87,10 @@ pub(super) async fn run(
         }
         for (job, warc, documents) in outputs.into_values() {
             let written = async {
+                let admitted =
+                    holdfast_api::budget::admit_write(host, "crawl", (warc.len() + bytes.0) as u64)
+                        .await;
+                admitted.map_err(|problem| problem.detail)?;
                 index(session, &job, documents).await?;
                 archive(session, &mut archives, &job, warc).await
             };

@@ -1,7 +1,11 @@
 //! Operations on document versions.
 
 use super::{READS, WRITES, in_one_line, to_problem};
-use crate::{Command, Documents, DocumentsError, content, service, versions};
+use crate::{
+    Command, Documents, DocumentsError, content,
+    load::{COMPARED, Wanted},
+    service, versions,
+};
 use holdfast_api::{
     Answer, Consistency, HandlerResult, ProblemKind as P, RequestContext,
     backend::{COMMAND, READ},
@@ -218,14 +222,15 @@ async fn handle_compare(
         to,
         consistency,
     } = request;
-    let read = move |reader: Reader<'_>| {
-        let later = match to {
-            Some(to) => versions::read_version(reader, &name, &to),
-            None => service::read(reader, &name),
-        };
-        Ok((versions::read_version(reader, &name, &from)?, later?))
+    let load = |version| {
+        Wanted {
+            name: name.clone(),
+            version,
+            consistency,
+        }
+        .load(&asked, COMPARED)
     };
-    match asked.backend.read_tables(consistency, read).await? {
+    match (load(Some(from)).await?, load(to).await?) {
         (Some(earlier), Some(later)) => Ok(compare(&earlier, &later).into()),
         _ => Err(to_problem(DocumentsError::NoVersion)),
     }

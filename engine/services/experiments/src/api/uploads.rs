@@ -161,6 +161,9 @@ fn refused(fault: Fault) -> Problem {
     }
 }
 
+/// The memory for the parsed rows of an upload, per byte.
+const PARSED_FACTOR: u64 = 12;
+
 async fn uploaded(call: &mut Call<'_>) -> Result<impl AsRef<[u8]> + Clone + Send + use<>, Problem> {
     let (handle, backend) = (experiments_handle(call.parts), call.backend);
     handle.store()?;
@@ -172,12 +175,14 @@ async fn uploaded(call: &mut Call<'_>) -> Result<impl AsRef<[u8]> + Clone + Send
             backend.limits.body_timeout,
         )
         .await;
-    read.map_err(|mut problem| {
+    let body = read.map_err(|mut problem| {
         if problem.kind == P::TooLarge {
             problem.detail += " (experiments.upload_bytes): split it into smaller uploads";
         }
         problem
-    })
+    })?;
+    call.reserve(PARSED_FACTOR * body.len() as u64).await?;
+    Ok(body)
 }
 
 async fn keep(

@@ -139,6 +139,7 @@ async fn handle_apply(
         note,
         from_version,
     } = request;
+    asked.check_name(&set)?;
     check_name(&set)?;
     check_unprotected(&asked, &set).await?;
     let note = note.unwrap_or_default();
@@ -325,6 +326,7 @@ async fn rollback(
     request: RollbackRequest,
 ) -> HandlerResult<InForceReply> {
     let RollbackRequest { version, set } = request;
+    asked.check_name(&set)?;
     let found = find(&asked, &set, Some(version)).await?;
     check_unprotected(&asked, &set).await?;
     let note = format!("back to version {version}");
@@ -348,6 +350,7 @@ async fn switch_to(
     is_on: bool,
 ) -> Result<Answer<InForceReply>, Problem> {
     let SwitchRequest { flag, set } = request;
+    asked.check_name(&set)?;
     if is_on {
         check_unprotected(&asked, &set).await?;
     }

@@ -49,6 +49,7 @@ async fn clients(
     asked: RequestContext<'_>,
     request: ListFlagsRequest,
 ) -> HandlerResult<ClientsReply> {
+    asked.check_name(&request.set)?;
     let set = live(asked.parts).set(&request.set, None).await?;
     let libraries = Library::ALL.iter().flat_map(|library| {
         let left_out = set.written(*library).left_out.iter();

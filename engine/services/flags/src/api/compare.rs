@@ -135,6 +135,7 @@ pub(super) async fn compare(
     definition: &str,
     contexts: Vec<Map<String, Value>>,
 ) -> Result<ComparedReply, Problem> {
+    asked.check_name(set)?;
     if contexts.len() > MAX_CONTEXTS {
         let detail = format!("contexts: at most {MAX_CONTEXTS} are allowed");
         return Err(Problem::bad_request(detail).with("field", "contexts"));

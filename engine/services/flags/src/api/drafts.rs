@@ -109,6 +109,14 @@ fn refused(refused: DraftError) -> Problem {
     Problem::new(kind, refused.to_string())
 }
 
+/// Checks that the client may change the set of a draft. The draft is read only if its scope has a prefix.
+async fn check_access(asked: &RequestContext<'_>, draft: u64) -> Result<(), Problem> {
+    if asked.check_name("").is_ok() {
+        return Ok(());
+    }
+    asked.check_name(&find(asked, draft).await?.set)
+}
+
 async fn find(asked: &RequestContext<'_>, draft: u64) -> Result<Draft, Problem> {
     let read = move |reader: holdfast_tables::Reader<'_>| drafts::find(reader, draft);
     let found = asked.backend.read_tables(Consistency::Linearizable, read);
@@ -214,6 +222,7 @@ async fn propose(asked: RequestContext<'_>, request: ProposeRequest) -> HandlerR
         set,
         note,
     } = request;
+    asked.check_name(&set)?;
     check_name(&set)?;
     let (definition, flags, _) = read(&definition)?;
     check_nodes(&asked, &flags).await?;
@@ -257,7 +266,11 @@ async fn list_drafts(
     let all = asked
         .backend
         .read_tables(Consistency::Linearizable, drafts::drafts);
-    let drafts = all.await?.into_iter().map(DraftReply::from).collect();
+    let drafts = all
+        .await?
+        .into_iter()
+        .filter(|draft| asked.check_name(&draft.set).is_ok());
+    let drafts = drafts.map(DraftReply::from).collect();
     Ok(Answer::from(DraftsReply { drafts }))
 }
 
@@ -291,6 +304,7 @@ async fn review(asked: RequestContext<'_>, request: DraftRequest) -> HandlerResu
 }
 
 async fn approve(asked: RequestContext<'_>, request: DraftRequest) -> HandlerResult<InForceReply> {
+    check_access(&asked, request.draft).await?;
     let before = super::live(asked.parts).sets().await?;
     let command = Command::Approve {
         draft: request.draft,
@@ -323,6 +337,7 @@ async fn approve(asked: RequestContext<'_>, request: DraftRequest) -> HandlerRes
 
 async fn withdraw(asked: RequestContext<'_>, request: DraftRequest) -> HandlerResult<()> {
     let DraftRequest { draft } = request;
+    check_access(&asked, draft).await?;
     carry_out(asked, Command::Withdraw { draft }).await
 }
 

@@ -104,6 +104,7 @@ async fn evaluate(
     request: EvaluateRequest,
     with_steps: bool,
 ) -> Result<Answer<EvaluatedReply>, Problem> {
+    asked.check_name(&request.set)?;
     let set = live(asked.parts)
         .set(&request.set, request.at_least)
         .await?;

@@ -71,6 +71,7 @@ operations! {
 }
 
 async fn handle_show(asked: RequestContext<'_>, request: ShowRequest) -> HandlerResult<ShowReply> {
+    asked.check_name(&request.set)?;
     let found = find(&asked, &request.set, request.version).await?;
     Ok(Answer::from(ShowReply {
         set: request.set,
@@ -130,6 +131,7 @@ pub struct FlagReply {
 }
 
 async fn list(asked: RequestContext<'_>, request: ListFlagsRequest) -> HandlerResult<FlagsReply> {
+    asked.check_name(&request.set)?;
     let set = live(asked.parts).set(&request.set, None).await?;
     let flags = set.flags.flags().map(|flag| FlagReply {
         flag: flag.key().to_owned(),
@@ -200,6 +202,7 @@ async fn history(
     asked: RequestContext<'_>,
     request: HistoryRequest,
 ) -> HandlerResult<HistoryReply> {
+    asked.check_name(&request.set)?;
     let set = request.set.clone();
     let read = move |reader: Reader<'_>, from: Option<VersionPosition>, limit| {
         service::history(reader, &set, from.map(|VersionPosition(last)| last), limit)

@@ -81,8 +81,7 @@ const ALWAYS: &str = "The node always fsyncs, verifies checksums at startup, ren
  after it has caught up";
 const UNUSED: &str = "These tune features that Holdfast does not have";
 
-const CLIENT_CERTIFICATES: &str = "this server does not verify client certificates, so any client could connect. Use etcd's users and roles, API keys, \
- or a proxy that verifies certificates";
+const CLIENT_CERTIFICATES: &str = "every certificate that --trusted-ca-file has signed is accepted: use a separate CA for these clients";
 const DISCOVERY: &str = "there is no discovery service: list the members in --initial-cluster";
 const OWN_CERTIFICATE: &str =
     "this server does not generate certificates: provide one with --cert-file and --key-file";
@@ -125,6 +124,9 @@ pub const FLAGS: &[Flag] = &[
     taken("cors", Text, "Origins allowed to make cross-origin requests [none]"),
     taken("cert-file", Text, "The certificate for https client URLs"),
     taken("key-file", Text, "The private key for --cert-file"),
+    taken("trusted-ca-file", Text, "The CA certificates, one of which must have signed each client's certificate"),
+    taken("client-cert-auth", Switch, "Require client certificates; needs --trusted-ca-file"),
+    taken("host-whitelist", Text, "Host names that HTTP/1 clients may use, or * for all"),
     taken("peer-cert-file", Text, "The certificate for https peer URLs"),
     taken("peer-key-file", Text, "The private key for --peer-cert-file"),
     taken("peer-trusted-ca-file", Text, "The CA certificates that signed the members' certificates"),
@@ -190,8 +192,6 @@ pub const FLAGS: &[Flag] = &[
     idle("experimental-wait-cluster-ready-timeout", Time, UNUSED),
     idle("experimental-max-learners", Number, UNUSED),
 
-    refused("client-cert-auth", Switch, "false", CLIENT_CERTIFICATES),
-    refused("trusted-ca-file", Text, "", CLIENT_CERTIFICATES),
     refused("client-crl-file", Text, "", CLIENT_CERTIFICATES),
     refused("client-cert-allowed-hostname", Text, "", CLIENT_CERTIFICATES),
     refused("auto-tls", Switch, "false", OWN_CERTIFICATE),
@@ -205,7 +205,6 @@ pub const FLAGS: &[Flag] = &[
     refused("cipher-suites", Text, "", FIXED_TLS),
     refused("tls-min-version", Text, "TLS1.2", FIXED_TLS),
     refused("tls-max-version", Text, "TLS1.3", FIXED_TLS),
-    refused("host-whitelist", Text, "*", "the Host header is not checked: use TLS"),
     refused("auth-token", Text, "simple", "JSON web tokens are not implemented; simple tokens need no setup"),
     refused("enable-grpc-gateway", Switch, "true", "the JSON gateway cannot be disabled"),
     refused("listen-client-http-urls", Text, "", "every client URL serves both HTTP and gRPC: use --listen-client-urls"),

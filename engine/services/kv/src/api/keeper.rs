@@ -128,12 +128,22 @@ impl Keeper {
 
     /// Rejects a command that may add a key or grow a value while the store is full.
     pub(super) async fn admit(&self, command: &KvCommand) -> Result<(), Problem> {
+        let puts = puts_of(command).into_iter();
+        let puts: Vec<_> = puts.map(|put| (&put.key, put.value.len())).collect();
+        self.admit_to_disk(puts.iter().map(|(key, len)| key.len() + len).sum())
+            .await?;
         if !self.is_near_quota() {
             return Ok(());
         }
-        let puts = puts_of(command).into_iter();
-        let puts: Vec<_> = puts.map(|put| (&put.key, put.value.len())).collect();
         self.admit_puts(&puts).await
+    }
+
+    /// Rejects puts of this total size if the disk has reached its reserve.
+    pub(crate) async fn admit_to_disk(&self, bytes: usize) -> Result<(), Problem> {
+        if bytes == 0 {
+            return Ok(());
+        }
+        holdfast_api::budget::admit_write(self.replica.host(), "kv", bytes as u64).await
     }
 
     /// Whether puts must be checked with [`admit_puts`](Keeper::admit_puts).

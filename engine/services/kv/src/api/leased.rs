@@ -57,6 +57,8 @@ impl KvApi {
         let (etcd, caller) = (etcd(call), Caller::of_identity(identity));
         let compare = conditions.iter().map(condition).collect();
         async move {
+            holdfast_api::budget::admit_write(&self.backend.host, "kv", put.value.len() as u64)
+                .await?;
             etcd.admit(&caller, Op::Put(&put))
                 .await
                 .map_err(to_problem)?;

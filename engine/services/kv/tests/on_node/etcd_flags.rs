@@ -183,8 +183,9 @@ fn an_error_names_its_cause() {
         ("--election-timeout 0", "greater than zero"),
         ("ETCD_NAME=a --name a", "conflicting environment variable ETCD_NAME"),
         ("ETCD_CLIENT_CERT_AUHT=true", "did you mean ETCD_CLIENT_CERT_AUTH?"),
-        ("ETCD_CLIENT_CERT_AUTH=1", "ETCD_CLIENT_CERT_AUTH is not supported"),
-        ("--trusted-ca-file ca --auto-tls", "--key-file\n--trusted-ca-file is not supported"),
+        ("ETCD_CLIENT_CERT_AUTH=1", "requires --trusted-ca-file"),
+        ("--client-crl-file crl --auto-tls", "--key-file\n--client-crl-file is not supported"),
+        ("--trusted-ca-file ca", "requires https"),
         ("--peer-client-cert-auth", "requires https"),
         ("--listen-client-urls https://localhost:1", "https requires --cert-file"),
         ("--listen-client-urls https://localhost:1,http://localhost:2", "cannot be mixed"),
@@ -224,7 +225,7 @@ fn a_file_says_what_flags_say() {
         ("name: a\n---\ncors: b", "a.yml:3: unexpected second YAML document"),
         ("ETCD_NAME=a", "a.yml:1: expected a YAML mapping"),
         ("name: [a", "invalid YAML"),
-        ("client-transport-security:\n  client-cert-auth: yes", "a.yml:2: client-cert-auth is not supported"),
+        ("client-transport-security:\n  auto-tls: yes", "a.yml:2: auto-tls is not supported"),
     ];
     for (text, words) in faults {
         let error = in_file(text);

@@ -277,7 +277,7 @@ fn errors_name_their_cause_and_write_nothing() {
         told
     };
     assert!(error(&["--nmae", "a"]).contains("--nmae. Did you mean --name?"));
-    assert!(error(&["--client-cert-auth"]).contains("--client-cert-auth is not supported"));
+    assert!(error(&["--auto-tls"]).contains("--auto-tls is not supported"));
     assert!(error(&["--heartbeat-interval=900"]).contains("half of --election-timeout"));
     assert!(!fs::exists(&data).expect("known"));
     fs::create_dir_all(format!("{data}/member/wal")).expect("made");

@@ -97,6 +97,8 @@ pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<B
     if !call.head.headers.contains_key(header::CONTENT_ENCODING) {
         return Ok(bytes);
     }
+    // A higher ratio is possible, but is rare.
+    call.reserve(limit.min(16 * bytes.len()) as u64).await?;
     let headers = call.head.headers.clone();
     let decoded = backend.host.blocking(move |_| {
         let (mut decoder, mut all) = (Decoder::for_headers(&headers)?, Vec::new());

@@ -67,7 +67,11 @@ impl Position for After {
     const LIST: u8 = 28;
 }
 
-async fn list(server: &Server, request: ListRequest) -> Result<Answer<Page<Model>>, Problem> {
+async fn list(
+    asked: holdfast_api::RequestContext<'_>,
+    request: ListRequest,
+) -> Result<Answer<Page<Model>>, Problem> {
+    let server = Server::of(asked.parts)?;
     let PageRequest { limit, from } = request.page::<After>(PAGE)?;
     let after = from.map(|after| after.0).unwrap_or_default();
     let read = server.store().read(request.consistency, move |reader| {
@@ -75,6 +79,7 @@ async fn list(server: &Server, request: ListRequest) -> Result<Answer<Page<Model
     });
     let mut models = read.await?;
     let next = cut(&mut models, limit, |last| After(last.name.clone()));
+    models.retain(|model| asked.check_name(&model.name).is_ok());
     Ok(Page::answer((models, next)))
 }
 
@@ -221,7 +226,7 @@ fn counted(reply: &StatsReply) -> String {
 }
 
 operations! {
-    List: ListRequest => Page<Model>, at "/v1/models", by on_server(list),
+    List: ListRequest => Page<Model>, at "/v1/models", by list,
         reading::<Self>("modelsList", "List models").verb("list", &[]), show: |page| page.items.iter().map(line).collect();
 
     Get: Named => Shown, at "/v1/models/{name}", by on_server(get),

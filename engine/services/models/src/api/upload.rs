@@ -184,6 +184,8 @@ async fn add(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         most
     };
     let bytes = body(&mut call, limit, "models.file_bytes").await?;
+    // The file is parsed and loaded for a trial run.
+    call.reserve(3 * bytes.len() as u64).await?;
     let (caller, name) = (
         call.caller(&bytes)?,
         String::from_utf8_lossy(&call.path.get("name")).into_owned(),

@@ -29,6 +29,19 @@ const SMALL_BYTES: u64 = 64 << 10;
 
 type Answer = http::Response<Body>;
 
+/// The caller, whose scope may be limited to a prefix of model names. Probes have none.
+#[derive(Clone)]
+struct ModelAccess(Option<holdfast_api::auth::Identity>);
+
+impl ModelAccess {
+    /// The empty name stands for all models.
+    fn check(&self, model: &str) -> Result<(), Problem> {
+        self.0
+            .as_ref()
+            .map_or(Ok(()), |caller| caller.check_name(INFERS, model))
+    }
+}
+
 /// Adds the service `inference.GRPCInferenceService`.
 pub fn with_grpc(services: GrpcServices, server: &Arc<Server>) -> GrpcServices {
     let calls = [
@@ -70,17 +83,21 @@ where
 
 async fn answer(server: Arc<Server>, request: http::Request<Body>) -> Answer {
     let (server, bytes) = (&server, server.section.request_bytes);
+    let access = &ModelAccess(request.extensions().get().cloned());
     match request.uri().path().rsplit('/').next().unwrap_or_default() {
-        "ModelInfer" => one(request, bytes, |asked| infer(server, asked)).await,
+        "ModelInfer" => one(request, bytes, |asked| infer(server, access, asked)).await,
         "ModelStreamInfer" => {
-            duplex_up_to(bytes as usize, request, |asked| stream(server, asked)).await
+            duplex_up_to(bytes as usize, request, |asked| {
+                stream(server, access.clone(), asked)
+            })
+            .await
         }
         "RepositoryModelLoad" | "RepositoryModelUnload" => Box::pin(change(server, request)).await,
-        _ => Box::pin(ask(server, request)).await,
+        _ => Box::pin(ask(server, access, request)).await,
     }
 }
 
-async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
+async fn ask(server: &Server, access: &ModelAccess, request: http::Request<Body>) -> Answer {
     match request.uri().path().rsplit('/').next().unwrap_or_default() {
         "ServerLive" => {
             one(request, SMALL_BYTES, |_: ServerLiveRequest| async {
@@ -104,6 +121,7 @@ async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
         }
         "ModelReady" => {
             let answer = |asked: ModelReadyRequest| async move {
+                access.check(&asked.name)?;
                 Ok(ModelReadyResponse {
                     ready: server.describe(&asked.name, &asked.version).await.is_ok(),
                 })
@@ -112,6 +130,7 @@ async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
         }
         "ModelMetadata" => {
             let answer = |asked: ModelMetadataRequest| async move {
+                access.check(&asked.name)?;
                 Ok(server
                     .describe(&asked.name, &asked.version)
                     .await?
@@ -121,12 +140,14 @@ async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
         }
         "ModelConfig" => {
             let answer = |asked: ModelConfigRequest| async move {
+                access.check(&asked.name)?;
                 Ok(config(&server.describe(&asked.name, &asked.version).await?))
             };
             one(request, SMALL_BYTES, answer).await
         }
         "ModelStatistics" => {
             let answer = |asked: ModelStatisticsRequest| async move {
+                access.check(&asked.name)?;
                 Ok(ModelStatisticsResponse {
                     model_stats: server.statistics(&asked.name, &asked.version).await?,
                 })
@@ -135,6 +156,7 @@ async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
         }
         "RepositoryIndex" => {
             let answer = |asked: RepositoryIndexRequest| async move {
+                access.check("")?;
                 check_repository(&asked.repository_name)?;
                 Ok(RepositoryIndexResponse {
                     models: server.index(asked.ready).await?,
@@ -189,8 +211,10 @@ fn config(described: &Described) -> ModelConfigResponse {
 
 async fn infer(
     server: &Arc<Server>,
+    access: &ModelAccess,
     asked: ModelInferRequest,
 ) -> Result<ModelInferResponse, Problem> {
+    access.check(&asked.model_name)?;
     let (name, version) = (asked.model_name.clone(), asked.model_version.clone());
     let (_, _, request) =
         read_request(asked).map_err(|malformed| server.unread(&name, &version, malformed))?;
@@ -200,6 +224,7 @@ async fn infer(
 /// Responds to a stream's requests in order. They run concurrently, so they can share batches.
 fn stream(
     server: &Arc<Server>,
+    access: ModelAccess,
     mut asked: Streaming<ModelInferRequest>,
 ) -> ReceiverStream<Result<ModelStreamInferResponse, Status>> {
     let ((replies, stream), (turns, mut waiting)) =
@@ -212,9 +237,10 @@ fn stream(
             if turns.send(turn).await.is_err() {
                 return;
             }
+            let access = access.clone();
             own.host.spawn("model-stream-request", async move {
                 let _ = reply.send(match message {
-                    Ok(message) => Ok(streamed(&server, message).await),
+                    Ok(message) => Ok(streamed(&server, &access, message).await),
                     Err(status) => Err(status),
                 });
             });
@@ -245,9 +271,13 @@ fn stream(
 }
 
 /// Handles one request of a stream. As in Triton, a failed request does not end the stream.
-async fn streamed(server: &Arc<Server>, asked: ModelInferRequest) -> ModelStreamInferResponse {
+async fn streamed(
+    server: &Arc<Server>,
+    access: &ModelAccess,
+    asked: ModelInferRequest,
+) -> ModelStreamInferResponse {
     let id = asked.id.clone();
-    let (reply, error_message) = match infer(server, asked).await {
+    let (reply, error_message) = match infer(server, access, asked).await {
         Ok(reply) => (reply, String::new()),
         Err(problem) => (
             ModelInferResponse {

@@ -26,6 +26,8 @@ use serde_json::{Map, Value, json};
 
 type Answer = Result<Response<ReplyBody>, Problem>;
 
+/// The memory for the input and output tensors and the response, per byte of a request.
+const TENSOR_FACTOR: u64 = 16;
 /// A body of at least this size is parsed on a blocking thread.
 const LARGE_BYTES: usize = 256 << 10;
 
@@ -193,6 +195,7 @@ async fn config(mut call: Call<'_>, names: Names) -> Answer {
 
 async fn stats(call: Call<'_>, names: Names) -> Answer {
     let (name, version) = names.of(&call);
+    call.check_name(&name)?;
     let time = |time: Option<StatisticDuration>| {
         time.map(|time| json!({"count": time.count, "ns": time.ns}))
     };
@@ -230,6 +233,7 @@ async fn infer(mut call: Call<'_>, names: Names) -> Answer {
         )
         .await?,
     );
+    call.reserve(TENSOR_FACTOR * bytes.len() as u64).await?;
     let request = match bytes.len() < LARGE_BYTES {
         true => read_request(&bytes, length),
         false => {
@@ -291,6 +295,7 @@ async fn optional_body<T: Default + DeserializeOwned>(
 }
 
 async fn index(mut call: Call<'_>) -> Answer {
+    call.check_name("")?;
     let server = Server::of(call.parts)?;
     let options: IndexOptions = optional_body(
         &mut call,

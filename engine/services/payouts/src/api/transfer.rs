@@ -159,11 +159,18 @@ pub(super) const PATHS: &[Path] = &[
     },
 ];
 
+/// The memory for the parsed rows of an upload, per byte.
+const PARSED_FACTOR: u64 = 20;
+
 async fn uploaded(call: &mut Call<'_>) -> Result<Bytes, Problem> {
     let limit = outside(call.parts).section.upload_bytes as usize;
-    call.body
+    let body = call
+        .body
         .read(&call.backend.host, limit, call.backend.limits.body_timeout)
-        .await
+        .await?;
+    // The whole file is parsed and checked before anything is stored.
+    call.reserve(PARSED_FACTOR * body.len() as u64).await?;
+    Ok(body)
 }
 
 fn parameter<T: DeserializeOwned>(

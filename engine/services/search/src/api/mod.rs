@@ -39,10 +39,23 @@ const DEFINITION: Service = Service {
 pub(crate) const READS: Scope = Scope::new("search:read");
 pub(crate) const WRITES: Scope = Scope::new("search:write");
 const OF_READS: &[&[P]] = &[&[P::NotFound, P::Compacted, P::InvalidCursor], READ];
-const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::OutcomeUnknown], READ];
+const OF_CHANGES: &[&[P]] = &[
+    &[
+        P::NotFound,
+        P::WrongStatus,
+        P::OutcomeUnknown,
+        P::QuotaReached,
+    ],
+    READ,
+];
 
-fn reach<'a>(asked: &RequestContext<'a>) -> Result<Reach<'a>, Problem> {
-    Reach::new(asked.backend, asked.parts)
+fn reach<'a>(asked: &'a RequestContext<'_>) -> Result<Reach<'a>, Problem> {
+    Reach::new(
+        asked.backend,
+        asked.parts,
+        Some(&asked.identity),
+        asked.scope(),
+    )
 }
 
 /// Splits a comma-separated list.

@@ -208,7 +208,7 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
 }
 
 async fn fetch(request: &Request<'_>, id: &str) -> Result<(String, Option<Document>), SearchError> {
-    let (name, id) = (request.names().to_owned(), id.to_owned());
+    let (name, id) = (request.reach.searchable(request.names())?, id.to_owned());
     let (index, document) = request
         .reach
         .look(move |store, disk| store.get(disk, &name, &id))

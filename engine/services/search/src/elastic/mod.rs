@@ -113,7 +113,8 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
             Ok(parameters) => parameters,
             Err(problem) => return Ok(Reply::refusing(&problem.into()).into_response()),
         };
-        let request = match Request::read(&mut call, &parameters).await {
+        let identity = call.identity.take();
+        let request = match Request::read(&mut call, &parameters, identity.as_ref()).await {
             Ok(request) => request,
             Err(rejection) => return Ok(Reply::refusing(&rejection).into_response()),
         };

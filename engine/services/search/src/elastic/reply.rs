@@ -65,9 +65,11 @@ pub(super) fn describe(rejection: &SearchError) -> (u16, Value) {
         SearchError::Index(error) => error,
         SearchError::Node(problem) => {
             let (status, kind) = match problem.kind.status().as_u16() {
+                _ if problem.kind == ProblemKind::QuotaReached => (429, "cluster_block_exception"),
                 _ if problem.kind == ProblemKind::Overloaded => {
                     (429, "es_rejected_execution_exception")
                 }
+                403 => (403, "security_exception"),
                 status @ 500.. => (status, "unavailable_shards_exception"),
                 status => (status, "illegal_argument_exception"),
             };

@@ -2,7 +2,10 @@
 
 use super::{Parameters, ROOT};
 use crate::handle::{Reach, SearchError};
-use holdfast_api::{Problem, ProblemKind, percent_decode, table::Call};
+use bytes::Bytes;
+use holdfast_api::{
+    Problem, ProblemKind, auth::Identity, budget::json_bytes, percent_decode, table::Call,
+};
 use holdfast_fulltext::{Absent, Error, options::Options, source::check_unique_names};
 use holdfast_host::Moment;
 use http::header::CONTENT_ENCODING;
@@ -30,6 +33,11 @@ const OF_QUERY: [(&str, &str); 6] = [
     ("analyze_wildcard", "analyze_wildcard"),
 ];
 
+/// The memory for one line of a bulk request: its action, its result and its part of the response.
+const BULK_LINE_BYTES: u64 = 400;
+/// The compression ratio that is tried first, so that a small body does not reserve memory for the largest.
+const USUAL_RATIO: usize = 16;
+
 pub(super) struct Request<'a> {
     pub reach: Reach<'a>,
     /// The index names at the start of the path.
@@ -43,31 +51,48 @@ pub(super) struct Request<'a> {
     began: Moment,
 }
 
-async fn read_body(call: &mut Call<'_>, limit: usize) -> Result<String, SearchError> {
-    let backend = call.backend;
-    let mut bytes: Vec<u8> = call
-        .body
-        .read(&backend.host, limit, backend.limits.body_timeout)
-        .await?
-        .into();
-    if !bytes.is_empty()
-        && call
-            .head
-            .headers
-            .get(CONTENT_ENCODING)
-            .is_some_and(|encoding| encoding == "gzip")
-    {
-        let unpacked = backend.host.blocking(move |_| {
+/// Decompresses a body. The result is cut off after `limit + 1` bytes.
+async fn decompress(
+    call: &mut Call<'_>,
+    body: Bytes,
+    limit: usize,
+) -> Result<Vec<u8>, SearchError> {
+    let mut max_bytes = limit.min(body.len() * USUAL_RATIO);
+    loop {
+        call.reserve(2 * max_bytes as u64).await?;
+        let body = body.clone();
+        let plain = call.backend.host.blocking(move |_| {
             let mut plain = Vec::new();
-            flate2::read::MultiGzDecoder::new(&bytes[..])
-                .take(limit as u64 + 1)
-                .read_to_end(&mut plain)
-                .map(|_| plain)
+            let mut decoder =
+                flate2::read::MultiGzDecoder::new(&body[..]).take(max_bytes as u64 + 1);
+            decoder.read_to_end(&mut plain).map(|_| plain)
         });
-        bytes = unpacked
+        let plain = plain
             .await
             .map_err(|error| format!("the body is not valid gzip: {error}"))?;
+        if plain.len() <= max_bytes || max_bytes == limit {
+            return Ok(plain);
+        }
+        max_bytes = limit.min(max_bytes * USUAL_RATIO);
     }
+}
+
+async fn read_body(call: &mut Call<'_>, limit: usize) -> Result<String, SearchError> {
+    let backend = call.backend;
+    let body = call
+        .body
+        .read(&backend.host, limit, backend.limits.body_timeout)
+        .await?;
+    let is_compressed = call
+        .head
+        .headers
+        .get(CONTENT_ENCODING)
+        .is_some_and(|encoding| encoding == "gzip");
+    let mut bytes = if is_compressed && !body.is_empty() {
+        decompress(call, body, limit).await?
+    } else {
+        body.into()
+    };
     if bytes.len() > limit {
         return Err(Problem::new(
             ProblemKind::TooLarge,
@@ -115,9 +140,13 @@ impl<'a> Request<'a> {
     pub async fn read<'c: 'a>(
         call: &mut Call<'c>,
         parameters: &'a Parameters,
+        identity: Option<&'a Identity>,
     ) -> Result<Request<'a>, SearchError> {
-        let (reach, uri) = (Reach::new(call.backend, call.parts)?, &call.head.uri);
-        let text = |bytes: bytes::Bytes| String::from_utf8_lossy(&bytes).into_owned();
+        let (reach, uri) = (
+            Reach::new(call.backend, call.parts, identity, call.operation.scope())?,
+            &call.head.uri,
+        );
+        let text = |bytes: Bytes| String::from_utf8_lossy(&bytes).into_owned();
         let segments = uri.path()[ROOT.len()..]
             .split('/')
             .filter(|segment| !segment.is_empty());
@@ -134,6 +163,13 @@ impl<'a> Request<'a> {
             reach.backend.limits.body_bytes as usize
         };
         let body = read_body(call, limit).await?;
+        // A bulk request's documents stay text.
+        let parsed_bytes = if path == ["_bulk"] {
+            2 * body.len() as u64 + BULK_LINE_BYTES * body.lines().count() as u64
+        } else {
+            json_bytes(body.as_bytes())
+        };
+        call.reserve(parsed_bytes).await?;
         Ok(Request {
             reach: Reach {
                 parameters: Some(parameters),
@@ -143,10 +179,7 @@ impl<'a> Request<'a> {
             path,
             parameters,
             body,
-            may_write: call
-                .identity
-                .as_ref()
-                .map_or(Ok(()), |identity| identity.check(crate::api::WRITES)),
+            may_write: identity.map_or(Ok(()), |identity| identity.check(crate::api::WRITES)),
             began: reach.backend.host.now(),
         })
     }

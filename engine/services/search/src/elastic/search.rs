@@ -163,7 +163,15 @@ async fn pinned(request: &Request<'_>, pin: u64) -> Result<(Vec<Arc<View>>, Stri
         .reach
         .look(move |store, disk| store.pinned(disk, pin))
         .await?;
-    Ok(found.ok_or_else(|| ErrorKind::NoPin.because("No search context found"))?)
+    let (views, note) = found.ok_or_else(|| ErrorKind::NoPin.because("No search context found"))?;
+    for view in &views {
+        // The pin may have been opened through an alias.
+        let mut aliases = view.aliases().iter();
+        if !aliases.any(|alias| request.reach.searchable(alias).is_ok()) {
+            request.reach.searchable(&view.name)?;
+        }
+    }
+    Ok((views, note))
 }
 
 /// The indexes of one search.

@@ -124,3 +124,25 @@ fn a_scrub_finds_corruption_that_the_cache_hides() {
         assert!(database.corruption().unwrap().contains("page 4"));
     });
 }
+
+#[test]
+fn a_shrunk_database_verifies_and_grows_again() {
+    on_disk(|disk, file| {
+        let length = || fs::metadata(file).expect("the file exists").len();
+        let mut database = open(disk).expect("it opens");
+        for _ in 0..2 {
+            let freed = database.transaction(disk, NOW, |transaction| {
+                let sql = "CREATE TABLE large AS SELECT randomblob(5000000); DROP TABLE large";
+                Ok::<_, Error>(transaction.execute_batch(sql)?)
+            });
+            freed.expect("it is written");
+            assert!(length() > 5_000_000);
+            while database.shrink(disk, NOW).expect("it shrinks") {}
+            assert!(length() < 100_000);
+        }
+
+        database.close(disk, NOW).expect("it closes");
+        assert!(verify(disk, Path::new(FILE)).expect("no page is corrupt"));
+        assert_eq!(total(disk).expect("it reads"), ROWS * 1000);
+    });
+}

@@ -140,6 +140,10 @@ impl Etcd {
         if caller.identity.is_some() || self.parts.keeper.is_near_quota() {
             Box::pin(self.admit(caller, op)).await?;
         }
+        if !op.all(&mut |step| !matches!(step, Op::Put(_))) {
+            let admitted = self.parts.keeper.admit_to_disk(request.len()).await;
+            admitted.map_err(|_| Error::NO_SPACE)?;
+        }
         // An unauthorized client must not fill the log with requests that the store will reject.
         if caller.who == Who::Anonymous && self.parts.pulse.is_locked() {
             Box::pin(self.current()).await?.allow_all(&caller.who, op)?;

@@ -68,6 +68,11 @@ impl Address {
 }
 
 impl View {
+    /// Returns the aliases of the index.
+    pub fn aliases(&self) -> &[String] {
+        &self.aliases
+    }
+
     pub(crate) fn new(
         head: &Head,
         version: u64,

@@ -142,7 +142,9 @@ impl Store {
         now: i64,
         command: &Command,
     ) -> Result<Done, Error> {
-        let done = self.step(disk, number, now, |store| store.carry_out(command))?;
+        let done = self.step(disk, number, now, |store, disk| {
+            store.carry_out(disk, command)
+        })?;
         if let Command::Drop(_) = command {
             // Saving frees the dropped indexes' files.
             self.save(disk)?;
@@ -158,7 +160,7 @@ impl Store {
         now: i64,
         command: &ExtendedCommand,
     ) -> Result<Done, Error> {
-        self.step(disk, number, now, |store| {
+        self.step(disk, number, now, |store, disk| {
             let mut done = Done::default();
             match command {
                 ExtendedCommand::Create(name, definition) => {
@@ -169,7 +171,7 @@ impl Store {
                 }
                 ExtendedCommand::Write(writes) => {
                     for (write, options) in writes {
-                        done.record(store.write(write, options))?;
+                        done.record(store.write_bounded(disk, write, options)?)?;
                     }
                 }
             }
@@ -189,16 +191,16 @@ impl Store {
         disk: &mut dyn Disk,
         number: u64,
         now: i64,
-        change: impl FnOnce(&mut Store) -> Result<Done, Error>,
+        change: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<Done, Error>,
     ) -> Result<Done, Error> {
         (self.common.applied, self.common.now) = (number, now.max(self.common.now));
         self.expire();
-        let done = reading(disk, || change(self))?;
+        let done = change(self, disk)?;
         self.tidy(disk)?;
         Ok(done)
     }
 
-    fn carry_out(&mut self, command: &Command) -> Result<Done, Error> {
+    fn carry_out(&mut self, disk: &mut dyn Disk, command: &Command) -> Result<Done, Error> {
         let (mut done, now) = (Done::default(), self.common.now);
         match command {
             Command::Create(name, definition) => {
@@ -211,7 +213,7 @@ impl Store {
             Command::Alias(changes) => self.change_aliases(changes)?,
             Command::Write(writes) => {
                 for write in writes {
-                    done.record(self.write(write, &WriteOptions::default()))?;
+                    done.record(self.write_bounded(disk, write, &WriteOptions::default())?)?;
                 }
             }
             Command::Pin(names, keep) => {
@@ -296,6 +298,21 @@ impl Store {
             .filter_map(|held| held.file)
             .for_each(|file| self.segments.forget(file));
         Ok(())
+    }
+
+    /// Writes a document, and indexes the buffers if they are full. Analysis can make a command's documents hundreds of
+    /// times larger than their source.
+    fn write_bounded(
+        &mut self,
+        disk: &mut dyn Disk,
+        write: &Write,
+        options: &WriteOptions,
+    ) -> Result<Result<Written, Error>, Error> {
+        let written = reading(disk, || self.write(write, options));
+        if self.is_buffer_full() {
+            self.tidy(disk)?;
+        }
+        Ok(written)
     }
 
     fn write(&mut self, write: &Write, options: &WriteOptions) -> Result<Written, Error> {

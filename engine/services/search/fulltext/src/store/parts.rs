@@ -11,14 +11,14 @@ use holdfast_segments::{Segment, SegmentsError};
 use std::sync::Arc;
 
 impl Store {
+    pub(super) fn is_buffer_full(&self) -> bool {
+        let buffers = self.indexes.values().map(|index| index.buffer.bytes);
+        buffers.sum::<usize>() > self.options.buffer_bytes
+    }
+
     /// Enforces the memory limits.
     pub(super) fn tidy(&mut self, disk: &mut dyn Disk) -> Result<(), Error> {
-        while self
-            .indexes
-            .values()
-            .map(|index| index.buffer.bytes)
-            .sum::<usize>()
-            > self.options.buffer_bytes
+        while self.is_buffer_full()
             && let Some(fullest) = self
                 .indexes
                 .values_mut()

@@ -1,0 +1,378 @@
+//! The memory for requests in flight.
+//!
+//! Requests reserve from a pool, of which a service may take half of what the other services leave. One request at a time
+//! may hold the *overdraft* instead. It lets a request run that is larger than the pool, and prevents a deadlock between
+//! requests that each hold a part of what they need. Services take turns for it.
+
+use super::Budgets;
+use crate::{Problem, ProblemKind, units::format_bytes};
+use holdfast_host::{
+    Host,
+    race::{First, first},
+};
+use std::{
+    collections::BTreeMap,
+    future::poll_fn,
+    pin::pin,
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    task::Poll,
+    time::Duration,
+};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+
+/// A request that needs no more than this is not counted. The limits on connections and pending requests bound those.
+const UNCOUNTED_BYTES: u64 = 64 << 10;
+/// A request that needs more than this also takes long to process.
+const LARGE_BYTES: u64 = 2 << 20;
+
+/// The memory that a node's requests share. Clones refer to the same budget. The default is unlimited.
+#[derive(Clone)]
+pub struct MemoryBudget(Arc<Pool>);
+
+struct Pool {
+    bytes: u64,
+    max_request_bytes: u64,
+    timeout: Duration,
+    services: Mutex<BTreeMap<&'static str, Share>>,
+    released: Notify,
+    overdraft: Arc<Semaphore>,
+    rejections: AtomicU64,
+}
+
+/// One service's part of the pool.
+struct Share {
+    bytes: u64,
+    /// Admits one of the service's requests to the queue for the overdraft.
+    turn: Arc<Semaphore>,
+}
+
+impl Default for Share {
+    fn default() -> Self {
+        Share {
+            bytes: 0,
+            turn: Arc::new(Semaphore::new(1)),
+        }
+    }
+}
+
+impl Default for MemoryBudget {
+    fn default() -> Self {
+        MemoryBudget::new(u64::MAX, u64::MAX, Duration::ZERO)
+    }
+}
+
+impl MemoryBudget {
+    /// Creates a pool of `bytes`. A request waits for up to `timeout`, and may reserve up to `max_request_bytes`.
+    pub fn new(bytes: u64, max_request_bytes: u64, timeout: Duration) -> MemoryBudget {
+        MemoryBudget(Arc::new(Pool {
+            bytes,
+            max_request_bytes,
+            timeout,
+            services: Mutex::default(),
+            released: Notify::new(),
+            overdraft: Arc::new(Semaphore::new(1)),
+            rejections: AtomicU64::new(0),
+        }))
+    }
+
+    /// Returns the bytes of the pool that are reserved.
+    pub fn reserved(&self) -> u64 {
+        self.0.services().values().map(|share| share.bytes).sum()
+    }
+
+    /// Returns the number of requests that were rejected for lack of memory.
+    pub fn rejections(&self) -> u64 {
+        self.0.rejections.load(Relaxed)
+    }
+}
+
+impl Pool {
+    fn services(&self) -> MutexGuard<'_, BTreeMap<&'static str, Share>> {
+        self.services.lock().expect("no panic under this lock")
+    }
+
+    /// Changes one request's part of the pool. Fails, without a change, if that would exceed the service's share.
+    fn resize(&self, service: &'static str, from: u64, to: u64) -> bool {
+        let mut services = self.services();
+        let total: u64 = services.values().map(|share| share.bytes).sum();
+        let share = services.entry(service).or_default();
+        let left_by_others = self.bytes.saturating_sub(total - share.bytes);
+        let wanted = (share.bytes - from).saturating_add(to);
+        if to > from && wanted > left_by_others / 2 {
+            return false;
+        }
+
+        share.bytes = wanted;
+        if to < from {
+            self.released.notify_waiters();
+        }
+        true
+    }
+
+    async fn overdraft(&self, service: &'static str) -> OwnedSemaphorePermit {
+        let turn = self.services().entry(service).or_default().turn.clone();
+        let _turn = turn.acquire().await;
+        let permit = self.overdraft.clone().acquire_owned().await;
+        permit.expect("the semaphore is never closed")
+    }
+}
+
+/// The memory of one request. Clones refer to the same reservation, which ends when the last one is dropped.
+///
+/// A request must use a single reservation: a second one could wait for the first.
+#[derive(Clone)]
+pub struct Reservation(Arc<Reserved>);
+
+struct Reserved {
+    pool: Arc<Pool>,
+    service: &'static str,
+    /// The bytes that the request needs.
+    bytes: AtomicU64,
+    source: Mutex<Source>,
+}
+
+/// Where a request's memory comes from.
+enum Source {
+    Pool(u64),
+    Overdraft(#[expect(dead_code, reason = "it is released on drop")] OwnedSemaphorePermit),
+}
+
+impl Reservation {
+    /// Creates an empty reservation for a request to `service`.
+    pub fn new(host: &Host, service: &'static str) -> Reservation {
+        Reservation(Arc::new(Reserved {
+            pool: Budgets::of(host).memory.0.clone(),
+            service,
+            bytes: AtomicU64::new(0),
+            source: Mutex::new(Source::Pool(0)),
+        }))
+    }
+
+    /// Returns the reserved bytes.
+    pub fn bytes(&self) -> u64 {
+        self.0.bytes.load(Relaxed)
+    }
+
+    /// Whether the request is large enough to delay other tasks on its thread.
+    pub(crate) fn is_large(&self) -> bool {
+        self.bytes() > LARGE_BYTES
+    }
+
+    /// Reserves `bytes` more, and waits briefly if they are not available.
+    ///
+    /// # Errors
+    /// `overloaded` after the timeout, or `too-large` if the node could never provide the total.
+    pub async fn grow(&self, host: &Host, bytes: u64) -> Result<(), Problem> {
+        let was_large = self.is_large();
+        let total = self.bytes().saturating_add(bytes);
+        if total > self.0.pool.max_request_bytes {
+            return Err(self.too_large(total));
+        }
+        if !self.0.try_resize(total) {
+            let waited = host.timeout(self.0.pool.timeout, Box::pin(self.0.resize(total)));
+            waited.await.map_err(|_| self.overloaded())?;
+        }
+
+        if self.is_large() && !was_large {
+            // The dispatcher continues a large request on another thread.
+            yield_once().await;
+        }
+        Ok(())
+    }
+
+    /// Sets the reservation to memory that is already allocated, so waiting would not help.
+    pub(crate) fn settle(&self, bytes: u64) -> Result<(), Problem> {
+        let own = &self.0;
+        let is_overdrawn = matches!(*own.source(), Source::Overdraft(_));
+        if is_overdrawn && own.pool.resize(own.service, 0, bytes) {
+            *own.source() = Source::Pool(bytes);
+        }
+        if !own.try_resize(bytes) {
+            let permit = own.pool.overdraft.clone().try_acquire_owned();
+            own.overdraw(permit.map_err(|_| self.overloaded())?, bytes);
+        }
+        Ok(())
+    }
+
+    fn overloaded(&self) -> Problem {
+        self.0.pool.rejections.fetch_add(1, Relaxed);
+        let detail = format!(
+            "not enough memory for another `{}` request (limits.request_memory_bytes): retry later",
+            self.0.service
+        );
+        Problem::new(ProblemKind::Overloaded, detail)
+    }
+
+    fn too_large(&self, bytes: u64) -> Problem {
+        let detail = format!(
+            "the request needs about {} of memory, but the limit is {} (half of limits.memory_bytes)",
+            format_bytes(bytes),
+            format_bytes(self.0.pool.max_request_bytes)
+        );
+        Problem::new(ProblemKind::TooLarge, detail)
+    }
+}
+
+impl Reserved {
+    fn source(&self) -> MutexGuard<'_, Source> {
+        self.source.lock().expect("no panic under this lock")
+    }
+
+    fn try_resize(&self, bytes: u64) -> bool {
+        let is_counted = bytes > UNCOUNTED_BYTES.min(self.pool.bytes / 256);
+        let counted = if is_counted { bytes } else { 0 };
+        if let Source::Pool(held) = &mut *self.source()
+            && *held != counted
+        {
+            if !self.pool.resize(self.service, *held, counted) {
+                return false;
+            }
+            *held = counted;
+        }
+        self.bytes.store(bytes, Relaxed);
+        true
+    }
+
+    async fn resize(&self, bytes: u64) {
+        let mut overdraft = pin!(self.pool.overdraft(self.service));
+        loop {
+            let released = self.pool.released.notified();
+            if self.try_resize(bytes) {
+                return;
+            }
+            if let First::Other(permit) = first(released, overdraft.as_mut()).await {
+                return self.overdraw(permit, bytes);
+            }
+        }
+    }
+
+    fn overdraw(&self, permit: OwnedSemaphorePermit, bytes: u64) {
+        self.try_resize(0);
+        *self.source() = Source::Overdraft(permit);
+        self.bytes.store(bytes, Relaxed);
+    }
+}
+
+impl Drop for Reserved {
+    fn drop(&mut self) {
+        self.try_resize(0);
+    }
+}
+
+async fn yield_once() {
+    let mut has_yielded = false;
+    poll_fn(|cx| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
+/// Estimates the memory that the structure of a JSON text needs as a tree of values, apart from its strings.
+pub fn json_bytes(json: &[u8]) -> u64 {
+    let cost = |byte: &u8| match byte {
+        // The first node of a B-tree, and the minimum capacity of a vector.
+        b'{' => 640,
+        b'[' => 144,
+        b',' | b':' => 56,
+        _ => 0,
+    };
+    json.iter().map(cost).sum()
+}
+
+#[cfg(test)]
+#[allow(
+    clippy::disallowed_methods,
+    reason = "these tests run on the tokio host"
+)]
+mod tests {
+    use super::*;
+    use crate::budget::DiskBudget;
+    use futures_util::FutureExt;
+    use holdfast_host::tokio_host;
+
+    const KIB: u64 = 1 << 10;
+
+    fn host(timeout: Duration) -> Host {
+        let host = tokio_host::host(".".into(), tokio::runtime::Handle::current());
+        let memory = MemoryBudget::new(1000 * KIB, 2000 * KIB, timeout);
+        Budgets::attach(&host, memory, DiskBudget::default())
+    }
+
+    async fn reserve(
+        host: &Host,
+        service: &'static str,
+        kib: u64,
+    ) -> Result<Reservation, ProblemKind> {
+        let reservation = Reservation::new(host, service);
+        let grown = reservation.grow(host, kib * KIB).await;
+        grown.map(|()| reservation).map_err(|problem| problem.kind)
+    }
+
+    #[tokio::test]
+    async fn a_service_cannot_take_the_memory_of_another() {
+        let host = host(Duration::ZERO);
+        let mut held = Vec::new();
+        while let Ok(reservation) = reserve(&host, "search", 100).await {
+            held.push(reservation);
+        }
+        assert_eq!(held.len(), 6, "half of the pool, and the overdraft");
+
+        held.push(reserve(&host, "kv", 250).await.unwrap());
+        let error = |kib| reserve(&host, "kv", kib).map(Result::err);
+        assert_eq!(error(100).await, Some(ProblemKind::Overloaded));
+        assert_eq!(error(2001).await, Some(ProblemKind::TooLarge));
+        assert_eq!(error(1).await, None);
+
+        held.clear();
+        assert_eq!(Budgets::of(&host).memory.reserved(), 0);
+        assert_eq!(error(2000).await, None);
+    }
+
+    #[tokio::test]
+    async fn requests_that_grow_together_all_finish() {
+        let host = host(Duration::from_secs(600));
+        let mut held = Vec::new();
+        for _ in 0..5 {
+            held.push(reserve(&host, "search", 100).await.unwrap());
+        }
+
+        let grow = async |reservation: Reservation| reservation.grow(&host, 900 * KIB).await;
+        let grown = futures_util::future::join_all(held.into_iter().map(grow)).await;
+        assert!(grown.iter().all(Result::is_ok));
+    }
+
+    #[tokio::test]
+    async fn services_take_turns_for_the_overdraft() {
+        let host = host(Duration::from_secs(600));
+        let running = reserve(&host, "search", 900).await;
+        let mut waiting =
+            ["search", "search", "columns"].map(|service| Box::pin(reserve(&host, service, 900)));
+        let mut poll = || waiting.each_mut().map(FutureExt::now_or_never);
+        assert!(poll().iter().all(Option::is_none));
+
+        drop(running);
+        let [next, ..] = poll();
+        drop(next.expect("the first in the queue"));
+        assert!(waiting[1].as_mut().now_or_never().is_none());
+        assert!(waiting[2].as_mut().now_or_never().is_some());
+    }
+
+    #[tokio::test]
+    async fn a_response_returns_the_overdraft_once_it_fits_the_pool() {
+        let host = host(Duration::ZERO);
+        let first = reserve(&host, "documents", 900).await.unwrap();
+        let second = Reservation::new(&host, "documents");
+        assert!(second.settle(900 * KIB).is_err());
+
+        first.settle(100 * KIB).unwrap();
+        assert!(second.settle(900 * KIB).is_ok());
+        assert_eq!(Budgets::of(&host).memory.reserved(), 100 * KIB);
+    }
+}

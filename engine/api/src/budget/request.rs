@@ -1,0 +1,74 @@
+//! Applies the budgets to a request.
+
+use super::{Budgets, Reservation};
+use crate::{
+    Problem, ReplyBody, Scope,
+    table::{Effect, Operation},
+};
+use bytes::Bytes;
+use holdfast_host::Host;
+use http::Response;
+use std::{future::poll_fn, pin::Pin, task::Poll};
+
+/// A response of at most this size fits in a connection's buffers, so a slow client does not keep it in memory.
+const SMALL_RESPONSE_BYTES: usize = 256 << 10;
+
+/// Admits a write that adds about `bytes` to a service. See [`DiskBudget::admit`](super::DiskBudget::admit).
+pub async fn admit_write(host: &Host, service: &str, bytes: u64) -> Result<(), Problem> {
+    Budgets::of(host).disk.admit(host, service, bytes).await
+}
+
+/// Runs a handler. Once its request is large, its parsing and encoding no longer delay Raft or other requests.
+pub(crate) async fn offloaded<F: Future>(
+    host: &Host,
+    memory: &Reservation,
+    mut handler: Pin<&mut F>,
+) -> F::Output {
+    poll_fn(|cx| {
+        if !memory.is_large() {
+            return handler.as_mut().poll(cx);
+        }
+        let mut polled = Poll::Pending;
+        host.tasks
+            .compute(&mut || polled = handler.as_mut().poll(cx));
+        polled
+    })
+    .await
+}
+
+/// Keeps a large response's memory reserved until it has been sent. If there is none, a read fails, but the result of a
+/// change must be delivered.
+pub(crate) fn charge_response(
+    mut response: Response<ReplyBody>,
+    memory: Reservation,
+    operation: &Operation,
+) -> Result<Response<ReplyBody>, Problem> {
+    if let ReplyBody::Full(Some(bytes)) = response.body_mut()
+        && bytes.len() > SMALL_RESPONSE_BYTES
+    {
+        // Third-party protocols, which have no types, have reads with effects, such as advancing a scroll.
+        let is_repeatable = operation.effect == Effect::Read
+            && (operation.types.is_some() || operation.scope() == Some(Scope::KV_READ));
+        match memory.settle(bytes.len() as u64) {
+            Err(problem) if is_repeatable => return Err(problem),
+            _ => {
+                *bytes = Bytes::from_owner(Charged {
+                    bytes: std::mem::take(bytes),
+                    _memory: memory,
+                })
+            }
+        }
+    }
+    Ok(response)
+}
+
+struct Charged {
+    bytes: Bytes,
+    _memory: Reservation,
+}
+
+impl AsRef<[u8]> for Charged {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}

@@ -1,0 +1,160 @@
+//! A node under pressure: memory, disk space, quotas and connections.
+
+use crate::api::node::{Answer, TestNode, wait_for};
+use serde_json::json;
+use std::{io::Write, time::Duration};
+
+const JSON: &str = "Content-Type: application/json";
+
+fn sql(node: &TestNode, statement: &str) -> Answer {
+    node.post("/v1/columns/sql", &json!({"sql": statement}).to_string())
+}
+
+fn write_document(node: &TestNode, name: &str, bytes: usize) -> Answer {
+    let changes = json!({"changes": [{"write": {"text": "x".repeat(bytes)}}]});
+    node.post(&format!("/v1/documents/{name}"), &changes.to_string())
+}
+
+fn has_alarm(node: &TestNode, name: &str) -> bool {
+    let alarms = node.get("/v1/status").expect_json()["alarms"].take();
+    alarms
+        .as_array()
+        .into_iter()
+        .flatten()
+        .any(|alarm| alarm["name"] == name)
+}
+
+#[test]
+fn a_large_request_is_rejected_before_the_log_while_another_has_the_memory() {
+    let node = TestNode::start_with(|config| {
+        config.limits.request_memory_bytes = Some(1 << 20);
+        config.limits.request_timeout = Duration::from_secs(1);
+    });
+    let mut stalled = node.connect();
+    let head = "PUT /v1/kv/keys/a HTTP/1.1\r\nHost: n\r\nExpect: 100-continue\r\nContent-Length: 900000\r\n\r\n";
+    stalled.write_all(head.as_bytes()).unwrap();
+    // The interim response shows that the memory is reserved.
+    stalled.peek(&mut [0]).unwrap();
+
+    let large = "x".repeat(900_000);
+    node.put("b", &large).expect_problem(503, "overloaded");
+    let bulk = format!("{{\"index\":{{}}}}\n{{\"text\":\"{large}\"}}\n");
+    assert_eq!(node.post("/elasticsearch/logs/_bulk", &bulk).status, 429);
+    assert_eq!(node.get("/v1/kv/keys/b").status, 404);
+    assert_eq!(node.put("small", "value").status, 200);
+    assert_eq!(node.metric("holdfast_request_memory_rejections_total"), 2);
+
+    drop(stalled);
+    wait_for("the memory", || node.put("b", &large).status == 200);
+}
+
+#[test]
+fn a_request_that_could_never_fit_is_too_large() {
+    let node = TestNode::start_with(|config| config.limits.memory_bytes = Some(128 << 20));
+    assert_eq!(sql(&node, "CREATE TABLE t (a int)").status, 200);
+    let insert = |rows| format!("INSERT INTO t VALUES {}", vec!["(1)"; rows].join(","));
+    sql(&node, &insert(200_000)).expect_problem(413, "too-large");
+    assert_eq!(sql(&node, &insert(1000)).status, 200);
+
+    let records = json!({"changes": [{"insert": {"values": vec![json!({"a": 1}); 200_000]}}]});
+    node.post("/v1/documents/a", &records.to_string())
+        .expect_problem(413, "too-large");
+}
+
+#[test]
+fn a_full_disk_leaves_reads_deletes_and_restarts() {
+    let mut node = TestNode::start();
+    node.put("a", "1").expect_json();
+    assert_eq!(write_document(&node, "d", 10).status, 204);
+    assert_eq!(node.post("/elasticsearch/logs/_doc/1", "{}").status, 201);
+    sql(&node, "CREATE TABLE t AS SELECT 1 AS a").expect_json();
+
+    node.config.limits.disk_reserve_bytes = Some(u64::MAX / 2);
+    node.restart();
+    assert!(has_alarm(&node, "disk-full"));
+    node.put("b", "1").expect_problem(503, "overloaded");
+    write_document(&node, "e", 10).expect_problem(503, "overloaded");
+    assert_eq!(node.post("/elasticsearch/logs/_doc/2", "{}").status, 429);
+    assert_eq!(sql(&node, "INSERT INTO t VALUES (2)").status, 503);
+    let etcd_put = node.post("/v3/kv/put", r#"{"key": "YQ=="}"#);
+    assert!(String::from_utf8_lossy(&etcd_put.body).contains("database space exceeded"));
+
+    assert_eq!(
+        sql(&node, "SELECT a FROM t").expect_json()["rows"],
+        json!([[1]])
+    );
+    sql(&node, "DELETE FROM t").expect_json();
+    sql(&node, "DROP TABLE t").expect_json();
+    for target in [
+        "/v1/kv/keys/a",
+        "/v1/documents/d",
+        "/elasticsearch/logs/_doc/1",
+        "/elasticsearch/logs",
+    ] {
+        assert_eq!(node.get(target).status, 200, "{target}");
+        assert!(
+            node.request("DELETE", target, &[], b"").status < 300,
+            "{target}"
+        );
+    }
+}
+
+#[test]
+fn a_quota_stops_only_its_services_until_data_is_deleted() {
+    let mut node = TestNode::start_with(|config| config.quotas.tables = 3 << 20);
+    for name in ["a", "b", "c", "d"] {
+        assert_eq!(write_document(&node, name, 1 << 20).status, 204);
+    }
+    node.restart();
+    let maintenance = node.runtime.spawn(node.node().tend());
+    wait_for("the quota", || has_alarm(&node, "quota"));
+    write_document(&node, "e", 1).expect_problem(409, "quota-reached");
+    assert_eq!(
+        node.request("PUT", "/elasticsearch/logs", &[JSON], b"{}")
+            .status,
+        200
+    );
+    node.put("a", "1").expect_json();
+
+    for name in ["a", "b", "c", "d"] {
+        assert_eq!(
+            node.request("DELETE", &format!("/v1/documents/{name}"), &[], b"")
+                .status,
+            204
+        );
+    }
+    wait_for("the database to shrink", || {
+        write_document(&node, "e", 1).status == 204
+    });
+    maintenance.abort();
+}
+
+#[test]
+fn probes_and_status_are_served_at_the_connection_limit() {
+    let node = TestNode::start_with(|config| config.limits.connections = 4);
+    // More than the limit and the overflow together.
+    let _idle = Vec::from_iter((0..100).map(|_| node.connect()));
+    for target in ["/healthz", "/readyz", "/v1/status", "/metrics"] {
+        assert_eq!(node.get(target).status, 200, "{target}");
+    }
+}
+
+#[test]
+fn a_keyless_node_on_loopback_rejects_unknown_domains() {
+    let node =
+        TestNode::start_with(|config| config.http.origins = vec!["https://app.example".into()]);
+    let status = |target: &str, host: &str| {
+        let request = format!("GET {target} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");
+        node.ask_raw(request.as_bytes())[9..12].to_owned()
+    };
+    assert_eq!(status("/v1/status", "other.example:7480"), "403");
+    assert_eq!(status("/healthz", "other.example:7480"), "200");
+    assert_eq!(status("/v1/status", "app.example"), "200");
+
+    let preflight = [
+        "Origin: https://app.example",
+        "Access-Control-Request-Method: PATCH",
+    ];
+    let allowed = node.request("OPTIONS", "/v1/invoices/seller", &preflight, b"");
+    assert!(allowed.headers["access-control-allow-methods"].contains("PATCH"));
+}
