@@ -126,7 +126,12 @@ LOADS = {
         "GET", "/v1/documents/d", lambda _: b"", 1, (("POST", "/v1/documents/d", records(MIB)),) * 20
     ),
     "flags": Load("PUT", "/v1/flags/definition", flags),
-    "ledger": Load("PUT", "/v1/ledger/transactions/t{client}-{number}", transfers),
+    "ledger": Load(
+        "PUT",
+        "/v1/ledger/transactions/t{client}-{number}",
+        transfers,
+        setup=tuple(("PUT", f"/v1/ledger/accounts/{name}", b"{}") for name in ("assets:a:EUR", "income:b:EUR")),
+    ),
     "payouts": Load(
         "POST",
         "/v1/payouts/lists",

@@ -269,6 +269,16 @@ fn check_trigger(trigger: &Trigger) -> Result<(), String> {
     }
 }
 
+/// Whether a node's disk is full or nearly full at some time in the run.
+pub(crate) fn fills_a_disk(world: &holdfast_sim::full::World) -> bool {
+    world.events().iter().any(|event| {
+        matches!(
+            event.action,
+            Action::FullDisk { .. } | Action::NearlyFullDisk { .. }
+        )
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

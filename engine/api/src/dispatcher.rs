@@ -124,8 +124,11 @@ impl Dispatcher {
         let found = self.grpc.find(head.uri.path())?;
         let identity = self.admit(found.access, guard).await?;
         let mut request = Request::from_parts(head.clone(), body);
-        // The handler checks names against a scope's prefix.
-        if let Some(identity) = identity {
+        if let (Some(identity), Access::Scope(scope)) = (identity, found.access) {
+            // Only these services check names against a scope's prefix.
+            if !matches!(scope.area(), "flags" | "models") {
+                identity.check(scope)?;
+            }
             request.extensions_mut().insert(identity);
         }
         self.isolate(pin!(found.call(&self.backend.host, request)))

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use holdfast_api::budget::Budgets;
 use holdfast_host::{Disk, OpenMode, write_durably};
 use holdfast_kv::Kv;
-use holdfast_replica::{ReplicaHandle, query_report};
+use holdfast_replica::{MemberStatus, ReplicaHandle, query_report};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
@@ -27,6 +27,8 @@ const MARKER: &str = "auth-required";
 /// The setting that [`Settings`] must have, with the value `keys` or `none`.
 pub const AUTH_MODE: &str = "auth.mode";
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// The interval on a node that is closed, so that it opens soon after the last member has dropped `[auth]`.
+const CLOSED_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The values of the settings that must be equal on all members, by configuration key.
 pub type Settings = BTreeMap<String, String>;
@@ -121,31 +123,47 @@ impl Agreement {
         replica.set_report(serde_json::to_vec(&*own).expect("a report encodes"));
     }
 
+    /// Whether this node requires keys although it has no `[auth]` section.
+    fn lacks_auth(&self) -> bool {
+        self.0.requires_keys.load(Relaxed) && !lock(&self.0.own).has_auth()
+    }
+
     pub(crate) async fn run(&self) {
         loop {
-            self.0.replica.host().sleep(POLL_INTERVAL).await;
+            let interval = if self.lacks_auth() {
+                CLOSED_POLL_INTERVAL
+            } else {
+                POLL_INTERVAL
+            };
+            self.0.replica.host().sleep(interval).await;
             if let Err(error) = self.poll().await {
                 tracing::warn!(%error, file = MARKER, "cannot update the data directory");
             }
         }
     }
 
-    /// Returns the other members' addresses. A node that has not received the log yet knows only the configured ones.
-    fn peers(&self) -> BTreeMap<u64, String> {
-        let mut peers = self.0.replica.cluster().borrow().members.clone();
-        if peers.is_empty() {
-            peers = self.0.configured_peers.clone();
-        }
-        for (peer, address) in peers.iter_mut().filter(|(_, address)| address.is_empty()) {
-            *address = self
-                .0
-                .configured_peers
-                .get(peer)
-                .cloned()
-                .unwrap_or_default();
-        }
+    /// Returns the other members' addresses, and whether the list reflects all membership changes that this node has
+    /// committed. A node that has not received the log yet knows only the configured members.
+    async fn peers(&self) -> (BTreeMap<u64, String>, bool) {
+        let configured = &self.0.configured_peers;
+        let (mut peers, is_current) = match self.0.replica.status().await {
+            Ok(status) if status.last_index > 0 => {
+                let address = |member: &MemberStatus| {
+                    configured
+                        .get(&member.id)
+                        .unwrap_or(&member.address)
+                        .clone()
+                };
+                let members = status
+                    .members
+                    .iter()
+                    .map(|member| (member.id, address(member)));
+                (members.collect(), status.applied >= status.commit)
+            }
+            status => (configured.clone(), status.is_ok()),
+        };
         peers.remove(&self.0.node);
-        peers
+        (peers, is_current)
     }
 
     async fn query(&self, peer: u64, address: &str) -> Option<Report> {
@@ -159,7 +177,7 @@ impl Agreement {
     }
 
     async fn poll(&self) -> io::Result<()> {
-        let peers = self.peers();
+        let (peers, is_current) = self.peers().await;
         let reports = join_all(
             peers
                 .iter()
@@ -168,7 +186,7 @@ impl Agreement {
         .await;
         let (has_response, is_complete) = (
             reports.iter().any(Option::is_some),
-            reports.iter().all(Option::is_some),
+            is_current && reports.iter().all(Option::is_some),
         );
         let peer_has_auth = reports.iter().flatten().any(Report::has_auth);
 
@@ -214,7 +232,7 @@ impl Agreement {
     pub(crate) fn alarms(&self) -> Vec<Alarm> {
         let own = lock(&self.0.own).clone();
         let mut details = Vec::new();
-        if self.0.requires_keys.load(Relaxed) && !own.has_auth() {
+        if self.lacks_auth() {
             details.push(
                 "this node has no [auth] section, but its cluster requires API keys, so it accepts only keys that are \
                  stored in the cluster. Add the section, or remove it from all members"

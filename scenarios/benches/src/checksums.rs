@@ -25,7 +25,11 @@ const ROWS: u32 = 500_000;
 const WORKLOADS: [(&str, &str, u64); 3] = [
     ("update, 1 row per commit", UPDATE, 1),
     ("update, 64 rows per commit", UPDATE, 64),
-    ("read by key, mostly uncached", "SELECT count FROM items WHERE id = ?1", 64),
+    (
+        "read by key, mostly uncached",
+        "SELECT count FROM items WHERE id = ?1",
+        64,
+    ),
 ];
 const UPDATE: &str = "UPDATE items SET count = count + 1 WHERE id = ?1";
 
@@ -59,18 +63,27 @@ fn measure(disk: &mut dyn Disk, directory: &Path) -> Result<Vec<BenchRow>> {
         let (mut rates, mut baselines) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
             rates.push(rate_for(TURN, || {
-                ours.transaction(disk, NOW, |transaction| Ok::<_, Error>(run(transaction, statement, count, &mut rng)?))?;
+                ours.transaction(disk, NOW, |transaction| {
+                    Ok::<_, Error>(run(transaction, statement, count, &mut rng)?)
+                })?;
                 Ok(count)
             })?);
             baselines.push(rate_for(TURN, || {
-                let transaction = plain.transaction_with_behavior(rusqlite::TransactionBehavior::Immediate)?;
+                let transaction =
+                    plain.transaction_with_behavior(rusqlite::TransactionBehavior::Immediate)?;
                 run(&transaction, statement, count, &mut rng)?;
                 transaction.commit()?;
                 Ok(count)
             })?);
         }
         let note = format!("medians of {ROUNDS} rounds of {TURN:?} each, including checkpoints");
-        rows.push(beside(name, median(rates), "rows/s", ("plain SQLite", median(baselines)), &note));
+        rows.push(beside(
+            name,
+            median(rates),
+            "rows/s",
+            ("plain SQLite", median(baselines)),
+            &note,
+        ));
     }
     Ok(rows)
 }
@@ -83,7 +96,12 @@ fn fill(connection: &Connection) -> rusqlite::Result<()> {
     ))
 }
 
-fn run(connection: &Connection, statement: &str, count: u64, rng: &mut ChaCha8Rng) -> rusqlite::Result<()> {
+fn run(
+    connection: &Connection,
+    statement: &str,
+    count: u64,
+    rng: &mut ChaCha8Rng,
+) -> rusqlite::Result<()> {
     let mut statement = connection.prepare_cached(statement)?;
     for _ in 0..count {
         statement.query([rng.next_u32() % ROWS])?.next()?;

@@ -8,6 +8,7 @@
 )]
 
 mod bare;
+mod checksums;
 mod clocks;
 mod day;
 mod engine;
@@ -71,6 +72,8 @@ enum Command {
 enum Bench {
     /// The simulator's lanes; the fast lane vs. the network of the library that the full lane uses.
     Sim,
+    /// SQLite with page checksums vs. plain SQLite.
+    Checksums,
     /// The log vs. raw disk writes and SQLite.
     Log,
     /// The Raft core vs. TiKV's.
@@ -147,6 +150,7 @@ pub fn benches() -> ExitCode {
     }
     let rows = match cli.name {
         Some(Bench::Sim) => sim::rows(),
+        Some(Bench::Checksums) => checksums::rows(),
         Some(Bench::Log) => log::rows(),
         Some(Bench::Flags) => flags::rows(cli.openfeature.as_deref()),
         Some(Bench::Groups) => groups::groups(),

@@ -8,8 +8,9 @@ use super::{
     site::{Resource, Site, split},
     web::Web,
 };
-use crate::flags::rest::{
-    Checked, Response, RestClient, command, expect_equal, expect_fields, require,
+use crate::{
+    events::fills_a_disk,
+    flags::rest::{Checked, Response, RestClient, command, expect_equal, expect_fields, require},
 };
 use holdfast_node::http::ProblemKind;
 use holdfast_sim::draw::Draws;
@@ -170,8 +171,9 @@ impl Job {
         let options = self
             .web
             .with(&self.name, |crawl| crawl.site.options.clone());
-        // A disk error pauses a job that writes an archive.
-        if !(options.archive && job["is_stuck"] == true) {
+        // A disk error pauses a job that writes an archive, and a full disk pauses any job.
+        let may_be_stuck = options.archive || fills_a_disk(&self.web.world);
+        if !(may_be_stuck && job["is_stuck"] == true) {
             let subject = format_args!("whether {subject} is paused");
             expect_equal(
                 "answers",

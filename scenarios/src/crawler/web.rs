@@ -48,7 +48,7 @@ pub(super) struct State {
 }
 
 pub(super) struct Web {
-    world: World,
+    pub world: World,
     address: IpAddr,
     state: Mutex<State>,
 }

@@ -154,7 +154,10 @@ impl Client {
 
     /// Fails the run unless the error is due to a fault or is in `expected`.
     pub fn tolerate(&self, error: &Error, expected: &[Error]) {
-        let is_fine = is_open(error) || wants_login(error) || self.is_due_to_operator(error);
+        let is_fine = is_open(error)
+            || wants_login(error)
+            || self.is_due_to_operator(error)
+            || (*error == Error::NO_SPACE && crate::events::fills_a_disk(&self.world));
         self.check(is_fine || expected.contains(error), "refusal", || {
             let allowed =
                 String::from_iter(expected.iter().map(|error| format!(" or `{}`", error.text)));

@@ -26,7 +26,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 /// A request that needs no more than this is not counted. The limits on connections and pending requests bound those.
 const UNCOUNTED_BYTES: u64 = 64 << 10;
 /// A request that needs more than this also takes long to process.
-const LARGE_BYTES: u64 = 2 << 20;
+const LARGE_BYTES: u64 = 512 << 10;
 
 /// The memory that a node's requests share. Clones refer to the same budget. The default is unlimited.
 #[derive(Clone)]

@@ -209,7 +209,7 @@ impl<S: StateMachine> DiskTask<S> {
             if let Some(why) = self.machine.damage() {
                 self.starts_again.store(true, Ordering::Relaxed);
                 let _ = self.done.send(Done::Failed(DiskMachineError(why).into()));
-                return;
+                return self.close().await;
             }
             let corruption = self.machine.corruption();
             if let Some(corruption) = &corruption {

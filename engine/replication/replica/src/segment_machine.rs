@@ -124,7 +124,11 @@ impl<M: SegmentMachine> DiskMachine for M {
         disk: &mut dyn Disk,
         _: UnixTime,
     ) -> Result<(), DiskMachineError> {
-        let saved = self.save(disk);
+        // A new version must not refer to a corrupt file.
+        let saved = match DiskMachine::damage(&*self) {
+            Some(_) => Ok(()),
+            None => self.save(disk),
+        };
         *self.segments().1 = None;
         self.close_files(disk);
         saved

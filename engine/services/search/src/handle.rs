@@ -26,6 +26,12 @@ const BATCH_BYTES: usize = 1 << 20;
 const WRITE_OVERHEAD: usize = 64;
 /// The maximum number of concurrent searches. Others wait.
 const SEARCHES: usize = 16;
+/// The size above which a command may take long to index.
+const LARGE_COMMAND_BYTES: usize = 128 << 10;
+/// The maximum number of large commands that a node has in the log at once: one is indexed while the next is replicated.
+const LARGE_COMMANDS: usize = 2;
+/// The time that a large command waits for its turn.
+const LARGE_COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time after which a cluster that was not fully upgraded is checked again.
 const UPGRADE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -46,6 +52,7 @@ pub struct SearchHandle {
     group: LateGroup,
     pub(crate) limits: SearchLimits,
     searches: Arc<Semaphore>,
+    large_commands: Arc<Semaphore>,
     upgrade_check: Option<UpgradeCheck>,
     /// The result and time of the last upgrade check.
     upgraded: Arc<Mutex<Option<(bool, Moment)>>>,
@@ -67,6 +74,7 @@ impl SearchHandle {
             },
             limits,
             searches: Arc::new(Semaphore::new(SEARCHES)),
+            large_commands: Arc::new(Semaphore::new(LARGE_COMMANDS)),
             upgrade_check: None,
             upgraded: Arc::default(),
             mutant,
@@ -306,6 +314,15 @@ impl<'a> Reach<'a> {
 
     async fn propose_encoded(self, payload: Bytes) -> Result<Done, SearchError> {
         self.parameters.map_or(Ok(()), Parameters::finish)?;
+        // A command that waits here can still be rejected. One that times out in the log has an unknown outcome.
+        let _turn = if payload.len() > LARGE_COMMAND_BYTES {
+            let turn = self.handle.large_commands.acquire();
+            let turn = self.backend.host.timeout(LARGE_COMMAND_TIMEOUT, turn).await;
+            let detail = "too many documents are waiting to be indexed: retry later";
+            Some(turn.map_err(|_| Problem::new(ProblemKind::Overloaded, detail))?)
+        } else {
+            None
+        };
         let proposed = self.handle.group.propose(self.backend, payload);
         let outcome = proposed.await?;
         Ok(postcard::from_bytes::<Result<Done, Error>>(&outcome)

@@ -37,7 +37,9 @@ pub async fn trim_heap(host: Host) {
 
 /// Returns the number of resident pages that no file backs.
 fn resident_pages(disk: &mut dyn Disk) -> Option<u64> {
-    let file = disk.open(Path::new("/proc/self/statm"), OpenMode::Read).ok()?;
+    let file = disk
+        .open(Path::new("/proc/self/statm"), OpenMode::Read)
+        .ok()?;
     let mut text = [0; 128];
     let read = disk.read_at(file, 0, &mut text);
     disk.close(file);
@@ -51,7 +53,10 @@ fn resident_pages(disk: &mut dyn Disk) -> Option<u64> {
 fn trim() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     {
-        #[allow(unsafe_code, reason = "the standard library does not expose this function")]
+        #[allow(
+            unsafe_code,
+            reason = "the standard library does not expose this function"
+        )]
         // SAFETY: this is glibc's signature, and the function has no preconditions.
         unsafe extern "C" {
             safe fn malloc_trim(pad: usize) -> std::ffi::c_int;

@@ -529,7 +529,8 @@ impl<S: StateMachine> Replica<S> {
     fn expire(&mut self, now: Nanos, number: u64) {
         let timeout = self.settings.request_timeout;
         let is_extended = self.pending.get(&number).is_some_and(|waiting| {
-            waiting.term.is_none() && now.saturating_sub(waiting.since) < APPLY_TIMEOUTS * timeout
+            waiting.term.is_none()
+                && now.saturating_sub(waiting.since) < timeout.saturating_mul(APPLY_TIMEOUTS)
         });
         if is_extended {
             self.deadlines
