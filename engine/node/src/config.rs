@@ -92,7 +92,10 @@ impl NodeConfig {
         .or_else(|| base.check_members())
         .or_else(|| base.check_exposure())
         .or_else(|| self.http.validation_error(self.auth.is_on()))
-        .or_else(|| self.auth.validation_error())
+        .or_else(|| {
+            self.auth
+                .validation_error(self.jwt != JwtSection::default())
+        })
         .or_else(|| self.jwt.validation_error(self.auth.is_on()))
         .or_else(|| self.etcd.fault())
         .or_else(|| {

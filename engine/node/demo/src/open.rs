@@ -8,6 +8,7 @@ use crate::{
 use serde_json::{Value, json};
 
 const RANKER: &[u8] = include_bytes!("../ranker.onnx");
+const MAX_RESUMES: usize = 100;
 
 impl Shop {
     /// Performs all setup steps needed before the first visitor.
@@ -24,8 +25,18 @@ impl Shop {
         let job = json!({"urls": [format!("{}/", self.settings.site)], "index": NAME});
         let job = self.rest.post("/v1/crawl/jobs", job).await?;
         let target = format!("/v1/crawl/jobs/{}", text(&job["id"]));
-        let job = self.rest.wait(&target, |job| job["status"] != "running");
-        let (job, pages) = (job.await?, PRODUCTS.len() + 1);
+        let has_stopped = |job: &Value| job["status"] != "running";
+        let mut job = self.rest.wait(&target, has_stopped).await?;
+        // A full disk pauses a job.
+        for _ in 0..MAX_RESUMES {
+            if job["is_stuck"] != true {
+                break;
+            }
+            let resume = format!("{target}/resume");
+            self.rest.post(&resume, json!({})).await?;
+            job = self.rest.wait(&target, has_stopped).await?;
+        }
+        let pages = PRODUCTS.len() + 1;
         expect("the crawl", &job["status"], &json!("finished"))?;
         expect("pages crawled", &job["pages"], &json!(pages))?;
         Ok(pages)

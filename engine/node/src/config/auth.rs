@@ -141,14 +141,14 @@ impl AuthSection {
             .required_while(Arc::new(self.is_on().into()))
     }
 
-    pub(super) fn validation_error(&self) -> Option<String> {
+    pub(super) fn validation_error(&self, has_tokens: bool) -> Option<String> {
         if !self.is_on() && !self.keys.is_empty() {
             return Some(
                 "auth.keys lists keys, but auth.mode is none: no client would be asked for a key"
                     .into(),
             );
         }
-        if self.is_on() && self.keys.is_empty() {
+        if self.is_on() && self.keys.is_empty() && !has_tokens {
             return Some(
                 "auth.mode is keys, but auth.keys lists none: the cluster's first key could not be created. Generate \
                  one with `engine keys new` and add its output to the configuration"
