@@ -88,7 +88,7 @@ impl TokenVerifier {
             // The issuer may have added a key.
             let keys = self.source.keys(MIN_AGE).await;
             if keys.is_empty() {
-                let detail = "the keys of auth.jwt cannot be loaded: see the node's log";
+                let detail = "the keys of [jwt] cannot be loaded: see the node's log";
                 return Err(Problem::new(ProblemKind::Unavailable, detail));
             }
             if !keys.iter().any(verifies) {
@@ -114,10 +114,10 @@ impl TokenPolicy {
             return Err(invalid("the token is not valid yet"));
         }
         if claims["iss"] != self.issuer {
-            return Err(invalid("the token's issuer is not auth.jwt.issuer"));
+            return Err(invalid("the token's issuer is not jwt.issuer"));
         }
         if !strings(&claims["aud"]).any(|audience| audience == self.audience) {
-            return Err(invalid("the token's audience is not auth.jwt.audience"));
+            return Err(invalid("the token's audience is not jwt.audience"));
         }
 
         let access = Access {

@@ -87,7 +87,7 @@ impl KeySource {
         loaded.1 = Some(self.host.now());
         match result {
             Ok(keys) => loaded.0 = Arc::new(keys),
-            Err(error) => tracing::warn!(%error, "cannot load the keys of auth.jwt"),
+            Err(error) => tracing::warn!(%error, "cannot load the keys of [jwt]"),
         }
         loaded.0.clone()
     }

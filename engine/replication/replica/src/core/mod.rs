@@ -24,14 +24,15 @@ use std::{
 /// Maximum unapplied payload bytes queued for the disk state machine. Above this limit, no further log entries are
 /// applied.
 const MAX_DISK_BACKLOG: usize = 32 << 20;
-/// The number of request timeouts for which a committed command waits for the disk state machine.
-const APPLY_TIMEOUTS: u64 = 24;
+/// The number of further request timeouts for which a committed command waits for the disk state machine.
+const APPLY_EXTENSIONS: u8 = 23;
 
 /// A pending request.
 #[derive(Clone, Copy, Debug)]
 struct Waiting {
-    since: Nanos,
     kind: Kind,
+    /// The number of times that its deadline may still be extended.
+    extensions: u8,
     /// The term in which the request was made. Only that term's leader can execute it. `None` if a snapshot replaced
     /// entries that may have contained the request.
     term: Option<Term>,
@@ -516,7 +517,7 @@ impl<S: StateMachine> Replica<S> {
             Waiting {
                 kind,
                 term,
-                since: now,
+                extensions: 0,
             },
         );
         let deadline = now.saturating_add(self.settings.request_timeout);
@@ -527,16 +528,13 @@ impl<S: StateMachine> Replica<S> {
     /// Times a request out. A command that is committed and only waits for the disk state machine gets more time, because
     /// its client would send it again.
     fn expire(&mut self, now: Nanos, number: u64) {
-        let timeout = self.settings.request_timeout;
-        let is_extended = self.pending.get(&number).is_some_and(|waiting| {
-            waiting.term.is_none()
-                && now.saturating_sub(waiting.since) < timeout.saturating_mul(APPLY_TIMEOUTS)
-        });
-        if is_extended {
-            self.deadlines
-                .push_back((now.saturating_add(timeout), number));
-        } else {
-            self.reject(number, Rejection::TimedOut);
+        match self.pending.get_mut(&number) {
+            Some(waiting) if waiting.extensions > 0 => {
+                waiting.extensions -= 1;
+                let deadline = now.saturating_add(self.settings.request_timeout);
+                self.deadlines.push_back((deadline, number));
+            }
+            _ => self.reject(number, Rejection::TimedOut),
         }
     }
 
@@ -714,7 +712,7 @@ impl<S: StateMachine> Replica<S> {
             && let Some(waiting) = self.pending.get_mut(&request.number)
         {
             // The command is committed, so the disk state machine returns its outcome even if the leader changes.
-            waiting.term = None;
+            (waiting.term, waiting.extensions) = (None, APPLY_EXTENSIONS);
         }
         self.outputs
             .push_back(Output::ApplyOnDisk { command, request });

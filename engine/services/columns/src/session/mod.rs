@@ -4,7 +4,6 @@
 //! [ends](Session::end) it. Each statement sees the latest state of the tables that its transaction has not changed.
 
 mod control;
-mod cost;
 mod define;
 mod rows;
 mod settings;
@@ -218,7 +217,7 @@ impl Session {
     }
 
     async fn reserve_for(&self, text: &str) -> Result<()> {
-        let bytes = cost::statement_bytes(text);
+        let bytes = holdfast_columnar::statement_bytes(text);
         let max_bytes =
             (self.columns.options.query_bytes as u64 * STATEMENT_FACTOR).max(MIN_STATEMENT_BYTES);
         if bytes > max_bytes {

@@ -143,7 +143,7 @@ impl Store {
         command: &Command,
     ) -> Result<Done, Error> {
         let done = self.step(disk, number, now, |store, disk| {
-            store.carry_out(disk, command)
+            store.execute(disk, command)
         })?;
         if let Command::Drop(_) = command {
             // Saving frees the dropped indexes' files.
@@ -200,7 +200,7 @@ impl Store {
         Ok(done)
     }
 
-    fn carry_out(&mut self, disk: &mut dyn Disk, command: &Command) -> Result<Done, Error> {
+    fn execute(&mut self, disk: &mut dyn Disk, command: &Command) -> Result<Done, Error> {
         let (mut done, now) = (Done::default(), self.common.now);
         match command {
             Command::Create(name, definition) => {

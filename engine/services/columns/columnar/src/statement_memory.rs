@@ -6,7 +6,8 @@ const SPACE_BYTES: u64 = 96;
 /// The number of copies of the text, such as those of string literals.
 const COPIES: u64 = 6;
 
-pub(super) fn statement_bytes(text: &str) -> u64 {
+/// Returns the estimate for a statement, in bytes.
+pub fn statement_bytes(text: &str) -> u64 {
     let is_word = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | 0x80..);
     let (mut rest, mut bytes) = (text.as_bytes(), text.len() as u64 * COPIES);
     while let [first, others @ ..] = rest {
