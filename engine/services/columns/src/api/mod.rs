@@ -108,7 +108,7 @@ fn session(call: &mut Call<'_>) -> Result<Session, Problem> {
         call.identity.take().expect("the route asks for a scope"),
         Dialect::Postgres,
     );
-    session.memory = call.memory();
+    session.memory = Some(call.memory());
     Ok(session)
 }
 

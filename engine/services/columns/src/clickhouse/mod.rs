@@ -256,7 +256,7 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
         call.identity.take().expect("the route asks for a scope"),
         Dialect::ClickHouse,
     );
-    session.memory = call.memory();
+    session.memory = Some(call.memory());
     session.audited = call.head.extensions.get::<Remote>().map(|remote| remote.0);
     session.settings.set("search_path", database.as_deref())?;
     if call.head.method == Method::GET {

@@ -128,7 +128,7 @@ impl Connection {
     }
 
     fn ready(&mut self) {
-        self.session.release_memory();
+        self.session.reset_memory();
         let status = self.session.status();
         if status != b'T' {
             self.portals.clear();
@@ -165,7 +165,7 @@ impl Connection {
 
     pub async fn parse(&mut self, text: &str) -> Result<Vec<Request>, Error> {
         self.session.is_cancelled.store(false, Ordering::Relaxed);
-        self.session.release_memory();
+        self.session.reset_memory();
         self.session.parse(text.to_owned()).await
     }
 

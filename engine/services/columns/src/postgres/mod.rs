@@ -242,6 +242,7 @@ impl Open {
             }
         };
         let mut session = Session::new(&self.server.columns, identity, Dialect::Postgres);
+        session.reset_memory();
         startup::apply(&mut session, &settings)?;
         Ok((session, credentials))
     }

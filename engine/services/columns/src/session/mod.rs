@@ -137,8 +137,9 @@ pub(crate) struct Session {
     pub done: Option<Done>,
     /// The client address, if the session must record its commits in the audit log.
     pub audited: Option<SocketAddr>,
-    /// The memory of the current request, which includes its parsed statements.
-    pub memory: budget::Reservation,
+    /// The memory of the current request, which includes its parsed statements. Another service's session has none: its
+    /// request has a reservation already, for which a second one could wait.
+    pub memory: Option<budget::Reservation>,
     /// Whether all writes are rejected, regardless of the settings.
     is_read_only: bool,
     transaction: Option<Transaction>,
@@ -158,7 +159,7 @@ impl Session {
             report: Report::default(),
             done: None,
             audited: None,
-            memory: budget::Reservation::new(columns.host(), "columns"),
+            memory: None,
             is_read_only: false,
             transaction: None,
         }
@@ -211,9 +212,9 @@ impl Session {
             });
     }
 
-    /// Ends the memory reservation of the previous request.
-    pub fn release_memory(&mut self) {
-        self.memory = budget::Reservation::new(self.columns.host(), "columns");
+    /// Ends the memory reservation of the previous request, and starts an empty one.
+    pub fn reset_memory(&mut self) {
+        self.memory = Some(budget::Reservation::new(self.columns.host(), "columns"));
     }
 
     async fn reserve_for(&self, text: &str) -> Result<()> {
@@ -227,7 +228,10 @@ impl Session {
                 bytes >> 20
             )));
         }
-        let grown = self.memory.grow(self.columns.host(), bytes).await;
+        let Some(memory) = &self.memory else {
+            return Ok(());
+        };
+        let grown = memory.grow(self.columns.host(), bytes).await;
         grown.map_err(error_of)
     }
 
