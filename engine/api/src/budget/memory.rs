@@ -351,9 +351,10 @@ mod tests {
     #[tokio::test]
     async fn services_take_turns_for_the_overdraft() {
         let host = host(Duration::from_secs(600));
-        let running = reserve(&host, "search", 900).await;
+        // Each needs more than half of the pool, but is not large, so that it completes in one poll.
+        let running = reserve(&host, "search", 501).await;
         let mut waiting =
-            ["search", "search", "columns"].map(|service| Box::pin(reserve(&host, service, 900)));
+            ["search", "search", "columns"].map(|service| Box::pin(reserve(&host, service, 501)));
         let mut poll = || waiting.each_mut().map(FutureExt::now_or_never);
         assert!(poll().iter().all(Option::is_none));
 

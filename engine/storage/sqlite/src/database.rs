@@ -422,10 +422,12 @@ fn connect(name: &str, options: &Options) -> Result<Connection, Error> {
         | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let mut connection = Connection::open_with_flags_and_vfs(name, flags, vfs::NAME)?;
     // Set the locking mode first, so that the write-ahead log's index is kept in process memory.
+    connection.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
+    // This must precede the first write. In an existing database, it would only rewrite the header.
+    if connection.pragma_query_value(None, "page_count", |row| row.get::<_, u32>(0))? == 0 {
+        connection.pragma_update(None, "auto_vacuum", "INCREMENTAL")?;
+    }
     let settings = [
-        ("locking_mode", "EXCLUSIVE".to_owned()),
-        // This affects only a new database, and must precede its first write.
-        ("auto_vacuum", "INCREMENTAL".to_owned()),
         ("journal_mode", "WAL".to_owned()),
         ("synchronous", "FULL".to_owned()),
         ("temp_store", "MEMORY".to_owned()),
