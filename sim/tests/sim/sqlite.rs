@@ -331,8 +331,8 @@ fn a_disk_that_does_not_sync_is_found_out() {
         return;
     }
     for profile in [lose_all(), anything()] {
-        let wrong = stories(&profile, Some(Mutant::NoSync), 50);
-        assert!(wrong.len() > 25, "{}", wrong.len());
+        let wrong = stories(&profile, Some(Mutant::NoSync), 200);
+        assert!(wrong.len() > 100, "{}", wrong.len());
     }
 }
 
