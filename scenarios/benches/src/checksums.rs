@@ -50,7 +50,8 @@ fn measure(disk: &mut dyn Disk, directory: &Path) -> Result<Vec<BenchRow>> {
     };
     let mut ours = Database::open(disk, NOW, Path::new("ours.db"), rng.clone(), &options)?;
     ours.transaction(disk, NOW, |transaction| Ok::<_, Error>(fill(transaction)?))?;
-    let mut plain = Connection::open(directory.join("plain.db"))?;
+    let (path, flags) = (directory.join("plain.db"), rusqlite::OpenFlags::default());
+    let mut plain = Connection::open_with_flags_and_vfs(path, flags, c"unix")?;
     plain.execute_batch(&format!(
         "PRAGMA locking_mode = EXCLUSIVE; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL;
          PRAGMA synchronous = FULL; PRAGMA cell_size_check = ON; PRAGMA journal_size_limit = 16777216;
