@@ -3,6 +3,7 @@
 
 use super::{Connection, Handler};
 use crate::{Problem, ProblemKind, ReplyBody};
+use futures_util::{FutureExt, future::maybe_done};
 use holdfast_host::{
     BoxFuture, Stream,
     race::{First, first},
@@ -65,11 +66,16 @@ impl Overflow {
             has_request: AtomicBool::new(false),
         });
         connection.handler = gate.clone();
-        let (host, slots) = (connection.host.clone(), self.slots.clone());
+
+        // The first poll joins the queue. If the task did that, a later connection could take the next free slot.
+        let mut slot = Box::pin(maybe_done(self.slots.clone().acquire_owned()));
+        slot.as_mut().now_or_never();
+
+        let host = connection.host.clone();
         host.clone().spawn("http-connection", async move {
             let admit = async {
-                match first(slots.acquire(), evicted).await {
-                    First::One(_slot) => {
+                match first(slot.as_mut(), evicted).await {
+                    First::One(()) => {
                         drop(place);
                         gate.admission.send_replace(Admission::Admitted);
                         std::future::pending().await
