@@ -33,7 +33,7 @@ pub const BENCHES: [(&str, &str); 29] = [
     ),
     (
         "checksums",
-        "SQLite with page checksums: updates and reads, vs. plain SQLite on the same disk",
+        "SQLite with page checksums: updates and reads, vs. no checksums and plain SQLite",
     ),
     (
         "raft",

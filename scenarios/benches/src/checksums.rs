@@ -1,5 +1,5 @@
-//! Measures the cost of page checksums: our database against plain SQLite with the same settings, on the same disk. The
-//! difference includes the rest of our VFS, so it is an upper bound.
+//! Measures the cost of page checksums. One baseline is another database in our VFS, which verifies only the files of the
+//! [`Database`] that calls it. The other is plain SQLite with the same settings, on the same disk.
 
 use crate::measure::{Result, beside, median, rate_for};
 use holdfast_host::{Disk, UnixTime, tokio_host};
@@ -9,10 +9,10 @@ use rand_chacha::{
     ChaCha8Rng,
     rand_core::{RngCore, SeedableRng},
 };
-use rusqlite::Connection;
-use std::{path::Path, time::Duration};
+use rusqlite::{Connection, OpenFlags, TransactionBehavior};
+use std::{ffi::CStr, path::Path, time::Duration};
 
-/// Many short rounds, so that the varying performance of a shared disk affects both systems equally.
+/// Many short rounds, so that the varying performance of a shared disk affects all systems equally.
 const ROUNDS: usize = 15;
 /// Long enough for several checkpoints.
 const TURN: Duration = Duration::from_millis(400);
@@ -50,43 +50,50 @@ fn measure(disk: &mut dyn Disk, directory: &Path) -> Result<Vec<BenchRow>> {
     };
     let mut ours = Database::open(disk, NOW, Path::new("ours.db"), rng.clone(), &options)?;
     ours.transaction(disk, NOW, |transaction| Ok::<_, Error>(fill(transaction)?))?;
-    let (path, flags) = (directory.join("plain.db"), rusqlite::OpenFlags::default());
-    let mut plain = Connection::open_with_flags_and_vfs(path, flags, c"unix")?;
-    plain.execute_batch(&format!(
-        "PRAGMA locking_mode = EXCLUSIVE; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL;
-         PRAGMA synchronous = FULL; PRAGMA cell_size_check = ON; PRAGMA journal_size_limit = 16777216;
-         PRAGMA cache_size = -{CACHE_KIB}"
-    ))?;
-    fill(&plain)?;
+    let mut unverified = ours.read(disk, NOW, |_| open(Path::new("unverified.db"), c"holdfast"))?;
+    let mut plain = open(&directory.join("plain.db"), c"unix")?;
 
     let mut rows = Vec::new();
     for (name, statement, count) in WORKLOADS {
-        let (mut rates, mut baselines) = (Vec::new(), Vec::new());
+        let mut rates: [Vec<f64>; 3] = Default::default();
+        let commit = |connection: &mut Connection, rng: &mut ChaCha8Rng| {
+            let transaction =
+                connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+            run(&transaction, statement, count, rng)?;
+            transaction.commit().map(|()| count)
+        };
         for _ in 0..ROUNDS {
-            rates.push(rate_for(TURN, || {
+            rates[0].push(rate_for(TURN, || {
                 ours.transaction(disk, NOW, |transaction| {
                     Ok::<_, Error>(run(transaction, statement, count, &mut rng)?)
                 })?;
                 Ok(count)
             })?);
-            baselines.push(rate_for(TURN, || {
-                let transaction =
-                    plain.transaction_with_behavior(rusqlite::TransactionBehavior::Immediate)?;
-                run(&transaction, statement, count, &mut rng)?;
-                transaction.commit()?;
-                Ok(count)
+            rates[1].push(rate_for(TURN, || {
+                Ok(ours.read(disk, NOW, |_| commit(&mut unverified, &mut rng))?)
             })?);
+            rates[2].push(rate_for(TURN, || Ok(commit(&mut plain, &mut rng)?))?);
         }
+
+        let [rate, unverified, plain] = rates.map(median);
         let note = format!("medians of {ROUNDS} rounds of {TURN:?} each, including checkpoints");
-        rows.push(beside(
-            name,
-            median(rates),
-            "rows/s",
-            ("plain SQLite", median(baselines)),
-            &note,
-        ));
+        for baseline in [("no checksums", unverified), ("plain SQLite", plain)] {
+            rows.push(beside(name, rate, "rows/s", baseline, &note));
+        }
     }
     Ok(rows)
+}
+
+/// Creates a baseline with the settings of a [`Database`].
+fn open(path: &Path, vfs: &CStr) -> rusqlite::Result<Connection> {
+    let connection = Connection::open_with_flags_and_vfs(path, OpenFlags::default(), vfs)?;
+    connection.execute_batch(&format!(
+        "PRAGMA locking_mode = EXCLUSIVE; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL;
+         PRAGMA synchronous = FULL; PRAGMA cell_size_check = ON; PRAGMA journal_size_limit = 16777216;
+         PRAGMA cache_size = -{CACHE_KIB}"
+    ))?;
+    fill(&connection)?;
+    Ok(connection)
 }
 
 fn fill(connection: &Connection) -> rusqlite::Result<()> {

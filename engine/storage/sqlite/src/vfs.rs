@@ -14,7 +14,7 @@
 )]
 
 use crate::{
-    checksums::PAGE_BYTES,
+    checksums::{PAGE_BYTES, companion},
     health::{Health, Role},
 };
 use holdfast_host::{Disk, FileId, OpenMode, UnixTime, is_corruption, read_exact_at};
@@ -232,10 +232,13 @@ unsafe extern "C" fn open(
                 }
             }
         })();
-        let role = match flags & ffi::SQLITE_OPEN_WAL {
-            0 if path == world.health.file.checksums.path() => Role::Database,
-            0 => Role::Other,
-            _ => Role::Wal,
+        let database = world.health.file.checksums.path();
+        let role = if path == database {
+            Role::Database
+        } else if path == companion(database, "wal") {
+            Role::Wal
+        } else {
+            Role::Other
         };
         let id = result.map_err(|error| failed(world.health, error, ffi::SQLITE_CANTOPEN))?;
         Ok((id, role))
@@ -407,17 +410,17 @@ unsafe extern "C" fn read(
     };
     on_disk(ffi::SQLITE_IOERR_READ, |disk, health| {
         let has_failed = std::mem::replace(&mut health.read_failed, true);
-        let available = disk.len(id)?.saturating_sub(offset as u64);
-        let whole = buffer.len();
-        let readable = whole.min(usize::try_from(available).unwrap_or(usize::MAX));
-        read_exact_at(disk, id, offset as u64, &mut buffer[..readable])?;
+        let code = match read_exact_at(disk, id, offset as u64, buffer) {
+            Ok(()) => ffi::SQLITE_OK,
+            // The rest of the buffer is zeroed, as SQLite requires.
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                ffi::SQLITE_IOERR_SHORT_READ
+            }
+            Err(error) => return Err(error),
+        };
         health.verify(role, offset as u64, buffer)?;
         health.read_failed = has_failed;
-        Ok(match readable == whole {
-            true => ffi::SQLITE_OK,
-            // The rest of the buffer is zeroed, as SQLite requires.
-            false => ffi::SQLITE_IOERR_SHORT_READ,
-        })
+        Ok(code)
     })
 }
 
