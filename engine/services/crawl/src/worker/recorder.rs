@@ -3,7 +3,7 @@
 use super::{Ended, LEASE, Running, Session, archive::Archive, propose, stopped};
 use crate::{
     Command, Crawls,
-    command::{Report, Results, Visit},
+    command::{Note, Report, Results, Visit},
     job::Job,
 };
 use holdfast_replica::Consistency;
@@ -40,6 +40,15 @@ fn log_bytes(report: &Report) -> usize {
             _ => visited.url.len(),
         },
         _ => 0,
+    }
+}
+
+/// Whether fetching the page again would repeat this report.
+fn is_of_visit(report: &Report) -> bool {
+    match report {
+        Report::Visited(_) => true,
+        Report::Noted { note, .. } => *note != Note::DelayCut,
+        _ => false,
     }
 }
 
@@ -103,9 +112,9 @@ pub(super) async fn run(
                         "crawl job paused; resume it with `engine crawl resume`"
                     );
                     // The job's pages stay in their queues. The pause is rejected if the job has ended or was deleted.
-                    results.reports.retain(|(of, report)| {
-                        *of != job.number || !matches!(report, Report::Visited(_))
-                    });
+                    results
+                        .reports
+                        .retain(|(of, report)| *of != job.number || !is_of_visit(report));
                     let pause = Command::Pause {
                         job: job.id.clone(),
                         reason: Some(why),
