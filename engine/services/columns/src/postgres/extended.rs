@@ -12,10 +12,15 @@ use std::sync::Arc;
 
 /// The maximum number of prepared statements, and of portals, in a session.
 const MAX_OPEN: usize = 4096;
+/// The maximum total size of the text of a session's other prepared statements.
+const MAX_TEXT_BYTES: usize = 32 << 20;
+/// The estimated memory of the parsed statements that a session keeps. Others are parsed again when they are bound.
+const MAX_PARSED_BYTES: u64 = 4 << 20;
 
 pub(super) struct Prepared {
-    /// `None` for an empty query string.
-    request: Option<Request>,
+    text: String,
+    /// The parsed statement, if it is kept, and its estimated memory.
+    parsed: Option<(Request, u64)>,
     /// For each parameter: its type OID, and whether the client declared it rather than the server inferring it.
     parameters: Vec<(u32, bool)>,
     fields: Option<Vec<Field>>,
@@ -23,6 +28,8 @@ pub(super) struct Prepared {
 
 pub(super) struct Portal {
     prepared: Arc<Prepared>,
+    /// `None` for an empty query string, and once the statement has started executing.
+    request: Option<Request>,
     parameters: Vec<(Type, Option<Value>)>,
     formats: Vec<u16>,
     /// The remaining rows of a statement that has started executing.
@@ -69,7 +76,7 @@ impl Connection {
         }
         match kind {
             b'P' => self.prepare(fields).await?,
-            b'B' => self.bind(fields)?,
+            b'B' => self.bind(fields).await?,
             b'E' => self.execute(fields.text()?, fields.int()?).await?,
             _ => match (kind, fields.bytes(1)? == b"S", fields.text()?) {
                 (b'D', true, name) => {
@@ -126,17 +133,32 @@ impl Connection {
             fields.text()?,
             fields.list(|fields| Ok(fields.int()? as u32))?,
         );
+        let others = || self.prepared.iter().filter(|(other, _)| *other != name);
+        if others().map(|(_, other)| other.text.len()).sum::<usize>() > MAX_TEXT_BYTES {
+            return Err(ErrorKind::Limit.because(format!(
+                "a session's prepared statements can have at most {} MiB of text: deallocate some",
+                MAX_TEXT_BYTES >> 20
+            )));
+        }
+        let kept = others().filter_map(|(_, other)| other.parsed.as_ref());
+        let kept_bytes: u64 = kept.map(|(_, bytes)| bytes).sum();
+
         let mut statements = self.parse(text).await?;
         if statements.len() > 1 {
             return Err(ErrorKind::Syntax
                 .because("a prepared statement cannot contain multiple statements"));
         }
         let mut prepared = Prepared {
-            request: statements.pop(),
+            text: text.to_owned(),
+            parsed: None,
             parameters: Vec::new(),
             fields: None,
         };
-        if let Some(request) = prepared.request.clone() {
+        if let Some(request) = statements.pop() {
+            let bytes = holdfast_columnar::statement_bytes(text);
+            if kept_bytes + bytes <= MAX_PARSED_BYTES {
+                prepared.parsed = Some((request.clone(), bytes));
+            }
             let request = Request {
                 parameters: oids.iter().map(|oid| (declared(*oid), None)).collect(),
                 ..request
@@ -155,7 +177,7 @@ impl Connection {
         Ok(())
     }
 
-    fn bind(&mut self, mut fields: Fields<'_>) -> Result<()> {
+    async fn bind(&mut self, mut fields: Fields<'_>) -> Result<()> {
         let (portal, name, formats) = (fields.text()?, fields.text()?, fields.list(Fields::short)?);
         let prepared = self
             .prepared
@@ -185,10 +207,15 @@ impl Connection {
             .enumerate()
             .map(value)
             .collect::<Result<_>>()?;
+        let request = match &prepared.parsed {
+            Some((request, _)) => Some(request.clone()),
+            None => self.parse(&prepared.text).await?.pop(),
+        };
         self.portals.insert(
             portal.to_owned(),
             Portal {
                 prepared,
+                request,
                 parameters,
                 formats: fields.list(Fields::short)?,
                 answer: None,
@@ -203,13 +230,13 @@ impl Connection {
             .portals
             .remove(name)
             .ok_or_else(|| missing("portal", name))?;
-        let Some(request) = portal.prepared.request.clone() else {
-            self.wire.send(b'I', |_| {});
-            return Ok(());
-        };
         let mut answer = match portal.answer.take() {
             Some(answer) => answer,
             None => {
+                let Some(request) = portal.request.take() else {
+                    self.wire.send(b'I', |_| {});
+                    return Ok(());
+                };
                 let place = if self.wire.next_kind() == Some(b'S') {
                     Place::Last
                 } else {

@@ -47,6 +47,10 @@ with refused(errors.InvalidTextRepresentation, 'line 2, column i: "x" is not a v
     with db.cursor().copy("copy kinds (i) from stdin") as copy:
         copy.write("1\nx\n")
 
+# A session keeps only the text of a large prepared statement, and runs it like any other.
+large = f"select count(*) + %s from (values {', '.join(['(1)'] * 5000)}) as ones"
+same([db.execute(large, [n], prepare=True).fetchone()[0] for n in (1, 2)], [5001, 5002])
+
 # A transaction sees its own changes, others do not, and it is whole or not there.
 db.execute("create table t (id int not null, n int default 7) order by id")
 with db.transaction():
