@@ -25,6 +25,7 @@ impl NodeConfig {
             "columns" => columns.upload_bytes: 0, 8;
             "crawl" => crawl.cache_bytes: 128, 0;
             "models" => models.file_bytes: 16, 0;
+            "models" => models.loaded_bytes: 2, 0;
             "models" => models.request_bytes: 64, 0;
             "payouts" => payouts.upload_bytes: 64, 0;
             "experiments" => experiments.upload_bytes: 64, 0;

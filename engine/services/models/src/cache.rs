@@ -1,8 +1,8 @@
 //! A node's in-memory models, kept in sync with the tables.
 
 use crate::{
-    Model, Mutant, Version, VersionStats, admit::Runtimes, lock, record::no_model, runner::Runner,
-    store::Store, tally::Tally,
+    Model, ModelsSection, Mutant, Version, VersionStats, admit::Runtimes, lock, record::no_model,
+    runner::Runner, store::Store, tally::Tally,
 };
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_flags::bucket::{Algorithm, Salted};
@@ -53,6 +53,8 @@ struct Slot {
     runner: Arc<OnceCell<Arc<Runner>>>,
     /// The sequence number of the last use, for LRU eviction.
     used: u64,
+    /// The size of the file, while it is loading or loaded.
+    bytes: u64,
 }
 
 #[derive(Default)]
@@ -73,6 +75,7 @@ pub(crate) struct ModelCache {
     pub runtimes: Runtimes,
     pub mutant: Option<Mutant>,
     load_time: Duration,
+    max_bytes: u64,
     state: Mutex<State>,
 }
 
@@ -80,14 +83,15 @@ impl ModelCache {
     pub fn new(
         store: Store,
         runtimes: Runtimes,
-        load_time: Duration,
+        section: &ModelsSection,
         mutant: Option<Mutant>,
     ) -> ModelCache {
         ModelCache {
             store,
             runtimes,
             mutant,
-            load_time,
+            load_time: section.load_time,
+            max_bytes: section.loaded_bytes,
             state: Mutex::default(),
         }
     }
@@ -127,7 +131,7 @@ impl ModelCache {
             Some(why) => why.clone(),
             None => {
                 let loaded = Box::pin(self.load(name, number)).await;
-                lock(&self.state).evict();
+                lock(&self.state).evict(SPARE_VERSIONS);
                 match loaded {
                     Ok(runner) => return Ok(runner),
                     Err(Unloaded::Unread(problem)) => return Err(problem),
@@ -142,7 +146,7 @@ impl ModelCache {
     /// Loads a version, regardless of its role. Returns `None` if this node lacks its runtime or has a corrupt copy.
     pub async fn try_load(&self, name: &str, number: u64) -> Result<Option<Arc<Runner>>, Problem> {
         let loaded = Box::pin(self.load(name, number)).await;
-        lock(&self.state).evict();
+        lock(&self.state).evict(SPARE_VERSIONS);
         match loaded {
             Ok(runner) => Ok(Some(runner)),
             Err(Unloaded::Unloadable(_)) => Ok(None),
@@ -184,10 +188,33 @@ impl ModelCache {
 
     /// Caches a version that this node has just validated, to avoid loading it again.
     pub fn keep(&self, name: &str, version: Version, model: Box<dyn holdfast_tensor::Model>) {
-        // The `follow` task may already have loaded it.
-        let _ = self
-            .slot(name, version.number)
-            .set(self.ready(name, version, model));
+        let slot = self.slot(name, version.number);
+        if self.reserve(name, &version) {
+            // The `follow` task may already have loaded it.
+            let _ = slot.set(self.ready(name, version, model));
+        }
+    }
+
+    /// Counts a version against `models.loaded_bytes`, after evicting unrouted ones if needed. Returns whether it fits.
+    fn reserve(&self, name: &str, version: &Version) -> bool {
+        let key = (name.to_owned(), version.number);
+        let state = &mut *lock(&self.state);
+        let fits = |state: &State| {
+            let others = state.slots.iter().filter(|(other, _)| **other != key);
+            let bytes: u64 = others.map(|(_, slot)| slot.bytes).sum();
+            bytes + version.file.bytes <= self.max_bytes
+        };
+        if !fits(state) {
+            let own = state.slots.remove(&key);
+            state.evict(0);
+            state.slots.extend(own.map(|slot| (key.clone(), slot)));
+        }
+
+        let fits = fits(state);
+        if let Some(slot) = state.slots.get_mut(&key).filter(|_| fits) {
+            slot.bytes = version.file.bytes;
+        }
+        fits
     }
 
     async fn load(&self, name: &str, number: u64) -> Result<Arc<Runner>, Unloaded> {
@@ -200,6 +227,9 @@ impl ModelCache {
         let loaded = slot.get_or_try_init(async || {
             let (began, version) = (host.now(), self.store.version(name, number).await?);
             self.runtimes.named(&version.runtime).map_err(|why| unloadable(&why))?;
+            if !self.reserve(name, &version) {
+                return Err(unloadable("the loaded models would exceed models.loaded_bytes; unload one, or raise the limit"));
+            }
             let file = self.store.get(&version.file).await?;
             let file = file.ok_or_else(|| unloadable("this node's copy of the file is corrupt; add the same file again with --no-traffic"))?;
             if !self.load_time.is_zero() {
@@ -211,7 +241,13 @@ impl ModelCache {
             tracing::info!(model = name, version = number, took = ?host.now().since(began), "model version loaded");
             Ok(self.ready(name, version, model))
         });
-        loaded.await.cloned()
+        let loaded = loaded.await.cloned();
+        if loaded.is_err()
+            && let Some(slot) = lock(&self.state).slots.get_mut(&(name.to_owned(), number))
+        {
+            slot.bytes = 0;
+        }
+        loaded
     }
 
     /// Loads and warms up a revision's routed versions, then switches to it atomically. Returns that revision or a
@@ -281,7 +317,7 @@ impl ModelCache {
         {
             state.pending.remove(&name);
         }
-        state.evict();
+        state.evict(SPARE_VERSIONS);
         Ok(served)
     }
 
@@ -409,8 +445,8 @@ impl ModelCache {
 }
 
 impl State {
-    /// Drops deleted versions, and evicts the least recently used unrouted ones.
-    fn evict(&mut self) {
+    /// Drops deleted versions, and evicts the least recently used unrouted ones beyond `kept`.
+    fn evict(&mut self, kept: usize) {
         let model = |name: &String| self.served.get(name).map(|served| &served.model);
         let is_deleted = |(name, number): &(String, u64)| {
             model(name).is_some_and(|model| {
@@ -432,7 +468,7 @@ impl State {
         let spare = self.slots.iter().filter(|(key, _)| is_spare(key));
         let mut spare = Vec::from_iter(spare.map(|(key, slot)| (slot.used, key.clone())));
         spare.sort();
-        for (_, key) in spare.iter().rev().skip(SPARE_VERSIONS) {
+        for (_, key) in spare.iter().rev().skip(kept) {
             self.slots.remove(key);
         }
     }

@@ -11,6 +11,9 @@ pub struct ModelsSection {
     /// The maximum size of an ONNX file that a client may add.
     #[serde(deserialize_with = "units::bytes")]
     pub file_bytes: u64,
+    /// The maximum total size of the files whose models a node has loaded.
+    #[serde(deserialize_with = "units::bytes")]
+    pub loaded_bytes: u64,
     /// The maximum size of a prediction request.
     #[serde(deserialize_with = "units::bytes")]
     pub request_bytes: u64,
@@ -34,6 +37,7 @@ impl Default for ModelsSection {
         ModelsSection {
             enabled: true,
             file_bytes: 512 << 20,
+            loaded_bytes: 256 << 30,
             request_bytes: 64 << 20,
             timeout: Duration::from_secs(60),
             threads: 1,

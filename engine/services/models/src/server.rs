@@ -200,12 +200,7 @@ impl Server {
             host.rng("models"),
         );
         Arc::new(Server {
-            cache: Arc::new(ModelCache::new(
-                store,
-                Runtimes(runtimes),
-                section.load_time,
-                mutant,
-            )),
+            cache: Arc::new(ModelCache::new(store, Runtimes(runtimes), &section, mutant)),
             journal: Journal::new(chance.next_u64()),
             chance: Mutex::new(chance),
             section,

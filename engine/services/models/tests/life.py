@@ -115,6 +115,21 @@ class Life(Case):
         self.assertIn("no trial run has succeeded", self.say("add", "churn", "fixed-bad.onnx", "--no-traffic"))
         self.assertEqual(self.infer([[[[1, 2], [3, 4]]]])["model_version"], "2")
 
+    def test_loaded_models_are_limited(self):
+        self.serve("models.loaded_bytes=20KiB")
+        self.say("add", "churn", "forest.onnx")
+        self.say("add", "churn", "boosted.onnx")
+        # Version 1 has no role, so it makes room.
+        self.say("add", "second", "forest.onnx")
+        self.engine("models", "add", "third", "forest.onnx")
+        request = {"inputs": [{"name": "X", "datatype": "FP32", "data": [[2, 49, 3]]}]}
+        self.assertIn("models.loaded_bytes", self.get("/v2/models/third/infer", request, 503))
+        self.infer()
+
+        self.say("unload", "second")
+        self.say("load", "third")
+        self.get("/v2/models/third/infer", request)
+
     def test_parameters_without_an_effect_are_rejected(self):
         self.serve()
         self.say("add", "churn", "forest.onnx")
