@@ -20,8 +20,9 @@ use holdfast_planted::planted;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{Mutex, Semaphore};
 
-/// The maximum size of the documents in one command, unless a single document is larger.
-const BATCH_BYTES: usize = 1 << 20;
+/// The maximum size of the documents in one command, unless a single document is larger. Searches and other commands wait
+/// for it, and n-grams take seconds even at this size.
+const BATCH_BYTES: usize = 256 << 10;
 /// An upper bound on the encoded size of a write, excluding its strings.
 const WRITE_OVERHEAD: usize = 64;
 /// The maximum number of concurrent searches. Others wait.
