@@ -14,16 +14,20 @@ const MODEL: &[u8] = include_bytes!("../../../../engine/node/demo/ranker.onnx");
 /// A closed port on the bridge between the machines.
 const SITE: &str = "http://10.77.0.254:9";
 /// The services, each as often as its share of the writes.
-const SERVICES: [(&str, usize); 9] = [
+const SERVICES: [(&str, usize); 13] = [
     ("kv", 12),
     ("ledger", 12),
     ("search", 8),
     ("columns", 8),
     ("documents", 4),
+    ("clocks", 4),
     ("flags", 2),
+    ("payouts", 2),
     ("invoices", 2),
     ("models", 1),
+    ("experiments", 1),
     ("crawl", 1),
+    ("links", 1),
 ];
 
 struct Request {
@@ -95,11 +99,18 @@ pub fn prepare(endpoint: &str) -> bool {
         "name": "Example GmbH", "vat_id": "DE123456789",
         "street": "Example 1", "postcode": "10115", "city": "Berlin", "country": "DE",
     });
+    let payer = json!({"name": "Example GmbH", "iban": "DE02120300000000202051"});
     [
         Request::new("PUT", "/v1/ledger/accounts/1", &json!({})),
         Request::new("PUT", "/v1/ledger/accounts/2", &json!({})),
         Request::new("PATCH", "/v1/invoices/seller", &party),
         Request::new("PATCH", "/v1/invoices/customers/buyer", &party),
+        Request::new("PATCH", "/v1/payouts/accounts/eur", &payer),
+        Request::new(
+            "PATCH",
+            "/v1/payouts/rails/sepa",
+            &json!({"account": "eur"}),
+        ),
         Request::sql("CREATE TABLE IF NOT EXISTS records (id bigint, text text)"),
     ]
     .iter()
@@ -125,7 +136,7 @@ impl Record {
         let read = read.or_else(|| {
             let job: Value = serde_json::from_str(&response).ok()?;
             let id = job["id"].to_string().replace('"', "");
-            Some(Request::get(format!("/v1/crawl/jobs/{id}")))
+            Some(Request::get(format!("{}/{id}", write.path)))
         })?;
         Some(Record {
             service,
@@ -151,6 +162,14 @@ impl Record {
 fn requests(service: &str, id: u64, text: &str) -> (Request, Option<Request>, String) {
     let same_path = |method, path: String, body: Value| {
         (Request::new(method, &path, &body), Some(Request::get(path)))
+    };
+    let created = |path: &str, body: Value| {
+        let read = Request::get(format!("{path}/record-{id}"));
+        (Request::new("POST", path, &body), Some(read))
+    };
+    let job = |path: &str, field: &str| {
+        let body = json!({field: [format!("{SITE}/{text}")]});
+        (Request::new("POST", path, &body), None)
     };
     let mut expected = text.to_owned();
     let (write, read) = match service {
@@ -178,6 +197,25 @@ fn requests(service: &str, id: u64, text: &str) -> (Request, Option<Request>, St
             let body = json!({"changes": [{"write": {"text": text}}]});
             same_path("POST", format!("/v1/documents/{id}"), body)
         }
+        "clocks" => same_path(
+            "PUT",
+            format!("/v1/clocks/keys/{id}"),
+            json!({"value": text}),
+        ),
+        "payouts" => {
+            let body = json!({
+                "id": format!("record-{id}"), "amount": "15.00", "reference": text,
+                "name": "Example GmbH", "iban": "DE89370400440532013000",
+            });
+            created("/v1/payouts", body)
+        }
+        "experiments" => {
+            let plan = json!({
+                "id": format!("record-{id}"), "hypothesis": text, "variants": ["old", "new"],
+                "metrics": [{"name": "clicks", "kind": "count", "event": "click"}],
+            });
+            created("/v1/experiments", json!({"plan": plan.to_string()}))
+        }
         "flags" => {
             let flag =
                 json!({"state": "ENABLED", "variants": {"only": text}, "defaultVariant": "only"});
@@ -194,8 +232,7 @@ fn requests(service: &str, id: u64, text: &str) -> (Request, Option<Request>, St
                 "id": format!("record-{id}"), "customer": "buyer", "currency": "EUR", "finalize": true,
                 "lines": [{"name": text, "price": "10", "tax": 19}],
             });
-            let read = Request::get(format!("/v1/invoices/record-{id}"));
-            (Request::new("POST", "/v1/invoices", &body), Some(read))
+            created("/v1/invoices", body)
         }
         "models" => {
             let write = Request {
@@ -205,10 +242,8 @@ fn requests(service: &str, id: u64, text: &str) -> (Request, Option<Request>, St
             };
             (write, Some(Request::get(format!("/v1/models/m{text}"))))
         }
-        _ => {
-            let body = json!({"urls": [format!("{SITE}/{text}")]});
-            (Request::new("POST", "/v1/crawl/jobs", &body), None)
-        }
+        "links" => job("/v1/links/jobs", "start_urls"),
+        _ => job("/v1/crawl/jobs", "urls"),
     };
     (write, read, expected)
 }
