@@ -5,7 +5,7 @@ use bytes::Bytes;
 use holdfast_raft::{Config, HardState, Membership, NodeId, Role};
 use holdfast_replica::{
     Command, Consistency, CorruptSnapshot, GroupCommand, Message, Outcome, Output, Recovered,
-    Rejection, Replica, RequestId, Settings, State, StateMachine, StoreCommand, StoreDone,
+    Rejection, Replica, RequestId, Settings, State, StateMachine, StoreCommand, StoreDone, Target,
 };
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
@@ -121,7 +121,6 @@ impl World {
                             replica.handle_stored(now, StoreDone::Persisted { id });
                         }
                         other @ (Output::Store(_)
-                        | Output::ApplyOnDisk { .. }
                         | Output::InstallOnDisk { .. }
                         | Output::TakeWholeSnapshot { .. }
                         | Output::DropWholeSnapshot) => panic!("{other:?}"),
@@ -140,7 +139,8 @@ impl World {
                         Output::ReadRejected { request, rejection } => {
                             self.replies.insert(request, Err(rejection));
                         }
-                        Output::Event(_) => {}
+                        // The disk state machine never finishes.
+                        Output::ApplyOnDisk { .. } | Output::Event(_) => {}
                     }
                 }
             }
@@ -313,4 +313,33 @@ fn a_member_that_is_removed_and_added_again_is_asked_for_its_folder_id() {
     world.replica(leader).handle_folder(node, 10 + node);
     run(&mut world);
     assert!(world.replica(leader).state().group().is_voter(node));
+}
+
+#[test]
+fn only_a_committed_command_waits_beyond_its_timeout() {
+    let mut world = World::new();
+    let leader = world.elect();
+    let propose = |world: &mut World| {
+        let (now, command) = (world.now, (Target::Disk, Bytes::new()));
+        let request = world.replica(leader).propose(now, 0, [command])[0];
+        world.settle();
+        request.expect("accepted")
+    };
+    let committed = propose(&mut world);
+    world.cut_off = vec![leader];
+    let uncommitted = propose(&mut world);
+
+    let mut timed_out_after = BTreeMap::new();
+    for timeouts in 1..=30 {
+        world.now += settings(leader).request_timeout;
+        let now = world.now;
+        world.replica(leader).handle_timeout(now);
+        world.settle();
+        for (request, result) in std::mem::take(&mut world.replies) {
+            assert_eq!(result, Err(Rejection::TimedOut));
+            timed_out_after.insert(request, timeouts);
+        }
+    }
+    assert_eq!(timed_out_after[&uncommitted], 1);
+    assert_eq!(timed_out_after[&committed], 24);
 }
