@@ -14,6 +14,7 @@ use crate::{
 use futures_util::{Stream, StreamExt, stream};
 use holdfast_api::{
     Consistency, Problem,
+    budget::admit_write,
     grpc::{self, GrpcServices, duplex},
     table::Access,
 };
@@ -404,7 +405,11 @@ impl Frontier {
                 places.push(place);
                 batch.push(item);
             }
-            let stored = match self.call(Call::Put(batch)).await {
+            let put = async {
+                admit_write(&self.handle.backend.host, "crawl", bytes as u64).await?;
+                self.call(Call::Put(batch)).await
+            };
+            let stored = match put.await {
                 Ok(Answer::Put(stored)) => stored,
                 _ => Vec::new(),
             };
