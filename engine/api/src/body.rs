@@ -9,7 +9,7 @@ use std::{
     task::{Context, Poll},
     time::Duration,
 };
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 /// The maximum number of bytes drained from an unread request body.
 const DRAIN_BYTES: usize = 16 << 20;
@@ -19,6 +19,8 @@ const DRAIN_TIME: Duration = Duration::from_secs(2);
 const RETRYABLE_DRAIN: (usize, Duration) = (1 << 30, Duration::from_secs(30));
 /// The number of copies of a body that a request holds: as received, decoded, and in its command.
 const BODY_COPIES: u64 = 3;
+/// The size above which a paced write waits for its turn.
+const PACED_BYTES: usize = 256 << 10;
 /// The maximum size of a response chunk. A client's progress is measured by the chunks it reads.
 const CHUNK_BYTES: usize = 64 << 10;
 
@@ -126,6 +128,8 @@ pub struct Upload {
     /// Whether reading the body timed out.
     is_late: bool,
     memory: Option<Reservation>,
+    is_paced: bool,
+    turn: Option<OwnedSemaphorePermit>,
 }
 
 impl Upload {
@@ -138,6 +142,8 @@ impl Upload {
                 .is_some_and(|e| e.as_bytes().eq_ignore_ascii_case(b"100-continue")),
             is_late: false,
             memory: None,
+            is_paced: false,
+            turn: None,
         }
     }
 
@@ -149,6 +155,18 @@ impl Upload {
 
     pub(crate) fn set_memory(&mut self, memory: Reservation) {
         self.memory = Some(memory);
+    }
+
+    /// Makes a large request wait, once its body is read, until its service has finished the previous one.
+    pub(crate) fn pace(&mut self) {
+        self.is_paced = true;
+    }
+
+    async fn await_turn(&mut self, host: &Host, body: Bytes) -> Bytes {
+        if self.is_paced && body.len() > PACED_BYTES {
+            self.turn = Box::pin(self.memory(host).write_turn(host)).await;
+        }
+        body
     }
 
     /// Reserves the memory for `bytes` more of a buffered body.
@@ -225,7 +243,7 @@ impl Upload {
             .timeout(timeout, self.read_frames(host, announced, limit))
             .await
         {
-            Ok(read) => read,
+            Ok(read) => Ok(self.await_turn(host, read?).await),
             Err(_) => {
                 self.is_late = true;
                 let seconds = timeout.as_secs_f64();
@@ -263,7 +281,7 @@ impl Upload {
             self.append(host, &mut all, &chunk, (announced, limit))
                 .await?;
         }
-        Ok(all.into())
+        Ok(self.await_turn(host, all.into()).await)
     }
 
     /// Reads the next chunk within `timeout`; returns `None` at the end. `limit` applies only to the
@@ -311,7 +329,7 @@ impl Upload {
     }
 
     async fn discard(mut self, host: &Host, (max_bytes, timeout): (usize, Duration)) {
-        self.memory = None;
+        (self.memory, self.turn) = (None, None);
         if self.awaits_continue || self.is_late || self.body.is_end_stream() {
             return;
         }

@@ -3,10 +3,13 @@
 
 mod disk;
 mod memory;
+mod message;
 mod request;
 
+pub(crate) use disk::has_own_files;
 pub use disk::{DiskBudget, SHARED_TABLES};
 pub use memory::{MemoryBudget, Reservation, json_bytes};
+pub(crate) use message::MessageMemory;
 pub use request::admit_write;
 pub(crate) use request::{charge_response, offloaded};
 

@@ -3,8 +3,8 @@ use crate::{
     ReplyBody, RequestIds, Router, Scope, Upload,
     audit::{Audit, Record},
     auth::{self, Actor, Identity},
-    budget::{Reservation, admit_write, charge_response, offloaded},
-    grpc::{self, GrpcServices},
+    budget::{Reservation, admit_write, charge_response, has_own_files, offloaded},
+    grpc::{self, GrpcServices, MeteredBody},
     origin::Origins,
     rate::{RateLimiter, Standing},
     router::method_not_allowed,
@@ -20,6 +20,8 @@ use hyper::body::{Body, Incoming};
 use std::{net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static(REQUEST_ID_HEADER);
+/// The memory that a gRPC call needs per byte of its message: as received, decoded and converted, and for the response.
+const GRPC_MEMORY_FACTOR: u64 = 8;
 
 /// Dispatches requests by the route table: checks origin, rate limit, key and scope, runs the operation, and records
 /// changes in the audit log.
@@ -73,6 +75,10 @@ impl Dispatcher {
         let service = operation.scope().map_or("", Scope::area);
         let memory = Reservation::new(host, service);
         body.set_memory(memory.clone());
+        // These services share the first Raft group, whose reads queue behind its commands.
+        if operation.effect == Effect::Change && (service == "kv" || !has_own_files(service)) {
+            body.pace();
+        }
         let call = Call {
             operation,
             path: values,
@@ -123,6 +129,13 @@ impl Dispatcher {
         }
         let found = self.grpc.find(head.uri.path())?;
         let identity = self.admit(found.access, guard).await?;
+        let host = &self.backend.host;
+        let service = match found.access {
+            Access::Scope(scope) => scope.area(),
+            Access::Open | Access::Probe => "",
+        };
+        let body = MeteredBody::new(host, service, GRPC_MEMORY_FACTOR, body);
+        let memory = body.reservation().clone();
         let mut request = Request::from_parts(head.clone(), body);
         if let (Some(identity), Access::Scope(scope)) = (identity, found.access) {
             // Only these services check names against a scope's prefix.
@@ -131,8 +144,8 @@ impl Dispatcher {
             }
             request.extensions_mut().insert(identity);
         }
-        self.isolate(pin!(found.call(&self.backend.host, request)))
-            .await
+        let call = pin!(found.call(host, request));
+        offloaded(host, &memory, pin!(self.isolate(call))).await
     }
 
     /// Forwards a gRPC call to a service that does its own authentication.
@@ -255,6 +268,8 @@ impl Handler for Dispatcher {
             if let Some(switch) = switch.filter(|_| response.status() == StatusCode::OK) {
                 let timeout = self.backend.limits.write_timeout;
                 let stops = self.backend.listeners.closing();
+                let scope = guard.operation.and_then(Operation::scope);
+                let switch = switch.for_service(scope.map_or("", Scope::area));
                 response = switch.answer(host, &head, response, timeout, stops);
             }
             if head.method == Method::HEAD {

@@ -3,16 +3,17 @@
 //! A tonic service is added to [`GrpcServices`] with its required scope. Calls pass the same checks as HTTP requests,
 //! and rejections are returned as gRPC statuses.
 
+mod metered;
 mod methods;
 mod reflection;
 
 use crate::{Handler, Problem, ProblemKind, ReplyBody, table::Access};
 use holdfast_host::{BoxFuture, Host};
 use http::{HeaderMap, Request, Response, header};
-use hyper::body::Incoming;
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 use tonic::{Code, Status, body::Body, codegen::Service, server::NamedService};
 
+pub use metered::MeteredBody;
 pub use methods::{duplex, duplex_up_to, stream, unary, unary_up_to};
 pub use reflection::Reflection;
 
@@ -120,7 +121,7 @@ pub fn is_call(headers: &HeaderMap) -> bool {
 
 impl Found<'_> {
     /// Runs a call, enforcing the client's deadline.
-    pub async fn call(&self, host: &Host, request: Request<Incoming>) -> Response<ReplyBody> {
+    pub async fn call(&self, host: &Host, request: Request<MeteredBody>) -> Response<ReplyBody> {
         let deadline = timeout(request.headers());
         let answer = (self.run)(request.map(Body::new));
         let response = match deadline {
@@ -165,6 +166,7 @@ pub fn status(problem: &Problem) -> Status {
         }
         P::UnknownRoute | P::MethodNotAllowed => Code::Unimplemented,
         P::NoLeader | P::Unavailable | P::ReadTimeout | P::OutcomeUnknown => Code::Unavailable,
+        P::RequestTimeout => Code::DeadlineExceeded,
         P::NotFound => Code::NotFound,
         P::BadRequest => Code::InvalidArgument,
         _ => Code::Internal,

@@ -1,19 +1,23 @@
 //! Streams over WebSocket (RFC 6455). When a GET request is upgraded, the route sends what it would send over HTTP,
 //! with each line or event payload as one message.
 
+mod metered;
+
 use crate::{HostIo, Problem, ReplyBody, events::Gone};
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use holdfast_host::{
-    BoxFuture, Host, Stream,
+    BoxFuture, Host,
     race::{First, first},
 };
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, header, request::Parts};
 use http_body_util::BodyExt;
 use hyper::{body::Incoming, upgrade::OnUpgrade};
+use metered::MeteredStream;
 use std::{
     collections::VecDeque,
     future::poll_fn,
+    io,
     task::{Context, Poll, ready},
     time::Duration,
 };
@@ -46,6 +50,8 @@ const UPGRADE_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct Switch {
     upgrade: OnUpgrade,
     accept: HeaderValue,
+    /// The service whose memory the messages use.
+    service: &'static str,
 }
 
 /// Whether these headers request a WebSocket upgrade.
@@ -71,10 +77,15 @@ pub fn asked(request: &mut Request<Incoming>) -> Option<Switch> {
     Some(Switch {
         upgrade: hyper::upgrade::on(request),
         accept: HeaderValue::from_str(&accept).expect("base64 is ASCII"),
+        service: "",
     })
 }
 
 impl Switch {
+    pub(crate) fn for_service(self, service: &'static str) -> Switch {
+        Switch { service, ..self }
+    }
+
     /// Upgrades the connection to a WebSocket and sends the response over it.
     pub fn answer(
         self,
@@ -99,13 +110,21 @@ impl Switch {
         let is_events = original.headers().get(header::CONTENT_TYPE);
         let is_events = is_events.is_some_and(|kind| kind == "text/event-stream");
         let (upgrade, body, own) = (self.upgrade, original.into_body(), host.clone());
+        let service = self.service;
         host.spawn("websocket", async move {
             let max_message_size = match &body {
                 ReplyBody::Socket(_) => MAX_DUPLEX_MESSAGE,
                 _ => MAX_MESSAGE,
             };
-            let Some(socket) =
-                Socket::open(&own, upgrade, max_message_size, write_timeout, stops).await
+            let Some(socket) = Socket::open(
+                &own,
+                service,
+                upgrade,
+                max_message_size,
+                write_timeout,
+                stops,
+            )
+            .await
             else {
                 return;
             };
@@ -127,7 +146,7 @@ impl Switch {
 
 /// A WebSocket connection to a client.
 pub struct Socket {
-    stream: WebSocketStream<Stream>,
+    stream: WebSocketStream<MeteredStream>,
     /// Messages that arrived during a send, and their size in bytes.
     buffered: VecDeque<Result<Message, SocketError>>,
     buffered_bytes: usize,
@@ -148,6 +167,7 @@ impl Socket {
 
     async fn open(
         host: &Host,
+        service: &'static str,
         upgrade: OnUpgrade,
         max_message_size: usize,
         write_timeout: Duration,
@@ -160,7 +180,7 @@ impl Socket {
             .max_message_size(Some(max_message_size))
             .max_frame_size(Some(max_message_size));
         let stream = WebSocketStream::from_partially_read(
-            parts.io.into_inner(),
+            MeteredStream::new(host, service, parts.io.into_inner()),
             parts.read_buf.to_vec(),
             Role::Server,
             Some(config),
@@ -200,7 +220,7 @@ impl Socket {
                     return Some(buffered);
                 }
                 // Reading the socket also responds to pings.
-                self.stream.next().await
+                poll_fn(|context| poll_message(&mut self.stream, context)).await
             };
             let received = match first(receiving, first(stopping, ending)).await {
                 First::One(received) => received,
@@ -261,7 +281,7 @@ impl Socket {
     ) -> Poll<Result<(), SocketError>> {
         let sent = self.poll_send(context, message);
         while sent.is_pending() && self.buffered_bytes < MAX_BUFFERED_BYTES {
-            match self.stream.poll_next_unpin(context) {
+            match poll_message(&mut self.stream, context) {
                 Poll::Ready(Some(received)) => {
                     self.buffered_bytes += buffered_bytes(&received);
                     self.buffered.push_back(received);
@@ -300,7 +320,7 @@ impl Socket {
     /// Drains the remaining input. Closing with unread data would reset the connection, and the client would never see
     /// the close frame.
     async fn drain(&mut self) {
-        let stream = self.stream.get_mut();
+        let stream = &mut self.stream.get_mut().inner;
         let reading = async {
             let mut rest = [0; READ_BYTES];
             while stream.read(&mut rest).await.is_ok_and(|read| read > 0) {}
@@ -346,6 +366,22 @@ impl Socket {
     }
 }
 
+/// Polls for the next message. A binary one keeps its memory reserved.
+fn poll_message(
+    stream: &mut WebSocketStream<MeteredStream>,
+    context: &mut Context<'_>,
+) -> Poll<Option<Result<Message, SocketError>>> {
+    stream.poll_next_unpin(context).map_ok(|mut message| {
+        let mut none = Bytes::new();
+        let data = match &mut message {
+            Message::Binary(data) => data,
+            _ => &mut none,
+        };
+        *data = stream.get_mut().complete(std::mem::take(data));
+        message
+    })
+}
+
 fn buffered_bytes(received: &Result<Message, SocketError>) -> usize {
     MESSAGE_OVERHEAD + received.as_ref().map_or(0, Message::len)
 }
@@ -354,6 +390,7 @@ fn buffered_bytes(received: &Result<Message, SocketError>) -> usize {
 fn close_code(error: &SocketError) -> CloseCode {
     match error {
         SocketError::Capacity(_) => CloseCode::Size,
+        SocketError::Io(error) if error.kind() == io::ErrorKind::OutOfMemory => CloseCode::Again,
         SocketError::Utf8(_) => CloseCode::Invalid,
         _ => CloseCode::Protocol,
     }

@@ -20,6 +20,11 @@ const OWN_FILES: [&str; 9] = [
 const WRITE_AMPLIFICATION: u64 = 4;
 const PAGE_BYTES: u64 = 4096;
 
+/// Whether a service stores its data outside the shared tables.
+pub(crate) fn has_own_files(service: &str) -> bool {
+    OWN_FILES.contains(&service)
+}
+
 /// Decides whether a node accepts writes that add data. The default accepts all.
 #[derive(Default)]
 pub struct DiskBudget {
@@ -63,7 +68,7 @@ impl DiskBudget {
     /// # Errors
     /// `overloaded` if this node or another member has reached its reserve, or `quota-reached`.
     pub async fn admit(&self, host: &Host, service: &str, bytes: u64) -> Result<(), Problem> {
-        let quota = if OWN_FILES.contains(&service) {
+        let quota = if has_own_files(service) {
             service
         } else {
             SHARED_TABLES

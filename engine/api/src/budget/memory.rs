@@ -6,6 +6,7 @@
 
 use super::Budgets;
 use crate::{Problem, ProblemKind, units::format_bytes};
+use bytes::Bytes;
 use holdfast_host::{
     Host,
     race::{First, first},
@@ -47,6 +48,8 @@ struct Share {
     bytes: u64,
     /// Admits one of the service's requests to the queue for the overdraft.
     turn: Arc<Semaphore>,
+    /// Admits one of the service's large writes.
+    writer: Arc<Semaphore>,
 }
 
 impl Default for Share {
@@ -54,6 +57,7 @@ impl Default for Share {
         Share {
             bytes: 0,
             turn: Arc::new(Semaphore::new(1)),
+            writer: Arc::new(Semaphore::new(1)),
         }
     }
 }
@@ -134,6 +138,17 @@ struct Reserved {
     source: Mutex<Source>,
 }
 
+struct Charged {
+    bytes: Bytes,
+    _memory: Reservation,
+}
+
+impl AsRef<[u8]> for Charged {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
 /// Where a request's memory comes from.
 enum Source {
     Pool(u64),
@@ -183,8 +198,11 @@ impl Reservation {
         Ok(())
     }
 
-    /// Sets the reservation to memory that is already allocated, so waiting would not help.
-    pub(crate) fn settle(&self, bytes: u64) -> Result<(), Problem> {
+    /// Sets the reserved bytes without waiting.
+    ///
+    /// # Errors
+    /// `overloaded` if they are not available.
+    pub fn try_set(&self, bytes: u64) -> Result<(), Problem> {
         let own = &self.0;
         let is_overdrawn = matches!(*own.source(), Source::Overdraft(_));
         if is_overdrawn && own.pool.resize(own.service, 0, bytes) {
@@ -195,6 +213,22 @@ impl Reservation {
             own.overdraw(permit.map_err(|_| self.overloaded())?, bytes);
         }
         Ok(())
+    }
+
+    /// Keeps the memory reserved until all clones of the result are dropped.
+    pub(crate) fn attach(self, bytes: Bytes) -> Bytes {
+        Bytes::from_owner(Charged {
+            bytes,
+            _memory: self,
+        })
+    }
+
+    /// Waits until the service runs no other large write. Returns `None` after the timeout.
+    pub(crate) async fn write_turn(&self, host: &Host) -> Option<OwnedSemaphorePermit> {
+        let Reserved { pool, service, .. } = &*self.0;
+        let writer = pool.services().entry(service).or_default().writer.clone();
+        let turn = host.timeout(pool.timeout, writer.acquire_owned()).await;
+        turn.ok()?.ok()
     }
 
     fn overloaded(&self) -> Problem {
@@ -370,10 +404,10 @@ mod tests {
         let host = host(Duration::ZERO);
         let first = reserve(&host, "documents", 900).await.unwrap();
         let second = Reservation::new(&host, "documents");
-        assert!(second.settle(900 * KIB).is_err());
+        assert!(second.try_set(900 * KIB).is_err());
 
-        first.settle(100 * KIB).unwrap();
-        assert!(second.settle(900 * KIB).is_ok());
+        first.try_set(100 * KIB).unwrap();
+        assert!(second.try_set(900 * KIB).is_ok());
         assert_eq!(Budgets::of(&host).memory.reserved(), 100 * KIB);
     }
 }

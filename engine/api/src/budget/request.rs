@@ -5,7 +5,6 @@ use crate::{
     Problem, ReplyBody, Scope,
     table::{Effect, Operation},
 };
-use bytes::Bytes;
 use holdfast_host::Host;
 use http::Response;
 use std::{future::poll_fn, pin::Pin, task::Poll};
@@ -49,26 +48,10 @@ pub(crate) fn charge_response(
         // Third-party protocols, which have no types, have reads with effects, such as advancing a scroll.
         let is_repeatable = operation.effect == Effect::Read
             && (operation.types.is_some() || operation.scope() == Some(Scope::KV_READ));
-        match memory.settle(bytes.len() as u64) {
+        match memory.try_set(bytes.len() as u64) {
             Err(problem) if is_repeatable => return Err(problem),
-            _ => {
-                *bytes = Bytes::from_owner(Charged {
-                    bytes: std::mem::take(bytes),
-                    _memory: memory,
-                })
-            }
+            _ => *bytes = memory.attach(std::mem::take(bytes)),
         }
     }
     Ok(response)
-}
-
-struct Charged {
-    bytes: Bytes,
-    _memory: Reservation,
-}
-
-impl AsRef<[u8]> for Charged {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
 }

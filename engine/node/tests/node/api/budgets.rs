@@ -1,8 +1,13 @@
 //! A node under pressure: memory, disk space, quotas and connections.
 
 use crate::api::node::{Answer, TestNode, wait_for};
+use holdfast_http::grpc::{Channel, Status};
 use serde_json::json;
-use std::{io::Write, time::Duration};
+use std::{
+    io::{Read, Write},
+    net::TcpStream,
+    time::Duration,
+};
 
 const JSON: &str = "Content-Type: application/json";
 
@@ -24,8 +29,8 @@ fn has_alarm(node: &TestNode, name: &str) -> bool {
         .any(|alarm| alarm["name"] == name)
 }
 
-#[test]
-fn a_large_request_is_rejected_before_the_log_while_another_has_the_memory() {
+/// Starts a node, and an upload that holds the memory for large requests until it is dropped.
+fn node_without_memory() -> (TestNode, TcpStream) {
     let node = TestNode::start_with(|config| {
         config.limits.request_memory_bytes = Some(1 << 20);
         config.limits.request_timeout = Duration::from_secs(1);
@@ -35,7 +40,12 @@ fn a_large_request_is_rejected_before_the_log_while_another_has_the_memory() {
     stalled.write_all(head.as_bytes()).unwrap();
     // The interim response shows that the memory is reserved.
     stalled.peek(&mut [0]).unwrap();
+    (node, stalled)
+}
 
+#[test]
+fn a_large_request_is_rejected_before_the_log_while_another_has_the_memory() {
+    let (node, stalled) = node_without_memory();
     let large = "x".repeat(900_000);
     node.put("b", &large).expect_problem(503, "overloaded");
     let bulk = format!("{{\"index\":{{}}}}\n{{\"text\":\"{large}\"}}\n");
@@ -46,6 +56,49 @@ fn a_large_request_is_rejected_before_the_log_while_another_has_the_memory() {
 
     drop(stalled);
     wait_for("the memory", || node.put("b", &large).status == 200);
+}
+
+#[test]
+fn a_large_grpc_message_is_rejected_while_another_request_has_the_memory() {
+    let (node, stalled) = node_without_memory();
+    let channel = Channel::connect(node.host(), node.address);
+    let channel = node.runtime.block_on(channel).unwrap();
+    let error = |method, message: &[u8]| {
+        let result = node.runtime.block_on(channel.call(method, message));
+        result.err().map(|status| status.code)
+    };
+    // Field 1 is `b`, and field 2 has 2^19 bytes.
+    let large = [&b"\x0a\x01b\x12\x80\x80\x20"[..], &[b'x'; 1 << 19]].concat();
+    let put = "/etcdserverpb.KV/Put";
+
+    for method in [put, "/urlfrontier.URLFrontier/GetStats"] {
+        assert_eq!(error(method, &large), Some(Status::RESOURCE_EXHAUSTED));
+    }
+    assert_eq!(node.get("/v1/kv/keys/b").status, 404);
+    assert_eq!(error(put, b"\x0a\x01c"), None);
+
+    drop(stalled);
+    wait_for("the memory", || error(put, &large).is_none());
+    assert_eq!(node.get("/v1/kv/keys/b").body.len(), 1 << 19);
+    assert_eq!(node.metric("holdfast_request_memory_bytes"), 0);
+}
+
+#[test]
+fn a_websocket_is_told_to_retry_while_another_request_has_the_memory() {
+    let (node, _stalled) = node_without_memory();
+    let mut socket = node.connect();
+    let upgrade = "GET /v1/documents/a HTTP/1.1\r\nHost: n\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+                   Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
+    socket.write_all(upgrade.as_bytes()).unwrap();
+    socket.peek(&mut [0]).unwrap();
+
+    // A masked binary frame of 60,000 bytes.
+    let frame = [&b"\x82\xfe\xea\x60"[..], &[0; 4 + 60_000]].concat();
+    socket.write_all(&frame).unwrap();
+    let mut received = Vec::new();
+    socket.read_to_end(&mut received).unwrap();
+    let try_again_later = [&b"\x88\x02"[..], &1013u16.to_be_bytes()].concat();
+    assert!(received.ends_with(&try_again_later), "{received:?}");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The protocol over gRPC.
 
-use super::{Described, PLATFORM, check_unload, server_metadata, unsupported};
+use super::{Described, PLATFORM, check_unload, rest::TENSOR_FACTOR, server_metadata, unsupported};
 use crate::{
     Server,
     api::{INFERS, WRITES},
@@ -8,6 +8,7 @@ use crate::{
 };
 use holdfast_api::{
     Problem, ProblemKind,
+    budget::Reservation,
     grpc::{self, GrpcServices, duplex_up_to, unary_up_to},
     table::Access,
 };
@@ -237,13 +238,23 @@ fn stream(
             if turns.send(turn).await.is_err() {
                 return;
             }
+            let bytes = message.as_ref().map_or(0, Message::encoded_len) as u64;
+            let memory = Reservation::new(&own.host, "models");
+            let has_memory = memory.try_set(TENSOR_FACTOR * bytes).is_ok();
             let access = access.clone();
-            own.host.spawn("model-stream-request", async move {
+            let request = async move {
+                let _memory = memory;
                 let _ = reply.send(match message {
                     Ok(message) => Ok(streamed(&server, &access, message).await),
                     Err(status) => Err(status),
                 });
-            });
+            };
+            if has_memory {
+                own.host.spawn("model-stream-request", request);
+            } else {
+                // The stream's own reservation covers a message until the next one is read.
+                request.await;
+            }
             if is_broken {
                 return;
             }

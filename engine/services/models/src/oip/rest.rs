@@ -27,7 +27,7 @@ use serde_json::{Map, Value, json};
 type Answer = Result<Response<ReplyBody>, Problem>;
 
 /// The memory for the input and output tensors and the response, per byte of a request.
-const TENSOR_FACTOR: u64 = 16;
+pub(super) const TENSOR_FACTOR: u64 = 16;
 /// A body of at least this size is parsed on a blocking thread.
 const LARGE_BYTES: usize = 256 << 10;
 

@@ -4,7 +4,7 @@ use super::{Etcd, Reply};
 use bytes::Bytes;
 use holdfast_api::{
     Handler, ReplyBody,
-    grpc::{GrpcServices, timeout},
+    grpc::{GrpcServices, MeteredBody, timeout},
 };
 use holdfast_etcd::{Code, Error, Method};
 use holdfast_host::BoxFuture;
@@ -25,10 +25,12 @@ use std::{
 const OVERHEAD_BYTES: usize = 512 << 10;
 /// The maximum bytes of a response written at once. The client's pace is measured by how fast it consumes these chunks.
 const PIECE_BYTES: usize = 64 << 10;
+/// The number of copies of a message that a call holds: as received, decoded, in its command, and in the log entry.
+const MEMORY_FACTOR: u64 = 4;
 
 /// The request messages of one call.
 pub(super) enum Requests {
-    Coming(Incoming, Deframer),
+    Coming(MeteredBody, Deframer),
     Read(VecDeque<Bytes>),
 }
 
@@ -48,6 +50,9 @@ impl Requests {
                 Some(Ok(frame)) => messages.push(frame.into_data().unwrap_or_default()),
                 None if messages.is_empty() => return Poll::Ready(Ok(None)),
                 None => return Poll::Ready(Err(Error::new(Code::Internal, "unexpected EOF"))),
+                Some(Err(status)) if status.code() == tonic::Code::ResourceExhausted => {
+                    return Poll::Ready(Err(Error::TOO_MANY_REQUESTS));
+                }
                 Some(Err(_)) => {
                     return Poll::Ready(Err(Error::new(Code::Cancelled, "context canceled")));
                 }
@@ -163,6 +168,7 @@ impl Etcd {
             return Err(Error::new(Code::Unimplemented, text));
         };
         let messages = Deframer::new(self.parts.config.request_bytes as usize + OVERHEAD_BYTES);
+        let body = MeteredBody::new(&self.host, "kv", MEMORY_FACTOR, body);
         let call = self.call(
             method,
             (&head.headers, remote),
