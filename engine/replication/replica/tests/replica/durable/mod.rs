@@ -1,7 +1,7 @@
 //! What survives: storage behind crashes and damage, and the state behind snapshots.
 
 #[allow(dead_code, reason = "the log's tests use all of it")]
-#[path = "../../../../../storage/log/tests/log/disk.rs"]
+#[path = "../../../../../storage/log/tests/logs/disk.rs"]
 mod disk;
 mod sessions;
 mod snapshots;
