@@ -19,15 +19,36 @@ use serde::Serialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// Cargo's subcommands with their options. `--quick` runs only the first.
-const CARGO_CHECKS: [(&str, &str); 7] = [
-    ("fmt", "--all --check"),
+/// A subcommand of Cargo with its options.
+type CargoCheck = (&'static str, &'static str);
+
+const FORMAT: CargoCheck = ("fmt", "--all --check");
+/// The checks of all targets, and of the node without its heavy services, as the first `simulate` builds it.
+const WORKSPACE_CHECKS: [CargoCheck; 2] = [
     (
         "clippy",
         "--workspace --lib --bins --tests --examples -- -D warnings",
     ),
-    // Nothing else in CI compiles the node without its heavy services, as the first `simulate` does.
-    ("check", "--workspace --no-default-features --bin seeds"),
+    (
+        "clippy",
+        "--workspace --no-default-features --bin seeds -- -D warnings",
+    ),
+];
+/// The same checks for `--build`. The second does not optimise the crates whose features differ.
+const WORKSPACE_BUILDS: [CargoCheck; 2] = [
+    ("build", "--workspace --lib --bins --tests --examples"),
+    (
+        "build",
+        "--workspace --no-default-features --bin seeds \
+         --config profile.dev.package.holdfast-paper.opt-level=0 \
+         --config profile.dev.package.holdfast-invoices.opt-level=0 \
+         --config profile.dev.package.holdfast-node.opt-level=0 \
+         --config profile.dev.package.holdfast-scenarios.opt-level=0",
+    ),
+];
+/// The script that makes Clippy the compiler.
+const CLIPPY_WRAPPER: &str = "xtask/clippy-wrapper.sh";
+const OTHER_CHECKS: [CargoCheck; 4] = [
     // The smallest build of the engine.
     (
         "check",
@@ -57,6 +78,9 @@ pub struct Arguments {
     /// Fail if a third-party linter cannot be installed, instead of skipping it
     #[arg(long, conflicts_with = "quick")]
     pub strict: bool,
+    /// Lint by building with Clippy as the compiler. This is fast after tests that were built that way, as in .ci/run
+    #[arg(long, conflicts_with = "quick")]
+    pub build: bool,
     /// Print one JSON document instead of text
     #[arg(long)]
     pub json: bool,
@@ -112,15 +136,18 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         findings.iter().for_each(|finding| println!("{finding}"));
     }
     let mut checks = Vec::new();
-    let cargo_checks = if arguments.quick {
-        &CARGO_CHECKS[..1]
-    } else {
-        &CARGO_CHECKS
+    let cargo_checks = match (arguments.quick, arguments.build) {
+        (true, _) => vec![FORMAT],
+        (false, false) => [&[FORMAT][..], &WORKSPACE_CHECKS, &OTHER_CHECKS].concat(),
+        (false, true) => [&[FORMAT][..], &WORKSPACE_BUILDS, &OTHER_CHECKS].concat(),
     };
     for (name, options) in cargo_checks {
         let mut command = cargo::command(root);
         command.arg(name).args(options.split(' '));
-        checks.push((*name, command));
+        if arguments.build {
+            command.env("RUSTC_WORKSPACE_WRAPPER", root.join(CLIPPY_WRAPPER));
+        }
+        checks.push((name, command));
     }
     let mut skipped = Vec::new();
     if !arguments.quick {

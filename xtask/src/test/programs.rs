@@ -7,6 +7,8 @@ use std::process::Command;
 
 /// Directories whose tests may start the binary `engine`.
 const ENGINE_USERS: [&str; 4] = ["engine/services", "engine/node", "scenarios", "xtask"];
+/// The script that lowers the optimisation level of test binaries. Cargo's profiles cannot tell them from libraries.
+const TEST_WRAPPER: &str = "xtask/test-wrapper.sh";
 
 /// The packages under test.
 pub struct Selection<'a> {
@@ -63,6 +65,10 @@ impl<'a> Selection<'a> {
     /// Returns a cargo command for these packages.
     pub fn cargo(&self, subcommand: &[&str]) -> Command {
         let mut command = cargo::command(self.root);
+        let wrapper = self.root.join(TEST_WRAPPER);
+        if wrapper.is_file() && std::env::var_os("RUSTC_WRAPPER").is_none() {
+            command.env("RUSTC_WRAPPER", wrapper);
+        }
         command
             .args(subcommand)
             .args(["--package", cargo::FEATURES]);
