@@ -1,11 +1,14 @@
 //! The async interface to the store.
 
-use crate::{BlobId, BlobInfo, BlobStore, Draft, Mutant, StoreError, StoreLimits, verify};
+use crate::{
+    BlobId, BlobInfo, BlobStore, Draft, Mutant, StoreError, StoreLimits, checksums::corrupt,
+    store::verified_checksums,
+};
 use bytes::Bytes;
-use holdfast_host::{Disk, Host, OpenMode, read_exact_at};
+use holdfast_host::{Disk, Host};
 use std::{
     io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
@@ -67,7 +70,8 @@ impl Blobs {
         self.lock().limits()
     }
 
-    /// Looks up a blob. The first lookup after startup waits until the blob has been read and verified against its ID.
+    /// Looks up a blob. The first lookup after startup, or after a failed read, waits until the blob has been read and
+    /// verified against its ID.
     ///
     /// # Errors
     /// [`StoreError::NotFound`]; [`StoreError::Damaged`], only once, if the contents do not match the ID.
@@ -84,14 +88,19 @@ impl Blobs {
     fn check(&self, disk: &mut dyn Disk, info: BlobInfo) -> Result<BlobInfo, StoreError> {
         let id = info.id;
         let path = self.lock().path(id);
-        match verify(disk, &path, info) {
-            Ok(true) => {
-                self.lock().note_checked(id);
+        match verified_checksums(disk, &path, info) {
+            Ok(Some(checksums)) => {
+                self.lock().note_checksums(id, checksums);
                 Ok(info)
             }
-            Ok(false) => {
+            Ok(None) => {
+                let mut store = self.lock();
+                // An upload has replaced the file meanwhile.
+                if let Some((info, true)) = store.find(id) {
+                    return Ok(info);
+                }
                 tracing::error!(%id, "blob is corrupt on disk");
-                if let Err(error) = self.lock().remove(disk, id) {
+                if let Err(error) = store.remove(disk, id) {
                     tracing::error!(%id, %error, "failed to remove corrupt blob");
                 }
                 Err(StoreError::Damaged(id))
@@ -104,19 +113,37 @@ impl Blobs {
     /// Reads bytes `at` to `at + length` of a blob that was [found](Blobs::find).
     ///
     /// # Errors
-    /// [`StoreError::Disk`], including when the blob has been removed.
+    /// [`StoreError::Disk`], including when the blob has been removed or the range is corrupt.
     pub async fn read(&self, id: BlobId, at: u64, length: usize) -> Result<Bytes, StoreError> {
-        let path = self.lock().path(id);
-        let shown = path.clone();
+        let this = self.clone();
         let read = self.host.blocking(move |disk| {
-            let file = disk.open(&path, OpenMode::Read)?;
-            let mut bytes = vec![0; length];
-            let read = read_exact_at(disk, file, at, &mut bytes);
-            disk.close(file);
-            read.map(|()| bytes.into())
+            let path = this.lock().path(id);
+            this.read_verified(disk, id, &path, at, length)
+                .map_err(|error| {
+                    this.lock().note_read_error(id);
+                    StoreError::Disk { path, error }
+                })
         });
         read.await
-            .map_err(|error| StoreError::Disk { path: shown, error })
+    }
+
+    fn read_verified(
+        &self,
+        disk: &mut dyn Disk,
+        id: BlobId,
+        path: &Path,
+        at: u64,
+        length: usize,
+    ) -> io::Result<Bytes> {
+        let checksums = self.lock().checksums(id);
+        if let Some(checksums) = checksums {
+            return checksums.read(disk, path, at, length);
+        }
+        let (info, _) = self.lock().find(id).ok_or(io::ErrorKind::NotFound)?;
+        let checksums = verified_checksums(disk, path, info)?.ok_or_else(corrupt)?;
+        let read = checksums.read(disk, path, at, length);
+        self.lock().note_checksums(id, checksums);
+        read
     }
 
     /// Removes a blob. Returns whether it existed.

@@ -11,6 +11,7 @@
 //! - [`fetch()`] downloads a blob from untrusted providers.
 
 mod blobs;
+mod checksums;
 mod compat;
 mod config;
 mod fetch;

@@ -6,9 +6,9 @@
 //! ```
 //! A draft is synced before it is renamed, and the directory is synced afterwards, so a blob is either complete or
 //! absent, even after a power failure. Because disks can corrupt data silently, each blob is also verified against its
-//! ID once after startup, before it is first served.
+//! ID after startup, before it is first served. From then on, each read is verified against block checksums in memory.
 
-use crate::{BlobId, Mutant};
+use crate::{BlobId, Mutant, checksums::Checksums};
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
 use holdfast_planted::planted;
 use sha2::{Digest, Sha256};
@@ -17,6 +17,7 @@ use std::{
     io,
     ops::Bound,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 /// Maximum number of concurrent uploads.
@@ -112,11 +113,13 @@ struct Orphan {
     bytes: u64,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct Entry {
     bytes: u64,
-    /// Whether the blob has been verified against its ID since startup.
+    /// Whether the blob has been verified against its ID since startup, and no read has failed since.
     is_checked: bool,
+    /// The checksums of the correct contents, once they are known.
+    checksums: Option<Arc<Checksums>>,
 }
 
 /// A blob that is being written.
@@ -127,6 +130,7 @@ pub struct Draft {
     file: FileId,
     bytes: u64,
     hasher: Sha256,
+    checksums: Checksums,
     mutant: Option<Mutant>,
 }
 
@@ -136,6 +140,7 @@ pub struct Sealed {
     number: u64,
     path: PathBuf,
     info: BlobInfo,
+    checksums: Checksums,
 }
 
 impl Sealed {
@@ -180,8 +185,12 @@ impl BlobStore {
                 disk.remove(&path).map_err(failed(&path))?;
             } else if let Ok(id) = name.parse() {
                 let bytes = length(disk, &path).map_err(failed(&path))?;
-                let is_checked = false;
-                store.blobs.insert(id, Entry { bytes, is_checked });
+                let entry = Entry {
+                    bytes,
+                    is_checked: false,
+                    checksums: None,
+                };
+                store.blobs.insert(id, entry);
                 store.bytes += bytes;
             } else {
                 tracing::warn!(file = %path.display(), "ignoring unexpected file in the blob directory");
@@ -241,6 +250,24 @@ impl BlobStore {
         }
     }
 
+    /// Records the checksums of a blob that has been verified against its ID.
+    pub(crate) fn note_checksums(&mut self, id: BlobId, checksums: Checksums) {
+        if let Some(entry) = self.blobs.get_mut(&id) {
+            (entry.is_checked, entry.checksums) = (true, Some(Arc::new(checksums)));
+        }
+    }
+
+    /// Records that a read has failed, so the blob must be verified again.
+    pub(crate) fn note_read_error(&mut self, id: BlobId) {
+        if let Some(entry) = self.blobs.get_mut(&id) {
+            entry.is_checked = false;
+        }
+    }
+
+    pub(crate) fn checksums(&self, id: BlobId) -> Option<Arc<Checksums>> {
+        self.blobs.get(&id)?.checksums.clone()
+    }
+
     /// Closes and removes abandoned drafts, and repeats removals that were not durable. Failed removals are retried
     /// with the next draft and at the next startup.
     fn sweep(&mut self, disk: &mut dyn Disk) {
@@ -297,6 +324,7 @@ impl BlobStore {
             file,
             bytes: 0,
             hasher: Sha256::new(),
+            checksums: Checksums::default(),
             mutant: self.mutant,
         })
     }
@@ -358,11 +386,12 @@ impl BlobStore {
         let entry = Entry {
             bytes: info.bytes,
             is_checked: true,
+            checksums: Some(Arc::new(sealed.checksums)),
         };
         let before = self.blobs.insert(info.id, entry);
         self.revenants.remove(&info.id);
         self.bytes += info.bytes;
-        self.bytes -= before.map_or(0, |before| before.bytes);
+        self.bytes -= before.as_ref().map_or(0, |before| before.bytes);
         disk.sync_dir(&self.directory)
             .map_err(failed(&self.directory))?;
         Ok((info, before.is_none()))
@@ -419,6 +448,7 @@ impl Draft {
     pub fn write(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<(), StoreError> {
         write_all_at(disk, self.file, self.bytes, bytes).map_err(failed(&self.path))?;
         self.hasher.update(bytes);
+        self.checksums.update(bytes);
         self.bytes += bytes.len() as u64;
         Ok(())
     }
@@ -437,6 +467,7 @@ impl Draft {
                 id: BlobId(self.hasher.clone().finalize().into()),
                 bytes: self.bytes,
             },
+            checksums: self.checksums.clone(),
         })
     }
 }
@@ -462,13 +493,26 @@ pub fn measure(disk: &mut dyn Disk, path: &Path) -> io::Result<BlobInfo> {
 
 /// Reads a file and returns whether it matches the blob's ID.
 pub fn verify(disk: &mut dyn Disk, path: &Path, info: BlobInfo) -> io::Result<bool> {
+    Ok(verified_checksums(disk, path, info)?.is_some())
+}
+
+/// Reads a file, and returns its checksums if it matches the blob's ID.
+pub(crate) fn verified_checksums(
+    disk: &mut dyn Disk,
+    path: &Path,
+    info: BlobInfo,
+) -> io::Result<Option<Checksums>> {
+    let (mut hasher, mut checksums) = (Sha256::new(), Checksums::default());
     let file = disk.open(path, OpenMode::Read)?;
-    let hashed = hash(disk, file, info.bytes);
+    let scanned = scan(disk, file, info.bytes, &mut |piece| {
+        hasher.update(piece);
+        checksums.update(piece);
+    });
     disk.close(file);
-    match hashed {
-        Ok(hasher) => Ok(<[u8; 32]>::from(hasher.finalize()) == info.id.0),
+    match scanned {
+        Ok(()) => Ok((<[u8; 32]>::from(hasher.finalize()) == info.id.0).then_some(checksums)),
         // The file has been truncated.
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(false),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
         Err(error) => Err(error),
     }
 }
@@ -476,13 +520,24 @@ pub fn verify(disk: &mut dyn Disk, path: &Path, info: BlobInfo) -> io::Result<bo
 /// Hashes the first `bytes` bytes of a file, and returns the unfinalized hasher.
 pub(crate) fn hash(disk: &mut dyn Disk, file: FileId, bytes: u64) -> io::Result<Sha256> {
     let mut hasher = Sha256::new();
+    scan(disk, file, bytes, &mut |piece| hasher.update(piece))?;
+    Ok(hasher)
+}
+
+/// Passes the first `bytes` bytes of a file to `consume`, in chunks.
+fn scan(
+    disk: &mut dyn Disk,
+    file: FileId,
+    bytes: u64,
+    consume: &mut dyn FnMut(&[u8]),
+) -> io::Result<()> {
     let mut buffer = vec![0; PIECE_BYTES];
     let mut at = 0;
     while at < bytes {
         let piece = (bytes - at).min(PIECE_BYTES as u64) as usize;
         read_exact_at(disk, file, at, &mut buffer[..piece])?;
-        hasher.update(&buffer[..piece]);
+        consume(&buffer[..piece]);
         at += piece as u64;
     }
-    Ok(hasher)
+    Ok(())
 }

@@ -146,3 +146,56 @@ fn what_is_damaged_is_not_given_and_goes() {
         .expect("it is right");
     assert_eq!(blobs.list(None, 9).len(), 1);
 }
+
+#[test]
+fn a_read_detects_corruption_after_the_blob_was_verified() {
+    let world = World::new();
+    let host = tokio_host::host(
+        world.folder.path().to_owned(),
+        world.runtime.handle().clone(),
+    );
+    let open = || {
+        let opened = Blobs::open(&host, PathBuf::from("blobs"), StoreLimits::default());
+        world.runtime.block_on(opened).unwrap()
+    };
+    let content = Vec::from_iter((0..200_000).map(|at| (at % 251) as u8));
+
+    // The checksums come from the upload, or from the first read after a restart.
+    for restarts in [false, true] {
+        let mut blobs = open();
+        let (id, _) = world.put(&blobs, &content).unwrap();
+        if restarts {
+            blobs = open();
+        }
+        let read =
+            |at: usize, end: usize| world.runtime.block_on(blobs.read(id, at as u64, end - at));
+        for (at, end) in [
+            (0, 200_000),
+            (65_535, 65_537),
+            (131_072, 196_608),
+            (200_000, 200_000),
+        ] {
+            assert_eq!(read(at, end).unwrap(), content[at..end]);
+        }
+        assert!(read(199_999, 200_001).is_err());
+        world.runtime.block_on(blobs.find(id)).unwrap();
+
+        let mut corrupt = content.clone();
+        corrupt[70_000] ^= 1;
+        std::fs::write(
+            world.folder.path().join("blobs").join(id.to_string()),
+            corrupt,
+        )
+        .unwrap();
+        assert_eq!(read(0, 65_536).unwrap(), content[..65_536]);
+        assert!(
+            read(69_990, 70_010)
+                .unwrap_err()
+                .to_string()
+                .contains("corrupt")
+        );
+        let found = world.runtime.block_on(blobs.find(id));
+        assert!(matches!(found, Err(StoreError::Damaged(_))));
+        assert!(!blobs.contains(id));
+    }
+}
