@@ -1,4 +1,6 @@
-//! The service's small state files, each with a version, a value and a checksum.
+//! The service's small state files, each with a version, a value, the file's name and a checksum.
+//!
+//! The name reveals a misdirected write. Files of earlier releases have none, and those releases ignore it.
 
 use holdfast_host::{Disk, read_file, write_durably};
 use serde::{Serialize, de::DeserializeOwned};
@@ -14,6 +16,7 @@ pub(crate) fn save(
     value: &impl Serialize,
 ) -> io::Result<()> {
     let mut bytes = postcard::to_extend(value, vec![VERSION]).map_err(io::Error::other)?;
+    bytes.extend(name.as_bytes());
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
     write_durably(disk, folder, name, &bytes)
 }
@@ -30,9 +33,15 @@ pub(crate) fn load<T: DeserializeOwned + Default>(
     let value = bytes
         .split_last_chunk::<4>()
         .filter(|(summed, sum)| crc32c::crc32c(summed) == u32::from_le_bytes(**sum))
-        .and_then(|(summed, _)| postcard::from_bytes(summed.strip_prefix(&[VERSION])?).ok());
-    let damaged = "the file is corrupt";
-    value.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged))
+        .and_then(|(summed, _)| postcard::take_from_bytes(summed.strip_prefix(&[VERSION])?).ok());
+    let own_name = path.file_name().unwrap_or_default().as_encoded_bytes();
+    match value {
+        Some((value, name)) if name.is_empty() || name == own_name => Ok(value),
+        _ => Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "the file is corrupt",
+        )),
+    }
 }
 
 /// Reads a non-essential file, falling back to the default value on error.

@@ -12,6 +12,7 @@ use holdfast_gnutella::Sha1;
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
 use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
+use sha1::Digest;
 use std::{
     io,
     path::{Path, PathBuf},
@@ -20,6 +21,7 @@ use std::{
 pub(crate) const FINISHED: &str = "downloads";
 const PARTIAL: &str = "partial";
 const RECORDS: &str = "records";
+const READ_BYTES: usize = 1 << 20;
 
 /// The durable state of a download.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -121,6 +123,16 @@ impl Store {
             let mut record: Record = stored::load_or_default(disk, &path);
             if let Some(name) = record.file.clone() {
                 if disk.describe(&self.partial(hash)).is_ok() {
+                    if !self.is_intact(disk, hash)? {
+                        remove(disk, &self.partial(hash))?;
+                        let record = Record {
+                            name: Some(name),
+                            ..Record::default()
+                        };
+                        self.save(disk, hash, &record)?;
+                        all.push((hash, record));
+                        continue;
+                    }
                     self.rename(disk, hash, &name)?;
                 }
                 if disk.describe(&self.finished(&name)).is_err() {
@@ -137,6 +149,19 @@ impl Store {
             }
         }
         Ok(all)
+    }
+
+    /// Returns whether the partial file is complete and matches its hash.
+    fn is_intact(&self, disk: &mut dyn Disk, hash: Sha1) -> io::Result<bool> {
+        with_file(disk, &self.partial(hash), OpenMode::Read, |disk, file| {
+            let (size, mut hasher) = (disk.len(file)?, sha1::Sha1::new());
+            for at in (0..size).step_by(READ_BYTES) {
+                let mut bytes = vec![0; (size - at).min(READ_BYTES as u64) as usize];
+                read_exact_at(disk, file, at, &mut bytes)?;
+                hasher.update(&bytes);
+            }
+            Ok(Sha1(hasher.finalize().into()) == hash)
+        })
     }
 
     pub fn save(&self, disk: &mut dyn Disk, hash: Sha1, record: &Record) -> io::Result<()> {

@@ -248,3 +248,26 @@ fn an_empty_file_is_downloaded() {
     let _sharer = world.sharer("one", &hub, b"", |_| {});
     world.fetch(&hub, b"");
 }
+
+#[test]
+fn a_corrupt_record_never_reports_the_wrong_file_as_downloaded() {
+    let (world, file, other) = (World::new(), content(LENGTH), content(LENGTH + 1));
+    let hub = world.start("hub", |_| {});
+    let _sharers = [("one", &file), ("two", &other)]
+        .map(|(name, bytes)| world.sharer(name, &hub, bytes, |_| {}));
+    let node = world.leaf("node", &hub, |_| {});
+    world.fetch(&node, &file);
+    let path = world.fetch(&node, &other).path.unwrap();
+    world.run(node.shutdown());
+
+    // One record is written to the place of another.
+    let record = |bytes| world.path(&format!("node/records/{}", hash(bytes)));
+    std::fs::copy(record(&other), record(&file)).unwrap();
+    // The other file is corrupted between its verification and its rename.
+    std::fs::remove_file(path).unwrap();
+    world.write(&format!("node/partial/{}", hash(&other)), &[0; LENGTH + 1]);
+
+    let node = world.leaf("node", &hub, |_| {});
+    world.fetch(&node, &file);
+    world.fetch(&node, &other);
+}
