@@ -81,7 +81,7 @@ pub(crate) struct EventMenu {
 }
 
 impl EventMenu {
-    /// The menu for nodes that do not form a cluster: disk errors and slow nodes.
+    /// The menu for nodes that do not form a cluster: disk errors, corruption and slow nodes.
     pub(crate) const MACHINES: EventMenu = EventMenu {
         has_cluster: false,
         restores: false,
@@ -149,9 +149,14 @@ impl EventMenu {
             for _ in 0..count {
                 let node = draws.range(0, plan.nodes.into()) as u32;
                 let mut action = draw(self, &mut draws, node);
-                // Only a minority of the disks may be corrupted.
                 if let Action::Corrupt { node, .. } = &mut action {
-                    *node = *victim.get_or_insert(*node);
+                    *node = match self.has_cluster {
+                        // Only a minority of the disks may be corrupted.
+                        true => *victim.get_or_insert(*node),
+                        // The first machines have the most data.
+                        false => draws.magnitude(1, u64::from(plan.nodes) + 1) as u32 - 1,
+                    }
+                    .min(plan.nodes - 1);
                 }
                 // Leave time for procedures of several steps, and for triggers to fire.
                 let latest = match action {
@@ -159,9 +164,7 @@ impl EventMenu {
                     _ => plan.horizon_ns / 10 * 9,
                 };
                 let at_ns = draws.range(SECOND, latest);
-                // The checks of the peer-to-peer scenarios read the nodes' disks, and would receive the error.
-                let hits_check = !self.has_cluster && matches!(action, Action::ReadError { .. });
-                if self.supports(&action) && !hits_check {
+                if self.supports(&action) {
                     plan.add_event(at_ns, action);
                 }
             }
@@ -208,6 +211,7 @@ impl EventMenu {
         match action {
             Action::Restore { .. } => self.restores,
             Action::On(_) => self.has_cluster,
+            Action::Corrupt { .. } => true,
             action => self.has_cluster || !action.needs_operator(),
         }
     }

@@ -10,6 +10,7 @@ mod cluster;
 #[cfg(feature = "columns")]
 pub mod columns;
 mod compat;
+mod corruption;
 pub mod crawler;
 pub mod discovery;
 pub mod documents;

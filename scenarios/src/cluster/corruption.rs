@@ -2,44 +2,13 @@
 //! the final checks whether the member has been repaired.
 
 use super::{DATA_DIR, name, operator::Operator};
-use holdfast_sim::{
-    check::Violation,
-    disk::SimDisk,
-    draw::{Domain, Draws},
-    plan::Corruption,
-};
-use std::{
-    ops::Range,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use crate::corruption::{self, corrupt_block};
+use holdfast_sim::{check::Violation, disk::SimDisk, draw::Draws, plan::Corruption};
+use std::{path::Path, time::Duration};
 
-/// The unit of a zeroed, misdirected or lost write.
-const BLOCK_BYTES: usize = 4096;
-/// The end of a log that is spared. Corruption of its last write looks like a write that a power cut has torn.
-const LOG_TAIL_BYTES: usize = 8192;
 /// The age of the earlier contents that a lost write or a rollback brings back.
 const IMAGE_AGE: Duration = Duration::from_millis(1500);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The first [`Domain::Scenario`] entity of a corruption's draws.
-const FIRST_ENTITY: u64 = 1 << 62;
-
-/// A replicated file, and the part of it that may be corrupted.
-struct Target {
-    path: PathBuf,
-    bytes: Vec<u8>,
-    blocks: Range<usize>,
-}
-
-impl Target {
-    fn block(&self, number: usize) -> &[u8] {
-        block(&self.bytes, number)
-    }
-}
-
-fn block(bytes: &[u8], number: usize) -> &[u8] {
-    bytes.chunks(BLOCK_BYTES).nth(number).unwrap_or_default()
-}
 
 fn is_replicated(path: &str) -> bool {
     let Some(path) = path.strip_prefix(&DATA_DIR[1..]) else {
@@ -50,27 +19,6 @@ fn is_replicated(path: &str) -> bool {
     parts.iter().any(|part| path.starts_with(part)) && !path.starts_with("/replica/state/")
 }
 
-fn targets(disk: &SimDisk) -> Vec<Target> {
-    let files = disk
-        .files()
-        .into_iter()
-        .filter(|(path, _)| is_replicated(path));
-    let targets = files.map(|(name, _)| {
-        let path = Path::new("/").join(&name);
-        let bytes = disk.contents(&path).expect("it was just listed");
-        let end = match name.ends_with(".log") {
-            true => bytes.len().saturating_sub(LOG_TAIL_BYTES) / BLOCK_BYTES,
-            false => bytes.len().div_ceil(BLOCK_BYTES),
-        };
-        Target {
-            path,
-            bytes,
-            blocks: 0..end,
-        }
-    });
-    targets.filter(|target| !target.blocks.is_empty()).collect()
-}
-
 /// Corrupts a node's data, unless that would cost a group its healthy quorum.
 pub(super) async fn inject(
     operator: &Operator,
@@ -79,7 +27,7 @@ pub(super) async fn inject(
     at_ns: u64,
 ) -> Result<(), Violation> {
     let world = &operator.world;
-    let mut draws = Draws::new(world.plan().seed, Domain::Scenario, FIRST_ENTITY + at_ns);
+    let mut draws = corruption::draws(world, at_ns);
     let is_rollback = kind == Corruption::Rollback;
     if !world.reserve_disk_loss(node) || is_rollback && !await_announcement(operator, node).await {
         return Ok(());
@@ -115,7 +63,11 @@ pub(super) async fn inject(
             }
             world.disk(node, |disk| remove_directory(disk, &mut draws))
         }
-        _ => world.disk(node, |disk| corrupt_block(disk, &image, kind, &mut draws)),
+        _ => world
+            .disk(node, |disk| {
+                corrupt_block(disk, &image, &is_replicated, kind, &mut draws)
+            })
+            .map(|block| block.to_string()),
     };
     if let Some(effect) = &effect {
         world.note_fault(kind.name(), &[node], || format!("{}: {effect}", name(node)));
@@ -166,64 +118,4 @@ fn remove_directory(disk: &mut SimDisk, draws: &mut Draws) -> Option<String> {
         disk.erase(Path::new(path)).expect("it was just listed");
     }
     Some(format!("/{directory} disappears"))
-}
-
-fn corrupt_block(
-    disk: &mut SimDisk,
-    image: &SimDisk,
-    kind: Corruption,
-    draws: &mut Draws,
-) -> Option<String> {
-    let targets = targets(disk);
-    // For each file, the blocks that the fault would change, with their new contents.
-    let mut changes: Vec<Vec<(&Target, usize, Vec<u8>)>> = Vec::new();
-    for target in &targets {
-        let earlier = image.contents(&target.path).unwrap_or_default();
-        let changed = target.blocks.clone().filter_map(|number| {
-            let old = target.block(number);
-            let mut new = match kind {
-                Corruption::BitFlip => flip_bit(old, draws),
-                Corruption::LostWrite => block(&earlier, number).to_vec(),
-                Corruption::MisdirectedWrite => {
-                    let source = draws.pick(&targets);
-                    source
-                        .block(draws.range(0, source.blocks.end as u64) as usize)
-                        .to_vec()
-                }
-                _ => Vec::new(),
-            };
-            new.resize(old.len(), 0);
-            (new != old).then_some((target, number, new))
-        });
-        let changed = Vec::from_iter(changed);
-        let weight = if target.path.to_string_lossy().contains(".db") {
-            2
-        } else {
-            1
-        };
-        changes.extend(std::iter::repeat_n(changed, weight).filter(|changed| !changed.is_empty()));
-    }
-    if changes.is_empty() {
-        return None;
-    }
-
-    let of_file = draws.pick(&changes);
-    let (target, number, new) = draws.pick(of_file);
-    let offset = (number * BLOCK_BYTES) as u64;
-    disk.overwrite(&target.path, offset, new)
-        .expect("it was just listed");
-    Some(format!(
-        "{} changes in the block at byte {offset}",
-        target.path.display()
-    ))
-}
-
-/// Flips one bit in a byte that is not zero, because most zeros are padding.
-fn flip_bit(block: &[u8], draws: &mut Draws) -> Vec<u8> {
-    let mut block = block.to_vec();
-    let used = Vec::from_iter((0..block.len()).filter(|at| block[*at] != 0));
-    if !used.is_empty() {
-        block[*draws.pick(&used)] ^= 1 << draws.range(0, 8);
-    }
-    block
 }

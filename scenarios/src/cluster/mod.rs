@@ -194,6 +194,7 @@ pub(crate) fn time_since_faults(world: &World) -> Duration {
 
 /// Waits until the scrub has had time to find all injected corruption. A repair restarts its node, which loses what the
 /// node had only in memory.
+#[cfg(feature = "columns")]
 pub(crate) async fn await_repairs(world: &World) {
     let mut events = world.events().into_iter();
     if events.any(|event| matches!(event.action, Action::Corrupt { .. })) {

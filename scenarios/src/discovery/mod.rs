@@ -18,7 +18,7 @@ mod outsiders;
 mod people;
 mod stage;
 
-use crate::{FullLane, Outcome, Run, Scenario, cluster::name, events::EventMenu};
+use crate::{FullLane, Outcome, Run, Scenario, cluster::name, corruption, events::EventMenu};
 use futures_util::future::LocalBoxFuture;
 use holdfast_node::TestHooks;
 use holdfast_record::worker::ScenarioInfo;
@@ -173,6 +173,7 @@ async fn simulate(stage: Stage, mutants: Mutants) -> u64 {
         let (stage, stops) = (stage.clone(), stops.clone());
         world.client("operator", move |_| people::operate(stage, stops))
     };
+    corruption::inject_all(&world, &stage).await;
     let mut operations = 0;
     for person in asked {
         operations += person.await.unwrap_or(0);

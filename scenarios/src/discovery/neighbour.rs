@@ -201,6 +201,7 @@ impl Downloader {
     async fn check_fetched(&mut self, blob: usize, target: PathBuf) {
         let goes = self.draws.chance(0.6);
         let most = self.stage.chosen.limits.blob_bytes;
+        let errors = self.stage.disk_errors(self.node);
         let read = self.host.blocking(move |disk| {
             let bytes = read_file(disk, &target, most);
             if goes && bytes.is_ok() {
@@ -219,6 +220,7 @@ impl Downloader {
                 );
                 self.fail("fetched-bytes", message);
             }
+            Err(_) if self.stage.disk_errors(self.node) > errors => {}
             Err(error) => {
                 let message = format!("{} was fetched but cannot be read: {error}", right.id);
                 self.fail("download", message);

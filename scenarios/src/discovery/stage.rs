@@ -5,6 +5,7 @@ use super::{
     choose::{Blob, Chosen, blobs_directory, item_name},
     ledger::Ledger,
 };
+use crate::corruption::LocalFiles;
 use holdfast_blobs::BlobId;
 use holdfast_kv::Kv;
 use holdfast_node::{
@@ -21,6 +22,7 @@ use holdfast_sim::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
@@ -195,8 +197,7 @@ impl Stage {
             .world
             .disk(node, |disk| disk.rot(&path, offset, mask).is_ok());
         if rotten {
-            self.ledger().damaged(node, blob);
-            self.world.mark("blob-rotten");
+            self.note_changed(node, &path);
         }
     }
 
@@ -310,6 +311,43 @@ impl Stage {
     /// Returns the observer for a member.
     pub(super) fn observer(&self, node: u32) -> Arc<dyn Observer<Kv>> {
         harness::observer(&self.world, node, self.clone())
+    }
+}
+
+/// Returns the id of the blob that a member stores at `path`.
+fn stored_blob(path: &Path) -> Option<BlobId> {
+    let name = path.strip_prefix(blobs_directory()).ok()?;
+    name.to_str()?.parse().ok()
+}
+
+fn is_member_list(path: &Path) -> bool {
+    path.ends_with("roster")
+}
+
+impl LocalFiles for Stage {
+    fn is_checked(&self, path: &Path) -> bool {
+        let extension = path.extension().unwrap_or_default();
+        stored_blob(path).is_some()
+            || is_member_list(path)
+            || extension == "dht"
+            || extension == "part"
+    }
+
+    fn is_read_while_running(&self, path: &Path) -> bool {
+        stored_blob(path).is_some()
+    }
+
+    fn can_roll_back(&self, node: u32) -> bool {
+        node >= self.chosen.count()
+    }
+
+    fn note_changed(&self, node: u32, path: &Path) {
+        if let Some(blob) = stored_blob(path).and_then(|id| self.blob_of(id)) {
+            self.ledger().damaged(node, blob);
+            self.world.mark("blob-rotten");
+        } else if is_member_list(path) {
+            self.seen().known.remove(&node);
+        }
     }
 }
 

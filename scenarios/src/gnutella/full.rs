@@ -4,11 +4,15 @@
 //! file.
 
 use super::{NAME, sources};
-use crate::{FullLane, cluster, events::EventMenu};
+use crate::{
+    FullLane, cluster,
+    corruption::{self, LocalFiles},
+    events::EventMenu,
+};
 use holdfast_gnutella_service::{
     DownloadState, Gnutella, GnutellaSection, Mutant, Role, Settings, Sha1, SourceState,
 };
-use holdfast_host::{Host, read_file, write_durably};
+use holdfast_host::{Host, write_durably};
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
@@ -116,6 +120,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         });
     }
     sources::start(&stage, FILES - 1);
+    corruption::inject_all(&world, &*stage).await;
     world.sleep_until(world.horizon()).await;
     let deadline = world.horizon() + Duration::from_nanos(plan.liveness_ns) - PAUSE;
     let wanted =
@@ -132,6 +137,18 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         world.sleep(PAUSE).await;
     }
     stage.done().len() as u64
+}
+
+impl LocalFiles for Stage {
+    fn is_checked(&self, path: &Path) -> bool {
+        // A finished download belongs to the user, as the shared files do.
+        path.starts_with("/gnutella") && !path.starts_with("/gnutella/downloads")
+    }
+
+    fn note_changed(&self, node: u32, path: &Path) {
+        self.done()
+            .retain(|(owner, _), done| *owner != node || done != path);
+    }
 }
 
 impl Stage {
@@ -204,9 +221,13 @@ impl Stage {
         };
         let service = self.start(host, &held, configure).await?;
         for file in self.wanted(node) {
+            let status = service.download_status(self.files[file].hash);
+            if let Some(path) = status.ok().and_then(|status| status.path) {
+                self.check(node, file, Path::new(&path));
+            }
             let path = self.done().get(&(node, file)).cloned();
             if let Some(path) = path {
-                self.check(host, node, file, path).await;
+                self.check(node, file, &path);
                 self.world.mark("kept-over-a-restart");
             } else if service
                 .download_status(self.files[file].hash)
@@ -228,7 +249,7 @@ impl Stage {
                         .map_err(io::Error::other)?;
                 }
                 if !self.done().contains_key(&(node, file)) {
-                    self.fetch(host, &service, node, file).await?;
+                    self.fetch(&service, node, file).await?;
                 }
             }
             host.sleep(PAUSE).await;
@@ -236,13 +257,7 @@ impl Stage {
     }
 
     /// Requests a file, and verifies it if the download is complete.
-    async fn fetch(
-        &self,
-        host: &Host,
-        service: &Gnutella,
-        node: u32,
-        file: usize,
-    ) -> io::Result<()> {
+    async fn fetch(&self, service: &Gnutella, node: u32, file: usize) -> io::Result<()> {
         let status = service
             .download(self.files[file].hash, None)
             .await
@@ -251,7 +266,7 @@ impl Stage {
             return Ok(());
         };
         self.done().insert((node, file), path.clone().into());
-        self.check(host, node, file, path.into()).await;
+        self.check(node, file, Path::new(&path));
         let firewalled = World::ip(self.world.plan().nodes - 1);
         let is_honest = |address: &str| {
             (0..self.world.plan().nodes)
@@ -280,10 +295,8 @@ impl Stage {
         Ok(())
     }
 
-    async fn check(&self, host: &Host, node: u32, file: usize, path: PathBuf) {
-        let read = host
-            .blocking(move |disk| read_file(disk, &path, 1 << 20))
-            .await;
+    fn check(&self, node: u32, file: usize, path: &Path) {
+        let read = self.world.disk(node, |disk| disk.contents(path));
         let File { name, bytes, .. } = &self.files[file];
         match read {
             Ok(read) if read == *bytes => {}

@@ -4,6 +4,7 @@ use super::{
     choose::DIRECTORY,
     stage::{NodeHandle, Stage, TableFile},
 };
+use crate::corruption::LocalFiles;
 use holdfast_host::Host;
 use holdfast_kademlia::{MAX_REPLACEMENTS, MAX_UNDER_WAY};
 use holdfast_node::race::{First, first};
@@ -39,7 +40,9 @@ pub(super) async fn live(
     let world = &stage.world;
     let start = stage.process_began(node);
     stage.damage(node, start);
-    let file = stage.table_file(node);
+    let mut file = stage.table_file(node);
+    let disk_errors = || world.disk(node, |disk| disk.counts().errors);
+    let errors = disk_errors();
     let handle = match Dht::start(&host, settings.clone()).await {
         Ok(handle) => handle,
         Err(error) => {
@@ -58,6 +61,11 @@ pub(super) async fn live(
         }
     };
     let id = handle.id(0);
+    // A node that cannot read its table starts without it.
+    if disk_errors() > errors && !matches!(&file, TableFile::Whole(saved) if saved.id == id) {
+        stage.note_changed(node, &table_path());
+        file = TableFile::None;
+    }
     check_start(&stage, node, &file, id, &contacts);
     stage.add_handle(NodeHandle {
         handle: handle.clone(),

@@ -13,7 +13,7 @@ mod life;
 mod people;
 mod stage;
 
-use crate::{FullLane, Run, cluster::name, events::EventMenu};
+use crate::{FullLane, Run, cluster::name, corruption, events::EventMenu};
 use choose::Chosen;
 use futures_util::future::LocalBoxFuture;
 use holdfast_sim::full::World;
@@ -110,6 +110,7 @@ async fn simulate(stage: Stage, chosen: Chosen, mutants: Mutants) -> u64 {
         let stage = stage.clone();
         world.client("census", move |host| census::watch(stage, host))
     };
+    corruption::inject_all(&world, &stage).await;
     let mut operations = 0;
     for person in asked {
         operations += person.await.unwrap_or(0);

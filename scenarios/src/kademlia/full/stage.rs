@@ -1,8 +1,9 @@
 //! The shared state of a run: node handles, current and past node ids, disk contents, and fault durations.
 
 use super::{choose::Chosen, ledger::Ledger, life::table_path};
-use holdfast_host::{Host, read_file};
-use holdfast_kademlia::{Distance, Id, SAVED_LIMIT_BYTES, Saved};
+use crate::corruption::LocalFiles;
+use holdfast_host::Host;
+use holdfast_kademlia::{Distance, Id, Saved};
 use holdfast_peers::{DhtError, DhtHandle, Family, Outcome};
 use holdfast_sim::{
     draw::{Domain, Draws},
@@ -13,7 +14,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
     future::Future,
-    io::ErrorKind,
+    path::Path,
     pin::pin,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -78,6 +79,16 @@ impl fmt::Display for TableFile {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl LocalFiles for Stage {
+    fn is_checked(&self, path: &Path) -> bool {
+        path == table_path()
+    }
+
+    fn note_changed(&self, node: u32, _path: &Path) {
+        lock(&self.seen).saved.remove(&node);
+    }
 }
 
 impl Stage {
@@ -165,13 +176,11 @@ impl Stage {
         lock(&self.seen).saved.get(&node).copied()
     }
 
-    /// Reads a node's routing table file from a copy of its disk.
+    /// Reads a node's routing table file.
     pub(super) fn table_file(&self, node: u32) -> TableFile {
-        let mut disk = self.world.disk(node, |disk| disk.clone());
-        match read_file(&mut disk, &table_path(), SAVED_LIMIT_BYTES as u64) {
+        match self.world.disk(node, |disk| disk.contents(&table_path())) {
             Ok(bytes) => Saved::decode(&bytes).map_or(TableFile::Damaged, TableFile::Whole),
-            Err(error) if error.kind() == ErrorKind::NotFound => TableFile::None,
-            Err(_) => TableFile::Damaged,
+            Err(_) => TableFile::None,
         }
     }
 
@@ -196,7 +205,7 @@ impl Stage {
             length > 0 && disk.rot(&path, draws.range(0, length), mask).is_ok()
         });
         if is_rotten {
-            lock(&self.seen).saved.remove(&node);
+            self.note_changed(node, &path);
         }
     }
 
