@@ -1,6 +1,6 @@
 //! Selects packages, builds their test binaries, and lists the tests in them.
 
-use crate::{Output, XtaskError, cargo, lint};
+use crate::{Output, XtaskError, cargo, lint, tools};
 use cargo_metadata::{Package, TargetKind};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -66,7 +66,10 @@ impl<'a> Selection<'a> {
     pub fn cargo(&self, subcommand: &[&str]) -> Command {
         let mut command = cargo::command(self.root);
         let wrapper = self.root.join(TEST_WRAPPER);
-        if wrapper.is_file() && std::env::var_os("RUSTC_WRAPPER").is_none() {
+        if wrapper.is_file()
+            && tools::is_there("bash")
+            && std::env::var_os("RUSTC_WRAPPER").is_none()
+        {
             command.env("RUSTC_WRAPPER", wrapper);
         }
         command
