@@ -1,4 +1,4 @@
-# The steps of .ci/run, as parallel jobs, with all of the gate's seeds.
+# The steps of .ci/run, as parallel jobs.
 name: gate
 
 on:
