@@ -2,8 +2,8 @@
 
 use crate::{
     Mutant,
-    document::Document,
-    update::{Deletions, Id, Parent, Run, Update},
+    document::{Document, RUN_BYTES},
+    update::{Deletions, Id, Kind, Parent, Run, Update},
     wire::Malformed,
 };
 use holdfast_planted::planted;
@@ -75,6 +75,48 @@ impl Document {
         }
         self.compact();
         Ok(())
+    }
+
+    /// Returns whether the document already reflects everything in an update.
+    ///
+    /// # Errors
+    /// Fails if the update is malformed.
+    pub fn contains(&self, update: &[u8]) -> Result<bool, Malformed> {
+        let Update { blocks, deletions } = Update::decode(update)?;
+        let has_runs = blocks.iter().all(|(client, runs)| {
+            let mut runs = runs.iter().filter(|run| run.kind != Kind::Skip);
+            runs.all(|run| run.clock + run.length <= self.known(*client))
+        });
+        let has_deletions = |(client, ranges): (&u64, &Vec<(u32, u32)>)| {
+            ranges
+                .iter()
+                .all(|(clock, length)| self.is_deleted(*client, *clock, clock + length))
+        };
+        Ok(has_runs && deletions.0.iter().all(has_deletions))
+    }
+
+    /// Returns the size of the content in an update that the document lacks, as [`size`](Document::size) counts it.
+    ///
+    /// # Errors
+    /// Fails if the update is malformed.
+    pub fn added_size(&self, update: &[u8]) -> Result<usize, Malformed> {
+        let blocks = Update::decode(update)?.blocks;
+        let runs = blocks.iter().flat_map(|(client, runs)| {
+            runs.iter()
+                .filter(|run| run.clock + run.length > self.known(*client))
+        });
+        Ok(runs.map(|run| run.bytes.len() + RUN_BYTES).sum())
+    }
+
+    /// Returns whether a client's units from `clock` up to `end` are all known and deleted.
+    fn is_deleted(&self, client: u64, mut clock: u32, end: u32) -> bool {
+        while clock < end {
+            match self.item_at(Id { client, clock }) {
+                Some(item) if item.is_deleted() => clock = item.end(),
+                _ => return false,
+            }
+        }
+        true
     }
 
     /// Returns the pending updates whose dependencies are missing. They must be stored with the document.

@@ -1,7 +1,7 @@
 //! Compares a text with an earlier state of the same document.
 
 use crate::{
-    Document, Place,
+    Document, Id, Place,
     item::Item,
     update::{Kind, cut},
 };
@@ -71,17 +71,13 @@ impl Document {
 
     /// Returns the item that holds a unit, if it is text, and the clock up to which that result holds.
     fn text_at(&self, client: u64, clock: u32) -> (Option<&Item>, u32) {
-        let units = self
-            .number(client)
-            .map(|number| &self.clients[number as usize]);
-        let Some(units) = units.filter(|units| clock < units.known) else {
-            return (None, u32::MAX);
-        };
-        let item = &self.items[units.find(clock) as usize];
-        (
-            Some(item).filter(|item| item.kind == Kind::Text),
-            item.end(),
-        )
+        match self.item_at(Id { client, clock }) {
+            Some(item) => (
+                Some(item).filter(|item| item.kind == Kind::Text),
+                item.end(),
+            ),
+            None => (None, u32::MAX),
+        }
     }
 
     /// Returns the part of a text item between two clocks.

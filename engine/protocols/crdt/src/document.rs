@@ -15,6 +15,9 @@ const MAX_GARBAGE: usize = 4 << 10;
 /// Items up to this many bytes are moved to the end of the content buffer, so that new units can be appended to them.
 const MAX_MOVED_BYTES: u32 = 256;
 
+/// An upper bound on the encoded size of a run, besides its content and names.
+pub(crate) const RUN_BYTES: usize = 32;
+
 /// The ordering rule for concurrent inserts at the same position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {
@@ -100,12 +103,31 @@ impl Document {
 
     /// Returns an upper bound on the encoded size in bytes, assuming that names are short.
     pub fn size(&self) -> usize {
-        const RUN: usize = 32;
-        self.content.len() - self.garbage + self.items.len() * RUN
+        self.content.len() - self.garbage + self.items.len() * RUN_BYTES
     }
 
     pub(crate) fn has(&self, id: Id) -> bool {
         id.clock < self.known(id.client)
+    }
+
+    /// Returns the item that holds a unit, if the unit is known.
+    pub(crate) fn item_at(&self, id: Id) -> Option<&Item> {
+        let units = &self.clients[self.number(id.client)? as usize];
+        (id.clock < units.known).then(|| &self.items[units.find(id.clock) as usize])
+    }
+
+    /// Returns the item with a member's current value, unless the member has been removed.
+    pub(crate) fn member(&self, owner: u32, key: &str) -> Option<&Item> {
+        let list = *self.types[owner as usize].members.get(key)?;
+        let last = self.items.get(self.lists[list as usize].last as usize)?;
+        (!last.is_deleted()).then_some(last)
+    }
+
+    pub(crate) fn id_of(&self, unit: Unit) -> Id {
+        Id {
+            client: self.clients[unit.client as usize].id,
+            clock: unit.clock,
+        }
     }
 
     /// Returns the number of units known from a client.

@@ -386,7 +386,7 @@ impl Edit<'_> {
         }
     }
 
-    fn owner(&mut self, place: &Place) -> Result<u32, EditError> {
+    pub(crate) fn owner(&mut self, place: &Place) -> Result<u32, EditError> {
         // Invalidate the cached tree, which this edit may change.
         self.tree = None;
         match (place, self.document.find_type(place)) {
@@ -405,6 +405,16 @@ impl Edit<'_> {
             true => Ok(list),
             false => Err(EditError::TooFar { length }),
         }
+    }
+
+    /// Returns the list of `place`, and the item after which to insert at `position`.
+    pub(crate) fn position(
+        &mut self,
+        place: &Place,
+        position: u32,
+    ) -> Result<(u32, u32), EditError> {
+        let list = self.reach(place, position, 0)?;
+        Ok((list, self.document.before(list, position)?))
     }
 
     fn insert_at(

@@ -54,6 +54,49 @@ pub struct Piece {
     pub marks: Marks,
 }
 
+/// The state of a recursive read.
+#[derive(Clone, Copy)]
+pub(crate) struct Reading {
+    pub depth: usize,
+    /// Whether text within XML is escaped. Yjs does not escape it.
+    is_escaped: bool,
+}
+
+impl Reading {
+    pub const AS_YJS: Reading = Reading {
+        depth: 0,
+        is_escaped: false,
+    };
+    const ESCAPED: Reading = Reading {
+        depth: 0,
+        is_escaped: true,
+    };
+
+    pub fn nested(self) -> Reading {
+        Reading {
+            depth: self.depth + 1,
+            ..self
+        }
+    }
+
+    fn text(self, text: &str) -> String {
+        if !self.is_escaped {
+            return text.to_owned();
+        }
+        text.replace('&', "&amp;")
+            .replace('<', "&lt;")
+            .replace('>', "&gt;")
+    }
+
+    fn attribute(self, key: &str, value: &Held) -> String {
+        let (key, value) = (self.text(key), plain(value, self));
+        if self.is_escaped {
+            return format!(" {key}=\"{}\"", value.replace('"', "&quot;"));
+        }
+        format!(" {key}=\"{value}\"")
+    }
+}
+
 impl Document {
     /// Returns a text without its marks.
     pub fn text(&self, place: &Place) -> String {
@@ -98,7 +141,7 @@ impl Document {
         (!is_empty).then(|| self.guess(number))
     }
 
-    fn guess(&self, number: u32) -> Shape<'_> {
+    pub(crate) fn guess(&self, number: u32) -> Shape<'_> {
         let known = &self.types[number as usize];
         let of = |item: &Item| match item.kind {
             Kind::Text | Kind::Format | Kind::Embed => Some(Shape::Text),
@@ -118,7 +161,7 @@ impl Document {
         })
     }
 
-    fn shape(&self, number: u32) -> Shape<'_> {
+    pub(crate) fn shape(&self, number: u32) -> Shape<'_> {
         let shape = &self.types[number as usize].shape;
         Shape::read(&mut Reader(shape)).expect("content was validated when it was decoded")
     }
@@ -145,37 +188,51 @@ impl Document {
             Place::Root(_) => shape.unwrap_or_else(|| self.guess(number)),
             Place::Unit(_) => self.shape(number),
         };
-        Some(self.read_type(number, known, 0))
+        Some(self.read_type(number, known, Reading::AS_YJS))
     }
 
-    fn read_type(&self, number: u32, shape: Shape<'_>, depth: usize) -> Held {
-        if depth > MAX_DEPTH {
+    /// Like [`read`](Document::read) for a root type, but escapes the text within XML, so that it cannot be taken for markup.
+    pub fn read_escaped(&self, root: &str) -> Option<Held> {
+        let number = *self.roots.get(root)?;
+        Some(self.read_type(number, self.guess(number), Reading::ESCAPED))
+    }
+
+    /// Returns the shape of a type. That of a root type is inferred, and `None` if it is empty.
+    pub fn shape_at(&self, place: &Place) -> Option<Shape<'_>> {
+        match place {
+            Place::Root(name) => self.shape_of(name),
+            Place::Unit(_) => Some(self.shape(self.find_type(place)?)),
+        }
+    }
+
+    fn read_type(&self, number: u32, shape: Shape<'_>, how: Reading) -> Held {
+        if how.depth > MAX_DEPTH {
             return Held::Value(Any::Null);
         }
         let list = self.types[number as usize].list;
         match shape {
-            Shape::Text | Shape::XmlText => Held::Text(self.pieces(list, depth)),
+            Shape::Text | Shape::XmlText => Held::Text(self.pieces(list, how)),
             Shape::Array => {
                 let mut all = Vec::new();
                 for item in self.items_of(list) {
-                    self.read_item(item, depth, &mut |held| all.push(held));
+                    self.read_item(item, how, &mut |held| all.push(held));
                 }
                 Held::Array(all)
             }
-            Shape::Map => Held::Map(self.members(number, depth)),
+            Shape::Map => Held::Map(self.members(number, how)),
             Shape::XmlFragment | Shape::XmlElement(_) | Shape::XmlHook(_) => {
                 let mut text = String::new();
-                self.write_xml(number, shape, depth, &mut text);
+                self.write_xml(number, shape, how, &mut text);
                 Held::Xml(text)
             }
         }
     }
 
-    fn members(&self, number: u32, depth: usize) -> BTreeMap<String, Held> {
+    fn members(&self, number: u32, how: Reading) -> BTreeMap<String, Held> {
         let mut members = BTreeMap::new();
         for (key, list) in &self.types[number as usize].members {
             let last = &self.items[self.lists[*list as usize].last as usize];
-            self.read_item(last, depth, &mut |held| {
+            self.read_item(last, how, &mut |held| {
                 drop(members.insert(key.to_string(), held))
             });
         }
@@ -183,10 +240,12 @@ impl Document {
     }
 
     /// Appends the content of a root type as JSON, without building it in memory. Arrays and maps are written here, and
-    /// everything else by `write`.
+    /// everything else by `write`, as [`read_escaped`](Document::read_escaped) returns it.
     pub fn write_json(&self, root: &str, out: &mut Vec<u8>, write: fn(&Held, &mut Vec<u8>)) {
         match self.roots.get(root) {
-            Some(&number) => self.write_type(number, self.guess(number), 0, out, write),
+            Some(&number) => {
+                self.write_type(number, self.guess(number), Reading::ESCAPED, out, write)
+            }
             None => out.extend(b"null"),
         }
     }
@@ -195,17 +254,17 @@ impl Document {
         &self,
         number: u32,
         shape: Shape<'_>,
-        depth: usize,
+        how: Reading,
         out: &mut Vec<u8>,
         write: fn(&Held, &mut Vec<u8>),
     ) {
         let write_item = |item: &Item, prefix: &[u8], out: &mut Vec<u8>| {
             if item.kind == Kind::Type {
                 out.extend(prefix);
-                self.write_type(item.begin, self.shape(item.begin), depth + 1, out, write);
+                self.write_type(item.begin, self.shape(item.begin), how.nested(), out, write);
                 return out.push(b',');
             }
-            self.read_item(item, depth, &mut |held| {
+            self.read_item(item, how, &mut |held| {
                 out.extend(prefix);
                 write(&held, out);
                 out.push(b',');
@@ -213,13 +272,13 @@ impl Document {
         };
         let known = &self.types[number as usize];
         let end = match shape {
-            Shape::Array if depth <= MAX_DEPTH => {
+            Shape::Array if how.depth <= MAX_DEPTH => {
                 out.push(b'[');
                 self.items_of(known.list)
                     .for_each(|item| write_item(item, b"", out));
                 b']'
             }
-            Shape::Map if depth <= MAX_DEPTH => {
+            Shape::Map if how.depth <= MAX_DEPTH => {
                 out.push(b'{');
                 for (key, list) in &known.members {
                     let last = &self.items[self.lists[*list as usize].last as usize];
@@ -227,19 +286,19 @@ impl Document {
                 }
                 b'}'
             }
-            _ => return write(&self.read_type(number, shape, depth), out),
+            _ => return write(&self.read_type(number, shape, how), out),
         };
         out.pop_if(|last| *last == b',');
         out.push(end);
     }
 
     /// Calls `emit` with each value in an item.
-    fn read_item(&self, item: &Item, depth: usize, emit: &mut impl FnMut(Held)) {
+    pub(crate) fn read_item(&self, item: &Item, how: Reading, emit: &mut impl FnMut(Held)) {
         const READ: &str = "it was validated when it was decoded";
         let mut reader = match item.kind {
             Kind::Deleted | Kind::Gone | Kind::Format | Kind::Skip => return,
             Kind::Type => {
-                return emit(self.read_type(item.begin, self.shape(item.begin), depth + 1));
+                return emit(self.read_type(item.begin, self.shape(item.begin), how.nested()));
             }
             _ => Reader(self.held(item)),
         };
@@ -273,7 +332,7 @@ impl Document {
         }
     }
 
-    fn pieces(&self, list: u32, depth: usize) -> Vec<Piece> {
+    fn pieces(&self, list: u32, how: Reading) -> Vec<Piece> {
         let mut pieces: Vec<Piece> = Vec::new();
         let mut marks = Marks::new();
         let mut ends_in_text = false;
@@ -286,7 +345,7 @@ impl Document {
                 continue;
             }
             let is_text = item.kind == Kind::Text;
-            self.read_item(item, depth, &mut |held| {
+            self.read_item(item, how, &mut |held| {
                 let joins = is_text && std::mem::replace(&mut ends_in_text, is_text);
                 if let Some(last) = pieces
                     .last_mut()
@@ -305,32 +364,37 @@ impl Document {
         pieces
     }
 
-    /// Serializes XML nodes as Yjs does, without escaping.
-    fn write_xml(&self, number: u32, shape: Shape<'_>, depth: usize, out: &mut String) {
-        if depth > MAX_DEPTH {
+    /// Serializes XML nodes as Yjs does.
+    fn write_xml(&self, number: u32, shape: Shape<'_>, how: Reading, out: &mut String) {
+        if how.depth > MAX_DEPTH {
             return;
         }
         let name = match shape {
-            Shape::XmlElement(name) | Shape::XmlHook(name) => name.to_lowercase(),
+            Shape::XmlElement(name) | Shape::XmlHook(name) => how.text(&name.to_lowercase()),
             _ => String::new(),
         };
         if !name.is_empty() {
             *out += &format!("<{name}");
-            for (key, value) in self.members(number, depth) {
-                *out += &format!(" {key}=\"{}\"", plain(&value));
+            for (key, value) in self.members(number, how) {
+                *out += &how.attribute(&key, &value);
             }
             out.push('>');
         }
         let list = self.types[number as usize].list;
-        for item in self.items_of(list).filter(|item| item.kind == Kind::Type) {
+        for item in self.items_of(list) {
+            if item.kind != Kind::Type {
+                // A root type that begins with a node may be a text all the same.
+                self.read_item(item, how, &mut |held| *out += &plain(&held, how));
+                continue;
+            }
             match self.shape(item.begin) {
                 Shape::XmlText | Shape::Text => {
                     let list = self.types[item.begin as usize].list;
-                    for piece in self.pieces(list, depth) {
-                        write_piece(&piece, out);
+                    for piece in self.pieces(list, how) {
+                        write_piece(&piece, how, out);
                     }
                 }
-                shape => self.write_xml(item.begin, shape, depth + 1, out),
+                shape => self.write_xml(item.begin, shape, how.nested(), out),
             }
         }
         if !name.is_empty() {
@@ -340,25 +404,33 @@ impl Document {
 }
 
 /// Serializes a span as XML, wrapping it in one element per mark.
-fn write_piece(piece: &Piece, out: &mut String) {
+fn write_piece(piece: &Piece, how: Reading, out: &mut String) {
     for (name, value) in &piece.marks {
-        *out += &format!("<{name}");
+        *out += &format!("<{}", how.text(name));
         for (key, value) in value.as_object().into_iter().flatten() {
-            *out += &format!(" {key}=\"{}\"", plain(&Held::Value(Any::from(value))));
+            *out += &how.attribute(key, &Held::Value(Any::from(value)));
         }
         out.push('>');
     }
-    *out += &plain(&piece.held);
+    *out += &plain(&piece.held, how);
     for name in piece.marks.keys().rev() {
-        *out += &format!("</{name}>");
+        *out += &format!("</{}>", how.text(name));
     }
 }
 
 /// Returns a value as inline text.
-fn plain(held: &Held) -> String {
+fn plain(held: &Held, how: Reading) -> String {
     match held {
-        Held::Value(Any::Text(text)) | Held::Xml(text) => text.clone(),
-        Held::Value(value) => value.to_json().to_string(),
+        Held::Xml(xml) => xml.clone(),
+        Held::Value(Any::Text(text)) => how.text(text),
+        Held::Value(value) => how.text(&value.to_json().to_string()),
+        Held::Text(pieces) => {
+            let mut text = String::new();
+            for piece in pieces {
+                write_piece(piece, how, &mut text);
+            }
+            text
+        }
         _ => String::new(),
     }
 }

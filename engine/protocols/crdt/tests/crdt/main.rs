@@ -5,5 +5,6 @@ mod difference;
 mod histories;
 mod json;
 mod malformed;
+mod nested;
 mod shared;
 mod yjs;
