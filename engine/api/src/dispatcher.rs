@@ -69,7 +69,12 @@ impl Dispatcher {
         {
             hosts.check(head)?;
         }
-        let identity = self.admit(operation.access, guard).await?;
+        let access = if self.is_authenticated_by_handler(operation, &head.headers) {
+            Access::Open
+        } else {
+            operation.access
+        };
+        let identity = self.admit(access, guard).await?;
 
         let host = &self.backend.host;
         let service = operation.scope().map_or("", Scope::area);
@@ -114,6 +119,14 @@ impl Dispatcher {
             );
         }
         charge_response(result?, memory, operation)
+    }
+
+    fn is_authenticated_by_handler(&self, operation: &Operation, headers: &HeaderMap) -> bool {
+        let is_listed = |own: &socket::SocketAuthentication| own.0.contains(&operation.id);
+        socket::is_wanted(headers)
+            && !headers.contains_key(header::AUTHORIZATION)
+            && !headers.contains_key(auth::API_KEY_HEADER)
+            && self.parts.get().is_some_and(is_listed)
     }
 
     /// Handles a gRPC call.

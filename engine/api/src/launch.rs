@@ -15,9 +15,17 @@ use crate::{
     Acceptor, AllowedHosts, Backend, Dispatcher, HttpLimits, Origins, Parts, Planted, RequestIds,
     Router, grpc::GrpcServices, lifecycle::Lifecycle, rate::RateLimiter, table::Service,
 };
-use holdfast_host::{BoxFuture, Host, Listener, TaskHandle};
+use holdfast_host::{BoxFuture, Disk, Host, Listener, TaskHandle};
 use holdfast_http::{Addresses, tls::Roots};
-use std::{any::Any, error::Error, future::ready, io, net::SocketAddr, path::PathBuf, sync::Arc};
+use std::{
+    any::Any,
+    error::Error,
+    future::ready,
+    io,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 /// The static description of a service, available even if it is not running.
 pub struct Manifest {
@@ -33,7 +41,17 @@ pub struct Manifest {
     pub request_tasks: &'static [&'static str],
     /// The encoded `FileDescriptorSet` of its gRPC services, for reflection.
     pub grpc_descriptors: &'static [u8],
+    /// Present if it accepts writes without a quorum. Verifies the checksums of its journal, given that directory.
+    pub journal: Option<VerifyJournal>,
 }
+
+/// See [`Manifest::journal`].
+pub type VerifyJournal = fn(&mut dyn Disk, &Path) -> io::Result<()>;
+
+/// The directory, within the data directory, that has one journal per service.
+pub const JOURNALS: &str = "journal";
+/// The file, within a journal's directory, to which a restore writes [`Lifecycle::pending_writes`].
+pub const RESTORED_WRITES: &str = "restored";
 
 impl Manifest {
     /// Describes a service that has only what `service` declares.
@@ -45,6 +63,7 @@ impl Manifest {
             aliases: &[],
             request_tasks: &[],
             grpc_descriptors: &[],
+            journal: None,
         }
     }
 }

@@ -14,6 +14,11 @@ pub trait Lifecycle: Send + Sync {
         Box::pin(ready(()))
     }
 
+    /// Returns the encoded writes that this node has accepted and the cluster has not committed yet, for a backup.
+    fn pending_writes(&self) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Closes the service's own listeners and waits for in-flight requests, while the node drains its own.
     fn drain(&self, _timeout: Duration) -> BoxFuture<'_, ()> {
         Box::pin(ready(()))

@@ -34,7 +34,7 @@ use tokio_tungstenite::{
 /// The maximum size of a client message on a one-way stream, where clients only need to send pings and close frames.
 const MAX_MESSAGE: usize = 4096;
 /// The maximum message size on a bidirectional socket.
-const MAX_DUPLEX_MESSAGE: usize = 16 << 20;
+const MAX_DUPLEX_MESSAGE: usize = 33 << 20;
 /// The size of the read buffer. Every client has one, and it is zeroed before each read.
 const READ_BYTES: usize = 4096;
 /// The maximum number of bytes of incoming messages buffered during a send. The last message may exceed it.
@@ -45,6 +45,12 @@ const MESSAGE_OVERHEAD: usize = 64;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for completing the upgrade.
 const UPGRADE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The operations that authenticate WebSocket clients themselves, by id. This is one of the dispatcher's
+/// [parts](crate::Parts). An upgrade request without an API key reaches their handlers with no identity.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct SocketAuthentication(pub Vec<&'static str>);
 
 /// A pending WebSocket upgrade.
 pub struct Switch {
@@ -140,8 +146,17 @@ impl Switch {
         headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
         headers.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
         headers.insert(header::SEC_WEBSOCKET_ACCEPT, self.accept);
+        // A browser closes the connection unless the server selects one of the subprotocols that it has offered.
+        if let Some(protocol) = first_subprotocol(&head.headers) {
+            headers.insert(header::SEC_WEBSOCKET_PROTOCOL, protocol);
+        }
         response
     }
+}
+
+fn first_subprotocol(headers: &HeaderMap) -> Option<HeaderValue> {
+    let offered = headers.get(header::SEC_WEBSOCKET_PROTOCOL)?.to_str().ok()?;
+    offered.split(',').next()?.trim().parse().ok()
 }
 
 /// A WebSocket connection to a client.
@@ -156,6 +171,8 @@ pub struct Socket {
     stops: Option<watch::Receiver<bool>>,
     /// Completes when the client's API key is no longer valid.
     end: Option<BoxFuture<'static, ()>>,
+    /// The close code and reason for a message that is too large.
+    too_large: (u16, &'static str),
 }
 
 impl Socket {
@@ -193,7 +210,14 @@ impl Socket {
             write_timeout,
             stops: Some(stops),
             end: None,
+            too_large: (CloseCode::Size.into(), ""),
         })
+    }
+
+    /// Limits the size of incoming messages further. One that is too large closes the socket with this code and reason.
+    pub fn limit_messages(&mut self, bytes: usize, code: u16, reason: &'static str) {
+        self.stream.get_mut().max_bytes = bytes.saturating_add(READ_BYTES);
+        self.too_large = (code, reason);
     }
 
     /// Returns the next message, or `None` if the client has disconnected or the node is stopping. This method is
@@ -247,7 +271,11 @@ impl Socket {
                 }
                 Some(Ok(_)) => {}
                 Some(Err(error)) => {
-                    self.close(close_code(&error).into(), "").await;
+                    let (code, reason) = match close_code(&error) {
+                        CloseCode::Size => self.too_large,
+                        code => (code.into(), ""),
+                    };
+                    self.close(code, reason).await;
                     self.drain().await;
                     return None;
                 }
@@ -390,6 +418,7 @@ fn buffered_bytes(received: &Result<Message, SocketError>) -> usize {
 fn close_code(error: &SocketError) -> CloseCode {
     match error {
         SocketError::Capacity(_) => CloseCode::Size,
+        SocketError::Io(error) if error.kind() == io::ErrorKind::FileTooLarge => CloseCode::Size,
         SocketError::Io(error) if error.kind() == io::ErrorKind::OutOfMemory => CloseCode::Again,
         SocketError::Utf8(_) => CloseCode::Invalid,
         _ => CloseCode::Protocol,

@@ -215,11 +215,14 @@ impl<T> Answer<T> {
     }
 }
 
-const IDEMPOTENCY: &[Parameter] = &[Parameter::header(
-    "Idempotency-Key",
-    "A unique key for this request. A retry with the same key is not applied again, and its response has \
-     `Idempotent-Replayed: true`. Keys are kept for one day.",
-)];
+impl Parameter {
+    /// The `Idempotency-Key` header of a change.
+    pub const IDEMPOTENCY_KEY: Parameter = Parameter::header(
+        "Idempotency-Key",
+        "A unique key for this request. A retry with the same key is not applied again, and its response has \
+         `Idempotent-Replayed: true`. Keys are kept for one day.",
+    );
+}
 
 impl Operation {
     /// Removes the handler and the schemas. Otherwise each crate that references the constant would compile its own
@@ -272,7 +275,7 @@ impl Operation {
             summary,
             access: Access::Scope(scope),
             effect: Effect::Change,
-            parameters: IDEMPOTENCY,
+            parameters: &[Parameter::IDEMPOTENCY_KEY],
             types: Some(types_of::<T>()),
             request: None,
             reply,
@@ -389,6 +392,35 @@ pub async fn decode_request<'a, T: Typed>(
     Ok((asked(call, &body)?, members::decode(named, query)?))
 }
 
+/// Returns the context of a request whose handler decodes it itself.
+pub fn context_of<'a>(call: &mut Call<'a>) -> Result<RequestContext<'a>, Problem> {
+    asked(call, &Bytes::new())
+}
+
+/// Runs an operation that has query parameters besides the fields of its request type. `options` consumes them.
+pub async fn run_with<'a, T: Typed, O>(
+    mut call: Call<'a>,
+    options: impl FnOnce(&mut Query) -> Result<O, Problem>,
+    handler: impl FnOnce(RequestContext<'a>, T::Request, O) -> Carrying<'a, T::Reply>,
+) -> Result<Response<ReplyBody>, Problem> {
+    let mut query = Query::parse(call.head.uri.query())?;
+    let options = options(&mut query)?;
+    let Given { named, query, body } = given_with(T::PATH, &mut call, query).await?;
+    let request = if const { has_body::<T>() } {
+        read_joined(joined(named, &body)?)?
+    } else {
+        members::decode(named, query)?
+    };
+
+    let answer = handler(asked(&mut call, &body)?, request, options).await?;
+    let response = match call.operation.reply.status {
+        204 => Response::new(ReplyBody::Full(None)),
+        _ => json_reply(&answer.reply),
+    };
+    let (headers, next) = (answer.headers, answer.next);
+    Ok(finish(&call, response, headers, next, answer.is_replayed))
+}
+
 const fn has_body<T: Typed>() -> bool {
     let operation = T::OPERATION;
     let has_body = operation.request.is_some();
@@ -418,7 +450,15 @@ struct Given {
 }
 
 async fn given(template: &str, call: &mut Call<'_>) -> Result<Given, Problem> {
-    let mut query = Query::parse(call.head.uri.query())?;
+    let query = Query::parse(call.head.uri.query())?;
+    given_with(template, call, query).await
+}
+
+async fn given_with(
+    template: &str,
+    call: &mut Call<'_>,
+    mut query: Query,
+) -> Result<Given, Problem> {
     let named = parameters_of(template).map(|name| (name.to_owned(), call.path.get(name)));
     let (named, mut body) = (named.collect(), Bytes::new());
     if call.operation.request.is_some() {

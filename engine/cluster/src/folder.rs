@@ -6,6 +6,7 @@
 //! <data>/replica/    log, hard state, snapshots
 //! <data>/groups/     the same for each group except the first
 //! <data>/tables.db   the tables of the services, as of one index of the log
+//! <data>/journal/    writes to documents and vector clocks that the cluster has not committed yet
 //! <data>/quarantine/ the files of each group from before its last repair
 //! <data>/blobs/      content-addressed blobs
 //! <data>/dht/        the node's DHT tables

@@ -70,6 +70,12 @@ impl Catalog {
         groups.map(|group| group.name).collect()
     }
 
+    /// Returns whether a service accepts writes without a quorum.
+    fn has_journal(&self, service: &str) -> bool {
+        let mut manifests = self.manifests.iter();
+        manifests.any(|manifest| manifest.service.name == service && manifest.journal.is_some())
+    }
+
     /// Returns a number that is equal in programs whose replicas have the same tables.
     fn build(&self) -> u64 {
         let names = self

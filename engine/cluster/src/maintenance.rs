@@ -123,6 +123,15 @@ impl Maintenance {
         self.services.lock().expect("no panic under this lock")
     }
 
+    /// Returns each service's [pending writes](Lifecycle::pending_writes).
+    pub(crate) fn pending_writes(&self) -> Vec<(&'static str, Vec<u8>)> {
+        let services = self.services().clone();
+        let pending = services
+            .iter()
+            .filter_map(|service| Some((service.name(), service.pending_writes()?)));
+        pending.collect()
+    }
+
     /// Closes the services' own listeners and waits for their requests in flight.
     pub async fn drain(&self, timeout: Duration) {
         let services = self.services().clone();

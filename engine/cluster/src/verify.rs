@@ -5,7 +5,7 @@ use crate::{
     folder::{FolderError, Identity, TABLES, check_parts, replica_of},
     quarantine::{HARD_STATE, contains, names, noted_groups},
 };
-use holdfast_api::launch::StateKind;
+use holdfast_api::launch::{JOURNALS, StateKind};
 use holdfast_blobs::BlobId;
 use holdfast_host::{Disk, OpenMode};
 use holdfast_kv::Kv;
@@ -130,6 +130,15 @@ fn verify_parts(
             StateKind::Segments => {
                 report.add(&part, verify_store(disk, &files, identity.cluster_number()))
             }
+        }
+    }
+
+    for manifest in catalog.manifests {
+        let part = format!("{JOURNALS}/{}", manifest.service.name);
+        if let Some(verify) = manifest.journal
+            && !names(disk, &data.join(&part))?.is_empty()
+        {
+            report.add(&part, verify(disk, &data.join(&part)).err());
         }
     }
 

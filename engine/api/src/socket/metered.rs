@@ -19,6 +19,8 @@ pub(super) struct MeteredStream {
     memory: MessageMemory,
     /// The bytes read since the last complete message.
     bytes: usize,
+    /// Beyond this value of `bytes`, reads fail with [`io::ErrorKind::FileTooLarge`].
+    pub max_bytes: usize,
 }
 
 impl MeteredStream {
@@ -27,6 +29,7 @@ impl MeteredStream {
             inner,
             memory: MessageMemory::new(host, service, MEMORY_FACTOR),
             bytes: 0,
+            max_bytes: usize::MAX,
         }
     }
 
@@ -49,6 +52,9 @@ impl AsyncRead for MeteredStream {
             Poll::Pending => this.memory.poll_stalled(cx, this.bytes).map(Err),
             Poll::Ready(()) => {
                 this.bytes += buffer.filled().len() - before;
+                if this.bytes > this.max_bytes {
+                    return Poll::Ready(Err(io::ErrorKind::FileTooLarge.into()));
+                }
                 Poll::Ready(this.memory.received(this.bytes))
             }
         };

@@ -13,7 +13,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 /// The user ID of root.
 const ROOT: u32 = 0;
 /// Name prefixes of the entries in a data directory.
-const OWN_NAMES: [&str; 14] = [
+const OWN_NAMES: [&str; 15] = [
     "lock",
     "identity",
     "replica",
@@ -21,6 +21,7 @@ const OWN_NAMES: [&str; 14] = [
     "tables.db",
     "blobs",
     "warc",
+    "journal",
     "dht",
     "gnutella",
     "peers",

@@ -191,8 +191,18 @@ impl State {
 
     /// Handles the readiness probe: succeeds if a linearizable read can be served now and the node is not shutting
     /// down.
-    pub(super) async fn ready(&self) -> Result<Response<ReplyBody>, Problem> {
-        self.readiness.check().await?;
+    pub(super) async fn ready(&self, query: Option<&str>) -> Result<Response<ReplyBody>, Problem> {
+        // Probes send parameters of their own, such as `verbose`.
+        let mut parameters = query.into_iter().flat_map(|query| query.split('&'));
+        let service = parameters.find_map(|parameter| parameter.strip_prefix("service="));
+        let service = service.unwrap_or_default();
+        if !self.readiness.is_known(service) {
+            return Err(Problem::bad_request(format!(
+                "query parameter `service`: unknown service `{service}`"
+            )));
+        }
+
+        self.readiness.check(service).await?;
         Ok(text_reply("ok\n", "text/plain; charset=utf-8"))
     }
 

@@ -22,7 +22,7 @@ const FILES: &[(&str, &str)] = &[
     ("text.js", include_str!("../console/text.js")),
 ];
 /// The response to `/` for non-browser clients: an index of API paths. Riak clients discover their paths here.
-const INDEX: &str = r#"{"openapi":"/openapi.json","riak_kv_wm_buckets":"/buckets","riak_kv_wm_bucket_type":"/types","riak_kv_wm_ping":"/ping","riak_kv_wm_stats":"/stats"}"#;
+const INDEX: &str = r#"{"openapi":"/openapi.json","riak_kv_wm_buckets":"/buckets","riak_kv_wm_bucket_type":"/types","riak_kv_wm_counter":"/buckets","riak_kv_wm_ping":"/ping","riak_kv_wm_stats":"/stats"}"#;
 /// The console's Content-Security-Policy: scripts and styles come only from the node.
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; \

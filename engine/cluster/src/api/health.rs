@@ -1,13 +1,13 @@
 //! Readiness checks for HTTP and gRPC probes.
 
 use super::{Problem, ProblemKind};
-use crate::{groups::Groups, maintenance::Maintenance};
+use crate::{Catalog, groups::Groups, maintenance::Maintenance};
 use holdfast_api::{
     Backend, Listeners,
     backend::to_problem,
     grpc::{GrpcServices, Reflection},
     launch::Manifest,
-    table::{Access, Service},
+    table::Access,
 };
 use holdfast_host::race::{First, first};
 use holdfast_kv::Kv;
@@ -47,7 +47,7 @@ pub struct Readiness {
     replica: ReplicaHandle<Kv>,
     is_draining: Arc<AtomicBool>,
     groups: Groups,
-    services: &'static [&'static Service],
+    catalog: &'static Catalog,
     /// Health watches. They need no API key, so they have their own limit and cannot crowd out other watches.
     watches: Arc<Listeners>,
 }
@@ -59,7 +59,7 @@ impl Readiness {
             replica: node.replica.clone(),
             is_draining: Arc::default(),
             groups: node.groups.clone(),
-            services: node.catalog.services,
+            catalog: node.catalog,
             watches: Arc::new(Listeners::new(MAX_WATCHES)),
         }
     }
@@ -75,8 +75,8 @@ impl Readiness {
     }
 
     /// Checks that a linearizable read can be served now, that the node participates in all groups, and that it is not
-    /// shutting down.
-    pub async fn check(&self) -> Result<(), Problem> {
+    /// shutting down. A `service` that accepts writes without a quorum only needs to be running.
+    pub async fn check(&self, service: &str) -> Result<(), Problem> {
         if let Some(failure) = self.backend.failure() {
             return Err(Problem::new(ProblemKind::Unavailable, failure));
         }
@@ -84,6 +84,14 @@ impl Readiness {
             let detail = "the node is stopping";
             return Err(Problem::new(ProblemKind::Unavailable, detail));
         }
+        if self.backend.host.is_stopped(service) {
+            let detail = format!("service `{service}` is stopped on this node");
+            return Err(Problem::new(ProblemKind::Unavailable, detail));
+        }
+        if self.catalog.has_journal(service) {
+            return Ok(());
+        }
+
         let read = async {
             let read = self.replica.confirm_current().await;
             read.map(|()| {
@@ -104,8 +112,8 @@ impl Readiness {
         }
     }
 
-    async fn serving(&self) -> HealthCheckResponse {
-        let status = match self.check().await {
+    async fn serving(&self, service: &str) -> HealthCheckResponse {
+        let status = match Readiness::check(self, service).await {
             Ok(()) => ServingStatus::Serving,
             Err(_) => ServingStatus::NotServing,
         };
@@ -114,9 +122,10 @@ impl Readiness {
         }
     }
 
-    /// Whether `name` is empty or names a service. Every service is ready when the node is.
-    fn is_known(&self, name: &str) -> bool {
-        name.is_empty() || self.services.iter().any(|service| service.name == name)
+    /// Whether `name` is empty or names a service.
+    pub fn is_known(&self, name: &str) -> bool {
+        let mut services = self.catalog.services.iter();
+        name.is_empty() || services.any(|service| service.name == name)
     }
 }
 
@@ -128,8 +137,9 @@ impl Health for Readiness {
         &self,
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<HealthCheckResponse>, Status> {
-        match self.is_known(&request.get_ref().service) {
-            true => Ok(Response::new(self.serving().await)),
+        let service = request.into_inner().service;
+        match self.is_known(&service) {
+            true => Ok(Response::new(self.serving(&service).await)),
             false => Err(Status::not_found("unknown service")),
         }
     }
@@ -141,7 +151,8 @@ impl Health for Readiness {
         let permit = self.watches.admit();
         let permit = permit.map_err(|problem| Status::resource_exhausted(problem.detail))?;
         let (sender, receiver) = mpsc::channel(1);
-        let (own, is_known) = (self.clone(), self.is_known(&request.get_ref().service));
+        let service = request.into_inner().service;
+        let (own, is_known) = (self.clone(), self.is_known(&service));
         let mut closing = self.backend.listeners.closing();
         self.backend.host.spawn("grpc-health", async move {
             let _permit = permit;
@@ -149,7 +160,7 @@ impl Health for Readiness {
             loop {
                 let is_last = *closing.borrow_and_update();
                 let now = match is_known {
-                    true => own.serving().await,
+                    true => own.serving(&service).await,
                     false => HealthCheckResponse {
                         status: ServingStatus::ServiceUnknown.into(),
                     },

@@ -268,11 +268,15 @@ const READY: Operation = Operation {
     access: Access::Probe,
     effect: Effect::Read,
     types: None,
-    parameters: &[],
+    parameters: &[Parameter::query(
+        "service",
+        Kind::Text,
+        "Checks only this service. `clocks` and `documents` stay ready without a quorum.",
+    )],
     request: None,
     reply: Reply::text("text/plain", "The node is ready."),
     refusals: &[REPLICA_ERRORS],
-    run: |call| Box::pin(state(&call).ready()),
+    run: |call| Box::pin(state(&call).ready(call.head.uri.query())),
 };
 
 const METRICS: Operation = Operation {

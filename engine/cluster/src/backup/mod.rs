@@ -5,7 +5,7 @@
 //! "HFBACKUP" | format u32 = 1 | frames...
 //! frame: kind u8 | length u32 | bytes | checksum u32
 //!   kind 1  the head, JSON; the first frame
-//!        2  a part begins, with its name: tables, groups/<name>, blobs/<id>, and keys as the last
+//!        2  a part begins, with its name: tables, groups/<name>, journal/<service>, blobs/<id>, and keys as the last
 //!        3  bytes of that part
 //!        4  the end, empty
 //! ```
@@ -33,10 +33,11 @@ pub(crate) use take::{Backup, Origin};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, io, path::PathBuf};
 
-/// Part names, and the name prefixes of group and blob parts.
+/// Part names, and the name prefixes of group, journal and blob parts.
 const KEYS: &str = "keys";
 const TABLES: &str = "tables";
 const GROUP: &str = "groups/";
+const JOURNAL: &str = "journal/";
 const BLOB: &str = "blobs/";
 
 /// The metadata of a backup: its origin, time and contents.

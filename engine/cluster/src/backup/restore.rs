@@ -1,8 +1,8 @@
 //! Restores a backup into the data directory of a new single-member cluster.
 
 use super::{
-    AGE_MAGIC, BLOB, BackupError, Decoder, Frame, GROUP, Head, Identities, KEYS, Place, TABLES,
-    format::FRAME_BYTES,
+    AGE_MAGIC, BLOB, BackupError, Decoder, Frame, GROUP, Head, Identities, JOURNAL, KEYS, Place,
+    TABLES, format::FRAME_BYTES,
 };
 use crate::{
     Catalog, Mutant,
@@ -11,6 +11,7 @@ use crate::{
     replica::store_options,
 };
 use bytes::Bytes;
+use holdfast_api::launch::{JOURNALS, RESTORED_WRITES};
 use holdfast_blobs::BlobId;
 use holdfast_host::{
     Disk, FileId, FrozenFile, OpenMode, UnixTime, read_exact_at, write_all_at, write_durably,
@@ -221,7 +222,7 @@ fn notify_services(
 }
 
 fn clear_parts(disk: &mut dyn Disk, data_dir: &Path) -> Result<(), FolderError> {
-    let mut parts = ["replica", "groups", "blobs"].into_iter();
+    let mut parts = ["replica", "groups", JOURNALS, "blobs"].into_iter();
     parts.try_for_each(|part| clear(disk, &data_dir.join(part)))
 }
 
@@ -256,6 +257,9 @@ fn copy_parts(
         let blob = name
             .strip_prefix(BLOB)
             .and_then(|id| id.parse::<BlobId>().ok());
+        let is_journal = name
+            .strip_prefix(JOURNAL)
+            .is_some_and(|service| catalog.has_journal(service));
         let (directory, file) = match (&name[..], group, blob) {
             (KEYS, ..) => {
                 let files = state_folder(&replica_of(&target.folder));
@@ -264,6 +268,7 @@ fn copy_parts(
             }
             (TABLES, ..) => (replica_of(&target.folder), STAGING_FILE.to_owned()),
             (_, Some(_), _) => (target.folder.join(&name), STAGING_FILE.to_owned()),
+            _ if is_journal => (target.folder.join(&name), RESTORED_WRITES.to_owned()),
             (_, _, Some(id)) => (target.folder.join(BLOB), id.to_string()),
             _ => {
                 return Err(reader

@@ -1,7 +1,7 @@
 //! Takes a backup on a running node.
 
 use super::{
-    BLOB, Frame, GROUP, Head, KEYS, TABLES,
+    BLOB, Frame, GROUP, Head, JOURNAL, KEYS, TABLES,
     cut::{Cut, Taken},
     format::{Encoder, FRAME_BYTES},
 };
@@ -39,6 +39,7 @@ pub(crate) struct Backup {
     host: Host,
     head: Head,
     files: Vec<(String, HeldFile)>,
+    pending_writes: Vec<(&'static str, Vec<u8>)>,
     blobs: Option<Arc<dyn BlobSource>>,
     keys: Kv,
 }
@@ -54,6 +55,8 @@ impl Backup {
         if planted!(node.mutant, BackupStale) {
             consistency = Consistency::Stale;
         }
+        // A write leaves its journal only once the tables have it, so the journals are read first.
+        let pending_writes = node.pending_writes();
         let Cut {
             mut main,
             keys,
@@ -104,6 +107,7 @@ impl Backup {
             host: node.host.clone(),
             head,
             files,
+            pending_writes,
             blobs,
             keys,
         })
@@ -130,6 +134,10 @@ impl Backup {
         for (name, file) in self.files {
             out.host.delay_point("backup").await;
             out.send_held(name, file).await?;
+        }
+        for (service, writes) in self.pending_writes {
+            out.send(Frame::Part(format!("{JOURNAL}{service}"))).await?;
+            out.send_bytes(writes.into()).await?;
         }
         if let Some(blobs) = &self.blobs {
             out.send_blobs(blobs.as_ref()).await?;

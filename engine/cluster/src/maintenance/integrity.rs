@@ -9,7 +9,7 @@ use crate::{
     wire::Alarm,
 };
 use holdfast_kv::etcd::Etcd;
-use holdfast_replica::{DATA_VERSION, Mark};
+use holdfast_replica::Mark;
 use holdfast_tables::TablesHandle;
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 
@@ -17,6 +17,8 @@ use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration}
 const FIRST_SCRUB_DELAY: Duration = Duration::from_secs(60);
 /// The data version that introduced the commands of the etcd API.
 const ETCD_VERSION: u32 = 14;
+/// The data version that introduced the checksums of the tables.
+const CHECKSUM_VERSION: u32 = 18;
 /// The interval between two queries of the members' versions, during an upgrade.
 const UPGRADE_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -172,7 +174,7 @@ impl Maintenance {
 
     async fn seal_if_upgraded(&self) -> bool {
         let data = self.data.clone();
-        cluster_version(self.replica.clone()).await >= DATA_VERSION
+        cluster_version(self.replica.clone()).await >= CHECKSUM_VERSION
             && self
                 .host
                 .blocking(move |disk| Identity::seal_checksums(disk, &data))

@@ -72,12 +72,26 @@ impl Gossip {
 
     /// Broadcasts a message to all other members. A message longer than [`MAX_GOSSIP_BYTES`] is dropped.
     pub fn tell(&self, message: &Bytes) {
-        if message.len() > MAX_GOSSIP_BYTES || !self.0.link.standing.borrow().is_upgraded {
+        self.send_where(message, |_| true);
+    }
+
+    /// Like [`tell`](Gossip::tell), for one member.
+    pub fn send_to(&self, peer: NodeId, message: &Bytes) {
+        self.send_where(message, |id| id == peer);
+    }
+
+    fn send_where(&self, message: &Bytes, is_recipient: impl Fn(NodeId) -> bool) {
+        // After a restart without a quorum, only the data id shows that no member has version 1.
+        let standing = *self.0.link.standing.borrow();
+        if message.len() > MAX_GOSSIP_BYTES || !standing.is_upgraded && standing.birth == 0 {
             return;
         }
         let now = self.0.link.host.now();
         let mut peers = self.0.peers.lock().expect("no panic under this lock");
-        for (id, peer) in peers.iter_mut().filter(|(_, peer)| peer.not_before <= now) {
+        for (id, peer) in peers.iter_mut() {
+            if peer.not_before > now || !is_recipient(*id) {
+                continue;
+            }
             let queue = peer.queue.get_or_insert_with(|| {
                 let (queue, waiting) = mpsc::channel(MAX_QUEUED);
                 let task = self.clone().send(*id, peer.address.clone(), waiting);

@@ -1,0 +1,158 @@
+//! Proposes pending entries whenever there is a leader.
+
+use crate::{
+    Entry, Journal, Merge, Merger,
+    journal::Support,
+    merge::{Batch, is_active},
+};
+use holdfast_api::{Consistency, Problem, ProblemKind, budget::admit_write};
+use holdfast_host::race::both;
+use holdfast_tables::CallError;
+use std::time::Duration;
+
+/// The maximum payload of one command. All nodes must cut a larger entry at the same offsets.
+const COMMAND_BYTES: usize = 1 << 20;
+/// The minimum time between two commands, unless a request is waiting.
+const COMMAND_INTERVAL: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+/// The interval between two queries of the members' versions.
+const UPGRADE_POLL_INTERVAL: Duration = Duration::from_secs(3);
+
+pub(crate) async fn run<M: Merge>(journal: &Journal) {
+    both(activate::<M>(journal), commit::<M>(journal)).await;
+}
+
+/// Once the service is used, finds out whether all members support journals, and records that in the tables.
+async fn activate<M: Merge>(journal: &Journal) {
+    let (backend, support) = (&journal.0.backend, &journal.0.support);
+    await_support(journal, |support| support != Support::Unused).await;
+    loop {
+        let read = backend.read_tables(Consistency::Stale, |reader| is_active(reader, M::SERVICE));
+        if read.await == Ok(true) {
+            break;
+        }
+        if !journal.has_leader() {
+            backend.host.sleep(RETRY_DELAY).await;
+            continue;
+        }
+        match backend
+            .tables
+            .propose::<Merger<M>>(None, &Batch::default())
+            .await
+        {
+            Ok(_) => break,
+            Err(CallError::NotUpgraded) => {
+                support.send_replace(Support::Missing);
+                backend.host.sleep(UPGRADE_POLL_INTERVAL).await;
+            }
+            Err(_) => backend.host.sleep(RETRY_DELAY).await,
+        }
+    }
+    support.send_replace(Support::Active);
+}
+
+async fn await_support(journal: &Journal, is_wanted: fn(Support) -> bool) -> Support {
+    let mut support = journal.0.support.subscribe();
+    let found = support.wait_for(|support| is_wanted(*support)).await;
+    *found.expect("the sender is in the journal")
+}
+
+async fn commit<M: Merge>(journal: &Journal) {
+    let host = &journal.0.backend.host;
+    let mut standing = journal.0.backend.tables.standing();
+    loop {
+        journal
+            .wait_for(|progress| progress.committed < progress.last)
+            .await;
+        let support = await_support(journal, |support| {
+            matches!(support, Support::Missing | Support::Active)
+        })
+        .await;
+        if standing
+            .wait_for(|standing| standing.leader.is_some())
+            .await
+            .is_err()
+        {
+            return;
+        }
+
+        journal.0.is_urgent.send_replace(false);
+        let entries = next_batch(journal);
+        let is_all = journal.queue().len() == entries.len();
+        match propose::<M>(journal, support, &entries).await {
+            Ok(()) if is_all => journal.batch_for(COMMAND_INTERVAL).await,
+            Ok(()) => {}
+            Err(problem) => {
+                tracing::debug!(
+                    service = M::SERVICE,
+                    error = problem.detail,
+                    "journal entries are not committed yet"
+                );
+                host.sleep(RETRY_DELAY).await;
+                // A peer may have committed them. If the tables cannot be read, the next attempt shows it.
+                let _ = journal.refresh(Vec::new()).await;
+            }
+        }
+    }
+}
+
+/// Returns the oldest entries that fit into one command, or the oldest alone.
+fn next_batch(journal: &Journal) -> Vec<Entry> {
+    let queue = journal.queue();
+    let mut bytes = 0;
+    let entries = queue.after(0).map(|pending| &pending.entry);
+    let fitting = entries.take_while(|entry| {
+        let is_first = bytes == 0;
+        bytes += entry.bytes();
+        is_first || bytes <= COMMAND_BYTES
+    });
+    fitting.cloned().collect()
+}
+
+async fn propose<M: Merge>(
+    journal: &Journal,
+    support: Support,
+    entries: &[Entry],
+) -> Result<(), Problem> {
+    let backend = &journal.0.backend;
+    let bytes: usize = entries.iter().map(Entry::bytes).sum();
+    admit_write(&backend.host, M::SERVICE, bytes as u64).await?;
+
+    if support == Support::Missing {
+        let waits = || Problem::new(ProblemKind::Unavailable, CallError::NotUpgraded.to_string());
+        M::commit_legacy(backend, entries)
+            .ok_or_else(waits)?
+            .await?;
+        journal.change(|queue| {
+            entries
+                .iter()
+                .for_each(|entry| queue.commit(entry.actor, entry.sequence))
+        });
+        return Ok(());
+    }
+
+    let longest = entries
+        .iter()
+        .map(|entry| entry.payload.len())
+        .max()
+        .unwrap_or(0);
+    for start in (0..longest.max(1)).step_by(COMMAND_BYTES) {
+        let batch = Batch(
+            entries
+                .iter()
+                .map(|entry| entry.fragment(start, COMMAND_BYTES))
+                .collect(),
+        );
+        let proposed = backend.tables.propose::<Merger<M>>(None, &batch).await;
+        let merged = proposed
+            .map_err(|error| backend.not_carried_out(error))?
+            .outcome;
+        let merged = merged.expect("a merge is never rejected");
+        journal.change(|queue| {
+            merged
+                .into_iter()
+                .for_each(|(actor, sequence)| queue.commit(actor, sequence))
+        });
+    }
+    Ok(())
+}

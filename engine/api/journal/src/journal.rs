@@ -1,0 +1,574 @@
+//! A service's journal on one node, and the task that writes it to the disk.
+
+use crate::{
+    Entry, Merge, Mutant, Pending, commit, encode, exchange::Status, merge, queue::Queue,
+    quorum::TIMEOUT, store::Store,
+};
+use bytes::Bytes;
+use holdfast_api::{
+    Backend, Consistency, Problem, ProblemKind,
+    budget::Budgets,
+    launch::{JOURNALS, StartContext},
+    lifecycle::{HealthCheck, Lifecycle},
+    units::format_bytes,
+};
+use holdfast_host::{BoxFuture, Disk, Moment, race::both};
+use holdfast_planted::planted;
+use holdfast_replica::{Cluster, Gossip, Standing};
+use rand_chacha::rand_core::RngCore;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    sync::{Arc, Mutex, MutexGuard, OnceLock, atomic::AtomicU64},
+    time::Duration,
+};
+use tokio::sync::watch;
+
+/// The maximum size of the pending writes. They are also in memory, of which they may take an eighth.
+const MAX_BYTES: usize = 256 << 20;
+/// The same while the disk has reached its reserve.
+const MAX_BYTES_ON_FULL_DISK: usize = 1 << 20;
+/// The minimum time between two syncs, unless a request is waiting.
+const SYNC_INTERVAL: Duration = Duration::from_millis(8);
+/// The time without a write after which an empty journal's files are cleared, and another's are verified.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The delay before retrying after a disk error.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The time without a commit after which pending writes raise an alarm.
+const STUCK_AFTER: Duration = Duration::from_secs(60);
+
+/// The writes that a node has accepted for one service, or received from its peers, and that are not committed yet. Clones refer to
+/// the same journal.
+#[derive(Clone)]
+pub struct Journal(pub(crate) Arc<Shared>);
+
+pub(crate) struct Shared {
+    pub backend: Arc<Backend>,
+    pub gossip: Gossip,
+    pub service: &'static str,
+    pub actor: u64,
+    queue: Mutex<Queue>,
+    progress: watch::Sender<Progress>,
+    /// The last position of an entry that was not appended on this node.
+    received: watch::Sender<u64>,
+    pub support: watch::Sender<Support>,
+    /// Whether a request waits for the latest writes, so that they should not be batched any longer.
+    pub is_urgent: watch::Sender<bool>,
+    /// The latest status of each peer.
+    pub peers: watch::Sender<BTreeMap<u64, Status>>,
+    /// The id of the last request for the peers' status.
+    pub last_query: AtomicU64,
+    /// `None` before the start and after the shutdown. It is locked only on blocking threads.
+    store: Mutex<Option<Store>>,
+    health: Mutex<Health>,
+    settings: OnceLock<Settings>,
+}
+
+struct Settings {
+    members: watch::Receiver<Arc<Cluster>>,
+    max_bytes: usize,
+    mutant: Option<Mutant>,
+}
+
+#[derive(Default)]
+struct Health {
+    corruption: Option<String>,
+    disk_error: Option<String>,
+    /// The committed position at the last check that found pending writes, and since when it has been the same.
+    stalled: Option<(u64, Moment)>,
+}
+
+/// Positions in a journal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Progress {
+    /// The last entry.
+    pub last: u64,
+    /// All entries up to this one are on this node's disk, or committed.
+    pub stored: u64,
+    /// All entries up to this one are committed.
+    pub committed: u64,
+}
+
+/// Identifies a write in this node's journal.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Ticket {
+    /// Its position.
+    pub position: u64,
+    /// Its [actor](Entry::actor).
+    pub actor: u64,
+    /// Its [sequence number](Entry::sequence).
+    pub sequence: u64,
+}
+
+/// Whether all members can merge entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Support {
+    /// The service has not been used yet.
+    Unused,
+    Unknown,
+    Missing,
+    Active,
+}
+
+impl Journal {
+    /// Creates a journal. It neither stores nor commits anything before it is [started](Journal::start).
+    pub fn new<M: Merge>(backend: Arc<Backend>, gossip: Gossip) -> Journal {
+        let mut rng = backend.host.rng("journal");
+        Journal(Arc::new(Shared {
+            actor: rng.next_u64().max(1),
+            // A reply to an earlier process must not match.
+            last_query: AtomicU64::new(rng.next_u64() >> 1),
+            backend,
+            gossip,
+            service: M::SERVICE,
+            queue: Mutex::default(),
+            progress: watch::Sender::default(),
+            received: watch::Sender::default(),
+            support: watch::Sender::new(Support::Unused),
+            is_urgent: watch::Sender::default(),
+            peers: watch::Sender::default(),
+            store: Mutex::default(),
+            health: Mutex::default(),
+            settings: OnceLock::new(),
+        }))
+    }
+
+    /// Loads the pending writes from the data directory, and starts the journal's task.
+    pub async fn start<M: Merge>(&self, context: &mut StartContext) {
+        let memory = context.setup.capacity.memory_bytes.unwrap_or(u64::MAX);
+        self.0.settings.get_or_init(|| Settings {
+            members: context.cluster.members(),
+            max_bytes: (memory / 8).min(MAX_BYTES as u64) as usize,
+            mutant: context.setup.planted.get(),
+        });
+        let directory = context.setup.node.data.join(JOURNALS).join(M::SERVICE);
+        *lock(&self.0.store) = Some(Store::new(directory));
+        let loaded = self.load().await;
+        self.0
+            .progress
+            .send_modify(|progress| progress.stored = progress.last);
+
+        let (journal, messages) = (self.clone(), self.0.gossip.listen());
+        context.services.push(Arc::new(self.clone()));
+        context.spawn(M::SCHEMA.name, async move {
+            let exchange = both(journal.announce(), journal.listen(messages));
+            both(
+                both(journal.write(loaded), commit::run::<M>(&journal)),
+                exchange,
+            )
+            .await;
+        });
+    }
+
+    /// Checks that a write of this size would fit now.
+    ///
+    /// # Errors
+    /// `overloaded` if the journal is full.
+    pub fn admit(&self, bytes: usize) -> Result<(), Problem> {
+        self.check_room(&self.queue(), bytes)
+    }
+
+    /// Appends a write. It is not durable yet.
+    ///
+    /// # Errors
+    /// `overloaded` if the journal is full.
+    pub fn append(&self, key: &str, payload: Bytes) -> Result<Ticket, Problem> {
+        let actor = self.0.actor;
+        self.activate();
+        self.change(|queue| {
+            let sequence = queue.held(actor) + 1;
+            let entry = Entry {
+                actor,
+                sequence,
+                key: key.to_owned(),
+                payload,
+            };
+            self.check_room(queue, entry.payload.len())?;
+            queue.push(entry);
+            Ok(Ticket {
+                position: queue.last_position(),
+                actor,
+                sequence,
+            })
+        })
+    }
+
+    /// Returns the pending writes to `key` after a position. Call it before reading the tables, which have every write that has left
+    /// the journal.
+    pub fn pending(&self, key: &str, after: u64) -> Vec<Pending> {
+        self.queue().of_key(key, after).cloned().collect()
+    }
+
+    /// Returns the last pending write to `key`.
+    pub fn last_pending(&self, key: &str) -> Option<Ticket> {
+        let queue = self.queue();
+        let Pending {
+            entry, position, ..
+        } = queue.of_key(key, 0).next_back()?;
+        Some(Ticket {
+            position: *position,
+            actor: entry.actor,
+            sequence: entry.sequence,
+        })
+    }
+
+    /// Returns the keys of the pending writes after a position that other processes have accepted, and the last position.
+    pub fn received_after(&self, position: u64) -> (BTreeSet<String>, u64) {
+        let queue = self.queue();
+        let received = queue
+            .after(position)
+            .filter(|pending| pending.entry.actor != self.0.actor);
+        (
+            received.map(|pending| pending.entry.key.clone()).collect(),
+            queue.last_position(),
+        )
+    }
+
+    /// Returns a watch that changes when a write of another process arrives.
+    pub fn arrivals(&self) -> watch::Receiver<u64> {
+        self.0.received.subscribe()
+    }
+
+    /// Returns a watch on the journal's positions.
+    pub fn progress(&self) -> watch::Receiver<Progress> {
+        self.0.progress.subscribe()
+    }
+
+    /// Waits until all entries up to `position` are on this node's disk, or committed.
+    pub async fn stored(&self, position: u64) {
+        self.wait_for(|progress| progress.stored >= position).await;
+    }
+
+    /// Waits until all entries up to `position` are committed, and applied to this node's tables.
+    pub async fn committed(&self, position: u64) {
+        self.wait_for(|progress| progress.committed >= position)
+            .await;
+    }
+
+    /// Starts to find out whether all members support journals, which needs all of them to be reachable once. Call it whenever the
+    /// service is used, so that the answer is known before a partition.
+    pub fn activate(&self) {
+        self.0.support.send_if_modified(|support| {
+            let is_first = *support == Support::Unused;
+            if is_first {
+                *support = Support::Unknown;
+            }
+            is_first
+        });
+    }
+
+    /// Returns whether the service may use commands of [this data version](crate::SINCE).
+    pub async fn is_active(&self) -> bool {
+        self.support().await == Support::Active
+    }
+
+    /// Returns whether all members support journals. If there is a leader, it waits for the first attempt to find out.
+    pub(crate) async fn support(&self) -> Support {
+        self.activate();
+        let mut support = self.0.support.subscribe();
+        if *support.borrow() == Support::Unknown && self.has_leader() {
+            let is_known = support.wait_for(|support| *support != Support::Unknown);
+            // After a timeout it is still unknown.
+            let _ = self.0.backend.host.timeout(TIMEOUT, is_known).await;
+        }
+        *support.borrow()
+    }
+
+    /// Returns whether this node knows a leader.
+    pub fn has_leader(&self) -> bool {
+        self.standing().leader.is_some()
+    }
+
+    pub(crate) fn standing(&self) -> Standing {
+        *self.0.backend.tables.standing().borrow()
+    }
+
+    pub(crate) fn members(&self) -> usize {
+        self.0
+            .settings
+            .get()
+            .map_or(0, |settings| settings.members.borrow().members.len())
+    }
+
+    pub(crate) fn queue(&self) -> MutexGuard<'_, Queue> {
+        lock(&self.0.queue)
+    }
+
+    pub(crate) fn positions(&self) -> Progress {
+        *self.0.progress.borrow()
+    }
+
+    pub(crate) async fn wait_for(&self, is_reached: impl FnMut(&Progress) -> bool) -> Progress {
+        *self
+            .progress()
+            .wait_for(is_reached)
+            .await
+            .expect("the sender is in `self`")
+    }
+
+    /// Changes the queue, and publishes its new positions.
+    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut Queue) -> T) -> T {
+        let mut queue = self.queue();
+        let result = change(&mut queue);
+        let (last, committed) = (queue.last_position(), queue.committed_position());
+        self.0.progress.send_if_modified(|progress| {
+            let stored = progress.stored.max(committed);
+            let new = Progress {
+                last,
+                stored,
+                committed,
+            };
+            std::mem::replace(progress, new) != new
+        });
+        result
+    }
+
+    /// Adds entries from a peer or from the disk.
+    pub(crate) fn receive(&self, entries: Vec<Entry>) {
+        if !entries.is_empty() {
+            self.activate();
+            self.change(|queue| entries.into_iter().for_each(|entry| queue.push(entry)));
+            self.0.received.send_replace(self.positions().last);
+        }
+    }
+
+    fn check_room(&self, queue: &Queue, bytes: usize) -> Result<(), Problem> {
+        let fits = if Budgets::of(&self.0.backend.host).disk.is_full() {
+            queue.bytes() + bytes <= MAX_BYTES_ON_FULL_DISK
+        } else {
+            let max_bytes = self
+                .0
+                .settings
+                .get()
+                .map_or(MAX_BYTES, |settings| settings.max_bytes);
+            queue.len() == 0 || queue.bytes() + bytes <= max_bytes
+        };
+        if fits {
+            return Ok(());
+        }
+        let detail = format!(
+            "this node holds {} of writes that the cluster has not committed: restore its quorum, or free disk space",
+            format_bytes(queue.bytes() as u64)
+        );
+        Err(Problem::new(ProblemKind::Overloaded, detail))
+    }
+
+    /// Drops the entries that this node's tables reflect, and learns how far they reflect `actors`. Returns the number of writes that
+    /// they have merged.
+    pub(crate) async fn refresh(&self, mut actors: Vec<u64>) -> Result<u64, Problem> {
+        let service = self.0.service;
+        actors.extend(self.queue().actors());
+        let read = self
+            .0
+            .backend
+            .read_tables(Consistency::Stale, move |reader| {
+                let merged = actors
+                    .into_iter()
+                    .map(|actor| Ok((actor, merge::merged(reader, service, actor)?)));
+                let merged: Result<Vec<_>, holdfast_tables::SqlError> = merged.collect();
+                Ok((merged?, merge::total(reader, service)?))
+            });
+
+        let (merged, total) = read.await?;
+        self.change(|queue| {
+            merged
+                .into_iter()
+                .for_each(|(actor, sequence)| queue.commit(actor, sequence))
+        });
+        Ok(total)
+    }
+
+    /// Sleeps for `interval` so that writes accumulate, unless a request is waiting for them.
+    pub(crate) async fn batch_for(&self, interval: Duration) {
+        let mut is_urgent = self.0.is_urgent.subscribe();
+        // Both outcomes end the wait.
+        let _ = self
+            .0
+            .backend
+            .host
+            .timeout(interval, is_urgent.wait_for(|is_urgent| *is_urgent))
+            .await;
+    }
+
+    async fn with_store<T: Send + 'static>(
+        &self,
+        operation: impl FnOnce(&mut Store, &mut dyn Disk) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let shared = self.0.clone();
+        let result = self.0.backend.host.blocking(move |disk| {
+            let mut store = lock(&shared.store);
+            let store = store
+                .as_mut()
+                .ok_or_else(|| io::Error::other("the journal is closed"))?;
+            let result = operation(store, disk);
+            lock(&shared.health)
+                .corruption
+                .clone_from(&store.corruption);
+            result
+        });
+        let result = result.await;
+        lock(&self.0.health).disk_error = result.as_ref().err().map(io::Error::to_string);
+        result
+    }
+
+    /// Opens the journal's files, if there are any, and adds their entries.
+    async fn load(&self) -> io::Result<()> {
+        let entries = self.with_store(|store, disk| {
+            if store.is_open() || !store.exists(disk)? {
+                return Ok(Vec::new());
+            }
+            store.open(disk)
+        });
+        self.receive(entries.await?);
+        Ok(())
+    }
+
+    /// Keeps the pending entries on the disk. After an error, it opens the files again and rewrites all entries.
+    async fn write(&self, mut result: io::Result<()>) {
+        let host = &self.0.backend.host;
+        let mut written = self.positions().stored;
+        let mut has_records = written > 0;
+        loop {
+            if let Err(error) = result {
+                tracing::warn!(service = self.0.service, %error, "cannot write the journal");
+                host.sleep(RETRY_DELAY).await;
+                written = 0;
+                result = self.load().await;
+                continue;
+            }
+
+            let has_news =
+                self.wait_for(|progress| progress.last > written.max(progress.committed));
+            if !has_records {
+                has_news.await;
+            } else if host.timeout(IDLE_TIMEOUT, has_news).await.is_err() {
+                has_records = self.queue().len() > 0;
+                result = self
+                    .with_store(if has_records {
+                        Store::scrub
+                    } else {
+                        Store::clear
+                    })
+                    .await;
+                continue;
+            }
+
+            result = self.sync(written).await.map(|last| written = last);
+            has_records = true;
+            self.batch_for(SYNC_INTERVAL).await;
+        }
+    }
+
+    /// Makes the entries after `position` durable. Returns the last position.
+    async fn sync(&self, position: u64) -> io::Result<u64> {
+        let (batch, last, committed) = {
+            let queue = self.queue();
+            (
+                Vec::from_iter(queue.after(position).cloned()),
+                queue.last_position(),
+                queue.committed_position(),
+            )
+        };
+        let mutant = self.0.settings.get().and_then(|settings| settings.mutant);
+        let synced = self.with_store(move |store, disk| {
+            if !store.is_open() {
+                store.open(disk)?;
+            }
+            store.append(
+                disk,
+                if planted!(mutant, NotWritten) {
+                    &[]
+                } else {
+                    &batch
+                },
+                committed,
+            )
+        });
+
+        synced.await?;
+        self.0
+            .progress
+            .send_modify(|progress| progress.stored = progress.stored.max(last));
+        Ok(last)
+    }
+
+    fn alarms(&self) -> Vec<String> {
+        let (now, progress) = (self.0.backend.host.now(), self.positions());
+        let count = self.queue().len();
+        let mut health = lock(&self.0.health);
+        let stalled = health
+            .stalled
+            .filter(|(position, _)| *position == progress.committed);
+        health.stalled = (count > 0).then(|| stalled.unwrap_or((progress.committed, now)));
+
+        let is_stuck = health
+            .stalled
+            .is_some_and(|(_, since)| now.since(since) > STUCK_AFTER);
+        let stuck = is_stuck.then(|| {
+            format!(
+                "{count} writes are only in journals, and would be lost with their disks. They are committed once this node has a \
+                 quorum and disk space, and all members have been reachable with data version {}",
+                crate::SINCE
+            )
+        });
+        let corrupt = health.corruption.as_ref().map(|corruption| {
+            format!("{corruption}. Writes that only this node had stored may be lost. Restart the node to clear this alarm")
+        });
+        let failing = health.disk_error.as_ref().map(|error| {
+            format!("cannot write the journal, so writes are acknowledged only once a majority has them: {error}")
+        });
+        [stuck, corrupt, failing].into_iter().flatten().collect()
+    }
+}
+
+impl Lifecycle for Journal {
+    fn name(&self) -> &'static str {
+        self.0.service
+    }
+
+    fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
+        check.raise(self.alarms());
+        Box::pin(std::future::ready(()))
+    }
+
+    fn pending_writes(&self) -> Option<Vec<u8>> {
+        let entries = Vec::from_iter(self.queue().after(0).map(|pending| pending.entry.clone()));
+        (!entries.is_empty()).then(|| encode(&entries))
+    }
+
+    fn shutdown(&self, timeout: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let (host, last) = (&self.0.backend.host, self.positions().last);
+            self.0.is_urgent.send_replace(true);
+            let flushed = async {
+                self.stored(last).await;
+                // The node may be leaving the cluster for good.
+                if self.has_leader() {
+                    self.committed(last).await;
+                }
+            };
+            if host.timeout(timeout.min(TIMEOUT), flushed).await.is_err() {
+                tracing::warn!(
+                    service = self.0.service,
+                    "stopping with writes that are not committed"
+                );
+            }
+
+            let shared = self.0.clone();
+            let closed = host.blocking(move |disk| {
+                lock(&shared.store)
+                    .take()
+                    .map(|mut store| store.close(disk))
+            });
+            if let Some(Err(error)) = closed.await {
+                tracing::warn!(service = self.0.service, %error, "cannot close the journal");
+            }
+        })
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no panic under this lock")
+}

@@ -1,0 +1,258 @@
+//! The writes that a node holds and does not know to be committed.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The memory and wire size of an entry, besides its key and payload.
+const OVERHEAD_BYTES: usize = 128;
+
+/// One write.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Entry {
+    /// The random id of the process that accepted the write. It is never zero, and never reused after a restart.
+    pub actor: u64,
+    /// The write's number among those of its actor, starting at 1.
+    pub sequence: u64,
+    /// The name of the object that it changes.
+    pub key: String,
+    /// The service's encoding of the write.
+    pub payload: Bytes,
+}
+
+impl Entry {
+    pub(crate) fn bytes(&self) -> usize {
+        OVERHEAD_BYTES + self.key.len() + self.payload.len()
+    }
+
+    /// Returns the part of the payload that begins at `start`, with at most `max_bytes`.
+    pub(crate) fn fragment(&self, start: usize, max_bytes: usize) -> Fragment {
+        let total = self.payload.len();
+        let payload = self
+            .payload
+            .slice(start.min(total)..total.min(start.saturating_add(max_bytes)));
+        Fragment {
+            part: Entry {
+                payload,
+                ..self.clone()
+            },
+            start,
+            total,
+        }
+    }
+}
+
+/// A part of an entry, in a command or a message.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Fragment {
+    pub part: Entry,
+    /// The offset of the part in the payload.
+    pub start: usize,
+    /// The length of the whole payload.
+    pub total: usize,
+}
+
+impl Fragment {
+    pub fn is_last(&self) -> bool {
+        self.start + self.part.payload.len() == self.total
+    }
+}
+
+/// An entry in a node's journal.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Pending {
+    /// The write.
+    pub entry: Entry,
+    /// Its number in the order of arrival at this node.
+    pub position: u64,
+    /// The first sequence number from which this node has held all of the actor's writes up to this one.
+    run_start: u64,
+}
+
+impl Pending {
+    /// Returns whether tables that reflect the actor's writes up to `merged` lack this write, but lack none of its predecessors that
+    /// the journal lacks too.
+    pub fn follows(&self, merged: u64) -> bool {
+        self.entry.sequence > merged && self.run_start <= merged + 1
+    }
+}
+
+/// Invariant: each write of an actor up to [`held`](Queue::held) is either in the queue or committed.
+#[derive(Default)]
+pub(crate) struct Queue {
+    entries: BTreeMap<u64, Pending>,
+    /// Positions by actor and sequence number.
+    by_actor: BTreeMap<(u64, u64), u64>,
+    by_key: BTreeMap<String, BTreeSet<u64>>,
+    /// The last committed write of each actor.
+    committed: BTreeMap<u64, u64>,
+    last_position: u64,
+    bytes: usize,
+}
+
+impl Queue {
+    /// Adds an entry, unless it is held already. All earlier writes of its actor must be held or committed.
+    pub fn push(&mut self, entry: Entry) {
+        if entry.sequence <= self.held(entry.actor) {
+            return;
+        }
+
+        let previous = self.by_actor.get(&(entry.actor, entry.sequence - 1));
+        let run_start =
+            previous.map_or(entry.sequence, |position| self.entries[position].run_start);
+        self.last_position += 1;
+        let position = self.last_position;
+        self.bytes += entry.bytes();
+        self.by_actor
+            .insert((entry.actor, entry.sequence), position);
+        self.by_key
+            .entry(entry.key.clone())
+            .or_default()
+            .insert(position);
+        self.entries.insert(
+            position,
+            Pending {
+                entry,
+                position,
+                run_start,
+            },
+        );
+    }
+
+    /// Drops an actor's writes up to `sequence`, which are committed.
+    pub fn commit(&mut self, actor: u64, sequence: u64) {
+        let known = self.committed.entry(actor).or_default();
+        *known = sequence.max(*known);
+
+        for (_, position) in self
+            .by_actor
+            .extract_if((actor, 0)..=(actor, sequence), |_, _| true)
+        {
+            let Pending { entry, .. } = self.entries.remove(&position).expect("the indexes agree");
+            self.bytes -= entry.bytes();
+            let positions = self.by_key.get_mut(&entry.key).expect("the indexes agree");
+            positions.remove(&position);
+            if positions.is_empty() {
+                self.by_key.remove(&entry.key);
+            }
+        }
+    }
+
+    /// Returns the sequence number of the actor's last write that is in the queue or known to be committed.
+    pub fn held(&self, actor: u64) -> u64 {
+        self.held_up_to(actor, u64::MAX)
+    }
+
+    /// Like [`held`](Queue::held), without the entries after `position`.
+    pub fn held_up_to(&self, actor: u64, position: u64) -> u64 {
+        let last = self
+            .of_actor(actor, 0)
+            .rfind(|pending| pending.position <= position);
+        let committed = self.committed.get(&actor).copied();
+        last.map(|pending| pending.entry.sequence)
+            .or(committed)
+            .unwrap_or(0)
+    }
+
+    /// Returns the actors that have entries.
+    pub fn actors(&self) -> impl Iterator<Item = u64> {
+        let first_from = |actor: u64| Some(self.by_actor.range((actor, 0)..).next()?.0.0);
+        std::iter::successors(first_from(0), move |actor| {
+            first_from(actor.checked_add(1)?)
+        })
+    }
+
+    pub fn of_actor(&self, actor: u64, after: u64) -> impl DoubleEndedIterator<Item = &Pending> {
+        let positions = self
+            .by_actor
+            .range((actor, after.saturating_add(1))..=(actor, u64::MAX));
+        positions.map(|(_, position)| &self.entries[position])
+    }
+
+    pub fn of_key(&self, key: &str, after: u64) -> impl DoubleEndedIterator<Item = &Pending> {
+        let positions = self
+            .by_key
+            .get(key)
+            .into_iter()
+            .flat_map(move |all| all.range(after + 1..));
+        positions.map(|position| &self.entries[position])
+    }
+
+    pub fn after(&self, position: u64) -> impl Iterator<Item = &Pending> {
+        self.entries
+            .range(position + 1..)
+            .map(|(_, pending)| pending)
+    }
+
+    pub fn last_position(&self) -> u64 {
+        self.last_position
+    }
+
+    /// Returns the position up to which all entries are committed.
+    pub fn committed_position(&self) -> u64 {
+        self.entries
+            .keys()
+            .next()
+            .map_or(self.last_position, |first| first - 1)
+    }
+
+    pub fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn queue(writes: &[(u64, u64)]) -> Queue {
+        let mut queue = Queue::default();
+        for &(actor, sequence) in writes {
+            let (key, payload) = ("key".to_owned(), Bytes::new());
+            queue.push(Entry {
+                actor,
+                sequence,
+                key,
+                payload,
+            });
+        }
+        queue
+    }
+
+    #[test]
+    fn duplicates_are_ignored_and_commits_advance_in_order_of_arrival() {
+        let mut queue = queue(&[(7, 1), (u64::MAX, 1), (7, 1), (7, 2)]);
+        assert_eq!(Vec::from_iter(queue.actors()), [7, u64::MAX]);
+        assert_eq!(
+            (queue.len(), queue.held(7), queue.held_up_to(7, 2)),
+            (3, 2, 1)
+        );
+
+        queue.commit(7, 5);
+        assert_eq!((queue.committed_position(), queue.held(7)), (1, 5));
+        queue.commit(u64::MAX, 1);
+        assert_eq!((queue.committed_position(), queue.bytes()), (3, 0));
+        assert_eq!(queue.of_key("key", 0).count(), 0);
+    }
+
+    #[test]
+    fn writes_after_a_gap_are_visible_only_once_the_tables_fill_it() {
+        let queue = queue(&[(7, 2), (7, 5), (7, 6)]);
+        let visible = |merged| {
+            let following = queue.after(0).filter(|pending| pending.follows(merged));
+            Vec::from_iter(following.map(|pending| pending.entry.sequence))
+        };
+
+        assert_eq!(visible(0), [0; 0]);
+        assert_eq!(visible(1), [2]);
+        assert_eq!(visible(3), [0; 0]);
+        assert_eq!(visible(4), [5, 6]);
+        assert_eq!(visible(5), [6]);
+    }
+}
