@@ -22,7 +22,7 @@ services! {
     holdfast_blobs_server::MANIFEST => "blobs",
     holdfast_gnutella_service::MANIFEST => "gnutella",
     Manifest::new(&holdfast_keys::api::SERVICE),
-    Manifest::new(&holdfast_clocks::api::SERVICE) => "clocks",
+    holdfast_clocks::api::MANIFEST => "clocks",
     holdfast_documents::api::MANIFEST => "documents",
     holdfast_ledger_service::MANIFEST => "ledger",
     holdfast_invoices::MANIFEST => "invoices",

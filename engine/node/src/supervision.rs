@@ -67,7 +67,7 @@ mod tests {
         for (task, expected) in [
             ("http-connection", Owner::Request),
             ("document", Owner::Request),
-            ("document-save", Owner::Service("documents")),
+            ("documents-journal", Owner::Service("documents")),
             ("payouts-dispatch", Owner::Service("payouts")),
             ("etcd-feed", Owner::Service("kv")),
             ("flag-holds", Owner::Service("flags")),

@@ -5,6 +5,8 @@
 pub(crate) mod columns_tables;
 #[cfg(feature = "crawl")]
 pub(crate) mod crawl;
+#[cfg(all(feature = "documents", feature = "search"))]
+pub(crate) mod documents_search;
 #[cfg(all(feature = "experiments", feature = "columns"))]
 pub(crate) mod experiments_columns;
 #[cfg(feature = "experiments")]

@@ -8,6 +8,8 @@ pub use holdfast_columns::ColumnsSection;
 pub use holdfast_crawl::CrawlSection;
 #[cfg(feature = "dht")]
 pub use holdfast_discovery::DiscoverySection;
+#[cfg(feature = "documents")]
+pub use holdfast_documents::DocumentsSection;
 #[cfg(feature = "experiments")]
 pub use holdfast_experiments::ExperimentsSection;
 #[cfg(feature = "gnutella")]
@@ -103,6 +105,8 @@ sections! {
     "dht" => discovery: DiscoverySection,
     /// `[gnutella]`: the Gnutella network.
     "gnutella" => gnutella: GnutellaSection,
+    /// `[documents]`: automatic versions, the webhook and the search index of documents.
+    "documents" => documents: DocumentsSection,
     /// `[ledger]`: the double-entry ledger.
     "ledger" => ledger: LedgerSection,
     /// `[invoices]`: the mail server and the payment provider.
@@ -155,6 +159,12 @@ impl NodeConfig {
             Box::new(self.gnutella.clone()),
             #[cfg(feature = "search")]
             Box::new(self.search.clone()),
+            #[cfg(feature = "clocks")]
+            Box::new(holdfast_clocks::ClocksLauncher),
+            #[cfg(all(feature = "documents", feature = "search"))]
+            Box::new(Bridge(documents_search::connect)),
+            #[cfg(feature = "documents")]
+            Box::new(self.documents.clone()),
             #[cfg(feature = "crawl")]
             Box::new(crawl::CrawlWorker(&self.crawl)),
             #[cfg(feature = "crawl")]

@@ -51,6 +51,17 @@ impl<N: Ord + Clone, V: Clone> Siblings<N, V> {
         self.clock.merge(context);
     }
 
+    /// Drops the clock's entries that `stable` covers. Every replica must get those writes before it gets this state.
+    pub fn prune(&mut self, stable: &Clock<N>) {
+        let unstable = self
+            .clock
+            .iter()
+            .filter(|(name, number)| stable.get(name) < *number);
+        self.clock = unstable
+            .map(|(name, number)| (name.clone(), number))
+            .collect();
+    }
+
     /// Merges another replica of the same key.
     pub fn merge(&mut self, other: &Self) {
         self.merge_below(&Clock::default(), other, &Clock::default());

@@ -1,23 +1,27 @@
 //! Client operations: keys with siblings, and event logs.
 
 use crate::{
-    Clocks, ClocksError, Command, Event, Outcome, Stored, Values,
+    Clocks, ClocksError, Command, Event, Outcome, SERVICE_NAME, Stored,
     conditional::Conditional,
     events::{self, Place},
-    riak,
-    service::{self, values},
+    extended::Extended,
+    keys,
+    merge::JournalWrites,
+    riak, service,
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
     Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope,
     backend::{COMMAND, READ},
+    launch::Manifest,
     operations,
     page::{ListRequest, Position},
-    table::{Operation, Reply, Service},
-    time, typed_paths,
+    table::{Operation, Parameter, Reply, Service},
+    time, typed, typed_paths,
 };
 use holdfast_causality::{Clock, token};
-use holdfast_tables::Reader;
+use holdfast_journal::{Merge, Merger, Quorum};
+use holdfast_tables::{Reader, Service as _};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -26,8 +30,15 @@ use std::fmt::Write;
 
 holdfast_api::export_service!(DEFINITION);
 
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    has_alarm: true,
+    journal: Some(holdfast_journal::verify),
+    ..Manifest::new(&SERVICE)
+};
+
 const DEFINITION: Service = Service {
-    name: "clocks",
+    name: SERVICE_NAME,
     about: "Keys that keep concurrent writes as siblings, and event logs with vector clocks. A write replaces only the values \
      that the client has read, as identified by its `context`.",
     paths: typed_paths!("clocks":
@@ -44,8 +55,16 @@ const DEFINITION: Service = Service {
         services
             .with(clocks)
             .with(Conditional(clocks))
-            .coupled(&["clocks", "clocks-conditional"])
+            .with(Merger::<JournalWrites>::new(planted.get()))
+            .with(Extended)
+            .coupled(&[
+                SERVICE_NAME,
+                Conditional::SCHEMA.name,
+                JournalWrites::SCHEMA.name,
+                Extended::SCHEMA.name,
+            ])
     }),
+    begin: Some(keys::Keys::begin),
     ..Service::BARE
 };
 
@@ -78,7 +97,7 @@ pub struct KeysReply {
 
 operations! {
     /// Lists the keys that have values.
-    Keys: ListRequest => KeysReply, at "/v1/clocks/keys", by keys,
+    Keys: ListRequest => KeysReply, at "/v1/clocks/keys", by list_keys,
         Operation::read::<Self>("clocksKeys", READS, "List keys", "A page of keys.")
             .refusing(&[&[P::InvalidCursor], READ])
             .verb("keys", &[]);
@@ -90,7 +109,7 @@ operations! {
         show: show_get;
 
     /// Writes a value.
-    Put: PutRequest => WrittenReply, at Get::PATH, by put,
+    Put: PutRequest => WrittenReply, at Get::PATH, by |ctx, request| put(ctx, request, Quorum::Majority),
         Operation::change::<Self>(
             Method::PUT,
             "clocksPut",
@@ -99,11 +118,16 @@ operations! {
             Reply::json::<WrittenReply>("The value was written."),
         )
         .with_body::<Self>("The value, and the context of the client's read.")
-        .refusing(&[&[P::QuotaReached], COMMAND])
+        .refusing(&[&[P::QuotaReached], READ, COMMAND])
+        .taking(&[Parameter::IDEMPOTENCY_KEY, Quorum::PARAMETER])
+        .by(|call| {
+            let handler = |ctx, request, quorum| Box::pin(put(ctx, request, quorum)) as _;
+            Box::pin(typed::run_with::<Put, _>(call, Quorum::of_query, handler))
+        })
         .verb("put", &[("value", "")]);
 
     /// Deletes the values that the client has read.
-    Delete: DeleteRequest => WrittenReply, at Get::PATH, by delete,
+    Delete: DeleteRequest => WrittenReply, at Get::PATH, by |ctx, request| delete(ctx, request, Quorum::Majority),
         Operation::change::<Self>(
             Method::DELETE,
             "clocksDelete",
@@ -111,6 +135,12 @@ operations! {
             "Delete the values that were read",
             Reply::json::<WrittenReply>("The values were deleted."),
         )
+        .refusing(&[READ, COMMAND])
+        .taking(&[Parameter::IDEMPOTENCY_KEY, Quorum::PARAMETER])
+        .by(|call| {
+            let handler = |ctx, request, quorum| Box::pin(delete(ctx, request, quorum)) as _;
+            Box::pin(typed::run_with::<Delete, _>(call, Quorum::of_query, handler))
+        })
         .verb("delete", &[]);
 
     /// Resolves the values of a key into one.
@@ -163,7 +193,7 @@ operations! {
         .verb("order", &[("first", ""), ("second", "")]);
 }
 
-async fn keys(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
+async fn list_keys(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
     let read = |reader: Reader<'_>, from: Option<KeyPosition>, limit| {
         let after = from.map_or_else(String::new, |KeyPosition(key)| key);
         service::keys(reader, &after, limit)
@@ -186,8 +216,8 @@ async fn keys(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<
 pub struct GetRequest {
     /// The key.
     pub key: String,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` reads the receiving node's
-    /// local state.
+    /// `linearizable` sees every write that was committed before the read began; `stale` reads the receiving node's
+    /// local state, including writes that are not committed yet.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -217,7 +247,13 @@ pub struct ValueReply {
 }
 
 async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<KeyReply> {
-    let found = read(&asked, &request.key, request.consistency).await?;
+    let quorum = match request.consistency {
+        Consistency::Linearizable => Quorum::Majority,
+        Consistency::Stale => Quorum::Nodes(1),
+    };
+    let found = keys::Keys::of(asked.parts)
+        .values(&request.key, quorum)
+        .await?;
     let values = found.values().iter().map(|(_, stored)| told(stored));
     Ok(Answer::from(KeyReply {
         values: values.collect(),
@@ -233,16 +269,6 @@ fn show_get(reply: &KeyReply) -> String {
         .collect();
     let _ = writeln!(text, "context {}", reply.context);
     text
-}
-
-async fn read(
-    asked: &RequestContext<'_>,
-    key: &str,
-    consistency: Consistency,
-) -> Result<Values, Problem> {
-    let key = key.to_owned();
-    let read = move |reader: Reader<'_>| values(reader, &key);
-    asked.backend.read_tables(consistency, read).await
 }
 
 fn told(stored: &Stored) -> ValueReply {
@@ -285,7 +311,11 @@ pub struct WrittenReply {
     pub context: Option<String>,
 }
 
-async fn put(asked: RequestContext<'_>, request: PutRequest) -> HandlerResult<WrittenReply> {
+async fn put(
+    asked: RequestContext<'_>,
+    request: PutRequest,
+    quorum: Quorum,
+) -> HandlerResult<WrittenReply> {
     let bytes = match request.is_base64 {
         true => BASE64.decode(&request.value),
         false => Ok(request.value.into_bytes()),
@@ -298,7 +328,7 @@ async fn put(asked: RequestContext<'_>, request: PutRequest) -> HandlerResult<Wr
         written_at: 0,
     };
     let context = context(&request.key, request.context.as_deref())?;
-    write(asked, request.key, context, Some(value)).await
+    write(asked, request.key, context, Some(value), quorum).await
 }
 
 /// Decodes the causal context that a client sends back.
@@ -315,10 +345,31 @@ async fn write(
     key: String,
     context: Clock<u64>,
     value: Option<Stored>,
+    quorum: Quorum,
 ) -> Result<Answer<WrittenReply>, Problem> {
     let name = key.clone();
     // The client has seen only the value that it writes, if any.
     let known = u64::from(value.is_some());
+    let reply = |count: u64, context: Option<Clock<u64>>| {
+        let context = context.map(|context| token::encode(name.as_bytes(), &context));
+        Answer::from(WrittenReply { count, context })
+    };
+
+    let keys = keys::Keys::of(asked.parts);
+    let has_idempotency_key = asked
+        .caller()
+        .is_some_and(|caller| caller.idempotency.is_some());
+    if keys.journal.serves(quorum).await && !has_idempotency_key {
+        let own = keys.replace(&key, context, value, quorum).await?;
+        let values = keys.values(&key, Quorum::Nodes(1)).await?;
+        let has_seen_all = values.values().iter().all(|(dot, _)| *dot == own);
+        return Ok(reply(
+            values.values().len() as u64,
+            has_seen_all.then(|| values.context()),
+        ));
+    }
+
+    keys.check_context(&context).await?;
     let command = match value {
         None => Command::Delete { key, context },
         Some(value) => Command::Put {
@@ -332,11 +383,7 @@ async fn write(
     let Outcome::Key { values, context } = carried.outcome.map_err(to_problem)? else {
         unreachable!("a key write returns a key outcome");
     };
-    let reply = WrittenReply {
-        count: values,
-        context: (values <= known).then(|| token::encode(name.as_bytes(), &context)),
-    };
-    Ok(Answer::from(reply).replayed(carried.replayed))
+    Ok(reply(values, (values <= known).then_some(context)).replayed(carried.replayed))
 }
 
 /// A request to delete values.
@@ -349,9 +396,13 @@ pub struct DeleteRequest {
     pub context: String,
 }
 
-async fn delete(asked: RequestContext<'_>, request: DeleteRequest) -> HandlerResult<WrittenReply> {
+async fn delete(
+    asked: RequestContext<'_>,
+    request: DeleteRequest,
+    quorum: Quorum,
+) -> HandlerResult<WrittenReply> {
     let context = context(&request.key, Some(&request.context))?;
-    write(asked, request.key, context, None).await
+    write(asked, request.key, context, None, quorum).await
 }
 
 /// The rule for resolving several values into one.
@@ -382,10 +433,21 @@ async fn handle_resolve(
     asked: RequestContext<'_>,
     request: ResolveRequest,
 ) -> HandlerResult<WrittenReply> {
-    let found = read(&asked, &request.key, Consistency::Linearizable).await?;
-    let all: Vec<&Stored> = found.values().iter().map(|(_, stored)| stored).collect();
+    let found = keys::Keys::of(asked.parts)
+        .values(&request.key, Quorum::Majority)
+        .await?;
+    let mut all: Vec<&Stored> = found.values().iter().map(|(_, stored)| stored).collect();
+    // Values from a journal are merged later than they were written.
+    all.sort_by_key(|stored| stored.written_at);
     let value = request.rule.resolve(&all)?;
-    write(asked, request.key, found.context(), Some(value)).await
+    write(
+        asked,
+        request.key,
+        found.context(),
+        Some(value),
+        Quorum::Majority,
+    )
+    .await
 }
 
 impl Rule {

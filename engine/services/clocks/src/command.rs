@@ -12,7 +12,7 @@ pub const MAX_TEXT_BYTES: usize = 16 << 10;
 /// The maximum number of hosts in an event's clock.
 pub const MAX_HOSTS: usize = 1000;
 
-/// The values of a key. The whole cluster acts as one server, with ID 0.
+/// The values of a key. The log acts as one server, with ID 0, and each journal as another.
 pub type Values = Siblings<u64, Stored>;
 
 /// A replicated command that changes keys or events.

@@ -14,7 +14,7 @@ pub(crate) enum Precondition {
     Exists,
     /// The key has no value.
     Absent,
-    /// The key has a single value, written by one of these write numbers.
+    /// The key has a single value, with one of these [tags](tag).
     OneOf(Vec<u64>),
     /// The opposite of `OneOf`.
     NoneOf(Vec<u64>),
@@ -24,10 +24,16 @@ pub(crate) enum Precondition {
     Context(Clock<u64>),
 }
 
+/// Returns the number that identifies a value in entity tags. Actors are random, so those of different dots do not collide.
+pub(crate) fn tag((actor, number): (u64, u64)) -> u64 {
+    actor ^ number
+}
+
 impl Precondition {
     pub fn holds(&self, current: &Values) -> bool {
         let values = current.values();
-        let is_one_of = |numbers: &[u64]| matches!(values, [((_, n), _)] if numbers.contains(n));
+        let is_one_of =
+            |numbers: &[u64]| matches!(values, [(dot, _)] if numbers.contains(&tag(*dot)));
         match self {
             Precondition::Exists => !values.is_empty(),
             Precondition::Absent => values.is_empty(),

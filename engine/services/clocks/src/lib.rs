@@ -9,11 +9,17 @@ mod command;
 mod compat;
 mod conditional;
 mod events;
+mod extended;
+mod keys;
+mod merge;
 mod mutant;
 pub mod riak;
 mod service;
 
 pub use command::{ClocksError, Command, Event, Outcome, Stored, Values};
 pub use compat::*;
+pub use keys::ClocksLauncher;
 pub use mutant::Mutant;
 pub use service::Clocks;
+
+const SERVICE_NAME: &str = "clocks";

@@ -1,13 +1,16 @@
 //! A Riak-compatible HTTP interface to the keys. The key `lamp` in the bucket `shop` is `shop/lamp` in
 //! [`api`](crate::api).
 
+mod buckets;
+mod counters;
 mod options;
 
 use crate::{
     Clocks, Command, Stored, Values,
     api::{READS, WRITES, to_problem},
-    conditional::{Conditional, ConditionalCommand, ConditionalError, Precondition},
-    service::{MAX_KEYS, keys, values},
+    conditional::{Conditional, ConditionalCommand, ConditionalError, Precondition, tag},
+    keys::Keys,
+    service::{MAX_KEYS, keys},
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
@@ -16,14 +19,16 @@ use holdfast_api::{
     call::json_reply,
     http_date, percent_decode,
     table::{
-        Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody, Run,
+        Access, Answering, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply,
+        RequestBody, Run,
     },
 };
-use holdfast_causality::token;
+use holdfast_causality::{Clock, token};
 use holdfast_host::UnixTime;
+use holdfast_journal::Quorum;
 use holdfast_tables::{CallError, Reader, Service};
 use http::{Method, Response, StatusCode, header, response::Builder};
-use options::{InertParameters, VCLOCK};
+use options::{InertParameters, Options, VCLOCK};
 use rand_chacha::rand_core::RngCore;
 
 /// The Riak version reported to clients, which determines the features they use.
@@ -43,12 +48,12 @@ pub const PATHS: &[Path] = &[
     },
     Path {
         template: "/types/{type}/props",
-        operations: &[ABOUT],
+        operations: &[TYPE_PROPS],
         ..PATH
     },
     Path {
         template: "/buckets/{bucket}/props",
-        operations: &[ABOUT, SET_PROPS],
+        operations: &[GET_PROPS, SET_PROPS, RESET_PROPS],
         ..PATH
     },
     Path {
@@ -63,7 +68,7 @@ pub const PATHS: &[Path] = &[
     },
     Path {
         template: "/types/{type}/buckets/{bucket}/props",
-        operations: &[ABOUT, SET_PROPS],
+        operations: &[GET_PROPS, SET_PROPS, RESET_PROPS],
         ..PATH
     },
     Path {
@@ -74,6 +79,11 @@ pub const PATHS: &[Path] = &[
     Path {
         template: "/buckets/{bucket}/keys/{key}",
         operations: &[GET, PUT, POST, DELETE],
+        ..PATH
+    },
+    Path {
+        template: "/buckets/{bucket}/counters/{key}",
+        operations: &[GET_COUNTER, INCREMENT],
         ..PATH
     },
     Path {
@@ -90,13 +100,19 @@ const PATH: Path = Path {
     operations: &[],
 };
 const ABOUT: Operation = operation(Method::GET, false, |call| Box::pin(about(call)));
-const SET_PROPS: Operation = operation(Method::PUT, true, |call| Box::pin(set_props(call)));
-const GET: Operation = operation(Method::GET, false, |call| Box::pin(get(call)));
-const BUCKETS: Operation = operation(Method::GET, false, |call| Box::pin(buckets(call)));
-const LIST: Operation = operation(Method::GET, false, |call| Box::pin(list(call)));
-const PUT: Operation = operation(Method::PUT, true, |call| Box::pin(put(call)));
-const POST: Operation = operation(Method::POST, true, |call| Box::pin(put(call)));
-const DELETE: Operation = operation(Method::DELETE, false, |call| Box::pin(delete(call)));
+const TYPE_PROPS: Operation =
+    operation(Method::GET, false, |call| timed(call, buckets::get_of_type));
+const GET_PROPS: Operation = operation(Method::GET, false, |call| timed(call, buckets::get));
+const SET_PROPS: Operation = operation(Method::PUT, true, |call| timed(call, buckets::set));
+const RESET_PROPS: Operation = operation(Method::DELETE, false, |call| timed(call, buckets::reset));
+const GET: Operation = operation(Method::GET, false, |call| timed(call, get));
+const BUCKETS: Operation = operation(Method::GET, false, |call| timed(call, list_buckets));
+const LIST: Operation = operation(Method::GET, false, |call| timed(call, list));
+const PUT: Operation = operation(Method::PUT, true, |call| timed(call, put));
+const POST: Operation = operation(Method::POST, true, |call| timed(call, put));
+const DELETE: Operation = operation(Method::DELETE, false, |call| timed(call, delete));
+const GET_COUNTER: Operation = operation(Method::GET, false, |call| timed(call, counters::get));
+const INCREMENT: Operation = operation(Method::POST, true, |call| timed(call, counters::increment));
 
 const fn operation(method: Method, has_body: bool, run: Run) -> Operation {
     let is_read = matches!(method, Method::GET);
@@ -130,6 +146,44 @@ const fn operation(method: Method, has_body: bool, run: Run) -> Operation {
     }
 }
 
+/// Runs a handler within the request's `timeout`.
+fn timed<'a, F>(call: Call<'a>, handler: fn(Call<'a>) -> F) -> Answering<'a>
+where
+    F: Future<Output = Result<Response<ReplyBody>, Problem>> + Send + 'a,
+{
+    Box::pin(async move {
+        let mut query = Query::parse(call.head.uri.query())?;
+        let Some(timeout) = options::timeout(&mut query)? else {
+            return handler(call).await;
+        };
+        let is_stream = ["keys", "buckets"]
+            .into_iter()
+            .any(|name| query.bytes(name).is_some_and(|value| value == "stream"));
+        let (host, effect) = (&call.backend.host, call.operation.effect);
+        let (kind, began) = (
+            if effect == Effect::Read {
+                P::ReadTimeout
+            } else {
+                P::OutcomeUnknown
+            },
+            host.now(),
+        );
+        match host.timeout(timeout, handler(call)).await {
+            // Timers fire late. The result of a change is still worth more than an error.
+            Ok(result) if effect == Effect::Change || host.now().since(began) <= timeout => result,
+            // As in Riak, a stream reports its errors in a chunk.
+            _ if is_stream => Ok(json_reply(&serde_json::json!({"error": "timeout"}))),
+            _ => Err(Problem::new(
+                kind,
+                format!(
+                    "timed out after {} ms (query parameter `timeout`)",
+                    timeout.as_millis()
+                ),
+            )),
+        }
+    })
+}
+
 fn response(builder: Builder, body: impl Into<bytes::Bytes>) -> Response<ReplyBody> {
     let response = builder.body(ReplyBody::full(body));
     response.expect("headers are ASCII")
@@ -140,31 +194,12 @@ fn check_options(call: &Call<'_>, inert: InertParameters) -> Result<(), Problem>
     options::finish(call.head, Query::parse(call.head.uri.query())?, inert)
 }
 
-/// Handles `/ping`, `/stats` and reads of bucket properties.
+/// Handles `/ping` and `/stats`.
 async fn about(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let body = match call.head.uri.path() {
-        "/ping" => return Ok(response(Response::builder(), "OK")),
-        "/stats" => format!(r#"{{"riak_kv_version":"{VERSION}"}}"#),
-        _ => {
-            check_options(&call, options::OF_PROPERTIES)?;
-            serde_json::json!({"props": options::properties()}).to_string()
-        }
-    };
-    Ok(response(
-        Response::builder().header(header::CONTENT_TYPE, "application/json"),
-        body,
-    ))
-}
-
-/// Accepts a bucket property update only if it changes nothing.
-async fn set_props(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let body: serde_json::Value = call.json().await?;
-    check_options(&call, options::OF_PROPERTIES)?;
-    options::check_properties(&body)?;
-    Ok(response(
-        Response::builder().status(StatusCode::NO_CONTENT),
-        "",
-    ))
+    if call.head.uri.path() == "/ping" {
+        return Ok(response(Response::builder(), "OK"));
+    }
+    Ok(json_reply(&serde_json::json!({"riak_kv_version": VERSION})))
 }
 
 /// Returns the decoded bucket, and the key if the path has one. `+` is a space, as Riak clients send it.
@@ -200,12 +235,22 @@ fn name(call: &Call<'_>) -> Result<String, Problem> {
     Ok(bucket + &key.unwrap_or_else(new))
 }
 
-async fn found(call: &Call<'_>, name: &str) -> Result<Values, Problem> {
-    let name = name.to_owned();
-    let read = move |reader: Reader<'_>| values(reader, &name);
-    call.backend
-        .read_tables(Consistency::Linearizable, read)
-        .await
+/// Reads a key. In a bucket without siblings, only the value written last is returned, with the context of all.
+async fn found(
+    call: &Call<'_>,
+    name: &str,
+    quorum: Quorum,
+    options: &Options,
+) -> Result<Values, Problem> {
+    let all = Keys::of(call.parts).values(name, quorum).await?;
+    let last = all
+        .values()
+        .iter()
+        .max_by_key(|(dot, value)| (value.written_at, *dot));
+    Ok(match last.filter(|_| !options.allows_siblings) {
+        Some((dot, _)) => sibling(&all, &format!("{:x}", tag(*dot))),
+        None => all,
+    })
 }
 
 /// Lists the keys of a bucket.
@@ -233,7 +278,7 @@ async fn list(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 }
 
 /// Lists the buckets of the default type.
-async fn buckets(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+async fn list_buckets(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     check_options(&call, options::OF_BUCKET_LISTS)?;
     let read = |reader: Reader<'_>| {
         reader.all(
@@ -259,10 +304,11 @@ async fn get(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let name = name(&call)?;
     let mut query = Query::parse(call.head.uri.query())?;
     let tag = query.text("vtag")?;
+    let options = Options::take(&call, &mut query).await?;
     options::finish(call.head, query, options::OF_OBJECTS)?;
     let preconditions = options::preconditions(&call.head.headers, &name)?;
 
-    let mut found = found(&call, &name).await?;
+    let mut found = found(&call, &name, options.read, &options).await?;
     if let Some(tag) = tag {
         found = sibling(&found, &tag);
     }
@@ -280,10 +326,10 @@ async fn get(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 }
 
 /// Returns only the sibling with this tag, if any, with the key's full context.
-fn sibling(all: &Values, tag: &str) -> Values {
+fn sibling(all: &Values, wanted: &str) -> Values {
     let mut one = Values::default();
     let mut values = all.values().iter();
-    if let Some((dot, value)) = values.find(|((_, number), _)| format!("{number:x}") == tag) {
+    if let Some((dot, value)) = values.find(|(dot, _)| format!("{:x}", tag(*dot)) == wanted) {
         one.put(*dot, &all.context(), value.clone());
     }
     one
@@ -308,7 +354,7 @@ fn answer(call: &Call<'_>, name: &str, found: &Values) -> Response<ReplyBody> {
     let all: Vec<_> = found
         .values()
         .iter()
-        .map(|((_, n), one)| (format!("{n:x}"), one))
+        .map(|(dot, one)| (format!("{:x}", tag(*dot)), one))
         .collect();
     let context = token::encode(name.as_bytes(), &found.context());
     let builder = Response::builder().header(VCLOCK, BASE64.encode(context));
@@ -370,26 +416,56 @@ fn headers(value: &Stored) -> impl Iterator<Item = (String, Vec<u8>)> {
         ("Last-Modified", written),
     ];
     let own = own.map(|(name, value)| (name.to_owned(), value.into_bytes()));
-    own.into_iter().chain(value.headers.clone())
+
+    // Riak's clients split a long list of links into several headers, but read only one.
+    let (links, others): (Vec<_>, Vec<_>) = value
+        .headers
+        .iter()
+        .cloned()
+        .partition(|(name, _)| name == header::LINK.as_str());
+    let links = links
+        .into_iter()
+        .reduce(|(name, all), (_, more)| (name, [all, more].join(&b", "[..])));
+    own.into_iter().chain(others).chain(links)
 }
 
-/// Replicates a command for `key` if the request's preconditions hold.
-async fn propose(
+/// Writes or deletes a key if the request's preconditions hold.
+async fn write(
     call: &Call<'_>,
     key: &str,
-    body: &[u8],
-    mut command: Command,
+    (context, value): (Clock<u64>, Option<Stored>),
+    options: &Options,
 ) -> Result<(), Problem> {
-    let backend = call.backend;
-    let caller = call.caller(body)?;
+    let (backend, keys) = (call.backend, Keys::of(call.parts));
+    let caller = call.caller(value.as_ref().map_or(&[], |value| &value.bytes))?;
     let mut preconditions = options::preconditions(&call.head.headers, key)?;
-    if let Command::Put { is_new, .. } = &mut command {
-        // All data versions evaluate this precondition in the log.
-        *is_new = preconditions
-            .pop_if(|last| *last == Precondition::Absent)
-            .is_some();
+    let is_conditional = !preconditions.is_empty() || caller.idempotency.is_some();
+    if keys.journal.serves(options.write).await && !is_conditional {
+        return keys
+            .replace(key, context, value, options.write)
+            .await
+            .map(drop);
     }
 
+    keys.check_context(&context).await?;
+    let command = match value {
+        None => Command::Delete {
+            key: key.to_owned(),
+            context,
+        },
+        Some(value) => {
+            // All data versions evaluate this precondition in the log.
+            let is_new = preconditions
+                .pop_if(|last| *last == Precondition::Absent)
+                .is_some();
+            Command::Put {
+                key: key.to_owned(),
+                context,
+                value,
+                is_new,
+            }
+        }
+    };
     if !preconditions.is_empty() {
         match backend.tables.require(Conditional::SINCE).await {
             Ok(()) => {
@@ -408,7 +484,9 @@ async fn propose(
             }
             // During a rolling upgrade the check precedes the log, so a concurrent write can become a sibling.
             Err(CallError::NotUpgraded) => {
-                if let Some(failed) = first_failed(&preconditions, &found(call, key).await?) {
+                if let Some(failed) =
+                    first_failed(&preconditions, &keys.values(key, Quorum::Majority).await?)
+                {
                     return Err(options::failed(failed));
                 }
             }
@@ -425,6 +503,7 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let given = &call.head.headers;
     let mut query = Query::parse(call.head.uri.query())?;
     let returns = query.switch("returnbody")?;
+    let options = Options::take(&call, &mut query).await?;
     options::finish(call.head, query, options::OF_OBJECTS)?;
     if let Some(identity) = call.identity.as_ref().filter(|_| returns) {
         identity.check(READS)?;
@@ -435,22 +514,23 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let content_type =
         content_type.ok_or_else(|| Problem::bad_request("the Content-Type header is required"))?;
     let kept = given.iter().filter(|(name, _)| options::is_stored(name));
-    let command = Command::Put {
-        key: name.clone(),
-        context: options::vclock(given, &VCLOCK, &name)?.unwrap_or_default(),
-        value: Stored {
-            bytes: bytes.to_vec(),
-            content_type: content_type.to_owned(),
-            headers: kept
-                .map(|(name, value)| (name.to_string(), value.as_bytes().to_vec()))
-                .collect(),
-            written_at: 0,
-        },
-        is_new: false,
+    let value = Stored {
+        bytes: bytes.to_vec(),
+        content_type: content_type.to_owned(),
+        headers: kept
+            .map(|(name, value)| (name.to_string(), value.as_bytes().to_vec()))
+            .collect(),
+        written_at: 0,
     };
-    propose(&call, &name, &bytes, command).await?;
+    let read = Keys::of(call.parts).read_before(options.write);
+    let mut context = options::vclock(given, &VCLOCK, &name)?.unwrap_or_default();
+    if !options.allows_siblings {
+        context.merge(&found(&call, &name, read, &options).await?.context());
+    }
+
+    write(&call, &name, (context, Some(value)), &options).await?;
     let mut answered = match returns {
-        true => answer(&call, &name, &found(&call, &name).await?),
+        true => answer(&call, &name, &found(&call, &name, read, &options).await?),
         false => response(Response::builder().status(StatusCode::NO_CONTENT), ""),
     };
     if parts(&call)?.1.is_none() {
@@ -466,14 +546,25 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 /// Deletes the values that the client has read, or all current values if it sends no context.
 async fn delete(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let name = name(&call)?;
-    check_options(&call, options::OF_OBJECTS)?;
-    let found = found(&call, &name).await?;
-    let context = options::vclock(&call.head.headers, &VCLOCK, &name)?;
-    let command = Command::Delete {
-        key: name.clone(),
-        context: context.unwrap_or_else(|| found.context()),
+    let mut query = Query::parse(call.head.uri.query())?;
+    let has_read_quorum = Query::parse(call.head.uri.query())?.bytes("r").is_some();
+    let options = Options::take(&call, &mut query).await?;
+    options::finish(call.head, query, options::OF_OBJECTS)?;
+    let read = if has_read_quorum {
+        options.read
+    } else {
+        Keys::of(call.parts).read_before(options.write)
     };
-    propose(&call, &name, b"", command).await?;
+
+    let found = found(&call, &name, read, &options).await?;
+    let context = options::vclock(&call.head.headers, &VCLOCK, &name)?;
+    write(
+        &call,
+        &name,
+        (context.unwrap_or_else(|| found.context()), None),
+        &options,
+    )
+    .await?;
     let status = match found.values().is_empty() {
         true => StatusCode::NOT_FOUND,
         false => StatusCode::NO_CONTENT,

@@ -1,11 +1,15 @@
 use crate::{
-    ClocksError, Command, Event, Mutant, Outcome, Stored, Values,
+    ClocksError, Command, Event, Mutant, Outcome, SERVICE_NAME, Stored, Values,
     command::{MAX_HOSTS, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_SIBLINGS, MAX_TEXT_BYTES},
-    events,
+    events, merge,
 };
 use holdfast_causality::Clock;
+use holdfast_journal::{is_active, merged};
 use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+
+/// The number of actors beyond which a key's clock is pruned. Until then, its contexts also replace the values of lagging nodes.
+const MAX_ACTORS: usize = 16;
 
 /// The state machine that applies commands to the key and event tables.
 #[derive(Clone, Copy, Debug, Default)]
@@ -20,7 +24,7 @@ impl Service for Clocks {
     type Refusal = ClocksError;
 
     const SCHEMA: Schema = Schema {
-        name: "clocks",
+        name: SERVICE_NAME,
         migrations: &[Migration {
             number: 1,
             name: "clocks",
@@ -46,7 +50,7 @@ impl Service for Clocks {
             Command::Delete { key, context } => {
                 let mut values = values(**change, &key)?;
                 values.delete(&context);
-                keep(change, &key, &values)
+                keep(change, &key, &context, values)
             }
             Command::Record { log, events } => record(change, &log, &events),
         }
@@ -89,12 +93,9 @@ fn put(
     is_new: bool,
     own_number: Option<u64>,
 ) -> Result<Outcome, Fault<ClocksError>> {
-    check_name("key", key)?;
-    let kind = value.content_type.as_bytes();
-    if kind.len() > 255 || !kind.iter().all(|byte| (b' '..=b'~').contains(byte)) {
-        let reason = "must be a media type, such as text/plain";
-        return Err(invalid("content_type", reason));
-    }
+    check_name("key", key)
+        .and(check_value(&value))
+        .map_err(Fault::Refused)?;
     let mut values = values(**change, key)?;
     if is_new && !values.values().is_empty() {
         return Err(Fault::Refused(ClocksError::Exists));
@@ -108,32 +109,70 @@ fn put(
     let number: i64 = change.one("SELECT last FROM clock_writes", [], |row| row.get(0))?;
     let number = own_number.unwrap_or(number.cast_unsigned());
     values.put((0, number), context, value);
-    let bytes: usize = values.values().iter().map(|(_, one)| one.bytes.len()).sum();
-    match values.values().len() > MAX_SIBLINGS || bytes > MAX_KEY_BYTES {
-        true => Err(Fault::Refused(ClocksError::TooManyValues)),
-        false => keep(change, key, &values),
-    }
+    check_limits(&values).map_err(Fault::Refused)?;
+    keep(change, key, context, values)
 }
 
+pub(crate) fn check_value(value: &Stored) -> Result<(), ClocksError> {
+    let kind = value.content_type.as_bytes();
+    if kind.len() > 255 || !kind.iter().all(|byte| (b' '..=b'~').contains(byte)) {
+        return Err(invalid(
+            "content_type",
+            "must be a media type, such as text/plain",
+        ));
+    }
+    Ok(())
+}
+
+pub(crate) fn check_limits(values: &Values) -> Result<(), ClocksError> {
+    let bytes: usize = values.values().iter().map(|(_, one)| one.bytes.len()).sum();
+    if values.values().len() > MAX_SIBLINGS || bytes > MAX_KEY_BYTES {
+        return Err(ClocksError::TooManyValues);
+    }
+    Ok(())
+}
+
+/// Stores the result of a command that has replaced the values in `context`.
 fn keep(
     change: &mut Change<'_>,
     key: &str,
-    values: &Values,
+    context: &Clock<u64>,
+    mut values: Values,
 ) -> Result<Outcome, Fault<ClocksError>> {
     change.concerns(format!("key {key}"));
-    // Write numbers are never reused, so a key without values needs no clock.
-    match values.values().is_empty() {
-        true => change.execute("DELETE FROM clock_keys WHERE name = ?1", [key])?,
-        false => change.execute(
-            "INSERT INTO clock_keys (name, siblings) VALUES (?1, ?2)
-             ON CONFLICT (name) DO UPDATE SET siblings = excluded.siblings",
-            params![key, postcard::to_stdvec(values).expect("values encode")],
-        )?,
-    };
+    if context.iter().any(|(actor, _)| *actor != 0) && is_active(**change, SERVICE_NAME)? {
+        merge::note_replaced(change, key, context)?;
+    }
+    store(change, key, &mut values)?;
     Ok(Outcome::Key {
         values: values.values().len() as u64,
         context: values.context(),
     })
+}
+
+pub(crate) fn store(change: &Change<'_>, key: &str, values: &mut Values) -> Result<(), SqlError> {
+    // Write numbers are never reused, so a key without values needs no clock.
+    if values.values().is_empty() {
+        return change
+            .execute("DELETE FROM clock_keys WHERE name = ?1", [key])
+            .map(drop);
+    }
+
+    let context = values.context();
+    if context.iter().count() > MAX_ACTORS {
+        let stable = context
+            .iter()
+            .map(|(actor, _)| Ok((*actor, merged(**change, SERVICE_NAME, *actor)?)));
+        values.prune(&stable.collect::<Result<_, SqlError>>()?);
+    }
+    let sql = "INSERT INTO clock_keys (name, siblings) VALUES (?1, ?2)
+               ON CONFLICT (name) DO UPDATE SET siblings = excluded.siblings";
+    change
+        .execute(
+            sql,
+            params![key, postcard::to_stdvec(values).expect("values encode")],
+        )
+        .map(drop)
 }
 
 fn record(
@@ -141,11 +180,11 @@ fn record(
     log: &str,
     events: &[Event],
 ) -> Result<Outcome, Fault<ClocksError>> {
-    check_name("log", log)?;
+    check_name("log", log).map_err(Fault::Refused)?;
     change.concerns(format!("log {log}"));
     let mut new = 0;
     for event in events {
-        check_event(event)?;
+        check_event(event).map_err(Fault::Refused)?;
         let number = event.clock.get(&event.host);
         match events::find(**change, log, &event.host, number)? {
             // A duplicate.
@@ -160,14 +199,14 @@ fn record(
     Ok(Outcome::Recorded(new))
 }
 
-fn invalid(field: &str, reason: impl Into<String>) -> Fault<ClocksError> {
-    Fault::Refused(ClocksError::Invalid {
+fn invalid(field: &str, reason: impl Into<String>) -> ClocksError {
+    ClocksError::Invalid {
         field: field.to_owned(),
         reason: reason.into(),
-    })
+    }
 }
 
-fn check_name(field: &str, name: &str) -> Result<(), Fault<ClocksError>> {
+pub(crate) fn check_name(field: &str, name: &str) -> Result<(), ClocksError> {
     match (1..=MAX_NAME_BYTES).contains(&name.len()) {
         true => Ok(()),
         false => Err(invalid(
@@ -177,7 +216,7 @@ fn check_name(field: &str, name: &str) -> Result<(), Fault<ClocksError>> {
     }
 }
 
-fn check_event(event: &Event) -> Result<(), Fault<ClocksError>> {
+fn check_event(event: &Event) -> Result<(), ClocksError> {
     let Event { host, clock, text } = event;
     check_name("host", host)?;
     if host.contains(char::is_whitespace) {

@@ -259,6 +259,12 @@ fn riak_options_are_honoured_or_rejected_by_name() {
     let line = format!("PUT {LAMP}?w=all&dw=2&timeout=500&returnbody=true");
     let stored = send(&line, &[PLAIN, ("Link", link)], "first");
     assert_eq!(stored.header("Link"), link);
+    let twice = send(
+        "PUT /buckets/shop/keys/two?returnbody=true",
+        &[PLAIN, ("Link", link), ("Link", link)],
+        "",
+    );
+    assert_eq!(twice.header("Link"), format!("{link}, {link}"));
     assert_eq!(send(&format!("GET {LAMP}?vtag=1"), &[], "").status, 404);
 
     let props = "/buckets/shop/props";
@@ -285,6 +291,7 @@ fn riak_options_are_honoured_or_rejected_by_name() {
         (put("Content-Range", "bytes 0-1/5"), "content-range"),
         (set(r#"{"props": {"n_val": 5}}"#), "n_val"),
         (set(r#"{"props": {"allow_mult": "false"}}"#), "allow_mult"),
+        (set(r#"{"props": {"w": "most"}}"#), "`w`"),
         (
             set(r#"{"props": {"precommit": [{"name": "check"}]}}"#),
             "precommit",
@@ -360,4 +367,88 @@ fn any_value_written_through_one_interface_is_read_through_all() {
         let all = parsed(&get("/v1/clocks/keys"));
         assert!(all["keys"].as_array().expect("keys").contains(&json!(name)));
     }
+}
+
+#[test]
+fn small_quorums_work_in_a_minority_and_merge_later() {
+    let Some(mut nodes) = Engine::cluster("clocks-minority", 5) else {
+        return;
+    };
+    let (near, far) = (nodes[0].port, nodes[1].port);
+    let send = |port, line: &str, body: &str| request(port, line, &[PLAIN], body.as_bytes());
+    let props = request(
+        near,
+        "PUT /buckets/shop/props",
+        &[JSON],
+        br#"{"props": {"w": 1}}"#,
+    );
+    assert_eq!(props.status, 204);
+    assert_eq!(send(near, &format!("PUT {LAMP}?w=all"), "old").status, 204);
+    let old = send(far, &format!("GET {LAMP}?r=1"), "");
+    assert_eq!(old.text(), "old");
+    nodes[2..].iter_mut().for_each(Engine::kill);
+
+    let context = ("X-Riak-Vclock", old.header("X-Riak-Vclock"));
+    assert_eq!(
+        lamp(near, "PUT", &[context], "near").status,
+        204,
+        "the bucket's default"
+    );
+    assert_eq!(send(far, &format!("GET {LAMP}?r=2"), "").text(), "near");
+    assert_eq!(lamp(far, "PUT", &[context], "far").status, 204);
+    assert_eq!(send(near, &format!("GET {LAMP}?r=2"), "").status, 300);
+    assert_eq!(
+        send(near, "POST /buckets/shop/counters/sold?w=2", "3").status,
+        204
+    );
+    assert_eq!(
+        send(
+            far,
+            "POST /buckets/shop/counters/sold?returnvalue=true",
+            "4"
+        )
+        .text(),
+        "7"
+    );
+    assert_eq!(
+        send(near, &format!("GET {LAMP}?timeout=200"), "").status / 100,
+        5
+    );
+
+    // The other node has copies of everything that this one has acknowledged.
+    nodes[0].kill();
+    nodes[2..].iter_mut().for_each(Engine::restart);
+    nodes[2].out(&["kv", "list", "--timeout", "60s"]);
+    while send(nodes[2].port, "GET /buckets/shop/counters/sold", "").text() != "7" {}
+    assert_eq!(get(&nodes[2], "shop/lamp").0, "near\nfar\n");
+}
+
+#[test]
+fn a_bucket_without_siblings_keeps_the_last_value() {
+    let Some(engine) = Engine::start("clocks-buckets") else {
+        return;
+    };
+    let props = |method: &str, body: &str| {
+        request(
+            engine.port,
+            &format!("{method} /buckets/shop/props"),
+            &[JSON],
+            body.as_bytes(),
+        )
+    };
+    lamp(engine.port, "PUT", &[], "first");
+    lamp(engine.port, "PUT", &[], "second");
+
+    assert_eq!(
+        props("PUT", r#"{"props": {"allow_mult": false}}"#).status,
+        204
+    );
+    assert_eq!(parsed(&props("GET", ""))["props"]["allow_mult"], false);
+    assert_eq!(lamp(engine.port, "GET", &[], "").text(), "second");
+    lamp(engine.port, "PUT", &[], "third");
+    assert_eq!(get(&engine, "shop/lamp").0, "third\n");
+
+    assert_eq!(props("DELETE", "").status, 204);
+    lamp(engine.port, "PUT", &[], "fourth");
+    assert_eq!(lamp(engine.port, "GET", &[], "").status, 300);
 }

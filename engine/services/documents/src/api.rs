@@ -1,16 +1,24 @@
 //! Client operations: documents as JSON, and the endpoint for Yjs clients.
 
+mod exchange;
+mod history;
 mod versions;
 
+pub use crate::feed::{ChangedDocument, ChangesReply};
+pub use exchange::{Changes, ChangesRequest, Token, TokenReply, TokenRequest, Tree, TreeReply};
+pub use history::{History, HistoryEntry, HistoryReply, Restore};
 pub use versions::{
     Compare, CompareReply, CompareRequest, Forget, Keep, Piece, Values, VersionInfo,
     VersionRequest, Versions, VersionsReply, VersionsRequest,
 };
 
 use crate::{
-    Change, Command, Documents, DocumentsError, Rooms, content,
-    load::{AS_VALUES, DECODED, Wanted},
-    service::{self, Listed},
+    Change, Command, Documents, DocumentsError, Rooms, SERVICE_NAME, content,
+    extended::Extended,
+    load::{AS_VALUES, DECODED, Loaded, Wanted},
+    merge::JournalWrites,
+    session,
+    store::{self, Listed},
 };
 use holdfast_api::{
     Answer, Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, RequestContext,
@@ -20,11 +28,11 @@ use holdfast_api::{
     launch::Manifest,
     operations,
     page::{ListRequest, Position},
-    table::{Answering, Call, Operation, Reply, Service},
+    table::{Answering, Call, Operation, Parameter, Path, Reply, Service, joined},
     time, typed, typed_paths, wants_socket,
 };
-use holdfast_crdt::Document;
-use holdfast_tables::Reader;
+use holdfast_journal::{Merge, Merger, Quorum};
+use holdfast_tables::{Reader, Service as _};
 use http::{Method, Response};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -36,20 +44,38 @@ holdfast_api::export_service!(DEFINITION);
 pub const MANIFEST: Manifest = Manifest {
     aliases: &["document"],
     request_tasks: &["document"],
+    has_alarm: true,
+    journal: Some(holdfast_journal::verify),
     ..Manifest::new(&SERVICE)
 };
 
+const TYPED: &[Path] = typed_paths!("documents":
+    List;
+    Get, Edit, Delete;
+    Versions, Keep, Forget;
+    Compare;
+    History, Restore;
+    Tree;
+    Token;
+    Changes;
+);
+
 const DEFINITION: Service = Service {
-    name: "documents",
+    name: SERVICE_NAME,
     about: "Collaboratively edited documents: plain text, rich text, maps, arrays and XML. Yjs clients edit them over \
      WebSocket: `new WebsocketProvider(\"ws://HOST:7480/v1/documents\", NAME, doc)`.",
-    paths: typed_paths!("documents":
-        List;
-        Get, Edit, Delete;
-        Versions, Keep, Forget;
-        Compare;
-    ),
-    tables: Some(|services, _| services.with(Documents)),
+    paths: &joined::<{ TYPED.len() + 1 }>(TYPED, &[exchange::UPDATES]),
+    tables: Some(|services, planted| {
+        services
+            .with(Documents)
+            .with(Merger::<JournalWrites>::new(planted.get()))
+            .with(Extended)
+            .coupled(&[
+                SERVICE_NAME,
+                JournalWrites::SCHEMA.name,
+                Extended::SCHEMA.name,
+            ])
+    }),
     begin: Some(|node| {
         let rooms = Rooms::new(node.backend.clone(), node.gossip);
         rooms.plant(node.planted.get());
@@ -59,8 +85,8 @@ const DEFINITION: Service = Service {
     ..Service::BARE
 };
 
-const READS: Scope = Scope::new("documents:read");
-const WRITES: Scope = Scope::new("documents:write");
+pub(crate) const READS: Scope = Scope::new("documents:read");
+pub(crate) const WRITES: Scope = Scope::new("documents:write");
 
 /// The start of a page of documents.
 #[derive(Debug, Serialize, Deserialize)]
@@ -93,15 +119,16 @@ pub struct DocumentInfo {
 }
 
 operations! {
-    /// Lists documents.
+    /// Lists documents. With a WebSocket upgrade, serves a client of Hocuspocus instead.
     List: ListRequest => DocumentsReply, at "/v1/documents", by list,
         Operation::read::<Self>(
             "documentsList",
             READS,
-            "List documents",
+            "List documents, or edit them with a Hocuspocus provider over WebSocket",
             "A page of documents.",
         )
         .refusing(&[&[P::InvalidCursor], READ])
+        .by(list_or_edit)
         .verb("list", &[]),
         show: show_list;
 
@@ -118,17 +145,22 @@ operations! {
         .verb("get", &[]),
         show: show_get;
 
-    /// Edits a document. Responds once a majority of nodes has stored the change.
-    Edit: EditRequest => (), at Get::PATH, by edit,
+    /// Edits a document. By default it responds once a majority of nodes has stored the change.
+    Edit: EditRequest => (), at Get::PATH, by |ctx, request| edit(ctx, request, Quorum::Majority),
         Operation::change::<Self>(
             Method::POST,
             "documentsEdit",
             WRITES,
             "Edit a document",
-            Reply::nothing("A majority of nodes has stored the changes."),
+            Reply::nothing("The changes are stored."),
         )
         .with_body::<Self>("The changes.")
         .refusing(&[COMMAND, READ])
+        .taking(&[Parameter::IDEMPOTENCY_KEY, Quorum::PARAMETER])
+        .by(|call| {
+            let handler = |ctx, request, quorum| Box::pin(edit(ctx, request, quorum)) as _;
+            Box::pin(typed::run_with::<Edit, _>(call, Quorum::of_query, handler))
+        })
         .verb("edit", &[("changes", "")]),
         show: |()| "done\n".to_owned();
 
@@ -157,13 +189,13 @@ async fn list(asked: RequestContext<'_>, request: ListRequest) -> HandlerResult<
     let read = move |reader: Reader<'_>, from: Option<After>, limit| {
         let after = from.map_or_else(String::new, |After(name)| name);
         if prefixes.is_empty() {
-            return service::list(reader, &after, limit);
+            return store::list(reader, &after, limit);
         }
-        service::list_within(reader, &prefixes, &after, limit)
+        store::list_within(reader, &prefixes, &after, limit)
     };
     let position = |last: &Listed| After(last.name.clone());
     let found = asked
-        .list(&request, service::MAX_DOCUMENTS, read, position)
+        .list(&request, store::MAX_DOCUMENTS, read, position)
         .await?;
     let info = |one: Listed| DocumentInfo {
         name: one.name,
@@ -192,7 +224,7 @@ pub struct GetRequest {
     /// The document.
     pub name: String,
     /// `linearizable` sees every change that was acknowledged before the read began; `stale` reads the receiving node's
-    /// local state.
+    /// local state, including edits that are not committed yet.
     #[serde(default)]
     pub consistency: Consistency,
     /// The version to read. Defaults to the current state.
@@ -207,32 +239,27 @@ pub struct DocumentReply {
     pub content: Map<String, Value>,
 }
 
-async fn load(
-    asked: &RequestContext<'_>,
+async fn load<'a>(
+    ctx: &RequestContext<'a>,
     request: GetRequest,
     factor: u64,
-) -> Result<Document, Problem> {
+) -> Result<Loaded<'a>, Problem> {
     let GetRequest {
         name,
         consistency,
         version,
     } = request;
-    let missing = match version {
-        Some(_) => DocumentsError::NoVersion,
-        None => DocumentsError::NotFound,
-    };
-    let found = Wanted {
+    Wanted {
         name,
         version,
         consistency,
     }
-    .load(asked, factor)
-    .await?;
-    found.ok_or_else(|| to_problem(missing))
+    .load(ctx, factor)
+    .await
 }
 
 async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
-    let content = content::of(&load(&asked, request, AS_VALUES).await?);
+    let content = content::of(load(&asked, request, AS_VALUES).await?.document());
     Ok(DocumentReply { content }.into())
 }
 
@@ -240,7 +267,7 @@ async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<Do
 async fn get_as_text(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let (asked, request) = typed::decode_request::<Get>(&mut call).await?;
     let mut json = br#"{"content":"#.to_vec();
-    content::write(&load(&asked, request, DECODED).await?, &mut json);
+    content::write(load(&asked, request, DECODED).await?.document(), &mut json);
     json.push(b'}');
     Ok(json_response(json))
 }
@@ -258,20 +285,21 @@ fn get_or_edit(call: Call<'_>) -> Answering<'_> {
         return Box::pin(get_as_text(call));
     }
     Box::pin(async move {
-        let name = String::from_utf8(call.path.get("name").to_vec());
-        let name =
-            name.map_err(|_| Problem::bad_request("the document name must be valid UTF-8"))?;
-        let identity = call.identity.as_ref().expect("it asks for a scope");
-        let may_write = identity.check_name(WRITES, &name).is_ok();
-        let rooms = call.parts.get::<Rooms>().expect("the node brings them");
-        let (rooms, place) = (rooms.clone(), call.backend.listeners.admit()?);
-        Ok(Response::new(ReplyBody::Socket(Box::new(move |socket| {
-            Box::pin(async move {
-                let _place = place;
-                rooms.talk(name, may_write, socket).await;
-            })
-        }))))
+        let name = name_in(&call)?;
+        session::upgrade(call, Some(name)).await
     })
+}
+
+fn list_or_edit(call: Call<'_>) -> Answering<'_> {
+    if wants_socket(&call.head.headers) {
+        return Box::pin(session::upgrade(call, None));
+    }
+    Box::pin(typed::run::<List>(call))
+}
+
+fn name_in(call: &Call<'_>) -> Result<String, Problem> {
+    let name = String::from_utf8(call.path.get("name").to_vec());
+    name.map_err(|_| Problem::bad_request("the document name must be valid UTF-8"))
 }
 
 /// A request to edit a document.
@@ -284,14 +312,22 @@ pub struct EditRequest {
     pub changes: Vec<Change>,
 }
 
-async fn edit(asked: RequestContext<'_>, request: EditRequest) -> HandlerResult<()> {
+async fn edit(ctx: RequestContext<'_>, request: EditRequest, quorum: Quorum) -> HandlerResult<()> {
     if request.changes.is_empty() {
         return Err(Problem::bad_request("changes: must not be empty"));
     }
-    let rooms = asked.parts.get::<Rooms>().expect("the node brings them");
-    let is_replayed = rooms
-        .change(&asked, &request.name, &request.changes)
-        .await?;
+    let changes = |edit: &mut holdfast_crdt::Edit<'_>| {
+        request
+            .changes
+            .iter()
+            .enumerate()
+            .try_for_each(|(index, change)| {
+                change
+                    .make(edit)
+                    .map_err(|error| Problem::bad_request(format!("changes[{index}]: {error}")))
+            })
+    };
+    let is_replayed = crate::edit::edit(&ctx, &request.name, quorum, &changes).await?;
     Ok(Answer::from(()).replayed(is_replayed))
 }
 

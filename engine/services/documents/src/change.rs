@@ -1,10 +1,10 @@
-use holdfast_crdt::{Any, Edit, EditError, MAX_DEPTH, Marks, Place, Shape, Wins};
+use holdfast_crdt::{Any, Edit, EditError, MAX_DEPTH, Marks, Place, Shape, Wins, is_node};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 /// A single change to a document. Positions are zero-based and count UTF-16 code units, as in JavaScript. An omitted
-/// position means the end.
+/// position means the end. A target is the name of a root, or the `id` of a nested node.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Change {
@@ -22,7 +22,7 @@ pub enum Change {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         marks: Option<Marks>,
     },
-    /// Inserts values into an array.
+    /// Inserts values into an array, or nodes into an array, XML or a text.
     Insert {
         /// The array's name.
         #[serde(default = "in_array")]
@@ -217,6 +217,15 @@ impl Change {
                 };
                 (to, made)
             }
+            Change::Insert { to, at, values } if values.iter().any(is_node) => {
+                let (place, end) = seek(edit, to, None)?;
+                for (value, offset) in values.iter().zip(0..) {
+                    let at = at.unwrap_or(end).saturating_add(offset);
+                    edit.push_node(&place, at, value)
+                        .map_err(|error| error.to_string())?;
+                }
+                return Ok(());
+            }
             Change::Insert { to, at, values } => {
                 let (place, end) = seek(edit, to, Some(Shape::Array))?;
                 let values: Vec<Any> = values.iter().map(Any::from).collect();
@@ -228,7 +237,9 @@ impl Change {
             }
             Change::Set { of, key, value } => {
                 let (place, _) = seek(edit, of, Some(Shape::Map))?;
-                (of, edit.set(&place, key, &Any::from(value)))
+                return edit
+                    .set_node(&place, key, value)
+                    .map_err(|error| error.to_string());
             }
             Change::Unset { of, key } => {
                 let (place, _) = seek(edit, of, Some(Shape::Map))?;
@@ -282,16 +293,24 @@ fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(Place,
              `assign`, `add`, `remove`, `place` and `prune`"
         ));
     }
-    let known = edit.document().shape_of(name);
+    let nested = Place::parse_id(name).filter(|_| edit.document().shape_of(name).is_none());
+    let place = nested.unwrap_or_else(|| Place::from(name));
+    let known = edit.document().shape_at(&place);
+    if known.is_none() && matches!(place, Place::Unit(_)) {
+        return Err(format!("node `{name}` not found"));
+    }
+    // Any nested type can have attributes.
+    let is_attribute = shape == Some(Shape::Map) && matches!(place, Place::Unit(_));
     if let (Some(known), Some(shape)) = (known, shape)
         && known != shape
+        && (known, shape) != (Shape::XmlText, Shape::Text)
+        && !is_attribute
     {
         let article = if known == Shape::Array { "an" } else { "a" };
         return Err(format!(
             "wrong type for `{name}`: expected {shape}, found {article} {known}"
         ));
     }
-    let place = Place::from(name);
     let length = edit.document().length(&place);
     Ok((place, length))
 }

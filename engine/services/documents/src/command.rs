@@ -12,8 +12,15 @@ pub const MAX_STORED_BYTES: usize = 2 * MAX_DOCUMENT_BYTES;
 pub const MAX_VERSION_BYTES: usize = 256;
 /// The maximum number of versions per document.
 pub const MAX_VERSIONS: usize = 100;
-/// The maximum size of an update, in bytes.
+/// The maximum size of an update that is stored by a single command, in bytes.
 pub const MAX_UPDATE_BYTES: usize = 7 << 20;
+
+pub(crate) fn check_name(name: &str) -> Result<(), DocumentsError> {
+    if name.is_empty() || name.len() > MAX_NAME_BYTES {
+        return Err(DocumentsError::Name);
+    }
+    Ok(())
+}
 
 /// A replicated command that changes documents.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -3,32 +3,99 @@
 use holdfast_crdt::{Any, Document, Held, Piece};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Returns all root-level values, by name.
 pub fn of(document: &Document) -> Map<String, Value> {
-    let roots = document.roots().map(|(name, _)| name.to_owned());
-    let held = roots.filter_map(|name| {
-        if let Some(shared) = document.shared(&name) {
-            return Some((name, shared));
-        }
-        let held = document.read(&name[..].into(), None)?;
-        Some((name, written(&held)))
-    });
-    held.collect()
+    let value = |name: &str| match document.shared(name) {
+        Some(shared) => Some(shared),
+        None if is_emptied(document, name) => empty_value(name),
+        None => Some(written(&document.read_escaped(name)?)),
+    };
+    let values = document
+        .roots()
+        .filter_map(|(name, _)| Some((name.to_owned(), value(name)?)));
+    values.collect()
+}
+
+/// Returns whether a root is an empty text, array or XML fragment. The format does not record which of them it was.
+fn is_emptied(document: &Document, name: &str) -> bool {
+    document.shape_of(name).is_none() && document.read_escaped(name) == Some(Held::Text(Vec::new()))
+}
+
+/// Returns the value of an emptied root, if its name is one of the default targets of a change.
+fn empty_value(name: &str) -> Option<Value> {
+    match name {
+        "text" => Some(json!("")),
+        "array" => Some(json!([])),
+        _ => None,
+    }
 }
 
 /// Appends the same content as JSON text, in memory proportional to that text.
 pub(crate) fn write(document: &Document, out: &mut Vec<u8>) {
-    let names: BTreeSet<&str> = document.roots().map(|(name, _)| name).collect();
-    write_members(
-        names.into_iter().map(|name| (name, name)),
-        out,
-        |name, out| match document.shared(name) {
-            Some(shared) => write_value(&shared, out),
-            None => document.write_json(name, out, write_held),
-        },
-    );
+    let roots = document.roots().filter_map(|(name, _)| {
+        let value = match document.shared(name) {
+            None if is_emptied(document, name) => Some(empty_value(name)?),
+            shared => shared,
+        };
+        Some((name, (name, value)))
+    });
+    write_members(roots, out, |(name, value), out| match value {
+        Some(value) => write_value(&value, out),
+        None => document.write_json(name, out, write_held),
+    });
+}
+
+/// Returns the roots that are not empty as lossless nodes, by name.
+pub(crate) fn nodes(document: &Document) -> Map<String, Value> {
+    let nodes = document
+        .roots()
+        .filter_map(|(name, _)| Some((name.to_owned(), document.node(name)?)));
+    nodes.collect()
+}
+
+/// Returns a document's texts and string values, one per line, without marks and attributes.
+pub(crate) fn plain_text(document: &Document) -> String {
+    let mut text = String::new();
+    nodes(document)
+        .values()
+        .for_each(|node| append_text(node, &mut text));
+    text
+}
+
+fn append_text(value: &Value, out: &mut String) {
+    let end_line =
+        |out: &mut String| out.extend((!out.is_empty() && !out.ends_with('\n')).then_some('\n'));
+    match (value, value["$yjs"].as_str()) {
+        (Value::String(text), _) => out.push_str(text),
+        (Value::Array(values), _) => values.iter().for_each(|value| append_text(value, out)),
+        (Value::Object(members), None) => {
+            members.values().for_each(|value| append_text(value, out))
+        }
+        (_, Some("map")) => append_text(&value["members"], out),
+        (_, Some("text" | "xml_text")) => {
+            for insert in value["delta"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .map(|span| &span["insert"])
+            {
+                match insert {
+                    Value::String(text) => out.push_str(text),
+                    // Other embeds are images, or the properties of the text that follows.
+                    nested if nested.get("delta").or(nested.get("children")).is_some() => {
+                        end_line(out);
+                        append_text(nested, out);
+                    }
+                    _ => {}
+                }
+            }
+        }
+        (_, Some(_)) => append_text(&value["children"], out),
+        _ => {}
+    }
+    end_line(out);
 }
 
 fn write_held(held: &Held, out: &mut Vec<u8>) {

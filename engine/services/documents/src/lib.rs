@@ -1,25 +1,43 @@
 //! Collaboratively edited documents. Unmodified Yjs clients edit them over WebSocket; other clients read and change
 //! them as JSON.
 //!
-//! An edit is visible immediately to clients of the same node, and to clients of other nodes once it is replicated. The
-//! [`Documents`] service stores the updates, which may arrive duplicated and in any order; [`room`] manages the
-//! connected clients.
+//! A node syncs an edit to its journal, shows it to its own clients, and commits it when it has a quorum. The [`Documents`]
+//! service stores the updates, which may arrive duplicated and in any order; [`Rooms`] manages the connected clients.
 
+mod access;
 pub mod api;
 mod awareness;
+mod cache;
 mod change;
 mod command;
 mod compat;
+mod consumers;
 pub mod content;
+mod edit;
+mod extended;
+mod feed;
+mod launch;
 mod load;
+mod member;
+mod merge;
 mod mutant;
+mod protocol;
+mod replica;
 mod room;
+mod rooms;
+mod section;
 mod service;
+mod session;
+mod store;
 mod versions;
 
 pub use change::Change;
 pub use command::{Command, DocumentsError, Outcome};
 pub use compat::*;
+pub use consumers::SearchIndex;
 pub use mutant::Mutant;
-pub use room::Rooms;
+pub use rooms::Rooms;
+pub use section::{DocumentsSection, Secret};
 pub use service::Documents;
+
+const SERVICE_NAME: &str = "documents";

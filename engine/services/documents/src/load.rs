@@ -1,9 +1,14 @@
 //! Loads a document for a request, within the node's memory budget.
 
-use crate::{service, versions};
+use crate::{
+    DocumentsError, Rooms,
+    api::to_problem,
+    cache::{Cached, Lease, View},
+    replica::Replica,
+    store, versions,
+};
 use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_crdt::Document;
-use holdfast_tables::Reader;
 
 /// The memory that a request needs per stored byte: for the decoded document and its JSON.
 pub(crate) const DECODED: u64 = 10;
@@ -11,11 +16,8 @@ pub(crate) const DECODED: u64 = 10;
 pub(crate) const AS_VALUES: u64 = 100;
 /// The same for each side of a comparison, which is mostly made of texts.
 pub(crate) const COMPARED: u64 = 30;
-/// A larger document is read only after its memory is reserved.
-const SMALL_BYTES: usize = 256 << 10;
 
 /// The document that a request needs.
-#[derive(Clone)]
 pub(crate) struct Wanted {
     pub name: String,
     /// `None` for the current state.
@@ -23,44 +25,96 @@ pub(crate) struct Wanted {
     pub consistency: Consistency,
 }
 
-impl Wanted {
-    /// Loads the document, and reserves `factor` times its stored size.
-    pub async fn load(
-        self,
-        asked: &RequestContext<'_>,
-        factor: u64,
-    ) -> Result<Option<Document>, Problem> {
-        let mut reserved = 0;
-        loop {
-            let Wanted {
-                name,
-                version,
-                consistency,
-            } = self.clone();
-            // The inner error is the size of a document that needs a reservation first.
-            let read = move |reader: Reader<'_>| {
-                let size = match &version {
-                    Some(version) => versions::size(reader, &name, version)?,
-                    None => service::size(reader, &name)?,
-                };
-                Ok(match &version {
-                    _ if size > reserved + SMALL_BYTES => Err(size),
-                    Some(version) => Ok(versions::read_encoded(reader, &name, version)?),
-                    None => Ok(service::read_encoded(reader, &name)?),
-                })
-            };
-            let found = asked.backend.read_tables(consistency, read).await?;
-            let size = found.as_ref().map_or_else(
-                |size| *size,
-                |found| found.as_ref().map_or(0, service::Encoded::bytes),
-            );
-            asked
-                .reserve(size.saturating_sub(reserved) as u64 * factor)
-                .await?;
-            reserved = size;
-            if let Ok(encoded) = found {
-                return Ok(encoded.map(service::Encoded::decode));
-            }
+pub(crate) enum Loaded<'a> {
+    Current(Lease<'a>),
+    Version(Document),
+}
+
+impl Loaded<'_> {
+    pub fn document(&self) -> &Document {
+        match self {
+            Loaded::Current(lease) => &lease.as_ref().expect("it was loaded").replica.document,
+            Loaded::Version(document) => document,
         }
     }
+}
+
+impl Wanted {
+    /// Loads the document, and reserves `factor` times its stored size.
+    pub async fn load<'a>(
+        self,
+        ctx: &RequestContext<'a>,
+        factor: u64,
+    ) -> Result<Loaded<'a>, Problem> {
+        let Wanted {
+            name,
+            version,
+            consistency,
+        } = self;
+        let Some(version) = version else {
+            let view = match consistency {
+                Consistency::Linearizable => View::Committed,
+                Consistency::Stale => View::Local,
+            };
+            let size = stored_size(ctx, &name, consistency).await?;
+            ctx.reserve(size * factor).await?;
+            let lease = current(ctx, &name, view, 0).await?;
+            if !lease.as_ref().is_some_and(|cached| cached.replica.exists()) {
+                return Err(to_problem(DocumentsError::NotFound));
+            }
+            return Ok(Loaded::Current(lease));
+        };
+
+        let key = (name.clone(), version.clone());
+        let size = ctx.backend.read_tables(consistency, move |reader| {
+            versions::size(reader, &key.0, &key.1)
+        });
+        ctx.reserve(size.await? as u64 * factor).await?;
+        let read = ctx.backend.read_tables(Consistency::Stale, move |reader| {
+            versions::read(reader, &name, &version)
+        });
+        let encoded = read
+            .await?
+            .ok_or_else(|| to_problem(DocumentsError::NoVersion))?;
+        Ok(Loaded::Version(encoded.decode()))
+    }
+}
+
+/// Returns a document's stored size. Afterwards this node's tables satisfy `consistency`.
+pub(crate) async fn stored_size(
+    ctx: &RequestContext<'_>,
+    name: &str,
+    consistency: Consistency,
+) -> Result<u64, Problem> {
+    let name = name.to_owned();
+    let size = ctx
+        .backend
+        .read_tables(consistency, move |reader| store::size(reader, &name));
+    Ok(size.await? as u64)
+}
+
+/// Leases a document, and brings it up to date with this node. If it is not cached, `bytes_to_load` are reserved first.
+pub(crate) async fn current<'a>(
+    ctx: &RequestContext<'a>,
+    name: &str,
+    view: View,
+    bytes_to_load: u64,
+) -> Result<Lease<'a>, Problem> {
+    let rooms = Rooms::of(ctx.parts);
+    let mut lease = rooms.cache().lease(name, view).await;
+    if lease.is_none() {
+        ctx.reserve(bytes_to_load).await?;
+    }
+
+    let cached = lease.get_or_insert_with(|| Cached {
+        replica: Replica::new(name),
+        author: None,
+    });
+    let deletion = cached.replica.grave.number;
+    let journal = (view == View::Local).then(|| rooms.journal());
+    // The author may have written to a document that has been deleted since.
+    let author = cached.author.take();
+    cached.replica.catch_up(ctx.backend, journal).await?;
+    cached.author = author.filter(|_| cached.replica.grave.number == deletion);
+    Ok(lease)
 }

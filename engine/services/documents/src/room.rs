@@ -1,509 +1,295 @@
-//! Rooms: the clients that edit a document on the same node.
+//! A room: a document and the clients that edit it on this node.
+//!
+//! No client sees an update before it is on this node's disk. The room handles a batch of events, waits for the journal, and then
+//! sends the batch's messages.
 
 use crate::{
-    Change, Command, Documents, DocumentsError, Mutant,
+    DocumentsError, Rooms,
     awareness::{Awareness, ELSEWHERE, Told},
-    command::{MAX_DOCUMENT_BYTES, MAX_UPDATE_BYTES},
-    load::{DECODED, Wanted},
-    service::{self, News},
+    member::{Dialect, Member},
+    protocol::{
+        AUTH, AWARENESS, Close, HEARTBEAT, QUERY_AWARENESS, READ_ONLY, SAVE_STATUS, STEP_1, STEP_2,
+        SYNC, SYNC_STATUS, UPDATE, message,
+    },
+    replica::{Rejection, Replica},
+    rooms::RETRY_DELAY,
 };
 use bytes::Bytes;
-use holdfast_api::{Backend, Consistency, Problem, RequestContext, Socket, budget::admit_write};
-use holdfast_crdt::{ApplyError, Document, Reader, StateVector, authors, put_buffer, put_number};
-use holdfast_host::race::{First, first};
-use holdfast_replica::Gossip;
-use holdfast_tables::CallError;
-use rand_chacha::rand_core::RngCore;
-use std::{
-    collections::BTreeMap,
-    mem,
-    sync::{
-        Arc, Mutex, OnceLock,
-        atomic::{AtomicU64, AtomicUsize, Ordering},
-    },
-    time::Duration,
+use holdfast_crdt::{Malformed, Reader, StateVector};
+use holdfast_host::{
+    Host, Moment,
+    race::{First, first},
 };
-use tokio::sync::{
-    broadcast::{self, error::RecvError},
-    mpsc,
-};
+use std::{collections::BTreeMap, time::Duration};
+use tokio::sync::{mpsc, oneshot};
 
-/// The maximum number of messages, and of bytes, queued for a slow client. A client that exceeds either is
-/// disconnected, and catches up when it reconnects.
-const QUEUE: usize = 1024;
-const MAX_QUEUED: usize = 32 << 20;
-/// The capacity of a room's event queue, shared by all its clients.
-const WAITING: usize = 256;
 /// Yjs clients disconnect after 30 s without a message.
-const HEARTBEAT: Duration = Duration::from_secs(10);
-/// The delay before retrying updates that could not be stored.
-const AGAIN: Duration = Duration::from_millis(500);
-/// The maximum bytes of updates stored by one command, unless it holds a single update.
-const MAX_BATCH: usize = 1 << 20;
-/// The node takes a new author ID beyond this clock value, so that no change overflows the clock's 32 bits.
-const MAX_CLOCK: u32 = u32::MAX / 2;
-/// Close frames after which a Yjs client does not reconnect.
-const DAMAGED: Farewell = (4400, "invalid document update");
-const DELETED: Farewell = (
-    4404,
-    "the document was deleted: start again with a new local copy",
-);
-const FULL: Farewell = (
-    4413,
-    "too large: the limit is 32 MiB per document and 7 MiB per update (all offline edits form one update)",
-);
-/// A close frame after which the client reconnects immediately.
-const AGAIN_PLEASE: Farewell = (1012, "the document is being reopened");
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
+/// y-sweet's client disconnects after 3 s without a message, if it waits for an acknowledgement.
+const WAITING_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// The time for which a room waits for the disk.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_BATCH: usize = 256;
 
-/// A WebSocket close code and reason.
-type Farewell = (u16, &'static str);
-
-const SYNC: u64 = 0;
-const AWARENESS: u64 = 1;
-const AUTH: u64 = 2;
-const QUERY_AWARENESS: u64 = 3;
-const STEP_1: u64 = 0;
-const STEP_2: u64 = 1;
-const UPDATE: u64 = 2;
-
-/// The documents being edited on this node.
-#[derive(Clone)]
-pub struct Rooms(Arc<Shared>);
-
-struct Shared {
-    backend: Arc<Backend>,
-    gossip: Gossip,
-    open: Mutex<Open>,
-    connections: AtomicU64,
-    /// The author ID for changes made through the API. No other writer uses it.
-    author: AtomicU64,
-    /// Per-document locks that serialize changes made through the API.
-    turns: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
-    mutant: OnceLock<Mutant>,
-}
-
-#[derive(Default)]
-struct Open {
-    rooms: BTreeMap<String, mpsc::Sender<Event>>,
-    /// Whether the task that forwards stored updates to rooms is running.
-    is_fed: bool,
-}
-
-/// An event in a room.
-enum Event {
-    /// A client connected.
-    Join(u64, Person),
-    /// A client's message, and whether the client has write access.
-    Said(u64, Bytes, bool),
-    /// A client disconnected.
+pub(crate) enum Event {
+    /// A client connected. The sender is dropped if the room closes first.
+    Join(u64, Member, oneshot::Sender<()>),
+    Message(u64, Bytes),
     Leave(u64),
-    /// The result of a command that stores updates.
-    Stored(Result<(), DocumentsError>),
-    /// The stored document changed.
-    News(News),
-    /// An awareness update or query from another node.
-    Told(Told),
+    /// The tables have a new update, with this number.
+    Stored(i64, Vec<u8>),
+    /// The tables or the journal have changes that the room must read.
+    Stale,
+    /// An awareness update from another node or, if `None`, its request for ours.
+    Awareness(Option<Vec<u8>>),
 }
 
-/// The sending side of a client's connection.
-struct Person {
-    sender: mpsc::Sender<Sent>,
-    /// The bytes queued for the client.
-    queued: Arc<AtomicUsize>,
+/// The recipients of a message.
+#[derive(Clone, Copy)]
+enum To {
+    One(u64),
+    AllBut(u64),
+    All,
 }
 
-/// A message to a client.
-enum Sent {
-    Message(Bytes),
-    Farewell(Farewell),
+impl From<Malformed> for Close {
+    fn from(_: Malformed) -> Close {
+        Close::MALFORMED
+    }
 }
 
-impl Rooms {
-    /// Creates this node's set of rooms, with none open.
-    pub fn new(backend: Arc<Backend>, gossip: Gossip) -> Rooms {
-        Rooms(Arc::new(Shared {
-            gossip,
-            author: AtomicU64::new(new_author(&backend)),
-            turns: Mutex::default(),
-            backend,
-            open: Mutex::default(),
-            connections: AtomicU64::new(0),
-            mutant: OnceLock::new(),
-        }))
-    }
-
-    /// Plants a bug.
-    pub fn plant(&self, mutant: Option<Mutant>) {
-        if let Some(mutant) = mutant {
-            self.0.mutant.get_or_init(|| mutant);
-        }
-    }
-
-    /// Returns a document's room, opening it if necessary.
-    fn enter(&self, name: &str) -> mpsc::Sender<Event> {
-        let mut open = self.0.open.lock().expect("no panic under this lock");
-        if let Some(room) = open.rooms.get(name).filter(|room| !room.is_closed()) {
-            return room.clone();
-        }
-        let (sender, events) = mpsc::channel(WAITING);
-        open.rooms.insert(name.to_owned(), sender.clone());
-        let room = Room::run(self.clone(), name.to_owned(), sender.clone(), events);
-        let host = &self.0.backend.host;
-        host.spawn("document", room);
-        if !mem::replace(&mut open.is_fed, true) {
-            let (rooms, heard) = (self.clone(), self.0.gossip.listen());
-            host.spawn("documents", async move {
-                first(rooms.clone().feed(), rooms.listen(heard)).await;
-            });
-        }
-        sender
-    }
-
-    /// Forwards stored updates to the rooms until none is open.
-    async fn feed(self) {
-        let backend = &self.0.backend;
-        let mut changed = backend.tables.changed();
-        let mut known = None;
-        let mutant = self.0.mutant.get().copied();
-        loop {
-            changed.mark_unchanged();
-            let after = known;
-            let names = self.names();
-            let read = backend.read_tables(Consistency::Stale, move |reader| match after {
-                // Start by sending whole documents, since a room may have loaded its document earlier.
-                None => service::begin(reader, &names),
-                Some(after) => service::news(reader, after, mutant),
-            });
-            let Ok((news, end)) = read.await else {
-                backend.host.sleep(AGAIN).await;
-                continue;
-            };
-            let is_all = known == Some(end);
-            known = Some(end);
-            for (name, news) in news {
-                let room = self.room(&name);
-                if let Some(room) = room {
-                    // A closing room needs no updates.
-                    let _ = room.send(Event::News(news)).await;
-                }
-            }
-            {
-                let mut open = self.0.open.lock().expect("no panic under this lock");
-                open.rooms.retain(|_, room| !room.is_closed());
-                if open.rooms.is_empty() {
-                    open.is_fed = false;
-                    return;
-                }
-            }
-            if is_all && changed.changed().await.is_err() {
-                return;
-            }
-        }
-    }
-
-    /// Forwards awareness gossip from other nodes to the rooms.
-    async fn listen(&self, mut heard: broadcast::Receiver<Bytes>) {
-        loop {
-            match heard.recv().await {
-                Ok(gossip) => {
-                    let told = Told::read(&gossip);
-                    let room = told.as_ref().and_then(|told| self.room(&told.document));
-                    if let (Some(told), Some(room)) = (told, room) {
-                        // A closing room needs no updates.
-                        let _ = room.send(Event::Told(told)).await;
-                    }
-                }
-                // Clients resend their awareness state.
-                Err(RecvError::Lagged(_)) => {}
-                Err(RecvError::Closed) => return,
-            }
-        }
-    }
-
-    fn names(&self) -> Vec<String> {
-        let open = self.0.open.lock().expect("no panic under this lock");
-        open.rooms.keys().cloned().collect()
-    }
-
-    fn room(&self, name: &str) -> Option<mpsc::Sender<Event>> {
-        let open = self.0.open.lock().expect("no panic under this lock");
-        open.rooms.get(name).cloned()
-    }
-
-    /// Applies changes made through the API. Returns whether an earlier request with the same `Idempotency-Key` already
-    /// applied them.
-    pub(crate) async fn change(
-        &self,
-        asked: &RequestContext<'_>,
-        name: &str,
-        changes: &[Change],
-    ) -> Result<bool, Problem> {
-        let turn = {
-            let mut turns = self.0.turns.lock().expect("no panic under this lock");
-            turns.retain(|_, turn| Arc::strong_count(turn) > 1);
-            turns.entry(name.to_owned()).or_default().clone()
-        };
-        let _turn = turn.lock().await;
-        loop {
-            let wanted = Wanted {
-                name: name.to_owned(),
-                version: None,
-                consistency: Consistency::Linearizable,
-            };
-            let mut document = wanted.load(asked, DECODED).await?.unwrap_or_default();
-            let mut author = self.0.author.load(Ordering::Relaxed);
-            if document.state_vector().get(author) > MAX_CLOCK {
-                author = new_author(&self.0.backend);
-                self.0.author.store(author, Ordering::Relaxed);
-            }
-            let size = document.size();
-            let mut edit = document.edit(author);
-            for (place, change) in changes.iter().enumerate() {
-                change
-                    .make(&mut edit)
-                    .map_err(|error| Problem::bad_request(format!("changes[{place}]: {error}")))?;
-            }
-            let Some(update) = edit.finish() else {
-                return Ok(false);
-            };
-            // A pure deletion frees space, so it is always allowed.
-            let inserts = authors(&update).is_ok_and(|authors| !authors.is_empty());
-            if inserts && size + update.len() > MAX_DOCUMENT_BYTES {
-                return Err(crate::api::to_problem(DocumentsError::TooLarge));
-            }
-            let command = Command::Append {
-                name: name.to_owned(),
-                updates: vec![update],
-            };
-            let mut proposal = Proposal {
-                rooms: &self.0,
-                is_applied: false,
-            };
-            let carried = asked.propose::<Documents>(&command).await?;
-            proposal.is_applied = carried.outcome.is_ok();
-            match carried.outcome {
-                Ok(_) => return Ok(carried.replayed),
-                // The previous author ID had written to the deleted document; retry with the new one.
-                Err(DocumentsError::Deleted) => {}
-                Err(error) => return Err(crate::api::to_problem(error)),
-            }
-        }
-    }
-
-    /// Serves a Yjs client (`y-websocket`) until it disconnects.
-    pub(crate) async fn talk(self, name: String, may_write: bool, mut socket: Socket) {
-        let connection = self.0.connections.fetch_add(1, Ordering::Relaxed);
-        let queued = Arc::new(AtomicUsize::new(0));
-        let (room, mut sent) = loop {
-            let (sender, mut sent) = mpsc::channel(QUEUE);
-            let room = self.enter(&name);
-            let person = Person {
-                sender,
-                queued: queued.clone(),
-            };
-            if room.send(Event::Join(connection, person)).await.is_ok()
-                && let Some(first) = sent.recv().await
-            {
-                // The loop below detects a disconnect.
-                let _ = Self::pass_on(&mut socket, first, &queued).await;
-                break (room, sent);
-            }
-            // The room was closing.
-        };
-        loop {
-            let done = match first(sent.recv(), socket.next()).await {
-                First::One(Some(one)) => Self::pass_on(&mut socket, one, &queued).await,
-                First::Other(Some(message)) => {
-                    let said = Event::Said(connection, message, may_write);
-                    room.send(said).await.map_err(|_| ())
-                }
-                First::One(None) | First::Other(None) => Err(()),
-            };
-            if done.is_err() {
-                break;
-            }
-        }
-        // A closed room has already dropped the client.
-        let _ = room.send(Event::Leave(connection)).await;
-    }
-
-    async fn pass_on(socket: &mut Socket, sent: Sent, queued: &AtomicUsize) -> Result<(), ()> {
-        match sent {
-            Sent::Message(message) => {
-                queued.fetch_sub(message.len(), Ordering::Relaxed);
-                socket.send(message).await.map_err(|_| ())
-            }
-            Sent::Farewell((code, reason)) => {
-                socket.close(code, reason).await;
-                Err(())
-            }
+impl From<Rejection> for Close {
+    fn from(rejection: Rejection) -> Close {
+        match rejection {
+            Rejection::Invalid(DocumentsError::Deleted) => Close::DELETED,
+            Rejection::Invalid(DocumentsError::TooLarge) => Close::TOO_LARGE,
+            Rejection::Invalid(_) => Close::MALFORMED,
+            Rejection::Unavailable(_) => Close::OVERLOADED,
         }
     }
 }
 
-/// A change in flight. Unless it is known to be applied, the node takes a new author ID: the command may be applied
-/// later, even after its request was cancelled, and another change with the same clock values would be ignored.
-struct Proposal<'a> {
-    rooms: &'a Shared,
-    is_applied: bool,
-}
-
-impl Drop for Proposal<'_> {
-    fn drop(&mut self) {
-        if !self.is_applied {
-            let next = new_author(&self.rooms.backend);
-            self.rooms.author.store(next, Ordering::Relaxed);
-        }
-    }
-}
-
-/// A document and its connected clients.
-struct Room {
-    name: String,
+pub(crate) struct Room {
     rooms: Rooms,
-    events: mpsc::Sender<Event>,
-    document: Document,
-    /// The authors of deleted documents with this name.
-    dead: StateVector,
-    people: BTreeMap<u64, Person>,
+    host: Host,
+    replica: Replica,
+    members: BTreeMap<u64, Member>,
     awareness: Awareness,
-    /// Updates that are not stored yet.
-    unsaved: Vec<Vec<u8>>,
-    /// Updates that are being stored.
-    saving: Vec<Vec<u8>>,
-    /// Whether this copy has diverged from the stored document. Clients then join a new room.
-    is_over: bool,
+    /// The messages of the current batch.
+    outbox: Vec<(To, Bytes)>,
+    /// The reason for which the room closes after the current batch.
+    closing: Option<Close>,
 }
 
 impl Room {
-    async fn run(
-        rooms: Rooms,
-        name: String,
-        events: mpsc::Sender<Event>,
-        mut coming: mpsc::Receiver<Event>,
-    ) {
-        let backend = rooms.0.backend.clone();
-        let own = name.clone();
-        let read = backend.read_tables(Consistency::Stale, move |reader| {
-            Ok((
-                service::read_encoded(reader, &own)?,
-                service::grave(reader, &own)?,
-            ))
-        });
-        let Ok((document, dead)) = read.await else {
-            // Joining clients retry.
-            return backend.host.sleep(AGAIN).await;
-        };
-        let mut room = Room {
-            name,
+    pub fn new(rooms: Rooms, name: &str) -> Room {
+        Room {
+            host: rooms.backend().host.clone(),
             rooms,
-            events,
-            document: document.map(service::Encoded::decode).unwrap_or_default(),
-            dead,
-            people: BTreeMap::new(),
+            replica: Replica::new(name),
+            members: BTreeMap::new(),
             awareness: Awareness::default(),
-            unsaved: Vec::new(),
-            saving: Vec::new(),
-            is_over: false,
-        };
-        room.gossip(None);
-        let mut beat = backend.host.now().saturating_add(HEARTBEAT);
+            outbox: Vec::new(),
+            closing: None,
+        }
+    }
+
+    pub async fn run(mut self, mut events: mpsc::Receiver<Event>) {
+        if self
+            .replica
+            .catch_up(self.rooms.backend(), Some(self.rooms.journal()))
+            .await
+            .is_err()
+        {
+            // Joining clients retry.
+            return self.host.sleep(RETRY_DELAY).await;
+        }
+        self.gossip(None);
+
+        let mut progress = self.rooms.journal().progress();
+        let mut beat_at = self.host.now();
+        let mut batch = Vec::new();
         loop {
-            let left = beat.since(backend.host.now());
-            match backend.host.timeout(left, coming.recv()).await {
-                Ok(Some(event)) => room.take(event),
-                Ok(None) => return,
-                Err(_) => {
-                    beat = backend.host.now().saturating_add(HEARTBEAT);
-                    room.beat();
+            let is_waiting = self.members.values().any(Member::is_waiting);
+            let interval = if is_waiting {
+                WAITING_HEARTBEAT_INTERVAL
+            } else {
+                HEARTBEAT_INTERVAL
+            };
+            let advanced = async {
+                if !is_waiting || progress.changed().await.is_err() {
+                    std::future::pending().await
+                }
+            };
+            let timeout = interval.saturating_sub(self.host.now().since(beat_at));
+            let woken = first(
+                self.host.sleep(timeout),
+                first(events.recv_many(&mut batch, MAX_BATCH), advanced),
+            );
+            if let First::One(()) = woken.await {
+                beat_at = self.beat();
+            }
+
+            for event in batch.drain(..) {
+                if self.closing.is_none() {
+                    self.handle(event).await;
                 }
             }
-            room.save();
-            let is_idle = room.people.is_empty() && room.saving.is_empty();
-            if room.is_over || is_idle && coming.is_empty() {
+            self.flush().await;
+            if let Some(close) = self.closing {
+                return self.members.values().for_each(|member| member.close(close));
+            }
+            let reached = *progress.borrow_and_update();
+            self.members
+                .values_mut()
+                .for_each(|member| member.acknowledge(reached));
+            if self.members.is_empty() && events.is_empty() {
                 return;
             }
         }
     }
 
-    fn take(&mut self, event: Event) {
+    /// Returns the journal position that covers all updates in the room.
+    fn position(&self) -> u64 {
+        self.rooms
+            .journal()
+            .last_pending(&self.replica.name)
+            .map_or(0, |ticket| ticket.position)
+    }
+
+    /// Sends the batch's messages once its updates are durable.
+    async fn flush(&mut self) {
+        if self.replica.has_diverged {
+            self.closing.get_or_insert(Close::REOPENING);
+        }
+        if self.outbox.is_empty() || self.closing.is_some() {
+            return;
+        }
+        let stored = self.rooms.journal().stored(self.position());
+        if self.host.timeout(SYNC_TIMEOUT, stored).await.is_err() {
+            self.closing = Some(Close::OVERLOADED);
+            return;
+        }
+
+        for (to, message) in self.outbox.drain(..) {
+            match to {
+                To::One(id) => self
+                    .members
+                    .get(&id)
+                    .into_iter()
+                    .for_each(|member| member.send(&message)),
+                To::All => self
+                    .members
+                    .values()
+                    .for_each(|member| member.send(&message)),
+                To::AllBut(sender) => {
+                    let others = self.members.iter().filter(|(id, _)| **id != sender);
+                    others.for_each(|(_, member)| member.send(&message));
+                }
+            }
+        }
+    }
+
+    async fn handle(&mut self, event: Event) {
         match event {
-            Event::Join(connection, person) => {
-                self.people.insert(connection, person);
-                let known = self.document.state_vector().encode();
-                self.tell(connection, message(&[SYNC, STEP_1], Some(&known)));
-                if let Some(all) = self.awareness.all() {
-                    self.tell(connection, message(&[AWARENESS], Some(&all)));
+            Event::Join(id, member, joined) => {
+                if joined.send(()).is_ok() {
+                    self.members.insert(id, member);
+                    let known = self.replica.document.state_vector().encode();
+                    self.outbox
+                        .push((To::One(id), message(&[SYNC, STEP_1], &known)));
+                    self.send_awareness(To::One(id), self.awareness.all());
                 }
             }
-            Event::Said(connection, said, may_write) => {
-                if let Err(farewell) = self.hear(connection, &said, may_write) {
-                    self.dismiss(connection, farewell);
+            Event::Message(id, bytes) => {
+                if self.members.contains_key(&id)
+                    && let Err(close) = self.handle_message(id, &bytes).await
+                {
+                    self.members[&id].close(close);
+                    self.leave(id);
+                }
+                if self.replica.has_diverged {
+                    self.closing = Some(Close::REOPENING);
                 }
             }
-            Event::Leave(connection) => self.leave(connection),
-            Event::Stored(stored) => self.stored(stored),
-            Event::Told(Told { people: None, .. }) => {
+            Event::Leave(id) => self.leave(id),
+            Event::Stored(number, update) if number > self.replica.number => {
+                (self.replica.number, self.replica.is_stored) = (number, true);
+                self.apply(&update);
+            }
+            Event::Stored(..) => {}
+            Event::Stale => self.refresh().await,
+            Event::Awareness(None) => {
                 if let Some(near) = self.awareness.near() {
                     self.gossip(Some(near));
                 }
             }
-            Event::Told(Told {
-                people: Some(people),
-                ..
-            }) => {
-                let now = self.rooms.0.backend.host.now();
-                if let Ok(Some(news)) = self.awareness.take_in(&people, now, ELSEWHERE) {
-                    self.tell_all(&message(&[AWARENESS], Some(&news)));
-                }
-            }
-            Event::News(News::Update(update) | News::Whole(update)) => {
-                // The update was validated before it was stored.
-                let _ = self.take_in(&update);
-            }
-            Event::News(News::Deleted) => {
-                let document = mem::take(&mut self.document);
-                self.dead.0.extend(document.state_vector().0);
-                self.unsaved.clear();
-                for connection in self.people.keys().copied().collect::<Vec<_>>() {
-                    self.dismiss(connection, DELETED);
-                }
+            Event::Awareness(Some(states)) => {
+                let news = self.awareness.take_in(&states, self.host.now(), ELSEWHERE);
+                self.send_awareness(To::All, news.unwrap_or(None));
             }
         }
     }
 
-    /// Handles a client's message.
-    fn hear(&mut self, connection: u64, said: &[u8], may_write: bool) -> Result<(), Farewell> {
-        let mut reader = Reader(said);
-        let kind = reader.number().map_err(|_| DAMAGED)?;
-        match kind {
-            SYNC => {
-                let step = reader.number().map_err(|_| DAMAGED)?;
-                let body = reader.buffer().map_err(|_| DAMAGED)?;
-                if step == STEP_1 {
-                    let known = StateVector::decode(body).map_err(|_| DAMAGED)?;
-                    let update = self.document.encode(&known);
-                    self.tell(connection, message(&[SYNC, STEP_2], Some(&update)));
-                } else if may_write {
-                    self.update(body)?;
-                } else if body != [0, 0] {
-                    let why = "the API key has read-only access to this document";
-                    self.tell(connection, message(&[AUTH, 0], Some(why.as_bytes())));
-                }
+    async fn refresh(&mut self) {
+        let was_stored = self.replica.is_stored;
+        match self
+            .replica
+            .fetch(self.rooms.backend(), Some(self.rooms.journal()))
+            .await
+        {
+            Ok(fetched) if !fetched.was_deleted => {
+                fetched.updates.iter().for_each(|update| self.apply(update))
             }
+            Ok(_) if was_stored => self.closing = Some(Close::DELETED),
+            // The deleted document may not be the one that this room's clients have started.
+            _ => self.closing = Some(Close::REOPENING),
+        }
+    }
+
+    async fn handle_message(&mut self, id: u64, bytes: &[u8]) -> Result<(), Close> {
+        let mut reader = Reader(bytes);
+        match reader.number()? {
+            SYNC => match (reader.number()?, reader.buffer()?) {
+                (STEP_1, known) => {
+                    let known = StateVector::decode(known)?;
+                    self.outbox.push((
+                        To::One(id),
+                        message(&[SYNC, STEP_2], &self.replica.document.encode(&known)),
+                    ));
+                    self.member(id).begin_sync(known);
+                }
+                (step, update) => {
+                    self.handle_update(id, update).await?;
+                    let (position, document) = (self.position(), &self.replica.document);
+                    let member = self.members.get_mut(&id).expect("the sender is a member");
+                    member.end_sync_if(position, |known| {
+                        let own = (step != STEP_2).then(|| document.state_vector());
+                        own.is_none_or(|own| {
+                            known
+                                .0
+                                .iter()
+                                .all(|(client, clock)| own.get(*client) >= *clock)
+                        })
+                    });
+                }
+            },
             AWARENESS => {
-                let now = self.rooms.0.backend.host.now();
-                let said = reader.buffer().map_err(|_| DAMAGED)?;
-                let news = self.awareness.take_in(said, now, connection);
-                if let Some(news) = news.map_err(|_| DAMAGED)? {
-                    self.tell_all(&message(&[AWARENESS], Some(&news)));
+                if let Some(news) = self
+                    .awareness
+                    .take_in(reader.buffer()?, self.host.now(), id)?
+                {
+                    self.send_awareness(To::All, Some(news.clone()));
                     self.gossip(Some(news));
                 }
             }
-            QUERY_AWARENESS => {
-                if let Some(all) = self.awareness.all() {
-                    self.tell(connection, message(&[AWARENESS], Some(&all)));
-                }
+            QUERY_AWARENESS => self.send_awareness(To::One(id), self.awareness.all()),
+            SAVE_STATUS if self.members[&id].has_rejected_edits => {
+                self.outbox.push((To::One(id), HEARTBEAT))
+            }
+            SAVE_STATUS => {
+                let (position, echo) = (self.position(), message(&[SAVE_STATUS], reader.buffer()?));
+                self.member(id).await_storage(position, echo)?;
             }
             // Ignore other message types.
             _ => {}
@@ -511,168 +297,104 @@ impl Room {
         Ok(())
     }
 
-    /// Applies a client's update and queues it for storage.
-    fn update(&mut self, update: &[u8]) -> Result<(), Farewell> {
-        let authors = authors(update).map_err(|_| DAMAGED)?;
-        if authors
-            .iter()
-            .any(|author| self.dead.0.contains_key(author))
+    fn member(&mut self, id: u64) -> &mut Member {
+        self.members.get_mut(&id).expect("the sender is a member")
+    }
+
+    /// Applies a client's update and appends it to the journal.
+    async fn handle_update(&mut self, id: u64, update: &[u8]) -> Result<(), Close> {
+        let member = &self.members[&id];
+        let (dialect, journal) = (member.dialect, self.rooms.journal());
+        if !member.access.may_write && !self.replica.document.contains(update)? {
+            let denial = match dialect {
+                Dialect::Basic => message(
+                    &[AUTH, READ_ONLY],
+                    b"the token or API key has read-only access to this document",
+                ),
+                Dialect::Hocuspocus => Bytes::from_static(&[SYNC_STATUS as u8, 0]),
+            };
+            self.outbox.push((To::One(id), denial));
+            self.member(id).has_rejected_edits = true;
+            return Ok(());
+        }
+
+        if self.replica.check(journal, update).await? {
+            let before = self.before_apply();
+            self.replica
+                .accept(journal, update, member.access.user.as_deref())?;
+            self.after_apply(before, update, To::AllBut(id));
+        }
+        if dialect == Dialect::Hocuspocus {
+            let position = self.position();
+            self.member(id)
+                .await_storage(position, Bytes::from_static(&[SYNC_STATUS as u8, 1]))?;
+        }
+        Ok(())
+    }
+
+    /// Applies an update from the tables or the journal.
+    fn apply(&mut self, update: &[u8]) {
+        let before = self.before_apply();
+        // It fails only if too many updates wait for dependencies. The next room gets it again.
+        let _ = self.replica.document.apply(update);
+        self.after_apply(before, update, To::All);
+    }
+
+    /// Returns the document's edit counts. If updates are waiting, which the next one may unblock, also returns its state vector.
+    fn before_apply(&self) -> ((u64, u64), Option<StateVector>) {
+        let document = &self.replica.document;
+        (
+            document.edits(),
+            document.waiting().next().map(|_| document.state_vector()),
+        )
+    }
+
+    fn after_apply(
+        &mut self,
+        (edits, known): ((u64, u64), Option<StateVector>),
+        update: &[u8],
+        to: To,
+    ) {
+        let document = &self.replica.document;
+        if document.edits() != edits {
+            self.outbox.push(match known {
+                Some(known) => (To::All, message(&[SYNC, UPDATE], &document.encode(&known))),
+                None => (to, message(&[SYNC, UPDATE], update)),
+            });
+        }
+    }
+
+    fn send_awareness(&mut self, to: To, states: Option<Vec<u8>>) {
+        self.outbox
+            .extend(states.map(|states| (to, message(&[AWARENESS], &states))));
+    }
+
+    fn leave(&mut self, id: u64) {
+        if self.members.remove(&id).is_some()
+            && let Some(gone) = self.awareness.leave(self.host.now(), Some(id))
         {
-            return Err(DELETED);
-        }
-        let size = self.document.size() + update.len();
-        if update.len() > MAX_UPDATE_BYTES || !authors.is_empty() && size > MAX_DOCUMENT_BYTES {
-            return Err(FULL);
-        }
-        self.take_in(update).map_err(|_| FULL)?;
-        if update != [0, 0] {
-            self.unsaved.push(update.to_vec());
-        }
-        Ok(())
-    }
-
-    /// Applies an update and broadcasts the resulting changes.
-    fn take_in(&mut self, update: &[u8]) -> Result<(), ApplyError> {
-        // The update may unblock pending updates, which have not been broadcast yet.
-        let before = self
-            .document
-            .waiting()
-            .next()
-            .map(|_| self.document.state_vector());
-        let edits = self.document.edits();
-        self.document.apply(update)?;
-        if self.document.edits() != edits {
-            let told = before.map(|before| self.document.encode(&before));
-            let told = told.as_deref().unwrap_or(update);
-            self.tell_all(&message(&[SYNC, UPDATE], Some(told)));
-        }
-        Ok(())
-    }
-
-    fn tell(&mut self, connection: u64, message: Bytes) {
-        let Some(person) = self.people.get(&connection) else {
-            return;
-        };
-        let bytes = message.len();
-        let queued = person.queued.fetch_add(bytes, Ordering::Relaxed);
-        if queued > MAX_QUEUED || person.sender.try_send(Sent::Message(message)).is_err() {
-            // Drop a slow client; it will reconnect.
-            self.leave(connection);
-        }
-    }
-
-    fn tell_all(&mut self, message: &Bytes) {
-        for connection in self.people.keys().copied().collect::<Vec<_>>() {
-            self.tell(connection, message.clone());
-        }
-    }
-
-    fn dismiss(&mut self, connection: u64, farewell: Farewell) {
-        if let Some(person) = self.people.get(&connection) {
-            // If the queue is full, the client only sees the connection close.
-            let _ = person.sender.try_send(Sent::Farewell(farewell));
-        }
-        self.leave(connection);
-    }
-
-    fn leave(&mut self, connection: u64) {
-        if self.people.remove(&connection).is_some() {
-            let now = self.rooms.0.backend.host.now();
-            if let Some(gone) = self.awareness.leave(now, Some(connection)) {
-                self.tell_all(&message(&[AWARENESS], Some(&gone)));
-                self.gossip(Some(gone));
-            }
+            self.send_awareness(To::All, Some(gone.clone()));
+            self.gossip(Some(gone));
         }
     }
 
     /// Sends an awareness update to other nodes or, given `None`, requests their states.
     fn gossip(&self, people: Option<Vec<u8>>) {
         let told = Told {
-            document: self.name.clone(),
+            document: self.replica.name.clone(),
             people,
         };
-        self.rooms.0.gossip.tell(&told.write());
+        self.rooms.gossip().tell(&told.write());
     }
 
-    fn beat(&mut self) {
-        let now = self.rooms.0.backend.host.now();
+    /// Expires silent clients, and keeps the connections alive. Returns the time.
+    fn beat(&mut self) -> Moment {
+        let now = self.host.now();
         let gone = self.awareness.leave(now, None);
-        let gone = gone.unwrap_or_else(|| vec![0]);
-        self.tell_all(&message(&[AWARENESS], Some(&gone)));
+        self.outbox.push((
+            To::All,
+            gone.map_or(HEARTBEAT, |gone| message(&[AWARENESS], &gone)),
+        ));
+        now
     }
-
-    /// Stores unsaved updates, unless a save is in flight.
-    fn save(&mut self) {
-        if !self.saving.is_empty() || self.unsaved.is_empty() {
-            return;
-        }
-        let mut bytes = 0;
-        let fits = self.unsaved.iter().take_while(|update| {
-            bytes += update.len();
-            bytes <= MAX_BATCH
-        });
-        let count = fits.count().max(1);
-        self.saving = self.unsaved.drain(..count).collect();
-        let command = Command::Append {
-            name: self.name.clone(),
-            updates: self.saving.clone(),
-        };
-        let (backend, events) = (self.rooms.0.backend.clone(), self.events.clone());
-        let (document, size) = (
-            self.name.clone(),
-            self.saving.iter().map(Vec::len).sum::<usize>(),
-        );
-        self.rooms
-            .0
-            .backend
-            .host
-            .spawn("document-save", async move {
-                // The edits stay in the room until there is space for them.
-                while admit_write(&backend.host, "documents", size as u64).await.is_err() {
-                    backend.host.sleep(AGAIN).await;
-                }
-                let stored = loop {
-                    match backend.tables.propose::<Documents>(None, &command).await {
-                        Ok(proposed) => break proposed.outcome.map(drop),
-                        // Storing an update is idempotent.
-                        Err(error) => {
-                            if !matches!(error, CallError::Request(_) | CallError::NotUpgraded) {
-                                tracing::warn!(%document, %error, "document edits are not stored yet");
-                            }
-                            backend.host.sleep(AGAIN).await;
-                        }
-                    }
-                };
-                // The room stays open until it receives this.
-                let _ = events.send(Event::Stored(stored)).await;
-            });
-    }
-
-    fn stored(&mut self, stored: Result<(), DocumentsError>) {
-        self.saving.clear();
-        let Err(rejection) = stored else { return };
-        tracing::warn!(document = %self.name, %rejection, "document edits were rejected");
-        // All clients reconnect, and one that resends the rejected update then gets the specific error.
-        self.is_over = true;
-        for connection in self.people.keys().copied().collect::<Vec<_>>() {
-            self.dismiss(connection, AGAIN_PLEASE);
-        }
-    }
-}
-
-/// Encodes a y-websocket message: type numbers, then an optional length-prefixed body.
-fn message(kind: &[u64], body: Option<&[u8]>) -> Bytes {
-    let mut out = Vec::new();
-    for number in kind {
-        put_number(&mut out, *number);
-    }
-    if let Some(body) = body {
-        put_buffer(&mut out, body);
-    }
-    out.into()
-}
-
-/// Generates a new random author ID.
-fn new_author(backend: &Backend) -> u64 {
-    backend.host.rng("document").next_u64() >> 11
 }

@@ -1,11 +1,13 @@
 //! Versions: saved snapshots of a document.
 
 use crate::{
-    DocumentsError, Outcome,
+    DocumentsError, Outcome, SERVICE_NAME,
     command::{MAX_VERSION_BYTES, MAX_VERSIONS},
-    service::{Encoded, read},
+    store::{self, Encoded},
 };
+use holdfast_api::time;
 use holdfast_crdt::StateVector;
+use holdfast_journal::is_active;
 use holdfast_tables::{Change, Fault, Reader, SqlError, params};
 
 /// A version in a list.
@@ -16,6 +18,15 @@ pub struct Version {
     pub kept_at: u64,
     /// The stored size.
     pub bytes: u64,
+    pub origin: Origin,
+    /// The users who had edited the document since the previous version.
+    pub authors: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    Request,
+    Automatic,
 }
 
 pub(crate) fn keep(
@@ -31,20 +42,89 @@ pub(crate) fn keep(
     if known.iter().any(|known| known.version == version) {
         return refused(DocumentsError::VersionExists);
     }
-    if known.len() >= MAX_VERSIONS {
+    if known
+        .iter()
+        .filter(|known| known.origin == Origin::Request)
+        .count()
+        >= MAX_VERSIONS
+    {
         return refused(DocumentsError::TooManyVersions);
     }
-    let Some(document) = read(**change, name)? else {
+    let Some(document) = store::read(**change, name)? else {
         return refused(DocumentsError::NotFound);
     };
-    let time = change.time().as_nanos() as i64;
-    let state = document.encode(&StateVector::default());
-    change.execute(
-        "INSERT INTO document_versions (name, version, kept_at, state) VALUES (?1, ?2, ?3, ?4)",
-        params![name, version, time, state],
-    )?;
+
+    insert(change, name, version, Origin::Request, document)?;
     change.concerns(name);
     Ok(Outcome)
+}
+
+pub(crate) fn keep_automatic(
+    change: &Change<'_>,
+    name: &str,
+    max_versions: u32,
+) -> Result<(), SqlError> {
+    let version = format!("auto {}", time::format(change.time().as_nanos()));
+    let known = list(**change, name)?;
+    let sql = "SELECT coalesce(max(number), 0) FROM document_updates WHERE name = ?1";
+    let changed: i64 = change.one(sql, [name], |row| row.get(0))?;
+    if changed <= last_kept(**change, name)? || known.iter().any(|known| known.version == version) {
+        return Ok(());
+    }
+    let Some(document) = store::read(**change, name)? else {
+        return Ok(());
+    };
+
+    insert(change, name, &version, Origin::Automatic, document)?;
+    let automatic = known
+        .iter()
+        .rev()
+        .filter(|known| known.origin == Origin::Automatic);
+    for old in automatic.skip(max_versions.saturating_sub(1) as usize) {
+        remove(change, name, &old.version)?;
+    }
+    Ok(())
+}
+
+/// Returns the number of the last update in any version of a document.
+fn last_kept(reader: Reader<'_>, name: &str) -> Result<i64, SqlError> {
+    let sql = "SELECT coalesce(max(number), 0) FROM document_history WHERE name = ?1";
+    reader.one(sql, [name], |row| row.get(0))
+}
+
+fn insert(
+    change: &Change<'_>,
+    name: &str,
+    version: &str,
+    origin: Origin,
+    document: Encoded,
+) -> Result<(), SqlError> {
+    let state = document.decode().encode(&StateVector::default());
+    change.execute(
+        "INSERT INTO document_versions (name, version, kept_at, state) VALUES (?1, ?2, ?3, ?4)",
+        params![name, version, change.time().as_nanos() as i64, state],
+    )?;
+    if is_active(**change, SERVICE_NAME)? {
+        let authors = store::authors_since(**change, name, last_kept(**change, name)?)?;
+        let authors = serde_json::Value::from(authors).to_string();
+        change.execute(
+            "INSERT INTO document_history (name, version, number, is_automatic, authors) VALUES (?1, ?2, ?3, ?4, ?5)",
+            params![name, version, store::last(**change)?, origin == Origin::Automatic, authors],
+        )?;
+    }
+    Ok(())
+}
+
+/// Deletes a version. Returns whether it existed.
+fn remove(change: &Change<'_>, name: &str, version: &str) -> Result<bool, SqlError> {
+    change.execute(
+        "DELETE FROM document_history WHERE name = ?1 AND version = ?2",
+        [name, version],
+    )?;
+    Ok(change.execute(
+        "DELETE FROM document_versions WHERE name = ?1 AND version = ?2",
+        [name, version],
+    )? > 0)
 }
 
 pub(crate) fn forget(
@@ -52,8 +132,7 @@ pub(crate) fn forget(
     name: &str,
     version: &str,
 ) -> Result<Outcome, Fault<DocumentsError>> {
-    let sql = "DELETE FROM document_versions WHERE name = ?1 AND version = ?2";
-    if change.execute(sql, params![name, version])? == 0 {
+    if !remove(change, name, version)? {
         return Err(Fault::Refused(DocumentsError::NoVersion));
     }
     change.concerns(name);
@@ -62,19 +141,27 @@ pub(crate) fn forget(
 
 /// Lists the versions of a document, oldest first.
 pub fn list(reader: Reader<'_>, name: &str) -> Result<Vec<Version>, SqlError> {
-    let sql = "SELECT version, kept_at, length(state) FROM document_versions
+    let sql =
+        "SELECT version, kept_at, length(state), coalesce(is_automatic, 0), coalesce(authors, '[]')
+               FROM document_versions LEFT JOIN document_history USING (name, version)
                WHERE name = ?1 ORDER BY kept_at, version";
     reader.all(sql, [name], |row| {
         Ok(Version {
             version: row.get(0)?,
             kept_at: row.get::<_, i64>(1)? as u64,
             bytes: row.get::<_, i64>(2)? as u64,
+            origin: if row.get(3)? {
+                Origin::Automatic
+            } else {
+                Origin::Request
+            },
+            authors: serde_json::from_str(&row.get::<_, String>(4)?).expect("it was written here"),
         })
     })
 }
 
 /// Reads a version.
-pub(crate) fn read_encoded(
+pub(crate) fn read(
     reader: Reader<'_>,
     name: &str,
     version: &str,

@@ -5,6 +5,7 @@
     reason = "clients from outside run in processes of their own"
 )]
 
+mod providers;
 mod round_trip;
 
 use holdfast_fixtures::{Engine, skip};

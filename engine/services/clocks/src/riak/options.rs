@@ -1,16 +1,18 @@
-//! The query parameters, headers and bucket properties of Riak requests. Anything not listed here is rejected with an
+//! The query parameters and headers of Riak requests. Anything not listed here is rejected with an
 //! error that names it.
 
-use crate::{api::context, conditional::Precondition};
+use super::buckets::Properties;
+use crate::{api::context, conditional::Precondition, keys::Keys};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
     Problem, ProblemKind, Query,
     conditional::{Conditions, EntityTag, Tags},
+    table::Call,
 };
 use holdfast_causality::Clock;
+use holdfast_journal::Quorum;
 use http::{HeaderMap, HeaderName, Method, header, request::Parts};
-use serde_json::{Value, json};
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 pub const VCLOCK: HeaderName = HeaderName::from_static("x-riak-vclock");
 const IF_NOT_MODIFIED: HeaderName = HeaderName::from_static("x-riak-if-not-modified");
@@ -19,72 +21,104 @@ const META: &str = "x-riak-meta-";
 /// Ignored headers: the server is the only actor in its vector clocks, and always decodes paths.
 const INERT_HEADERS: [&str; 2] = ["x-riak-clientid", "x-riak-url-encoding"];
 
-/// The values of a query parameter that cannot affect the result.
-#[derive(Clone, Copy)]
-pub enum Inert {
-    OneOf(&'static [&'static str]),
-    /// A number of replicas. Regardless of it, reads are linearizable and writes are committed by a majority.
-    Quorum,
-    /// Milliseconds. The node's own request timeout applies.
-    Timeout,
-}
+/// The parameters that a route accepts and ignores, with the values that cannot affect its result.
+pub type InertParameters = &'static [(&'static str, &'static [&'static str])];
 
-/// The parameters that a route accepts and ignores.
-pub type InertParameters = &'static [(&'static str, Inert)];
-
-const BOOLEAN: Inert = Inert::OneOf(&["true", "false", "default"]);
+const BOOLEAN: &[&str] = &["true", "false", "default"];
 /// A plain response is also a valid stream of one chunk.
-const LISTING: Inert = Inert::OneOf(&["true", "stream"]);
+const LISTING: &[&str] = &["true", "stream"];
 
 pub const OF_OBJECTS: InertParameters = &[
-    ("r", Inert::Quorum),
-    ("pr", Inert::Quorum),
-    ("w", Inert::Quorum),
-    ("dw", Inert::Quorum),
-    ("pw", Inert::Quorum),
-    ("rw", Inert::Quorum),
-    ("node_confirms", Inert::Quorum),
+    // Every member stores every key, and syncs every write.
     ("basic_quorum", BOOLEAN),
     ("notfound_ok", BOOLEAN),
     ("sloppy_quorum", BOOLEAN),
-    (
-        "sync_on_write",
-        Inert::OneOf(&["default", "backend", "one", "all"]),
-    ),
-    ("asis", Inert::OneOf(&["false"])),
+    ("sync_on_write", &["default", "backend", "one", "all"]),
+    ("asis", &["false"]),
     // Writes consume this parameter earlier. Some clients also send it with reads and deletes.
     ("returnbody", BOOLEAN),
-    ("timeout", Inert::Timeout),
 ];
-pub const OF_KEY_LISTS: InertParameters = &[
-    ("keys", LISTING),
-    ("props", Inert::OneOf(&["false"])),
-    ("timeout", Inert::Timeout),
-];
-pub const OF_BUCKET_LISTS: InertParameters = &[("buckets", LISTING), ("timeout", Inert::Timeout)];
-pub const OF_PROPERTIES: InertParameters = &[
-    ("keys", Inert::OneOf(&["false"])),
-    ("props", Inert::OneOf(&["true"])),
-];
+pub const OF_KEY_LISTS: InertParameters = &[("keys", LISTING), ("props", &["false"])];
+pub const OF_BUCKET_LISTS: InertParameters = &[("buckets", LISTING)];
+pub const OF_PROPERTIES: InertParameters = &[("keys", &["false"]), ("props", &["true"])];
+
+/// The options of a request for an object: its parameters, or else its bucket's properties.
+pub struct Options {
+    pub read: Quorum,
+    pub write: Quorum,
+    pub allows_siblings: bool,
+}
+
+impl Options {
+    /// Consumes the quorum parameters. All members are primaries and sync every write, so the largest of each kind counts.
+    pub async fn take(call: &Call<'_>, query: &mut Query) -> Result<Options, Problem> {
+        let properties = Properties::of(call).await?;
+        let mut take = |name| {
+            let Some(text) = query
+                .text(name)?
+                .filter(|text| !text.eq_ignore_ascii_case("default"))
+            else {
+                return Ok(properties.quorum(name));
+            };
+            Quorum::parse(&text)
+                .map(Some)
+                .ok_or_else(|| unsupported(name, &text, "a number, one, quorum, all, default"))
+        };
+
+        let of_deletes = take("rw")?.filter(|_| call.head.method == Method::DELETE);
+        let (read, write) = (take("r")?.or(of_deletes), take("w")?.or(of_deletes));
+        let journal = &Keys::of(call.parts).journal;
+        let largest = |first: Option<Quorum>, others: &[Option<Quorum>]| {
+            let larger = |one, other| {
+                if journal.count(other) > journal.count(one) {
+                    other
+                } else {
+                    one
+                }
+            };
+            others
+                .iter()
+                .flatten()
+                .copied()
+                .fold(first.unwrap_or_default(), larger)
+        };
+        Ok(Options {
+            read: largest(read, &[take("pr")?]),
+            write: largest(write, &[take("dw")?, take("pw")?, take("node_confirms")?]),
+            allows_siblings: properties.allows_siblings(),
+        })
+    }
+}
+
+/// Consumes the parameter `timeout`, which is in milliseconds.
+pub fn timeout(query: &mut Query) -> Result<Option<Duration>, Problem> {
+    let Some(text) = query
+        .text("timeout")?
+        .filter(|text| !text.eq_ignore_ascii_case("infinity"))
+    else {
+        return Ok(None);
+    };
+    let millis: u64 = text
+        .parse()
+        .map_err(|_| unsupported("timeout", &text, "a number, infinity"))?;
+    Ok((millis > 0).then(|| Duration::from_millis(millis.min(u32::MAX.into()))))
+}
+
+fn unsupported(name: &str, value: &str, supported: &str) -> Problem {
+    Problem::bad_request(format!(
+        "query parameter `{name}={value}` is not supported; use one of: {supported}"
+    ))
+}
 
 /// Rejects the parameters that the handler has not consumed, unless they are in `inert`, and unsupported headers.
 pub fn finish(head: &Parts, mut query: Query, inert: InertParameters) -> Result<(), Problem> {
-    for (name, kind) in inert {
-        let Some(value) = query.text(name)? else {
-            continue;
-        };
-        let (words, takes_numbers): (&[&str], bool) = match kind {
-            Inert::OneOf(words) => (words, false),
-            Inert::Quorum => (&["one", "quorum", "all", "default"], true),
-            Inert::Timeout => (&["infinity"], true),
-        };
-        let is_word = words.iter().any(|word| word.eq_ignore_ascii_case(&value));
-        if !(is_word || takes_numbers && value.parse::<u64>().is_ok()) {
-            let number = if takes_numbers { "a number, " } else { "" };
-            return Err(Problem::bad_request(format!(
-                "query parameter `{name}={value}` is not supported; use one of: {number}{}",
-                words.join(", ")
-            )));
+    // Its value has been applied to the whole request.
+    timeout(&mut query)?;
+    for (name, words) in inert {
+        if let Some(value) = query.text(name)?
+            && !words.iter().any(|word| word.eq_ignore_ascii_case(&value))
+        {
+            return Err(unsupported(name, &value, &words.join(", ")));
         }
     }
     query.finish()?;
@@ -112,35 +146,6 @@ pub fn finish(head: &Parts, mut query: Query, inert: InertParameters) -> Result<
 /// Whether a header is stored with a value and returned with it.
 pub fn is_stored(name: &HeaderName) -> bool {
     name.as_str().starts_with(META) || name == header::CONTENT_ENCODING || name == header::LINK
-}
-
-/// Returns the fixed properties of every bucket.
-pub fn properties() -> Value {
-    json!({
-        "allow_mult": true, "last_write_wins": false, "dvv_enabled": true,
-        "r": "quorum", "w": "quorum", "dw": "quorum", "rw": "quorum",
-        "basic_quorum": false, "notfound_ok": true, "precommit": [], "postcommit": [], "search": false,
-    })
-}
-
-/// Rejects any property value that differs from the fixed one.
-pub fn check_properties(body: &Value) -> Result<(), Problem> {
-    let only_member = body.as_object().filter(|members| members.len() == 1);
-    let Some(given) = only_member.and_then(|members| members.get("props")?.as_object()) else {
-        return Err(Problem::bad_request(r#"the body must be {"props": {…}}"#));
-    };
-
-    let fixed = properties();
-    for (name, value) in given {
-        let reason = match fixed.get(name) {
-            Some(own) if own == value => continue,
-            Some(own) => format!("cannot be set to {value}: it is {own} in every bucket"),
-            None => "is not supported: remove it".to_owned(),
-        };
-        let detail = format!("bucket property `{name}` {reason}");
-        return Err(Problem::bad_request(detail));
-    }
-    Ok(())
 }
 
 /// Decodes a header that holds the vector clock of `key`.
@@ -195,7 +200,7 @@ pub fn preconditions(headers: &HeaderMap, key: &str) -> Result<Vec<Precondition>
         .collect())
 }
 
-/// Returns the write number encoded in an entity tag.
+/// Returns the number encoded in an entity tag.
 fn write_number(tag: &EntityTag) -> Option<u64> {
     let text = str::from_utf8(&tag.opaque).ok()?;
     let number = u64::from_str_radix(text, 16).ok()?;

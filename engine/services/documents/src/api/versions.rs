@@ -4,10 +4,10 @@ use super::{READS, WRITES, in_one_line, to_problem};
 use crate::{
     Command, Documents, DocumentsError, content,
     load::{COMPARED, Wanted},
-    service, versions,
+    store, versions,
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, ProblemKind as P, RequestContext,
+    Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext,
     backend::{COMMAND, READ},
     operations,
     table::{Operation, Reply},
@@ -109,12 +109,7 @@ async fn handle_versions(
     asked: RequestContext<'_>,
     request: VersionsRequest,
 ) -> HandlerResult<VersionsReply> {
-    let read = move |reader: Reader<'_>| {
-        let is_there = service::is_there(reader, &request.name)?;
-        Ok(is_there.then_some(versions::list(reader, &request.name)?))
-    };
-    let found = asked.backend.read_tables(request.consistency, read).await?;
-    let found = found.ok_or_else(|| to_problem(DocumentsError::NotFound))?;
+    let found = list(&asked, request).await?;
     let info = |one: versions::Version| VersionInfo {
         version: one.version,
         kept_at: time::format(one.kept_at),
@@ -122,6 +117,18 @@ async fn handle_versions(
     };
     let versions = found.into_iter().map(info).collect();
     Ok(VersionsReply { versions }.into())
+}
+
+pub(super) async fn list(
+    ctx: &RequestContext<'_>,
+    request: VersionsRequest,
+) -> Result<Vec<versions::Version>, Problem> {
+    let read = move |reader: Reader<'_>| {
+        let exists = store::stored(reader, &request.name)?.is_some();
+        Ok(exists.then_some(versions::list(reader, &request.name)?))
+    };
+    let found = ctx.backend.read_tables(request.consistency, read).await?;
+    found.ok_or_else(|| to_problem(DocumentsError::NotFound))
 }
 
 fn show_versions(reply: &VersionsReply) -> String {
@@ -156,10 +163,7 @@ async fn forget(
     carry_out(asked, &Command::Forget { name, version }).await
 }
 
-async fn carry_out(
-    asked: RequestContext<'_>,
-    command: &Command,
-) -> Result<Answer<()>, holdfast_api::Problem> {
+async fn carry_out(asked: RequestContext<'_>, command: &Command) -> Result<Answer<()>, Problem> {
     let carried = asked.propose::<Documents>(command).await?;
     carried.outcome.map_err(to_problem)?;
     Ok(Answer::from(()).replayed(carried.replayed))
@@ -230,10 +234,8 @@ async fn handle_compare(
         }
         .load(&asked, COMPARED)
     };
-    match (load(Some(from)).await?, load(to).await?) {
-        (Some(earlier), Some(later)) => Ok(compare(&earlier, &later).into()),
-        _ => Err(to_problem(DocumentsError::NoVersion)),
-    }
+    let (earlier, later) = (load(Some(from)).await?, load(to).await?);
+    Ok(compare(earlier.document(), later.document()).into())
 }
 
 fn show_compare(reply: &CompareReply) -> String {
@@ -286,7 +288,21 @@ fn around(text: &str, is_first: bool, is_last: bool) -> String {
 }
 
 fn compare(earlier: &Document, later: &Document) -> CompareReply {
-    let (mut before, after) = (content::of(earlier), content::of(later));
+    let (mut before, mut after) = (content::of(earlier), content::of(later));
+    // A root that has been emptied is omitted from the content.
+    for (name, from) in &before {
+        let is_list = earlier.shape_of(name) == Some(Shape::Array);
+        let empty = || {
+            if is_list {
+                Value::Array(Vec::new())
+            } else {
+                "".into()
+            }
+        };
+        if !from.is_object() {
+            after.entry(name).or_insert_with(empty);
+        }
+    }
     let mut reply = CompareReply {
         texts: BTreeMap::new(),
         values: BTreeMap::new(),
@@ -299,10 +315,10 @@ fn compare(earlier: &Document, later: &Document) -> CompareReply {
         let shape = later.shape_of(&name).or(earlier.shape_of(&name));
         if shape == Some(Shape::Text) {
             let pieces = later.changes_since(earlier, &name[..].into());
-            if pieces
+            let has_new_text = pieces
                 .iter()
-                .any(|piece| !matches!(piece, Changed::Kept(_)))
-            {
+                .any(|piece| !matches!(piece, Changed::Kept(_)));
+            if has_new_text {
                 let pieces = pieces.into_iter().map(|piece| match piece {
                     Changed::Kept(text) => Piece::Kept(text),
                     Changed::Inserted(text) => Piece::Inserted(text),
@@ -310,7 +326,8 @@ fn compare(earlier: &Document, later: &Document) -> CompareReply {
                 });
                 reply.texts.insert(name.clone(), pieces.collect());
             }
-            if marks(&from) == marks(&to) {
+            // The text diff shows neither marks nor embeds.
+            if has_new_text && marks_and_embeds(&from) == marks_and_embeds(&to) {
                 continue;
             }
         }
@@ -320,10 +337,13 @@ fn compare(earlier: &Document, later: &Document) -> CompareReply {
     reply
 }
 
-/// Returns the marks of a rich text's spans, in order.
-fn marks(text: &Value) -> Vec<&Value> {
-    let pieces = text.as_array().into_iter().flatten();
-    pieces.filter_map(|piece| piece.get("attributes")).collect()
+/// Returns the marks and embeds of a rich text's spans, in order.
+fn marks_and_embeds(text: &Value) -> Vec<&Value> {
+    let spans = text.as_array().into_iter().flatten();
+    let parts = spans.flat_map(|span| [&span["insert"], &span["attributes"]]);
+    parts
+        .filter(|part| !part.is_string() && !part.is_null())
+        .collect()
 }
 
 /// Strips the common parts from two values.

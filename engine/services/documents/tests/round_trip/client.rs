@@ -90,10 +90,21 @@ impl Editor {
         }
     }
 
+    /// Returns once the node reports that the edits so far are saved.
+    pub fn await_saved(&mut self) {
+        const SAVE_STATUS: [u8; 3] = [102, 1, 0];
+        self.send(1, &[0, 0]);
+        self.send_message(SAVE_STATUS.to_vec());
+        while self.receive() != SAVE_STATUS {}
+    }
+
     fn send(&mut self, step: u8, body: &[u8]) {
         let mut message = vec![0, step];
         put_buffer(&mut message, body);
+        self.send_message(message);
+    }
 
+    fn send_message(&mut self, message: Vec<u8>) {
         // A binary frame, masked with zeros.
         let mut frame = vec![0x82];
         match u16::try_from(message.len()).unwrap() {

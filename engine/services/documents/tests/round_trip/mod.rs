@@ -5,10 +5,9 @@ mod generate;
 
 use client::{Editor, request};
 use generate::Generator;
-use holdfast_crdt::{put_buffer, put_number};
-use holdfast_fixtures::Engine;
+use holdfast_crdt::{Any, Document, put_buffer, put_number};
+use holdfast_fixtures::{ENGINE, Engine, request as raw_request};
 use serde_json::{Value, json};
-use std::time::Duration;
 
 fn edit(port: u16, name: &str, changes: &str) -> (u16, Value) {
     let body = format!(r#"{{"changes":[{changes}]}}"#);
@@ -21,25 +20,17 @@ fn get(port: u16, name: &str) -> Value {
     body["content"].take()
 }
 
-/// Writes updates over WebSocket, which has no acknowledgement, and waits until they are stored.
-fn store(port: u16, name: &str, editor: &mut Editor, updates: impl Iterator<Item = Vec<u8>>) {
+/// Writes updates over WebSocket, and waits until they are stored.
+fn store(editor: &mut Editor, updates: impl Iterator<Item = Vec<u8>>) {
     updates.for_each(|update| editor.write(&update));
 
-    // Updates are stored in order, so a last one with a visible effect stands for all.
+    // Every call has a visible effect.
     let mark = editor.copy.edits().0 as f64;
     let mut copy = editor.copy.clone();
     let mut last = copy.edit(1 << 32);
     last.set(&"stored".into(), "at", &mark.into()).unwrap();
     editor.write(&last.finish().unwrap());
-
-    for _ in 0..6_000 {
-        let (_, body) = request(port, "GET", &format!("documents/{name}"), "");
-        if body["content"]["stored"]["at"].as_f64() == Some(mark) {
-            return;
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    panic!("{name}: the updates were not stored");
+    editor.await_saved();
 }
 
 #[test]
@@ -55,12 +46,7 @@ fn generated_input_is_readable_through_every_path() {
         let mut generator = Generator::new(seed);
         let mut editor = Editor::open(port, name);
 
-        store(
-            port,
-            name,
-            &mut editor,
-            (0..16).map(|client| generator.update(client)),
-        );
+        store(&mut editor, (0..16).map(|client| generator.update(client)));
         let version = get(port, name);
         assert_eq!(version, editor.content(), "{name}");
         engine.out(&["documents", "keep", name, "first"]);
@@ -71,12 +57,7 @@ fn generated_input_is_readable_through_every_path() {
             assert_eq!(status, 204, "{name}: {change}: {body}");
             editor.expect(&get(port, name));
         }
-        store(
-            port,
-            name,
-            &mut editor,
-            (16..24).map(|client| generator.update(client)),
-        );
+        store(&mut editor, (16..24).map(|client| generator.update(client)));
 
         let printed = engine.out(&["documents", "get", name, "--json"]);
         let printed: Value = serde_json::from_str(&printed).unwrap();
@@ -100,7 +81,7 @@ fn half_an_emoji_in_a_mark_is_read_and_appended_to() {
     put_buffer(&mut update, br#""Party \ud83c""#);
     update.extend(b"\x84\x07\x00\x05hello\x00");
     let mut editor = Editor::open(engine.port, "cut");
-    store(engine.port, "cut", &mut editor, [update].into_iter());
+    store(&mut editor, [update].into_iter());
 
     let append = r#"{"write":{"text":"!","marks":{"bold":true}}}"#;
     assert_eq!(edit(engine.port, "cut", append).0, 204);
@@ -150,8 +131,153 @@ fn a_change_succeeds_when_the_clock_of_the_node_is_exhausted() {
     update.extend([1, 0]);
     put_number(&mut update, (u32::MAX - 1).into());
     update.push(0);
-    store(engine.port, "old", &mut editor, [update].into_iter());
+    store(&mut editor, [update].into_iter());
 
     assert_eq!(edit(engine.port, "old", r#"{"write":{"text":"b"}}"#).0, 204);
     assert_eq!(get(engine.port, "old")["text"], "ab");
+}
+
+#[test]
+fn a_comparison_shows_changed_embeds_marks_and_emptied_roots() {
+    let Some(engine) = Engine::start("documents-compare") else {
+        return;
+    };
+    let mut editor = Editor::open(engine.port, "page");
+    let mut change = |change: &dyn Fn(&mut holdfast_crdt::Edit<'_>)| {
+        let mut copy = editor.copy.clone();
+        let mut edit = copy.edit(7);
+        change(&mut edit);
+        editor.write(&edit.finish().unwrap());
+        editor.await_saved();
+    };
+    change(&|edit| {
+        for root in ["image", "marks", "emptied"].map(Into::into) {
+            edit.write(&root, 0, "abc").unwrap();
+            edit.mark(&root, 0, 1, "bold", &json!(true)).unwrap();
+        }
+        edit.embed(&"image".into(), 3, &json!({"image": "a.png"}))
+            .unwrap();
+        edit.push(&"list".into(), 0, &[Any::Null]).unwrap();
+    });
+    engine.out(&["documents", "keep", "page", "first"]);
+    change(&|edit| {
+        edit.delete(&"image".into(), 3, 1).unwrap();
+        edit.mark(&"marks".into(), 0, 2, "bold", &json!(true))
+            .unwrap();
+        edit.delete(&"list".into(), 0, 1).unwrap();
+    });
+
+    let (_, compared) = request(engine.port, "GET", "comparisons/page?from=first", "");
+    assert_eq!(
+        Vec::from_iter(compared["values"].as_object().unwrap().keys()),
+        ["image", "list", "marks"]
+    );
+    assert_eq!(
+        get(engine.port, "page").get("list"),
+        None,
+        "its type is unknown"
+    );
+}
+
+#[test]
+fn an_update_that_the_document_has_already_changes_nothing() {
+    let Some(engine) = Engine::start("documents-known") else {
+        return;
+    };
+    edit(
+        engine.port,
+        "notes",
+        r#"{"write":{"text":"hello"}},{"delete":{"at":0,"length":1}}"#,
+    );
+    let listed = engine.out(&["documents", "list"]);
+
+    let mut editor = Editor::open(engine.port, "notes");
+    editor.expect(&json!({"text": "ello"}));
+    editor.write(&editor.copy.encode(&editor.copy.state_vector()));
+    editor.await_saved();
+    assert_eq!(engine.out(&["documents", "list"]), listed);
+}
+
+#[test]
+fn a_rejected_or_repeated_request_leaves_no_trace_in_the_cache() {
+    let Some(engine) = Engine::start("documents-cache") else {
+        return;
+    };
+    let write = |text: &str| format!(r#"{{"write":{{"text":"{text}"}}}}"#);
+    let headers = [
+        ("Content-Type", "application/json"),
+        ("Idempotency-Key", "once"),
+    ];
+    for _ in 0..2 {
+        let body = format!(r#"{{"changes":[{}]}}"#, write("a"));
+        assert_eq!(
+            raw_request(
+                engine.port,
+                "POST /v1/documents/notes",
+                &headers,
+                body.as_bytes()
+            )
+            .status,
+            204
+        );
+    }
+    assert_eq!(
+        edit(
+            engine.port,
+            "notes",
+            &format!(r#"{},{{"delete":{{"at":9,"length":1}}}}"#, write("x"))
+        )
+        .0,
+        400
+    );
+    assert_eq!(edit(engine.port, "notes", &write("b")).0, 204);
+
+    assert_eq!(get(engine.port, "notes"), json!({"text": "ab"}));
+    Editor::open(engine.port, "notes").expect(&json!({"text": "ab"}));
+}
+
+#[test]
+fn writes_without_a_quorum_reach_a_peer_and_a_backup() {
+    let Some(mut nodes) = Engine::cluster("documents-minority", 5) else {
+        return;
+    };
+    let (near, far) = (nodes[0].port, nodes[1].port);
+    // The first write with a small quorum finds that all members support journals.
+    while edit(near, "board?w=1", r#"{"unset":{"key":"none"}}"#).0 != 204 {}
+    nodes[2..].iter_mut().for_each(Engine::kill);
+
+    // It takes many messages and several commands.
+    let mut document = Document::default();
+    let mut large = document.edit(7);
+    large
+        .write(&"large".into(), 0, &"x".repeat(2_500_000))
+        .unwrap();
+    let update = large.finish().unwrap();
+    assert_eq!(
+        raw_request(near, "POST /v1/document-updates/board?w=1", &[], &update).status,
+        204
+    );
+    assert_eq!(
+        edit(near, "board?w=2", r#"{"count":{"counter":"views"}}"#).0,
+        204
+    );
+    let expected = json!({"large": "x".repeat(2_500_000), "$counters": {"views": 1}});
+    assert!(get(far, "board?consistency=stale") == expected);
+
+    let backup = nodes[1].folder().with_extension("backup");
+    nodes[1].out(&["backup", backup.to_str().unwrap(), "--stale"]);
+    let mut restored = Engine::start("documents-restored").unwrap();
+    restored.kill();
+    std::fs::remove_dir_all(restored.folder()).unwrap();
+    let mut restore = std::process::Command::new(std::env::var_os(ENGINE).unwrap());
+    restore
+        .arg("restore")
+        .arg(&backup)
+        .arg("--data")
+        .arg(restored.folder());
+    assert!(restore.output().unwrap().status.success());
+    restored.restart();
+    restored.out(&["kv", "list", "--timeout", "60s"]);
+    std::fs::remove_file(backup).unwrap();
+    while request(restored.port, "GET", "documents/board", "").1["content"] != expected {}
 }

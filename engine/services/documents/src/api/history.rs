@@ -1,0 +1,119 @@
+//! The history of a document: its versions with their authors, and restoring one.
+
+use super::{READS, VersionRequest, VersionsRequest, WRITES, in_one_line, versions::list};
+use crate::{
+    edit::edit,
+    load::{DECODED, Wanted},
+    versions::{Origin, Version},
+};
+use holdfast_api::{
+    Answer, Consistency, HandlerResult, ProblemKind as P, RequestContext,
+    backend::{COMMAND, READ},
+    operations,
+    table::{Operation, Reply},
+    time,
+};
+use holdfast_crdt::Edit;
+use holdfast_journal::Quorum;
+use http::Method;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+operations! {
+    /// Lists the versions of a document with their authors.
+    #[non_exhaustive]
+    History: VersionsRequest => HistoryReply, at "/v1/document-history/{+name}", by history,
+        Operation::read::<Self>("documentsHistory", READS, "List the versions of a document with their authors", "All versions.")
+            .refusing(&[&[P::NotFound], READ])
+            .verb("history", &[]),
+        show: show_history;
+
+    /// Returns a document to the content of a version.
+    #[non_exhaustive]
+    Restore: VersionRequest => (), at History::PATH, by restore,
+        Operation::change::<Self>(
+            Method::POST,
+            "documentsRestore",
+            WRITES,
+            "Return a document to the content of a version",
+            Reply::nothing("The version was restored, as a new edit."),
+        )
+        .with_body::<Self>("The name of the version.")
+        .refusing(&[&[P::NotFound], COMMAND, READ])
+        .verb("restore", &[("version", "")]),
+        show: |()| "restored\n".to_owned();
+}
+
+/// The history of a document.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct HistoryReply {
+    /// The versions, oldest first.
+    pub versions: Vec<HistoryEntry>,
+}
+
+/// A version in a document's history.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct HistoryEntry {
+    /// The version's name.
+    pub version: String,
+    /// The time at which the version was saved.
+    #[schemars(extend("format" = "date-time"))]
+    pub kept_at: String,
+    /// Whether it was saved because of `documents.version_interval`.
+    pub is_automatic: bool,
+    /// The users of tokens, and the ids of API keys, that had edited the document since the previous version.
+    pub authors: Vec<String>,
+}
+
+async fn history(ctx: RequestContext<'_>, request: VersionsRequest) -> HandlerResult<HistoryReply> {
+    let entry = |version: Version| HistoryEntry {
+        version: version.version,
+        kept_at: time::format(version.kept_at),
+        is_automatic: version.origin == Origin::Automatic,
+        authors: version.authors,
+    };
+    let versions = list(&ctx, request).await?.into_iter().map(entry).collect();
+    Ok(HistoryReply { versions }.into())
+}
+
+fn show_history(reply: &HistoryReply) -> String {
+    let row = |entry: &HistoryEntry| {
+        let (version, authors) = (
+            in_one_line(&entry.version),
+            in_one_line(&entry.authors.join(", ")),
+        );
+        format!("{version}\t{}\t{authors}\n", entry.kept_at)
+    };
+    reply.versions.iter().map(row).collect()
+}
+
+async fn restore(
+    ctx: RequestContext<'_>,
+    VersionRequest { name, version }: VersionRequest,
+) -> HandlerResult<()> {
+    let wanted = Wanted {
+        name: name.clone(),
+        version: Some(version),
+        consistency: Consistency::Linearizable,
+    };
+    let earlier = wanted.load(&ctx, DECODED).await?;
+    let changes = |edit: &mut Edit<'_>| {
+        // The document may have been deleted since the version was read.
+        let current = edit.document().state_vector();
+        if !earlier
+            .document()
+            .state_vector()
+            .0
+            .iter()
+            .all(|(client, clock)| current.get(*client) >= *clock)
+        {
+            return Err(super::to_problem(crate::DocumentsError::NoVersion));
+        }
+        edit.restore_from(earlier.document());
+        Ok(())
+    };
+    let is_replayed = edit(&ctx, &name, Quorum::Majority, &changes).await?;
+    Ok(Answer::from(()).replayed(is_replayed))
+}

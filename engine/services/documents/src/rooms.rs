@@ -1,0 +1,279 @@
+//! The open rooms of a node, and the task that feeds them with the edits of other nodes.
+
+use crate::{
+    Mutant, SERVICE_NAME,
+    awareness::Told,
+    cache::Cache,
+    edit::new_author,
+    merge::JournalWrites,
+    room::{Event, Room},
+    store::{self, News},
+};
+use bytes::Bytes;
+use holdfast_api::{
+    Backend, Consistency, Listeners, Parts,
+    lifecycle::{HealthCheck, Lifecycle},
+};
+use holdfast_host::{
+    BoxFuture,
+    race::{both, first},
+};
+use holdfast_journal::Journal;
+use holdfast_planted::planted;
+use holdfast_replica::Gossip;
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc, Mutex, MutexGuard, OnceLock,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+use tokio::sync::{
+    broadcast::{self, error::RecvError},
+    mpsc,
+};
+
+/// The capacity of a room's event queue, shared by all its clients.
+const MAX_EVENTS: usize = 256;
+/// The maximum number of sockets that have not opened a document yet.
+const MAX_UNAUTHENTICATED: usize = 256;
+/// The delay before retrying a read of the tables.
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// The documents being edited on this node.
+#[derive(Clone)]
+pub struct Rooms(Arc<Shared>);
+
+struct Shared {
+    backend: Arc<Backend>,
+    gossip: Gossip,
+    journal: Journal,
+    cache: Cache,
+    open: Mutex<Open>,
+    last_member: AtomicU64,
+    unauthenticated: Listeners,
+    /// The author id for edits that go through the log. No other writer uses it.
+    author: AtomicU64,
+    /// The key that signs tokens, once it has been read.
+    secret: OnceLock<Vec<u8>>,
+    mutant: OnceLock<Mutant>,
+}
+
+#[derive(Default)]
+struct Open {
+    rooms: BTreeMap<String, mpsc::Sender<Event>>,
+    /// Whether the task that forwards updates to rooms is running.
+    is_fed: bool,
+}
+
+impl Rooms {
+    /// Creates this node's set of rooms, with none open.
+    pub fn new(backend: Arc<Backend>, gossip: Gossip) -> Rooms {
+        Rooms(Arc::new(Shared {
+            journal: Journal::new::<JournalWrites>(backend.clone(), gossip.clone()),
+            cache: Cache::new(&backend.host),
+            author: AtomicU64::new(new_author(&backend.host)),
+            gossip,
+            backend,
+            open: Mutex::default(),
+            last_member: AtomicU64::new(0),
+            unauthenticated: Listeners::new(MAX_UNAUTHENTICATED),
+            secret: OnceLock::new(),
+            mutant: OnceLock::new(),
+        }))
+    }
+
+    /// Plants a bug.
+    pub fn plant(&self, mutant: Option<Mutant>) {
+        if let Some(mutant) = mutant {
+            self.0.mutant.get_or_init(|| mutant);
+        }
+    }
+
+    pub(crate) fn of(parts: &Parts) -> &Rooms {
+        parts.get().expect("the service has begun")
+    }
+
+    pub(crate) fn backend(&self) -> &Backend {
+        &self.0.backend
+    }
+
+    pub(crate) fn gossip(&self) -> &Gossip {
+        &self.0.gossip
+    }
+
+    pub(crate) fn journal(&self) -> &Journal {
+        &self.0.journal
+    }
+
+    pub(crate) fn cache(&self) -> &Cache {
+        &self.0.cache
+    }
+
+    pub(crate) fn author(&self) -> &AtomicU64 {
+        &self.0.author
+    }
+
+    pub(crate) fn secret(&self) -> &OnceLock<Vec<u8>> {
+        &self.0.secret
+    }
+
+    pub(crate) fn unauthenticated(&self) -> &Listeners {
+        &self.0.unauthenticated
+    }
+
+    pub(crate) fn new_member_id(&self) -> u64 {
+        self.0.last_member.fetch_add(1, Ordering::Relaxed)
+    }
+
+    fn open(&self) -> MutexGuard<'_, Open> {
+        self.0.open.lock().expect("no panic under this lock")
+    }
+
+    /// Returns a document's room, opening it if necessary.
+    pub(crate) fn enter(&self, name: &str) -> mpsc::Sender<Event> {
+        let mut open = self.open();
+        if let Some(room) = open.rooms.get(name).filter(|room| !room.is_closed()) {
+            return room.clone();
+        }
+
+        let (sender, events) = mpsc::channel(MAX_EVENTS);
+        open.rooms.insert(name.to_owned(), sender.clone());
+        let host = &self.0.backend.host;
+        self.0.journal.activate();
+        host.spawn("document", Room::new(self.clone(), name).run(events));
+        if !std::mem::replace(&mut open.is_fed, true) {
+            let (rooms, gossip) = (self.clone(), self.0.gossip.listen());
+            let position = self.0.journal.progress().borrow().last;
+            host.spawn("documents", async move {
+                let from_peers = both(
+                    rooms.forward_awareness(gossip),
+                    rooms.forward_journal(position),
+                );
+                first(rooms.forward_tables(), from_peers).await;
+            });
+        }
+        sender
+    }
+
+    /// Sends an event to a document's room, if it is open.
+    pub(crate) async fn notify(&self, name: &str, event: Event) {
+        let room = self.open().rooms.get(name).cloned();
+        if let Some(room) = room {
+            // A room that opens after this one has closed reads the document itself.
+            let _ = room.send(event).await;
+        }
+    }
+
+    /// Forwards stored updates to the rooms until none is open.
+    async fn forward_tables(&self) {
+        let backend = &self.0.backend;
+        let mut changed = backend.tables.changed();
+        let mut position = None;
+        loop {
+            changed.mark_unchanged();
+            let read = backend.read_tables(Consistency::Stale, move |reader| match position {
+                None => Ok((Vec::new(), (Vec::new(), store::last(reader)?), true)),
+                Some(after) => {
+                    let news = store::news(reader, after)?;
+                    let is_all = news.0.is_empty() || news.1 == store::last(reader)?;
+                    Ok((store::dropped_after(reader, after)?, news, is_all))
+                }
+            });
+            let Ok((mut stale, (news, end), is_all)) = read.await else {
+                backend.host.sleep(RETRY_DELAY).await;
+                continue;
+            };
+
+            if position.replace(end).is_none() {
+                // A room may have read its document before this task's first read.
+                stale = self.open().rooms.keys().cloned().collect();
+            } else if planted!(self.0.mutant.get().copied(), MergedNotTold) {
+                stale.clear();
+            }
+            for (name, news) in stale
+                .into_iter()
+                .map(|name| (name, News::Stale))
+                .chain(news)
+            {
+                let event = match news {
+                    News::Update(number, update) => Event::Stored(number, update),
+                    News::Stale => Event::Stale,
+                };
+                self.notify(&name, event).await;
+            }
+            if self.stop_feeding_if_idle() || is_all && changed.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    fn stop_feeding_if_idle(&self) -> bool {
+        let mut open = self.open();
+        open.rooms.retain(|_, room| !room.is_closed());
+        open.is_fed = !open.rooms.is_empty();
+        !open.is_fed
+    }
+
+    /// Notifies the rooms of updates that arrive in the journal from other nodes.
+    async fn forward_journal(&self, mut position: u64) {
+        let mut arrivals = self.0.journal.arrivals();
+        loop {
+            let names;
+            (names, position) = self.0.journal.received_after(position);
+            for name in names {
+                self.notify(&name, Event::Stale).await;
+            }
+            arrivals
+                .changed()
+                .await
+                .expect("the sender is in the journal");
+        }
+    }
+
+    /// Forwards awareness gossip from other nodes to the rooms.
+    async fn forward_awareness(&self, mut gossip: broadcast::Receiver<Bytes>) {
+        loop {
+            match gossip.recv().await.map(|message| Told::read(&message)) {
+                Ok(Some(told)) => {
+                    self.notify(&told.document, Event::Awareness(told.people))
+                        .await
+                }
+                // Clients resend their awareness state.
+                Ok(None) | Err(RecvError::Lagged(_)) => {}
+                Err(RecvError::Closed) => return,
+            }
+        }
+    }
+}
+
+impl Lifecycle for Rooms {
+    fn name(&self) -> &'static str {
+        SERVICE_NAME
+    }
+
+    fn check<'a>(&'a self, _: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
+        self.0.cache.evict();
+        Box::pin(std::future::ready(()))
+    }
+
+    /// Lets the rooms pass their last updates to the journal. Their clients have been disconnected.
+    fn drain(&self, timeout: Duration) -> BoxFuture<'_, ()> {
+        let rooms = Vec::from_iter(self.open().rooms.values().cloned());
+        let closed = async move {
+            for room in rooms {
+                room.closed().await;
+            }
+        };
+        // Clients keep the edits that were not reported as saved.
+        Box::pin(async move {
+            self.0
+                .backend
+                .host
+                .timeout(timeout, closed)
+                .await
+                .unwrap_or(())
+        })
+    }
+}
