@@ -9,8 +9,12 @@
 mod fast;
 pub(crate) mod full;
 
-use crate::{FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, zoo::zoo};
+use crate::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster::local::bug_number,
+    zoo::zoo,
+};
 use holdfast_causality::Mutant;
+use holdfast_journal::Mutant as JournalBug;
 use holdfast_record::{
     Lane,
     worker::{LaneInfo, ScenarioInfo},
@@ -54,6 +58,12 @@ const BUGS: &[Planted] = zoo! {
         "V9" "numbers-begin-anew" "holdfast-clocks" OfScenario(NUMBERS_BEGIN_ANEW),
             "basho/riak_kv#679, #1040: a key is rewritten after deletion",
             "the write counter of a deleted key is reset, so an old context covers new values";
+        "V10" "journal-not-written" "holdfast-journal" OfScenario(bug_number(JournalBug::NotWritten)),
+            "acknowledging a write that is only in memory",
+            "a write with w=1 is lost when its node restarts during a partition";
+        "V11" "merged-twice" "holdfast-journal" OfScenario(bug_number(JournalBug::MergedTwice)),
+            "at-least-once handoff without deduplication",
+            "a write that several nodes hold is applied again after its value was deleted";
     }
 };
 

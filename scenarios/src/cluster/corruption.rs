@@ -15,7 +15,13 @@ fn is_replicated(path: &str) -> bool {
         return false;
     };
     // The store's files report corruption with a panic, which the simulator never contains.
-    let parts = ["/replica/", "/groups/", "/tables.db", "/identity"];
+    let parts = [
+        "/replica/",
+        "/groups/",
+        "/journal/",
+        "/tables.db",
+        "/identity",
+    ];
     parts.iter().any(|part| path.starts_with(part)) && !path.starts_with("/replica/state/")
 }
 

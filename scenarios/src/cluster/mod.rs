@@ -3,6 +3,7 @@
 mod backup;
 mod convergence;
 mod corruption;
+pub(crate) mod local;
 mod operator;
 mod process;
 

@@ -2,12 +2,12 @@
 //! programs that change it through API requests.
 //!
 //! At the end, all editors and nodes must have the same document, and it must contain each acknowledged change of a
-//! program exactly once.
+//! program exactly once. [`visitors`] also write without a majority.
 
-use super::NAME;
+use super::{NAME, visitors};
 use crate::{
     FullLane, Run,
-    cluster::{self, CLIENT_PORT, endpoints, name},
+    cluster::{self, CLIENT_PORT, endpoints, local, name},
     events::EventMenu,
     machine::mismatch,
     record::own_bug,
@@ -44,11 +44,14 @@ use tokio::sync::mpsc;
 use tokio_tungstenite::{WebSocketStream, client_async, tungstenite::Message};
 
 pub(super) const MARKS: &[&str] = &[
+    "acknowledged-without-leader",
     "came-again",
     "change-acknowledged",
     "change-unknown",
+    "document-deleted",
     "edited-offline",
     "long-text-pasted",
+    "reported-saved",
     "seen-from-afar",
 ];
 
@@ -58,10 +61,10 @@ const PROGRAMS: u32 = 2;
 /// The time allowed for convergence after the last fault. Longer than the timeout for a silent node.
 const SETTLING: Duration = Duration::from_secs(45);
 /// The timeout for one connection attempt or request.
-const ATTEMPT: Duration = Duration::from_secs(2);
+pub(super) const ATTEMPT: Duration = Duration::from_secs(2);
 /// The idle timeout after which an editor disconnects from a node, as Yjs clients do.
 const SILENCE: Duration = Duration::from_secs(30);
-const NOTES: &str = "notes";
+pub(super) const NOTES: &str = "notes";
 /// The number of a planted bug in the service. Bugs in the CRDT itself have lower numbers.
 pub(super) const MERGED_NOT_TOLD: u8 = 100;
 /// The first [`Domain::Workload`] entity of the RNG streams for the editors' connections.
@@ -81,20 +84,30 @@ pub(super) static FULL: FullLane = FullLane {
     default_seeds: 40,
     marks: MARKS,
     // One more for the checker.
-    clients: EDITORS + PROGRAMS + 1,
-    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 60 * SECOND)),
+    clients: EDITORS + PROGRAMS + visitors::CLIENTS + 1,
+    faults: |seed| {
+        local::add_long_partition(cluster::faults(
+            seed,
+            &cluster::menu(NAME, 30 * SECOND, 60 * SECOND),
+        ))
+    },
     events: EventMenu::cluster(&["document"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 
 async fn simulate(world: World, run: Run) -> u64 {
     let mutant = own_bug(&run, &[Mutant::MergedNotTold], |_| MERGED_NOT_TOLD);
-    cluster::start(&world, cluster::plant(mutant), |_, _| {});
-    work(world).await
+    let planted = cluster::plant(mutant).with(own_bug(&run, &local::BUGS, local::bug_number));
+    cluster::start(&world, planted, |_, _| {});
+    work_with(world.clone(), visitors::run(&world)).await
 }
 
 /// Runs the clients and their checks. Returns the number of operations.
 pub(crate) async fn work(world: World) -> u64 {
+    work_with(world, std::future::ready(visitors::Visits::default())).await
+}
+
+async fn work_with(world: World, visits: impl Future<Output = visitors::Visits>) -> u64 {
     let editor = |number| {
         let editor = Editor::new(&world, number);
         world.client(&format!("editor-{}", number + 1), move |host| {
@@ -110,6 +123,7 @@ pub(crate) async fn work(world: World) -> u64 {
     let editors = Vec::from_iter((0..EDITORS).map(editor));
     let programs = Vec::from_iter((0..PROGRAMS).map(program));
 
+    let visits = visits.await;
     let mut replicas = Vec::new();
     for editor in editors {
         replicas.extend(editor.await);
@@ -129,7 +143,8 @@ pub(crate) async fn work(world: World) -> u64 {
                 .map(|replica| content::of(&replica.document)),
         );
         for node in 0..outside.plan().nodes {
-            if let Err((property, message)) = check_node(&host, node, &contents, &inserts).await {
+            let checked = check_node(&host, node, &contents, &inserts).await;
+            if let Err((property, message)) = checked.and(visits.check(&host, node).await) {
                 return outside.fail(property, message, Some(node));
             }
         }
@@ -355,7 +370,7 @@ fn has_pastes(plan: &FaultPlan) -> bool {
     is_wide && Draws::new(plan.seed, Domain::Workload, PASTES).chance(PASTING.0)
 }
 
-fn message(kind: &[u8], body: &[u8]) -> Bytes {
+pub(super) fn message(kind: &[u8], body: &[u8]) -> Bytes {
     let mut out = kind.to_vec();
     put_buffer(&mut out, body);
     out.into()
@@ -397,6 +412,28 @@ async fn change(world: World, host: Host, number: u32) -> BTreeMap<u64, bool> {
     inserts
 }
 
+/// Reads a document after the last fault.
+pub(super) async fn read(
+    host: &Host,
+    node: u32,
+    document: &str,
+) -> Result<Map<String, Value>, (&'static str, String)> {
+    let config = ClientConfig::new(vec![format!("{}:{CLIENT_PORT}", name(node))]);
+    let request = GetRequest {
+        name: document.to_owned(),
+        consistency: Default::default(),
+        version: None,
+    };
+    match Client::new(host, config).ask::<Get>(&request).await {
+        Ok(reply) => Ok(reply.content),
+        Err(error) if error.problem_kind() == Some(ProblemKind::NotFound) => Ok(Map::new()),
+        Err(error) => Err((
+            "liveness",
+            format!("expected to read the document long after the last fault, got: {error}"),
+        )),
+    }
+}
+
 /// Compares a node's final document with those of the editors, and with the programs' inserts.
 async fn check_node(
     host: &Host,
@@ -404,22 +441,7 @@ async fn check_node(
     editors: &[Map<String, Value>],
     inserts: &BTreeMap<u64, bool>,
 ) -> Result<(), (&'static str, String)> {
-    let config = ClientConfig::new(vec![format!("{}:{CLIENT_PORT}", name(node))]);
-    let request = GetRequest {
-        name: NOTES.to_owned(),
-        consistency: Default::default(),
-        version: None,
-    };
-    let content = match Client::new(host, config).ask::<Get>(&request).await {
-        Ok(reply) => reply.content,
-        // Nothing was ever written.
-        Err(error) if error.problem_kind() == Some(ProblemKind::NotFound) => Map::new(),
-        Err(error) => {
-            let message =
-                format!("expected to read the document long after the last fault, got: {error}");
-            return Err(("liveness", message));
-        }
-    };
+    let content = read(host, node, NOTES).await?;
     for (editor, number) in editors.iter().zip(1..) {
         let mut roots = content.keys().chain(editor.keys());
         if let Some(root) = roots.find(|root| content.get(*root) != editor.get(*root)) {

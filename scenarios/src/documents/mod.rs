@@ -7,9 +7,11 @@
 //! exactly the numbers that were inserted and not deleted.
 
 pub(crate) mod full;
+mod visitors;
 
 use crate::{
-    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, record::own_bug, zoo::zoo,
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster::local::bug_number,
+    record::own_bug, zoo::zoo,
 };
 use holdfast_crdt::Mutant;
 use holdfast_documents_scenario::{self as fast, NAME};
@@ -55,6 +57,9 @@ const BUGS: &[Planted] = zoo! {
         "Y11" "merged-not-told" "holdfast-documents" OfScenario(full::MERGED_NOT_TOLD),
             "yetone/cumora#262: a document is compacted while its updates are being read",
             "a lagging node is not notified of updates that were merged in the meantime";
+        "Y12" "saved-in-memory" "holdfast-journal" OfScenario(bug_number(holdfast_journal::Mutant::NotWritten)),
+            "acknowledging an edit that is only in memory",
+            "an edit that was reported as saved is lost when its node restarts during a partition";
     }
 };
 

@@ -177,6 +177,8 @@ pub(super) struct Node {
     pub(super) groups: usize,
     /// The number of those groups of which the disk has data.
     pub(super) groups_with_data: usize,
+    /// The number of times that the disk has been lost.
+    pub(super) disk_losses: u32,
     pub(super) listeners: BTreeMap<u16, ListenPort>,
     pub(super) datagrams: BTreeMap<u16, DatagramPort>,
     pub(super) next_port: u16,
@@ -505,6 +507,7 @@ impl Core {
             has_term_since: None,
             groups: 0,
             groups_with_data: 0,
+            disk_losses: 0,
             paused_until: 0,
             role: ("", 0),
             listeners: BTreeMap::new(),

@@ -386,8 +386,14 @@ impl World {
         self.with(|core| {
             let state = &mut core.nodes[node as usize];
             (state.has_term_since, state.groups_with_data) = (None, 0);
+            state.disk_losses += 1;
         });
         self.mark_if_declared("disk-lost");
+    }
+
+    /// Returns the number of times that the node's disk has been lost.
+    pub fn disk_losses(&self, node: u32) -> u32 {
+        self.with(|core| core.nodes[node as usize].disk_losses)
     }
 
     /// Cuts power either now or, with equal probability, during the machines' next disk operations.
