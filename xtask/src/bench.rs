@@ -83,7 +83,7 @@ pub const BENCHES: [(&str, &str); 29] = [
     ("clocks", "vector clock comparison, vs. rust-crdt"),
     (
         "documents",
-        "documents: edits vs. yrs, loro and diamond-types; a node with 1,000 concurrent editors",
+        "documents: edits vs. yrs, loro and diamond-types; editors of a node vs. y-websocket; a large document",
     ),
     (
         "flags",
@@ -282,7 +282,16 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     }
     let mut built = build(root, binaries, output)?;
     let program = built.remove(binaries[0]).expect("the build checks");
-    programs.push(Worker::new(program));
+    let mut worker = Worker::new(program);
+    if name == "documents" {
+        let server = &clients::Y_WEBSOCKET_SERVER;
+        let home = clients::ensure(root, server, output)?;
+        let home = home.ok_or_else(|| {
+            XtaskError::Usage("this benchmark requires Node.js to run y-websocket".to_owned())
+        })?;
+        worker = worker.with_variable(server.variable, home);
+    }
+    programs.push(worker);
     Ok(programs)
 }
 

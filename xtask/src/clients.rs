@@ -50,6 +50,17 @@ pub const LYCHEE: Client = Client {
     needed_for: "checking the model web with a third-party link checker",
 };
 
+/// The last release of `y-websocket` that has a server.
+pub const Y_WEBSOCKET_SERVER: Client = Client {
+    program: "y-websocket",
+    source: Source::NodeLibrary,
+    package: "y-websocket",
+    version: "2.1.0",
+    with: &["yjs@13.6.33", "ws@8.18.3"],
+    variable: "HOLDFAST_Y_WEBSOCKET_SERVER",
+    needed_for: "the documents benchmark, as a baseline",
+};
+
 /// A crawling link checker.
 pub const LINKCHECKER: Client = Client {
     program: "linkchecker",

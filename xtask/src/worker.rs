@@ -100,7 +100,7 @@ impl Job {
 pub struct Worker {
     program: PathBuf,
     timeout: Duration,
-    engine: Option<PathBuf>,
+    variables: Vec<(&'static str, PathBuf)>,
 }
 
 impl Worker {
@@ -109,7 +109,7 @@ impl Worker {
         Worker {
             program,
             timeout: Duration::from_secs(300),
-            engine: None,
+            variables: Vec::new(),
         }
     }
 
@@ -120,10 +120,13 @@ impl Worker {
 
     /// Sets the path of the engine binary, for benchmarks.
     pub fn with_engine(self, engine: PathBuf) -> Self {
-        Worker {
-            engine: Some(engine),
-            ..self
-        }
+        self.with_variable(holdfast_fixtures::ENGINE, engine)
+    }
+
+    /// Passes a path in an environment variable.
+    pub fn with_variable(mut self, name: &'static str, path: PathBuf) -> Self {
+        self.variables.push((name, path));
+        self
     }
 
     /// Lists the scenarios.
@@ -167,11 +170,7 @@ impl Worker {
     ) -> Result<T, XtaskError> {
         let mut command = Command::new(&self.program);
         command.args(arguments).stderr(stderr);
-        command.envs(
-            self.engine
-                .iter()
-                .map(|engine| (holdfast_fixtures::ENGINE, engine)),
-        );
+        command.envs(self.variables.clone());
         let output = command
             .output()
             .map_err(XtaskError::io(format!("start {}", self.program.display())))?;

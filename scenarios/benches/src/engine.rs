@@ -52,6 +52,21 @@ impl Engine {
         Ok(Engine { child, address })
     }
 
+    /// Starts the server of `y-websocket` instead, which is installed in `home`.
+    pub fn start_y_websocket(home: &Path) -> Result<Engine> {
+        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let child = Command::new("node")
+            .arg(home.join("node_modules/y-websocket/bin/server.cjs"))
+            .envs([
+                ("HOST", address.ip().to_string()),
+                ("PORT", address.port().to_string()),
+            ])
+            .stdout(Stdio::null())
+            .spawn()
+            .map_err(|error| format!("node: {error}"))?;
+        Ok(Engine { child, address })
+    }
+
     /// Returns the peak resident memory so far, in bytes.
     pub fn peak(&self) -> Result<f64> {
         peak_of(self.child.id())

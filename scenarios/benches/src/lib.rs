@@ -11,6 +11,7 @@ mod bare;
 mod checksums;
 mod clocks;
 mod day;
+mod edits;
 mod engine;
 mod flags;
 mod groups;
@@ -168,7 +169,9 @@ pub fn benches() -> ExitCode {
         Some(Bench::Page) => page::rows(),
         Some(Bench::Job) => job::rows(),
         Some(Bench::Clocks) => clocks::rows(),
-        Some(Bench::Documents) => rooms::rows(),
+        Some(Bench::Documents) => {
+            edits::rows().and_then(|edits| Ok([edits, rooms::rows()?].concat()))
+        }
         None => Err("specify a benchmark".into()),
     };
     exit(rows.and_then(|rows| print(&rows, cli.json)))

@@ -3,7 +3,7 @@
 
 use crate::{
     engine::Engine,
-    measure::{Result, alone, cpu_seconds, median, percentile},
+    measure::{Result, alone, beside, cpu_seconds, median, percentile},
 };
 use futures_util::{SinkExt, StreamExt, future::join_all};
 use holdfast_crdt::{Document, Place, Reader, StateVector, put_buffer};
@@ -26,6 +26,9 @@ use tokio_tungstenite::{
 };
 
 const ROOMS: usize = 100;
+/// The number of rooms in the comparison with `y-websocket`, and the variable with its directory.
+const COMPARED_ROOMS: usize = 30;
+const BASELINE: &str = "HOLDFAST_Y_WEBSOCKET_SERVER";
 /// The number of clients per room.
 const PEOPLE: usize = 10;
 /// The mean interval between two keystrokes of one client, and its maximum deviation, in milliseconds.
@@ -50,13 +53,26 @@ const UPDATE: u8 = 2;
 pub fn rows() -> Result<Vec<BenchRow>> {
     let folder = tempfile::tempdir()?;
     let (first, last) = cores()?;
-    // Processes and threads inherit the CPU affinity of the thread that starts them.
-    move_to(&first)?;
-    let engine = Engine::start(&folder.path().join("data"), &[])?;
-    move_to(&last)?;
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    let measured = runtime.block_on(measure(&host, &engine))?;
+    let run = |start: &dyn Fn() -> Result<Engine>, rooms| -> Result<_> {
+        // Processes and threads inherit the CPU affinity of the thread that starts them.
+        move_to(&first)?;
+        let server = start()?;
+        move_to(&last)?;
+        Ok((
+            runtime.block_on(measure(&host, &server, rooms))?,
+            server.peak()?,
+        ))
+    };
+    let home = std::env::var_os(BASELINE).ok_or(format!("{BASELINE} is not set"))?;
+    let (baseline, _) = run(&|| Engine::start_y_websocket(home.as_ref()), COMPARED_ROOMS)?;
+    let (compared, _) = run(
+        &|| Engine::start(&folder.path().join("compared"), &[]),
+        COMPARED_ROOMS,
+    )?;
+    let (measured, peak) = run(&|| Engine::start(&folder.path().join("data"), &[]), ROOMS)?;
+
     let seconds = MEASURED.as_secs();
     let place = match first == last {
         true => "on the same core as the node",
@@ -74,6 +90,13 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         measured.waited
     );
     Ok(vec![
+        beside(
+            &format!("node CPU time for {} clients", COMPARED_ROOMS * PEOPLE),
+            compared.node,
+            "s",
+            ("y-websocket", baseline.node),
+            "y-websocket stores nothing; target: 1×",
+        ),
         alone(
             "edit propagation latency, median",
             median(measured.sights.clone()),
@@ -87,7 +110,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
             "",
         ),
         alone("node CPU time", measured.node, "s", &waited),
-        alone("node memory", engine.peak()? / 1e6, "MB peak", ""),
+        alone("node memory", peak / 1e6, "MB peak", ""),
     ])
 }
 
@@ -134,9 +157,9 @@ struct Measured {
     waited: f64,
 }
 
-async fn measure(host: &Host, engine: &Engine) -> Result<Measured> {
+async fn measure(host: &Host, engine: &Engine, rooms: usize) -> Result<Measured> {
     let mut people = Vec::new();
-    for number in 0..ROOMS {
+    for number in 0..rooms {
         let room = Arc::new(Room {
             name: format!("room-{number}"),
             typed: Mutex::new(vec![Vec::new(); PEOPLE]),
