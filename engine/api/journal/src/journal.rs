@@ -1,7 +1,7 @@
-//! A service's journal on one node, and the task that writes it to the disk.
+//! A service's journal on one node.
 
 use crate::{
-    Entry, Merge, Mutant, Pending, commit, encode, exchange::Status, merge, queue::Queue,
+    Entry, Merge, Mutant, Pending, commit, exchange::Status, health::Health, merge, queue::Queue,
     quorum::TIMEOUT, store::Store,
 };
 use bytes::Bytes;
@@ -9,16 +9,13 @@ use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind,
     budget::Budgets,
     launch::{JOURNALS, StartContext},
-    lifecycle::{HealthCheck, Lifecycle},
     units::format_bytes,
 };
-use holdfast_host::{BoxFuture, Disk, Moment, race::both};
-use holdfast_planted::planted;
+use holdfast_host::race::both;
 use holdfast_replica::{Cluster, Gossip, Standing};
 use rand_chacha::rand_core::RngCore;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io,
     sync::{Arc, Mutex, MutexGuard, OnceLock, atomic::AtomicU64},
     time::Duration,
 };
@@ -28,14 +25,6 @@ use tokio::sync::watch;
 const MAX_BYTES: usize = 256 << 20;
 /// The same while the disk has reached its reserve.
 const MAX_BYTES_ON_FULL_DISK: usize = 1 << 20;
-/// The minimum time between two syncs, unless a request is waiting.
-const SYNC_INTERVAL: Duration = Duration::from_millis(8);
-/// The time without a write after which an empty journal's files are cleared, and another's are verified.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The delay before retrying after a disk error.
-const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// The time without a commit after which pending writes raise an alarm.
-const STUCK_AFTER: Duration = Duration::from_secs(60);
 
 /// The writes that a node has accepted for one service, or received from its peers, and that are not committed yet. Clones refer to
 /// the same journal.
@@ -48,7 +37,7 @@ pub(crate) struct Shared {
     pub service: &'static str,
     pub actor: u64,
     queue: Mutex<Queue>,
-    progress: watch::Sender<Progress>,
+    pub progress: watch::Sender<Progress>,
     /// The last position of an entry that was not appended on this node.
     received: watch::Sender<u64>,
     pub support: watch::Sender<Support>,
@@ -59,23 +48,15 @@ pub(crate) struct Shared {
     /// The id of the last request for the peers' status.
     pub last_query: AtomicU64,
     /// `None` before the start and after the shutdown. It is locked only on blocking threads.
-    store: Mutex<Option<Store>>,
-    health: Mutex<Health>,
-    settings: OnceLock<Settings>,
+    pub store: Mutex<Option<Store>>,
+    pub health: Mutex<Health>,
+    pub settings: OnceLock<Settings>,
 }
 
-struct Settings {
+pub(crate) struct Settings {
     members: watch::Receiver<Arc<Cluster>>,
     max_bytes: usize,
-    mutant: Option<Mutant>,
-}
-
-#[derive(Default)]
-struct Health {
-    corruption: Option<String>,
-    disk_error: Option<String>,
-    /// The committed position at the last check that found pending writes, and since when it has been the same.
-    stalled: Option<(u64, Moment)>,
+    pub mutant: Option<Mutant>,
 }
 
 /// Positions in a journal.
@@ -391,184 +372,8 @@ impl Journal {
             .timeout(interval, is_urgent.wait_for(|is_urgent| *is_urgent))
             .await;
     }
-
-    async fn with_store<T: Send + 'static>(
-        &self,
-        operation: impl FnOnce(&mut Store, &mut dyn Disk) -> io::Result<T> + Send + 'static,
-    ) -> io::Result<T> {
-        let shared = self.0.clone();
-        let result = self.0.backend.host.blocking(move |disk| {
-            let mut store = lock(&shared.store);
-            let store = store
-                .as_mut()
-                .ok_or_else(|| io::Error::other("the journal is closed"))?;
-            let result = operation(store, disk);
-            lock(&shared.health)
-                .corruption
-                .clone_from(&store.corruption);
-            result
-        });
-        let result = result.await;
-        lock(&self.0.health).disk_error = result.as_ref().err().map(io::Error::to_string);
-        result
-    }
-
-    /// Opens the journal's files, if there are any, and adds their entries.
-    async fn load(&self) -> io::Result<()> {
-        let entries = self.with_store(|store, disk| {
-            if store.is_open() || !store.exists(disk)? {
-                return Ok(Vec::new());
-            }
-            store.open(disk)
-        });
-        self.receive(entries.await?);
-        Ok(())
-    }
-
-    /// Keeps the pending entries on the disk. After an error, it opens the files again and rewrites all entries.
-    async fn write(&self, mut result: io::Result<()>) {
-        let host = &self.0.backend.host;
-        let mut written = self.positions().stored;
-        let mut has_records = written > 0;
-        loop {
-            if let Err(error) = result {
-                tracing::warn!(service = self.0.service, %error, "cannot write the journal");
-                host.sleep(RETRY_DELAY).await;
-                written = 0;
-                result = self.load().await;
-                continue;
-            }
-
-            let has_news =
-                self.wait_for(|progress| progress.last > written.max(progress.committed));
-            if !has_records {
-                has_news.await;
-            } else if host.timeout(IDLE_TIMEOUT, has_news).await.is_err() {
-                has_records = self.queue().len() > 0;
-                result = self
-                    .with_store(if has_records {
-                        Store::scrub
-                    } else {
-                        Store::clear
-                    })
-                    .await;
-                continue;
-            }
-
-            result = self.sync(written).await.map(|last| written = last);
-            has_records = true;
-            self.batch_for(SYNC_INTERVAL).await;
-        }
-    }
-
-    /// Makes the entries after `position` durable. Returns the last position.
-    async fn sync(&self, position: u64) -> io::Result<u64> {
-        let (batch, last, committed) = {
-            let queue = self.queue();
-            (
-                Vec::from_iter(queue.after(position).cloned()),
-                queue.last_position(),
-                queue.committed_position(),
-            )
-        };
-        let mutant = self.0.settings.get().and_then(|settings| settings.mutant);
-        let synced = self.with_store(move |store, disk| {
-            if !store.is_open() {
-                store.open(disk)?;
-            }
-            store.append(
-                disk,
-                if planted!(mutant, NotWritten) {
-                    &[]
-                } else {
-                    &batch
-                },
-                committed,
-            )
-        });
-
-        synced.await?;
-        self.0
-            .progress
-            .send_modify(|progress| progress.stored = progress.stored.max(last));
-        Ok(last)
-    }
-
-    fn alarms(&self) -> Vec<String> {
-        let (now, progress) = (self.0.backend.host.now(), self.positions());
-        let count = self.queue().len();
-        let mut health = lock(&self.0.health);
-        let stalled = health
-            .stalled
-            .filter(|(position, _)| *position == progress.committed);
-        health.stalled = (count > 0).then(|| stalled.unwrap_or((progress.committed, now)));
-
-        let is_stuck = health
-            .stalled
-            .is_some_and(|(_, since)| now.since(since) > STUCK_AFTER);
-        let stuck = is_stuck.then(|| {
-            format!(
-                "{count} writes are only in journals, and would be lost with their disks. They are committed once this node has a \
-                 quorum and disk space, and all members have been reachable with data version {}",
-                crate::SINCE
-            )
-        });
-        let corrupt = health.corruption.as_ref().map(|corruption| {
-            format!("{corruption}. Writes that only this node had stored may be lost. Restart the node to clear this alarm")
-        });
-        let failing = health.disk_error.as_ref().map(|error| {
-            format!("cannot write the journal, so writes are acknowledged only once a majority has them: {error}")
-        });
-        [stuck, corrupt, failing].into_iter().flatten().collect()
-    }
 }
 
-impl Lifecycle for Journal {
-    fn name(&self) -> &'static str {
-        self.0.service
-    }
-
-    fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
-        check.raise(self.alarms());
-        Box::pin(std::future::ready(()))
-    }
-
-    fn pending_writes(&self) -> Option<Vec<u8>> {
-        let entries = Vec::from_iter(self.queue().after(0).map(|pending| pending.entry.clone()));
-        (!entries.is_empty()).then(|| encode(&entries))
-    }
-
-    fn shutdown(&self, timeout: Duration) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let (host, last) = (&self.0.backend.host, self.positions().last);
-            self.0.is_urgent.send_replace(true);
-            let flushed = async {
-                self.stored(last).await;
-                // The node may be leaving the cluster for good.
-                if self.has_leader() {
-                    self.committed(last).await;
-                }
-            };
-            if host.timeout(timeout.min(TIMEOUT), flushed).await.is_err() {
-                tracing::warn!(
-                    service = self.0.service,
-                    "stopping with writes that are not committed"
-                );
-            }
-
-            let shared = self.0.clone();
-            let closed = host.blocking(move |disk| {
-                lock(&shared.store)
-                    .take()
-                    .map(|mut store| store.close(disk))
-            });
-            if let Some(Err(error)) = closed.await {
-                tracing::warn!(service = self.0.service, %error, "cannot close the journal");
-            }
-        })
-    }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no panic under this lock")
 }

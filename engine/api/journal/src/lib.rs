@@ -8,11 +8,13 @@
 
 mod commit;
 mod exchange;
+mod health;
 mod journal;
 mod merge;
 mod queue;
 mod quorum;
 mod store;
+mod writer;
 
 pub use journal::{Journal, Progress, Ticket};
 pub use merge::{MIGRATION, Merge, Merger, is_active, merged};

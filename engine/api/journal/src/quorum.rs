@@ -33,8 +33,8 @@ impl Quorum {
     /// The query parameter `w`.
     pub const PARAMETER: Parameter = Parameter::query(
         "w",
-        Kind::Choice(&["1", "2", "3", "one", "quorum", "all"]),
-        "The number of nodes that must have stored the write before it is acknowledged. The default is `quorum`, a majority. A \
+        Kind::Text,
+        "The number of nodes that must have stored the write before it is acknowledged: a number, `all`, or by default `quorum`, a majority. A \
          request with an `Idempotency-Key` always needs a majority.",
     );
 
