@@ -36,7 +36,7 @@ fn replace(values: &mut Values, entry: &Entry, context: &Clock<u64>, value: Opti
 }
 
 /// Reads a key's committed values. Their context also covers the replaced writes that are still in journals.
-fn values_with_tombstones(reader: Reader<'_>, key: &str) -> Result<Values, SqlError> {
+pub(crate) fn values_with_tombstones(reader: Reader<'_>, key: &str) -> Result<Values, SqlError> {
     let sql = "SELECT actor, number FROM clock_replaced WHERE name = ?1";
     let replaced = reader.all(sql, [key], |row| {
         Ok((

@@ -299,8 +299,9 @@ fn seek(edit: &Edit<'_>, name: &str, shape: Option<Shape<'_>>) -> Result<(Place,
     if known.is_none() && matches!(place, Place::Unit(_)) {
         return Err(format!("node `{name}` not found"));
     }
-    // Any nested type can have attributes.
-    let is_attribute = shape == Some(Shape::Map) && matches!(place, Place::Unit(_));
+    // Any nested type can have attributes, and so can a root that holds XML.
+    let has_attributes = matches!(place, Place::Unit(_)) || known == Some(Shape::XmlFragment);
+    let is_attribute = shape == Some(Shape::Map) && has_attributes;
     if let (Some(known), Some(shape)) = (known, shape)
         && known != shape
         && (known, shape) != (Shape::XmlText, Shape::Text)

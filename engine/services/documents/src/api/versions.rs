@@ -153,18 +153,18 @@ async fn keep(
     asked: RequestContext<'_>,
     VersionRequest { name, version }: VersionRequest,
 ) -> HandlerResult<()> {
-    carry_out(asked, &Command::Keep { name, version }).await
+    propose(asked, &Command::Keep { name, version }).await
 }
 
 async fn forget(
     asked: RequestContext<'_>,
     VersionRequest { name, version }: VersionRequest,
 ) -> HandlerResult<()> {
-    carry_out(asked, &Command::Forget { name, version }).await
+    propose(asked, &Command::Forget { name, version }).await
 }
 
-async fn carry_out(asked: RequestContext<'_>, command: &Command) -> Result<Answer<()>, Problem> {
-    let carried = asked.propose::<Documents>(command).await?;
+async fn propose(ctx: RequestContext<'_>, command: &Command) -> Result<Answer<()>, Problem> {
+    let carried = ctx.propose::<Documents>(command).await?;
     carried.outcome.map_err(to_problem)?;
     Ok(Answer::from(()).replayed(carried.replayed))
 }

@@ -47,8 +47,15 @@ pub struct Editor {
 
 impl Editor {
     pub fn open(port: u16, name: &str) -> Editor {
+        let mut editor = Editor::connect(port, &format!("/v1/documents/{name}"));
+        // Sync step 1, with an empty state vector.
+        editor.send(0, &[0]);
+        editor
+    }
+
+    pub fn connect(port: u16, path: &str) -> Editor {
         let request = format!(
-            "GET /v1/documents/{name} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+            "GET {path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
              Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
         );
         let mut stream = connect(port, &request);
@@ -56,13 +63,24 @@ impl Editor {
         let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
         assert!(head[0].contains("101"), "{head:?}");
 
-        let mut editor = Editor {
+        Editor {
             stream,
             copy: Document::default(),
-        };
-        // Sync step 1, with an empty state vector.
-        editor.send(0, &[0]);
-        editor
+        }
+    }
+
+    /// Sends arbitrary messages and a close frame, and waits until the node has closed the connection.
+    pub fn send_and_close(mut self, messages: Vec<Vec<u8>>) {
+        let frames = messages
+            .into_iter()
+            .flat_map(frame)
+            .chain([0x88, 0x80, 0, 0, 0, 0]);
+        self.stream
+            .get_mut()
+            .write_all(&Vec::from_iter(frames))
+            .unwrap();
+        // A node that stops reading resets the connection.
+        let _ = self.stream.read_to_end(&mut Vec::new());
     }
 
     pub fn content(&self) -> Value {
@@ -105,15 +123,7 @@ impl Editor {
     }
 
     fn send_message(&mut self, message: Vec<u8>) {
-        // A binary frame, masked with zeros.
-        let mut frame = vec![0x82];
-        match u16::try_from(message.len()).unwrap() {
-            length @ ..126 => frame.push(0x80 | length as u8),
-            length => frame.extend([0xfe, (length >> 8) as u8, length as u8]),
-        }
-        frame.extend([0; 4]);
-        frame.extend(message);
-        self.stream.get_mut().write_all(&frame).unwrap();
+        self.stream.get_mut().write_all(&frame(message)).unwrap();
     }
 
     fn receive(&mut self) -> Vec<u8> {
@@ -137,4 +147,16 @@ impl Editor {
         };
         read(length)
     }
+}
+
+/// Returns a binary frame, masked with zeros.
+fn frame(message: Vec<u8>) -> Vec<u8> {
+    let mut frame = vec![0x82];
+    match u16::try_from(message.len()).unwrap() {
+        length @ ..126 => frame.push(0x80 | length as u8),
+        length => frame.extend([0xfe, (length >> 8) as u8, length as u8]),
+    }
+    frame.extend([0; 4]);
+    frame.extend(message);
+    frame
 }

@@ -7,6 +7,10 @@ use client::{Editor, request};
 use generate::Generator;
 use holdfast_crdt::{Any, Document, put_buffer, put_number};
 use holdfast_fixtures::{ENGINE, Engine, request as raw_request};
+use rand_chacha::{
+    ChaCha8Rng,
+    rand_core::{RngCore, SeedableRng},
+};
 use serde_json::{Value, json};
 
 fn edit(port: u16, name: &str, changes: &str) -> (u16, Value) {
@@ -280,4 +284,51 @@ fn writes_without_a_quorum_reach_a_peer_and_a_backup() {
     restored.out(&["kv", "list", "--timeout", "60s"]);
     std::fs::remove_file(backup).unwrap();
     while request(restored.port, "GET", "documents/board", "").1["content"] != expected {}
+}
+
+#[test]
+fn mutated_messages_of_both_dialects_cause_no_panic() {
+    let Some(engine) = Engine::start("documents-mutated") else {
+        return;
+    };
+    let token = engine.out(&["documents", "token", "d", "ann"]);
+    let mut authentication = vec![2, 0];
+    put_buffer(&mut authentication, token.trim().as_bytes());
+    let valid: [&[u8]; 7] = [
+        &authentication,
+        b"\x00\x00\x03\x01\x07\x02",
+        b"\x00\x01\x0d\x01\x01\x07\x00\x04\x01\x01t\x03abc\x00",
+        b"\x00\x02\x06\x00\x01\x07\x01\x00\x01",
+        b"\x01\x06\x01\x07\x01\x02{}",
+        b"\x66\x01\x01",
+        b"\x07",
+    ];
+
+    let mut rng = ChaCha8Rng::seed_from_u64(65);
+    for (path, prefix) in [("/v1/documents/d", &b""[..]), ("/v1/documents", b"\x01d")].repeat(60) {
+        let mutate = |message: &[u8]| {
+            let mut message = [prefix, message].concat();
+            let index = rng.next_u32() as usize % message.len();
+            match rng.next_u32() % 12 {
+                0 => message.truncate(index),
+                1 => message[index] = rng.next_u32() as u8,
+                2 => message[index] ^= 1,
+                _ => {}
+            }
+            message
+        };
+        Editor::connect(engine.port, path).send_and_close(valid.map(mutate).into());
+    }
+
+    assert_eq!(
+        edit(engine.port, "d", r#"{"count":{"counter":"views"}}"#).0,
+        204
+    );
+    let metrics = raw_request(engine.port, "GET /metrics", &[], b"").text();
+    assert!(
+        metrics
+            .lines()
+            .any(|line| line == "holdfast_panics_total 0"),
+        "{metrics}"
+    );
 }
