@@ -17,7 +17,7 @@ use holdfast_crdt::Reader;
 use holdfast_host::race::{First, first};
 use holdfast_journal::Quorum;
 use http::Response;
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, pin::pin, time::Duration};
 use tokio::sync::{mpsc, oneshot};
 
 /// The interval at which credentials are checked again. A socket without a document is closed after two.
@@ -142,7 +142,12 @@ impl Session {
         let host = self.rooms.backend().host.clone();
         let mut check = host.sleep(2 * CHECK_INTERVAL);
         let close = loop {
-            let result = match first(&mut check, first(outgoing.recv(), self.socket.next())).await {
+            let event = {
+                // The socket's future has several kilobytes, which `first` would copy for every message.
+                let incoming = pin!(self.socket.next());
+                first(&mut check, first(outgoing.recv(), incoming)).await
+            };
+            let result = match event {
                 First::One(()) => {
                     check = host.sleep(CHECK_INTERVAL);
                     self.check_credentials().await
