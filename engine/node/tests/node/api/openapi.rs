@@ -450,6 +450,15 @@ fn answers_are_as_described() {
         "transferLeadership",
         &node.post("/v1/cluster/transfer", r#"{"to": 9}"#),
     );
+    let (updates, update) = (
+        "/v1/document-updates/x",
+        b"\x01\x01\x07\x00\x04\x01\x01t\x02hi\x00",
+    );
+    judge.see(
+        "documentsImport",
+        &node.request("POST", updates, &[], update),
+    );
+    judge.see("documentsExport", &node.get(updates));
     judge.see("health", &node.get("/healthz"));
     judge.see("ready", &node.get("/readyz"));
     judge.see("metrics", &node.get("/metrics"));
@@ -616,8 +625,12 @@ fn the_parameters_that_are_described_are_those_that_are_taken() {
         let target = format!("{path}?{which}nonsense");
         let answer = node.request(&operation.method.to_uppercase(), &target, &[], b"");
         if answer.status != 400 {
-            // A probe is not refused for what somebody puts behind it.
-            assert_eq!((answer.status, described.len()), (200, 0), "{target}");
+            // A probe ignores unknown parameters, and validates those that are described.
+            assert_eq!(answer.status, 200, "{target}");
+            for name in described {
+                let answer = node.get(&format!("{path}?{name}=nonsense"));
+                assert_eq!(answer.status, 400, "{path} ignores {name}");
+            }
             continue;
         }
         asked += 1;
