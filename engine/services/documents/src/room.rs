@@ -48,7 +48,6 @@ pub(crate) enum Event {
 #[derive(Clone, Copy)]
 enum To {
     One(u64),
-    AllBut(u64),
     All,
 }
 
@@ -182,10 +181,6 @@ impl Room {
                     .members
                     .values()
                     .for_each(|member| member.send(&message)),
-                To::AllBut(sender) => {
-                    let others = self.members.iter().filter(|(id, _)| **id != sender);
-                    others.for_each(|(_, member)| member.send(&message));
-                }
             }
         }
     }
@@ -322,7 +317,7 @@ impl Room {
             let before = self.before_apply();
             self.replica
                 .accept(journal, update, member.access.user.as_deref())?;
-            self.after_apply(before, update, To::AllBut(id));
+            self.after_apply(before, update);
         }
         if dialect == Dialect::Hocuspocus {
             let position = self.position();
@@ -337,7 +332,7 @@ impl Room {
         let before = self.before_apply();
         // It fails only if too many updates wait for dependencies. The next room gets it again.
         let _ = self.replica.document.apply(update);
-        self.after_apply(before, update, To::All);
+        self.after_apply(before, update);
     }
 
     /// Returns the document's edit counts. If updates are waiting, which the next one may unblock, also returns its state vector.
@@ -349,18 +344,14 @@ impl Room {
         )
     }
 
-    fn after_apply(
-        &mut self,
-        (edits, known): ((u64, u64), Option<StateVector>),
-        update: &[u8],
-        to: To,
-    ) {
+    /// Broadcasts what an update changed. Its sender gets it too, as from other Yjs servers.
+    fn after_apply(&mut self, (edits, known): ((u64, u64), Option<StateVector>), update: &[u8]) {
         let document = &self.replica.document;
         if document.edits() != edits {
-            self.outbox.push(match known {
-                Some(known) => (To::All, message(&[SYNC, UPDATE], &document.encode(&known))),
-                None => (to, message(&[SYNC, UPDATE], update)),
-            });
+            let unblocked = known.map(|known| document.encode(&known));
+            let update = unblocked.as_deref().unwrap_or(update);
+            self.outbox
+                .push((To::All, message(&[SYNC, UPDATE], update)));
         }
     }
 
