@@ -20,12 +20,14 @@ pub fn decode<T: DeserializeOwned>(
     let from_path = from_path
         .into_iter()
         .map(|(name, value)| Member::new(name, value, "path parameter"));
+    let consumed = query.known().to_vec();
     let from_query = query
         .into_parameters()
         .map(|(name, value)| Member::new(name, value, "query parameter"));
     let members = Members {
         from_path: from_path.collect::<Result<_, Problem>>()?,
         from_query: from_query.collect::<Result<_, Problem>>()?,
+        consumed,
     };
     T::deserialize(members).map_err(|Malformed(detail)| Problem::bad_request(detail))
 }
@@ -54,6 +56,8 @@ struct Members {
     from_path: Vec<Member>,
     /// The query parameters.
     from_query: Vec<Member>,
+    /// The query parameters that the operation reads besides the fields.
+    consumed: Vec<&'static str>,
 }
 
 impl<'de> Deserializer<'de> for Members {
@@ -75,6 +79,7 @@ impl<'de> Deserializer<'de> for Members {
         let known: Vec<&str> = fields
             .iter()
             .filter(|field| !is_named(field))
+            .chain(&self.consumed)
             .copied()
             .collect();
         let unknown = self

@@ -126,6 +126,11 @@ impl Query {
         }
     }
 
+    /// Returns the names of the parameters that have been read, present or not.
+    pub(crate) fn known(&self) -> &[&'static str] {
+        &self.known
+    }
+
     /// Returns the remaining parameters, sorted by name.
     pub fn into_parameters(self) -> impl Iterator<Item = (String, Bytes)> {
         self.parameters.into_iter()
