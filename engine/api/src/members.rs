@@ -229,6 +229,14 @@ mod tests {
     }
 
     #[test]
+    fn consumed_parameters_are_listed_as_supported() {
+        let mut query = Query::parse(Some("nonsense")).expect("a query");
+        assert_eq!(query.bytes("w"), None);
+        let error = decode::<Asked>(Vec::new(), query).expect_err("it is unknown");
+        assert!(error.detail.ends_with("consistency, w)"), "{error:?}");
+    }
+
+    #[test]
     fn text_is_read_as_what_is_expected() {
         let all = read("limit=3&only&from=9&consistency=stale");
         let expected = Asked {
