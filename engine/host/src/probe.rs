@@ -18,6 +18,12 @@ pub trait Probe: Send + Sync {
 
     /// Returns the data version that this process must report to its peers, if it stands in for an older release.
     fn data_version(&self) -> Option<u32>;
+
+    /// Returns whether an SQL statement of a replicated command must fail. `position` counts the command's statements, and
+    /// `attempt` the times that the command was rolled back after such a failure. Both start at 0.
+    fn fails_statement(&self, _sql: &'static str, _position: u32, _attempt: u32) -> bool {
+        false
+    }
 }
 
 /// The effect of a fault point on the task that reaches it.

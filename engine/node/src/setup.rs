@@ -28,7 +28,9 @@ pub(crate) async fn open_tables(
     };
     let path = options.path.display().to_string();
     let (now, rng) = (host.unix_time(), host.rng("tables"));
-    let services = crate::services::in_tables(&hooks.planted).supervised_by(host.supervisor());
+    let services = crate::services::in_tables(&hooks.planted)
+        .supervised_by(host.supervisor())
+        .probed_by(host);
     let opened = host.blocking(move |disk| Tables::open(disk, now, services, options, rng));
     opened
         .await

@@ -3,6 +3,7 @@
 use super::{
     core::{Core, Machine, TICK},
     faults::{Order, WAIT_FOR_JOB_NS},
+    statements::StatementFaults,
     world::World,
 };
 use crate::{
@@ -37,6 +38,7 @@ pub(super) struct Events {
     /// The triggers, with `skip` and `times` counting down.
     armed: Vec<Trigger>,
     pub(super) coverage: Coverage,
+    pub(super) statements: StatementFaults,
 }
 
 impl World {

@@ -243,6 +243,11 @@ impl Probe for Process {
         self.world
             .with(|core| core.nodes[self.gate.node as usize].data_version)
     }
+
+    fn fails_statement(&self, sql: &'static str, position: u32, attempt: u32) -> bool {
+        self.world
+            .with(|core| (core.events.statements).fails(core.seed, sql, position, attempt))
+    }
 }
 
 impl Entropy for Process {

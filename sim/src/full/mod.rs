@@ -81,6 +81,7 @@ mod host;
 mod net;
 mod record;
 mod run;
+mod statements;
 mod steps;
 mod stream;
 mod tasks;

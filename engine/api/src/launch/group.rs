@@ -139,6 +139,7 @@ pub fn tables_opener<F: Fn() -> Services>(
             witness: None,
         };
         let rng = host.rng(&format!("{name}-tables"));
-        Tables::open(disk, host.unix_time(), services(), options, rng)
+        let services = services().probed_by(&host);
+        Tables::open(disk, host.unix_time(), services, options, rng)
     }
 }

@@ -1,8 +1,8 @@
 use crate::{
     Reader, Service, SqlError, Tables,
+    apply::LAST_UNREPORTED_VERSION,
     call::{Call, Caller, Reply},
     service::encode,
-    tables::LAST_UNREPORTED_VERSION,
 };
 use bytes::Bytes;
 use holdfast_host::BoxFuture;

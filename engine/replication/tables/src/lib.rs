@@ -9,17 +9,20 @@
 //!
 //! This crate is not an ORM. Services write SQL as static strings.
 
+mod apply;
 mod call;
 mod change;
 mod compat;
 mod deferred;
 mod handle;
+mod monitor;
 mod mutant;
 mod outbox;
 mod pool;
 mod records;
 pub mod rejection;
 mod service;
+mod services;
 mod sql;
 mod tables;
 mod witness;
@@ -39,6 +42,7 @@ pub use outbox::{Effect, MAX_ATTEMPTS};
 pub use pool::{OutboxBounds, Performer, Pool, PoolSettings};
 pub use records::{AuditEntry, DeadLetter, MAX_RECORDS, audit_entries, dead_letters};
 pub use service::{Fault, Service};
+pub use services::Services;
 pub use sql::{Reader, SqlError};
-pub use tables::{Services, Tables, TablesOptions};
+pub use tables::{Tables, TablesOptions};
 pub use witness::{When, Witness};

@@ -1,6 +1,9 @@
 //! SQL access for services: static statements with bound parameters.
 
-use holdfast_sqlite::rusqlite::{self, Connection, OptionalExtension, Params, Row};
+use crate::monitor::Monitor;
+use holdfast_sqlite::rusqlite::{
+    self, CachedStatement, Connection, OptionalExtension, Params, Row,
+};
 
 /// An error from SQLite.
 pub type SqlError = rusqlite::Error;
@@ -12,11 +15,46 @@ pub type SqlError = rusqlite::Error;
 #[derive(Clone, Copy)]
 pub struct Reader<'a> {
     connection: &'a Connection,
+    monitor: Option<&'a Monitor<'a>>,
 }
 
 impl<'a> Reader<'a> {
     pub(crate) fn new(connection: &'a Connection) -> Self {
-        Reader { connection }
+        Reader {
+            connection,
+            monitor: None,
+        }
+    }
+
+    pub(crate) fn monitored_by(self, monitor: &'a Monitor<'a>) -> Self {
+        Reader {
+            monitor: Some(monitor),
+            ..self
+        }
+    }
+
+    fn run<T>(
+        &self,
+        sql: &'static str,
+        run: impl FnOnce(&mut CachedStatement<'_>) -> Result<T, SqlError>,
+    ) -> Result<T, SqlError> {
+        let result = run(&mut self.prepare(sql)?);
+        result.map_err(|error| self.record(sql, error))
+    }
+
+    fn prepare(&self, sql: &'static str) -> Result<CachedStatement<'a>, SqlError> {
+        if let Some(monitor) = self.monitor {
+            monitor.admit(sql)?;
+        }
+        let statement = self.connection.prepare_cached(sql);
+        statement.map_err(|error| self.record(sql, error))
+    }
+
+    fn record(&self, sql: &'static str, error: SqlError) -> SqlError {
+        if let Some(monitor) = self.monitor {
+            monitor.record(sql, &error);
+        }
+        error
     }
 
     /// Returns the first row, if there is one.
@@ -26,10 +64,7 @@ impl<'a> Reader<'a> {
         values: impl Params,
         read: impl FnOnce(&Row<'_>) -> Result<T, SqlError>,
     ) -> Result<Option<T>, SqlError> {
-        self.connection
-            .prepare_cached(sql)?
-            .query_row(values, read)
-            .optional()
+        self.one(sql, values, read).optional()
     }
 
     /// Returns the row of a statement that always has exactly one, such as an aggregate.
@@ -39,7 +74,7 @@ impl<'a> Reader<'a> {
         values: impl Params,
         read: impl FnOnce(&Row<'_>) -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
-        self.connection.prepare_cached(sql)?.query_row(values, read)
+        self.run(sql, |statement| statement.query_row(values, read))
     }
 
     /// Returns all rows. The caller must bound the result, with a `LIMIT` or by the size of the tables.
@@ -49,10 +84,9 @@ impl<'a> Reader<'a> {
         values: impl Params,
         read: impl FnMut(&Row<'_>) -> Result<T, SqlError>,
     ) -> Result<Vec<T>, SqlError> {
-        self.connection
-            .prepare_cached(sql)?
-            .query_map(values, read)?
-            .collect()
+        self.run(sql, |statement| {
+            statement.query_map(values, read)?.collect()
+        })
     }
 
     /// Calls `visit` for each row, without collecting the rows.
@@ -62,12 +96,13 @@ impl<'a> Reader<'a> {
         values: impl Params,
         mut visit: impl FnMut(&Row<'_>) -> Result<(), SqlError>,
     ) -> Result<(), SqlError> {
-        let mut statement = self.connection.prepare_cached(sql)?;
-        let mut rows = statement.query(values)?;
-        while let Some(row) = rows.next()? {
-            visit(row)?;
-        }
-        Ok(())
+        self.run(sql, |statement| {
+            let mut rows = statement.query(values)?;
+            while let Some(row) = rows.next()? {
+                visit(row)?;
+            }
+            Ok(())
+        })
     }
 
     pub(crate) fn execute(
@@ -79,7 +114,7 @@ impl<'a> Reader<'a> {
             is_deterministic(sql),
             "statement is not deterministic: {sql}"
         );
-        self.connection.prepare_cached(sql)?.execute(values)
+        self.run(sql, |statement| statement.execute(values))
     }
 
     /// Returns the highest data version that any applied command required, or 0 if none required a version above 3.
@@ -114,26 +149,6 @@ fn is_deterministic(sql: &str) -> bool {
     ];
     let sql = sql.to_ascii_lowercase();
     !BANNED.iter().any(|word| sql.contains(word))
-}
-
-/// Returns whether an error is a local disk, memory or file failure, which other replicas would not reproduce.
-pub(crate) fn is_of_this_machine(error: &SqlError) -> bool {
-    use rusqlite::ErrorCode::*;
-    matches!(
-        error.sqlite_error_code(),
-        Some(
-            SystemIoFailure
-                | DiskFull
-                | CannotOpen
-                | OutOfMemory
-                | DatabaseCorrupt
-                | NotADatabase
-                | ReadOnly
-                | PermissionDenied
-                | DatabaseBusy
-                | OperationInterrupted
-        )
-    )
 }
 
 #[cfg(test)]

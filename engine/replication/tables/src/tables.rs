@@ -1,124 +1,31 @@
 use crate::{
-    Change, Fault, Mutant, Reader, Service, SqlError, When, Witness,
-    call::{Call, Caller, Reply},
+    Change, Mutant, Reader, Services, SqlError, When, Witness,
+    apply::{apply_one, replay},
+    call::Reply,
     deferred, outbox,
-    service::{AnyService, encode},
-    sql::is_of_this_machine,
+    service::encode,
+    services::BASE,
 };
 use bytes::Bytes;
-use holdfast_host::{Disk, Supervisor, UnixTime, contained};
+use holdfast_host::{Disk, UnixTime};
 use holdfast_planted::planted;
 use holdfast_raft::Index;
 use holdfast_replica::{DATA_VERSION, DiskCommand, DiskMachine, DiskMachineError, HeldFile};
 use holdfast_sqlite::{
-    Database, Error, Migration, Options, PageChecksums, Schema,
+    Database, Error, Options, PageChecksums,
     rusqlite::{Transaction, params},
 };
 use rand_chacha::ChaCha8Rng;
 use std::{
     cell::Cell,
-    collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
 };
 use tokio::sync::watch;
 
-/// The base tables, shared by all services.
-const BASE: Schema = Schema {
-    name: "tables",
-    migrations: &[Migration {
-        number: 1,
-        name: "base",
-        sql: include_str!("schema/001-base.sql"),
-    }],
-};
-/// The retention period of an idempotency key, measured by the log's timestamps.
-const IDEMPOTENCY_NANOS: u64 = 24 * 3600 * 1_000_000_000;
-/// Maximum number of expired idempotency keys that one command deletes.
-const FORGOTTEN_AT_ONCE: u32 = 8;
 /// Maximum size of the write-ahead log, in bytes, while the database file is held for another replica.
 const HELD_LOG_BYTES: u64 = 4 << 30;
-/// The number of entries that the audit log retains.
-const AUDIT_ENTRIES: i64 = 1_000_000;
-
-/// The services that share a database and a log.
-#[derive(Default)]
-pub struct Services {
-    by_name: BTreeMap<&'static str, Box<dyn AnyService>>,
-    coupled: Vec<&'static [&'static str]>,
-    supervisor: Option<Supervisor>,
-    /// The services whose commands are [deferred].
-    stopped: BTreeSet<String>,
-    is_replaying: bool,
-    is_partial: bool,
-}
-
-impl Services {
-    /// Creates an empty set of services.
-    pub fn new() -> Self {
-        Services::default()
-    }
-
-    /// Adds a service.
-    ///
-    /// # Panics
-    /// Panics if a service with the same name already exists.
-    pub fn with<V: Service>(mut self, service: V) -> Self {
-        let name = V::SCHEMA.name;
-        let before = self.by_name.insert(name, Box::new(service));
-        assert!(
-            before.is_none() && name != BASE.name,
-            "duplicate service name {name}"
-        );
-        self
-    }
-
-    /// Declares that the commands of these services read or change the same tables, so that a panic in one stops them all.
-    #[must_use]
-    pub fn coupled(mut self, names: &'static [&'static str]) -> Self {
-        self.coupled.push(names);
-        self
-    }
-
-    /// Makes a panic in a command stop only its service. The command, and all later ones of that service, are stored
-    /// and applied when the tables are next opened. Without a supervisor, a panic propagates to the caller.
-    #[must_use]
-    pub fn supervised_by(mut self, supervisor: Option<&Supervisor>) -> Self {
-        self.supervisor = supervisor.cloned();
-        self
-    }
-
-    /// Declares that the program was built without some services. Their tables or commands are then an error, because a replica
-    /// that skipped them would diverge.
-    #[must_use]
-    pub fn partial(mut self) -> Self {
-        self.is_partial = true;
-        self
-    }
-
-    /// Fails if this is a partial build that lacks the service.
-    fn require(&self, service: &str) -> Result<(), Error> {
-        if !self.is_partial || service == BASE.name || self.by_name.contains_key(service) {
-            return Ok(());
-        }
-        let message = format!(
-            "the cluster has data of the service `{service}`, which this build lacks: run a build with that Cargo feature"
-        );
-        Err(io::Error::new(io::ErrorKind::Unsupported, message).into())
-    }
-
-    fn stop(&mut self, service: &str, reason: &str) {
-        let coupled = self.coupled.iter().filter(|names| names.contains(&service));
-        for name in coupled.copied().flatten().copied().chain([service]) {
-            self.stopped.insert(name.to_owned());
-            if let Some(supervisor) = &self.supervisor {
-                supervisor.stop(name, reason);
-            }
-        }
-    }
-}
-
 /// Options for opening [`Tables`].
 #[derive(Clone)]
 pub struct TablesOptions {
@@ -334,8 +241,6 @@ impl Tables {
     }
 }
 
-/// The last data version that nodes do not report to their peers.
-pub(crate) const LAST_UNREPORTED_VERSION: u32 = 3;
 /// The capacity of the prepared statement cache.
 const STATEMENTS: usize = 256;
 
@@ -519,247 +424,5 @@ fn set_applied(transaction: &Transaction<'_>, last: &DiskCommand) -> Result<(), 
         "UPDATE applied SET log_index = ?1, time = ?2",
         params![last.index.cast_signed(), last.time.cast_signed()],
     )?;
-    Ok(())
-}
-
-/// Applies the deferred commands in order. Commands of a service that panics again stay deferred.
-fn replay(services: &mut Services, reader: Reader<'_>) -> Result<(), SqlError> {
-    let revoked = Cell::new(0);
-    let mut first_applied = None;
-    let mut index = 0;
-    services.is_replaying = true;
-    while let Some(command) = deferred::next(reader, index)? {
-        index = command.index;
-        if apply_one(services, reader, &command, false, &revoked)? != Reply::Deferred {
-            deferred::remove(reader, index)?;
-            first_applied.get_or_insert(index);
-        }
-    }
-    services.is_replaying = false;
-    first_applied.map_or(Ok(()), |first| deferred::finish(reader, first))
-}
-
-/// Applies one command atomically.
-fn apply_one(
-    services: &mut Services,
-    reader: Reader<'_>,
-    command: &DiskCommand,
-    unfenced: bool,
-    revoked: &Cell<u64>,
-) -> Result<Reply, SqlError> {
-    let Ok(call) = postcard::from_bytes::<Call>(&command.payload) else {
-        return Ok(Reply::Unknown);
-    };
-    let service = deferred::service_of(&call).to_owned();
-    if services.stopped.contains(&service) {
-        // Another service's command may expire the idempotency key before this one is applied.
-        let known = match &call {
-            Call::Service {
-                caller: Some(caller),
-                ..
-            } => remembered(reader, caller)?,
-            _ => None,
-        };
-        return Ok(known.unwrap_or(Reply::Deferred));
-    }
-
-    reader.execute("SAVEPOINT command", [])?;
-    let run = || dispatch(&services.by_name, reader, call, command, unfenced, revoked);
-    // Offline commands such as `restore` have no supervisor, and must still open a database with deferred commands.
-    let result = if services.supervisor.is_some() || services.is_replaying {
-        contained(run).unwrap_or_else(|panic| {
-            let index = command.index;
-            services.stop(
-                &service,
-                &format!("entry {index} of `{service}` panicked: {panic}"),
-            );
-            Ok(ApplyResult::Undone(Reply::Deferred))
-        })
-    } else {
-        run()
-    };
-    let (reply, keeps) = match result {
-        Ok(ApplyResult::Done(reply)) => (reply, true),
-        Ok(ApplyResult::Undone(reply)) => (reply, false),
-        Err(error) if is_of_this_machine(&error) => return Err(error),
-        // This error is deterministic, because the statement and the tables are the same on every replica.
-        Err(error) => (Reply::Failed(error.to_string()), false),
-    };
-    if !keeps {
-        reader.execute("ROLLBACK TO command", [])?;
-    }
-    reader.execute("RELEASE command", [])?;
-    Ok(reply)
-}
-
-/// The result of applying a command.
-enum ApplyResult {
-    /// The command's changes are kept.
-    Done(Reply),
-    /// The command's changes are rolled back.
-    Undone(Reply),
-}
-
-fn dispatch(
-    services: &BTreeMap<&'static str, Box<dyn AnyService>>,
-    reader: Reader<'_>,
-    call: Call,
-    command: &DiskCommand,
-    unfenced: bool,
-    revoked: &Cell<u64>,
-) -> Result<ApplyResult, SqlError> {
-    let time = UnixTime::from_nanos(command.time);
-    let change = |service: &'static str| Change::new(reader, service, command.index, time, revoked);
-    match call {
-        Call::Service {
-            service,
-            caller,
-            command,
-        } => {
-            let Some((&name, service)) = services.get_key_value(service.as_str()) else {
-                return Ok(ApplyResult::Undone(Reply::Unknown));
-            };
-            serve(change(name), name, &**service, caller, &command)
-        }
-        Call::Acquire {
-            service,
-            holder,
-            seen,
-        } => outbox::acquire(reader, &service, holder, seen).map(ApplyResult::Done),
-        Call::Renew { service, epoch } => {
-            outbox::renew(reader, &service, epoch).map(ApplyResult::Done)
-        }
-        Call::Release { service, epoch } => {
-            outbox::release(reader, &service, epoch).map(ApplyResult::Done)
-        }
-        Call::Settle {
-            service,
-            epoch,
-            settled,
-        } => {
-            let Some((&name, service)) = services.get_key_value(service.as_str()) else {
-                return Ok(ApplyResult::Undone(Reply::Unknown));
-            };
-            if !unfenced && !outbox::is_current(reader, name, epoch)? {
-                return Ok(ApplyResult::Done(Reply::Fenced));
-            }
-            let mut change = change(name);
-            for settled in settled {
-                outbox::settle(&mut change, &**service, settled)?;
-            }
-            Ok(ApplyResult::Done(Reply::Settled))
-        }
-        Call::Revive { id, caller } => {
-            let revived = outbox::revive(reader, id)?;
-            if let Some(caller) = caller {
-                let mut change = change(BASE.name);
-                change.concerns(format!("dead letter {id}"));
-                let outcome = if revived { "done" } else { "no such letter" };
-                audit(&change, &caller, BASE.name, outcome)?;
-            }
-            Ok(ApplyResult::Done(Reply::Done(encode(&revived).into())))
-        }
-        Call::Forget { ids } => {
-            for id in ids {
-                reader.execute("DELETE FROM outbox WHERE id = ?1", [id])?;
-            }
-            Ok(ApplyResult::Done(Reply::Settled))
-        }
-    }
-}
-
-/// Applies a service's command, records it under its idempotency key, and writes it to the audit log.
-fn serve(
-    mut change: Change<'_>,
-    name: &'static str,
-    service: &dyn AnyService,
-    caller: Option<Caller>,
-    command: &[u8],
-) -> Result<ApplyResult, SqlError> {
-    if let Some(caller) = &caller
-        && let Some(reply) = remembered(*change, caller)?
-    {
-        return Ok(ApplyResult::Undone(reply));
-    }
-    match service.apply(&mut change, command) {
-        Ok(None) => Ok(ApplyResult::Undone(Reply::Unknown)),
-        Ok(Some(outcome)) => {
-            if service.since() > LAST_UNREPORTED_VERSION {
-                change.need_version(service.since())?;
-            }
-            if let Some(caller) = &caller {
-                remember(&change, caller, &outcome)?;
-                audit(&change, caller, name, "done")?;
-            }
-            Ok(ApplyResult::Done(Reply::Done(outcome.into())))
-        }
-        Err(Fault::Refused(rejection)) => Ok(ApplyResult::Undone(Reply::Refused(rejection.into()))),
-        Err(Fault::Sql(error)) => Err(error),
-    }
-}
-
-fn remembered(reader: Reader<'_>, caller: &Caller) -> Result<Option<Reply>, SqlError> {
-    let Some(idempotency) = &caller.idempotency else {
-        return Ok(None);
-    };
-    let known: Option<(i64, Vec<u8>)> = reader.first(
-        "SELECT fingerprint, outcome FROM idempotency WHERE actor = ?1 AND key = ?2",
-        params![caller.actor, idempotency.key],
-        |row| Ok((row.get(0)?, row.get(1)?)),
-    )?;
-    Ok(known.map(|(fingerprint, outcome)| {
-        match fingerprint.cast_unsigned() == idempotency.fingerprint {
-            true => Reply::Replayed(outcome.into()),
-            false => Reply::KeyReused,
-        }
-    }))
-}
-
-fn remember(change: &Change<'_>, caller: &Caller, outcome: &[u8]) -> Result<(), SqlError> {
-    let Some(idempotency) = &caller.idempotency else {
-        return Ok(());
-    };
-    let now = change.time().as_nanos();
-    change.execute(
-        "DELETE FROM idempotency WHERE (actor, key) IN (
-            SELECT actor, key FROM idempotency WHERE time < ?1 ORDER BY time LIMIT ?2)",
-        params![
-            now.saturating_sub(IDEMPOTENCY_NANOS).cast_signed(),
-            FORGOTTEN_AT_ONCE
-        ],
-    )?;
-    change.execute(
-        "INSERT INTO idempotency (actor, key, fingerprint, outcome, time) VALUES (?1, ?2, ?3, ?4, ?5)",
-        params![
-            caller.actor,
-            idempotency.key,
-            idempotency.fingerprint.cast_signed(),
-            outcome,
-            now.cast_signed()
-        ],
-    )?;
-    Ok(())
-}
-
-fn audit(
-    change: &Change<'_>,
-    caller: &Caller,
-    service: &str,
-    outcome: &str,
-) -> Result<(), SqlError> {
-    let id = change.insert(
-        "INSERT INTO audit (log_index, time, actor, service, operation, resource, outcome)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
-        params![
-            change.index().cast_signed(),
-            change.time().as_nanos().cast_signed(),
-            caller.actor,
-            service,
-            caller.operation,
-            change.resource(),
-            outcome
-        ],
-    )?;
-    change.execute("DELETE FROM audit WHERE id <= ?1", [id - AUDIT_ENTRIES])?;
     Ok(())
 }

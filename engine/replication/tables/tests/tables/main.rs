@@ -1,6 +1,7 @@
 //! Tables without and with a replica around them, on the operating system's files.
 
 mod deferred;
+mod errors;
 mod log;
 mod outbox;
 mod upgrade;
