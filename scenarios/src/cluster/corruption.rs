@@ -14,7 +14,6 @@ fn is_replicated(path: &str) -> bool {
     let Some(path) = path.strip_prefix(&DATA_DIR[1..]) else {
         return false;
     };
-    // The store's files report corruption with a panic, which the simulator never contains.
     let parts = [
         "/replica/",
         "/groups/",
@@ -22,7 +21,7 @@ fn is_replicated(path: &str) -> bool {
         "/tables.db",
         "/identity",
     ];
-    parts.iter().any(|part| path.starts_with(part)) && !path.starts_with("/replica/state/")
+    parts.iter().any(|part| path.starts_with(part))
 }
 
 /// Corrupts a node's data, unless that would cost a group its healthy quorum.
@@ -79,7 +78,8 @@ pub(super) async fn inject(
         world.note_fault(kind.name(), &[node], || format!("{}: {effect}", name(node)));
     }
     // A restart empties the caches, so that the files are read again.
-    let is_read_at_start = effect.is_some_and(|effect| effect.contains("identity"));
+    let is_read_at_start =
+        effect.is_some_and(|effect| effect.contains("identity") || effect.contains("/state/"));
     if world.is_running(node) && (is_read_at_start || draws.chance(0.5)) {
         world.kill(node);
     }

@@ -38,9 +38,9 @@ pub use whole::WholeSnapshot;
 use crate::{
     CorruptSnapshot, Mutant, ReadError, SnapshotSource, StateMachine, StoreError,
     state::State,
-    state_files::{STATE_DIRECTORY, state_folder},
+    state_files::{STATE_DIRECTORY, read_error, state_folder},
 };
-use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
+use holdfast_host::{Disk, FileId, OpenMode, contained, read_exact_at, write_all_at};
 use holdfast_raft::{Index, SnapshotMeta};
 use std::{
     io::{self, BufRead, Read, Write},
@@ -125,8 +125,10 @@ pub fn write<S: StateMachine>(
     on_disk: Index,
     mutant: Option<Mutant>,
 ) -> Result<SnapshotFile, StoreError> {
-    let write_files =
-        |files: &dyn crate::StateFiles| files.write_files(disk, &state_folder(directory));
+    let write_files = |files: &dyn crate::StateFiles| {
+        contained(|| files.write_files(disk, &state_folder(directory)))
+            .unwrap_or_else(|panic| Err(read_error(files, panic)))
+    };
     let in_files = state.files().map(write_files).transpose()?;
     let temporary = directory.join(format!("{}.tmp", file_name(meta)));
     let file = disk.open(&temporary, OpenMode::Create)?;

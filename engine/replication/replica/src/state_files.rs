@@ -71,6 +71,15 @@ pub trait StateFiles {
     ) -> io::Result<bool>;
 }
 
+/// Converts a panic of work that read `files` into an error. A state machine panics if a read fails, because it has no
+/// result without it. As an error, corruption is repaired instead of aborting the process at every start.
+pub(crate) fn read_error(files: &dyn StateFiles, panic: String) -> io::Error {
+    match files.corruption() {
+        Some(corruption) => io::Error::new(io::ErrorKind::InvalidData, corruption),
+        None => io::Error::other(panic),
+    }
+}
+
 /// A reader over a snapshot that also provides access to the underlying disk.
 pub trait SnapshotSource: io::Read {
     /// Returns the disk.

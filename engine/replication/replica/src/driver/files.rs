@@ -2,8 +2,12 @@
 //! files.
 
 use super::Driver;
-use crate::{SnapshotFile, StateMachine, StoreDone, state_files::state_folder, storage::Done};
-use holdfast_host::{Host, TaskHandle};
+use crate::{
+    SnapshotFile, StateMachine, StoreDone,
+    state_files::{read_error, state_folder},
+    storage::Done,
+};
+use holdfast_host::{Host, TaskHandle, contained};
 use holdfast_raft::Index;
 use std::{
     path::PathBuf,
@@ -150,7 +154,8 @@ impl<S: StateMachine> Compactor<S> {
             let step = self.host.blocking(move |disk| {
                 let (index, mut machine) = newer.unwrap_or(held);
                 let files = machine.files_mut().expect("the state machine has files");
-                let step = files.tidy(disk, &state_directory, index, &stop);
+                let step = contained(|| files.tidy(disk, &state_directory, index, &stop))
+                    .unwrap_or_else(|panic| Err(read_error(files, panic)));
                 ((index, machine), step)
             });
             let has_worked;

@@ -81,7 +81,7 @@ impl WholeSnapshot {
         stop: &AtomicBool,
     ) -> Result<Option<Self>, StoreError> {
         WholeSnapshot::while_held(disk, held, |disk, held| {
-            let Some(made) = Made::of(state.machine().clone(), chunk_bytes, stop) else {
+            let Some(made) = Made::of(state.machine().clone(), chunk_bytes, stop)? else {
                 return Ok(None);
             };
             let mut prelude = Vec::new();
@@ -186,7 +186,7 @@ impl WholeSnapshot {
             }
             match part {
                 Part::Bytes(bytes) => read.extend(&bytes[from as usize..to as usize]),
-                Part::Made(made) => made.read(from..to, &mut read),
+                Part::Made(made) => made.read(from..to, &mut read)?,
                 Part::File(path, range) => {
                     let known = read.len();
                     read.resize(known + (to - from) as usize, 0);
