@@ -12,7 +12,7 @@ use holdfast_gnutella::{Config, Ending, Event, Found, Mutant, Role, SECOND, Want
 use holdfast_sim::{
     check::{Violation, panics::without_panic},
     draw::{Domain, Draws},
-    overlay::{BEGIN, Links},
+    overlay::{BEGIN, Links, Script},
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,6 +40,9 @@ const RECOVERY: u64 = 8 * MINUTE;
 const JUDGED: usize = 12;
 /// The timeout for a push.
 const PUSH_TIME: u64 = 3 * SECOND;
+/// The step numbers of the first checked search and of the first search under faults. Faults have the lowest numbers.
+const FIRST_JUDGED_STEP: u32 = 100;
+const FIRST_SEARCH_STEP: u32 = 1_000;
 
 /// The result of one seed.
 #[derive(Debug)]
@@ -65,6 +68,16 @@ pub struct Tried {
 /// Runs one seed. If `nodes` is `None`, the seed determines the node count and the settings; otherwise the default
 /// settings are used.
 pub fn run(seed: u64, nodes: Option<u32>, mutant: Option<Mutant>) -> Tried {
+    run_script(seed, nodes, mutant, &mut Script::default())
+}
+
+/// Like [`run`], with only the faults and searches that `script` includes.
+pub fn run_script(
+    seed: u64,
+    nodes: Option<u32>,
+    mutant: Option<Mutant>,
+    script: &mut Script,
+) -> Tried {
     let mut makeup = nodes.map_or_else(|| choose(seed), Makeup::usual);
     makeup.config.mutant = mutant;
     let mut society = Society::new(seed, makeup);
@@ -72,6 +85,8 @@ pub fn run(seed: u64, nodes: Option<u32>, mutant: Option<Mutant>) -> Tried {
     society.world.cuts_writes = nodes.is_none() && society.draws.chance(0.3);
     let mut trial = Trial {
         society,
+        script,
+        next_fault: 0,
         has_all_faults: nodes.is_some(),
         is_calm: false,
         faults: BTreeMap::new(),
@@ -141,8 +156,11 @@ fn choose(seed: u64) -> Makeup {
     }
 }
 
-struct Trial {
+struct Trial<'a> {
     society: Society,
+    script: &'a mut Script,
+    /// The step number of the next fault that may be drawn.
+    next_fault: u32,
     has_all_faults: bool,
     /// Whether nodes have stopped dying and the links broken by faults have been closed.
     is_calm: bool,
@@ -158,7 +176,7 @@ struct Trial {
 
 type Checked = Result<(), Violation>;
 
-impl Trial {
+impl Trial<'_> {
     fn run(&mut self) -> Checked {
         self.society.grow();
         let was_cut = self.suffer()?;
@@ -191,11 +209,30 @@ impl Trial {
     }
 
     fn has_fault(&mut self, name: &str, chance: f64) -> bool {
-        let has_it = self.society.draws.chance(chance) || self.has_all_faults;
+        let is_drawn = self.society.draws.chance(chance) || self.has_all_faults;
+        self.next_fault += 1;
+        let has_it = is_drawn && self.script.includes(self.next_fault - 1);
         if has_it {
             self.faults.insert(name.to_owned(), 1);
+            let detail = format!("`{name}` begins among {} nodes", self.society.makeup.nodes);
+            self.script
+                .log_fault(self.society.world.now() - BEGIN, "overlay", detail);
         }
         has_it
+    }
+
+    /// Starts a search if the script includes its step. Returns whether it has started.
+    fn search(&mut self, step: u32, number: usize, node: u32, wanted: Wanted) -> bool {
+        if !self.script.includes(step) {
+            return false;
+        }
+        let label = match wanted.sha1 {
+            Some(sha1) => format!("search for {sha1:?}"),
+            None => format!("search for `{}`", wanted.words),
+        };
+        self.script
+            .log_call(self.society.world.now() - BEGIN, node, label);
+        self.society.ask(number, node, wanted)
     }
 
     fn add_adversary(&mut self, adversary: Adversary, role: Role) -> u32 {
@@ -258,6 +295,11 @@ impl Trial {
             .at(late.node));
         }
         self.searches += ended.len() as u64;
+        for inquiry in ended.iter() {
+            let result = format!("the search ends with {} results", inquiry.found.len());
+            self.script
+                .log_call(world.now() - BEGIN, inquiry.node, result);
+        }
         self.society
             .ended
             .iter()
@@ -345,7 +387,7 @@ impl Trial {
                     results: *draws.pick(&[50, 50, 5, 200]),
                     ..Wanted::words(catalog.question(draws))
                 };
-                self.society.ask(usize::MAX, node, wanted);
+                self.search(FIRST_SEARCH_STEP + step as u32, usize::MAX, node, wanted);
             }
             // Floods dominate a run's CPU time, and one minute is enough to show their effects.
             if step == (MINUTE - STEP) / STEP {
@@ -448,7 +490,7 @@ impl Trial {
         let reachable = oracle::reachable_results(&self.society.world, node, &wanted);
         // Each spammer can account for a fifth of the results.
         let enough = usize::from(wanted.results) * (5 - self.spammers) / 5;
-        if !self.society.ask(number, node, wanted) {
+        if !self.search(FIRST_JUDGED_STEP + number as u32, number, node, wanted) {
             return Ok(());
         }
         let inquiry = loop {

@@ -14,7 +14,7 @@ mod trial;
 use holdfast_kademlia::{Config, Mutant};
 use holdfast_record::{Lane, SeedRecord, Timeline, worker::ScenarioInfo};
 use holdfast_sim::check::panics::without_panic;
-use holdfast_sim::overlay::{BEGIN, Ids, Links, Overlay};
+use holdfast_sim::overlay::{BEGIN, Ids, Links, Overlay, Script};
 use holdfast_worker::{
     Outcome, RunOptions,
     info::lane,
@@ -128,11 +128,13 @@ pub fn among_sybils(nodes: u32, percent: u32, paths: usize, lookups: u32, seed: 
 /// Runs one seed in the fast lane.
 pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
     let began = cpu_ns();
-    let seed = run.source.seed();
+    let plan = run.source.steps_plan(NAME);
+    let seed = plan.seed;
     let chosen = choose::choose(seed, mutant);
     let (nodes, name) = (chosen.nodes, chosen.trial.name());
     let (usual_hops, _) = judge::usual_hops(chosen.nodes, 0, chosen.config.k);
     let mut trial = trial::Run::new(seed, chosen, run.black_box);
+    trial.script = Script::new(&plan);
     trial.painter = run.timeline.then(portrait::Painter::default);
     let ended = without_panic(|| {
         trial.run();
@@ -164,7 +166,7 @@ pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
     record.cpu_ns = cpu_ns() - began;
     let timeline = trial.painter.take().map(|painter| Timeline {
         portrait: Some(painter.finish(&trial.world, name, usual_hops)),
-        ..Timeline::default()
+        ..trial.script.finish(&plan, record.failure.as_ref())
     });
     Outcome { record, timeline }
 }

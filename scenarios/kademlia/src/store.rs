@@ -146,6 +146,8 @@ pub struct Storage {
     pub histories: Histories,
     announced: BTreeSet<(Id, SocketAddrV4)>,
     tasks: BTreeMap<(u32, LookupId), Task>,
+    /// The requests since this was last emptied, each with its node.
+    pub started: Vec<(u32, String)>,
     items: Tally,
     peers: Tally,
     reads: Tally,
@@ -159,6 +161,24 @@ pub struct Storage {
     pub found: (u64, u64),
     /// The number of gets that found the version put before they started, or a newer one.
     pub read: u64,
+}
+
+/// Formats a request for the description of a run.
+pub fn describe(request: &Request) -> String {
+    let name = match request {
+        Request::FindNode { .. } => "find_node".to_owned(),
+        Request::GetPeers { .. } => "get_peers".to_owned(),
+        Request::Announce { .. } => "announce_peer".to_owned(),
+        Request::Get { .. } => "get".to_owned(),
+        Request::Sample { .. } => "sample_infohashes".to_owned(),
+        Request::Put(put) => put.mutable.as_ref().map_or("put".to_owned(), |signed| {
+            format!("put (sequence {}, cas {:?})", signed.sequence, signed.cas)
+        }),
+    };
+    match request.target() {
+        Ok(target) => format!("{name} {target}"),
+        Err(_) => name,
+    }
 }
 
 impl Storage {
@@ -184,6 +204,7 @@ impl Storage {
             keys,
             writings: writings.collect(),
             values: Vec::new(),
+            started: Vec::new(),
             torrents: (0..TORRENTS).map(torrent).collect(),
             histories: Histories::new(lifetime),
             announced: BTreeSet::new(),
@@ -231,6 +252,7 @@ impl Storage {
             return;
         };
         let at = world.now();
+        self.started.push((node, describe(&request)));
         if let Some(Ok(lookup)) = world.look_up(node, request) {
             self.tasks.insert((node, lookup), Task { at, what });
         }

@@ -8,14 +8,14 @@ use super::{
     judge::{self, Asked, ENDS_WITHIN, Expected, IDLE_RATE, Tally},
     portrait::Painter,
     probe::PROBES,
-    store::{Mix, Storage},
+    store::{Mix, Storage, describe},
 };
 use holdfast_kademlia::{Event, Id, LookupId, Request};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, Draws},
     marks::Marks,
-    overlay::{Addresses, BEGIN, Overlay, Setup},
+    overlay::{Addresses, BEGIN, Overlay, Script, Setup},
     sometimes,
 };
 use holdfast_worker::BLACK_BOX;
@@ -66,6 +66,9 @@ pub struct Run {
     longest: u32,
     /// Collects the data for the run's page, if one was requested.
     pub painter: Option<Painter>,
+    pub script: Script,
+    /// The number of the next lookup or storage operation.
+    next_step: u32,
     looks: u32,
     next_look: u64,
     /// The tables at the last check. Set only while live contacts must not be evicted.
@@ -107,6 +110,8 @@ impl Run {
             marks: Marks::new(MARKS),
             longest,
             painter: None,
+            script: Script::default(),
+            next_step: 0,
             looks: 0,
             next_look: BEGIN + LOOK_EVERY,
             kept: None,
@@ -214,6 +219,12 @@ impl Run {
 
     fn go_through(&mut self) {
         let chosen = self.chosen.clone();
+        let detail = format!(
+            "{} nodes, with the fault scenario {:?}",
+            chosen.nodes, chosen.trial
+        );
+        self.script
+            .log_fault(self.world.now(), chosen.trial.name(), detail);
         let plain = |dead| judge::expected(&chosen, dead);
         // Without datagram loss, a live node always responds, so it should never be evicted.
         let answers = chosen.links.loss == 0.0 && !chosen.config.wide_buckets;
@@ -393,6 +404,7 @@ impl Run {
                 }
                 for place in 0..self.storage.len() {
                     self.storage.put_again(&mut self.world, place);
+                    self.storage.started.clear();
                     self.advance(PACE);
                 }
                 self.advance(8 * MINUTE);
@@ -430,12 +442,23 @@ impl Run {
             if self.violation.is_some() {
                 return;
             }
-            self.storage.act(&mut self.world, &mut self.draws, mix);
+            let mut draws = Draws::new(self.draws.bits(), Domain::Workload, 0);
+            if self.includes_next_step() {
+                self.storage.act(&mut self.world, &mut draws, mix);
+            }
+            for (node, request) in self.storage.started.drain(..) {
+                self.script.log_call(self.world.now(), node, request);
+            }
             self.advance(PACE);
         }
         self.advance(ENDS_WITHIN / 2);
         let checked = self.storage.check(&self.world);
         self.heed(checked);
+    }
+
+    fn includes_next_step(&mut self) -> bool {
+        self.next_step += 1;
+        self.script.includes(self.next_step - 1)
     }
 
     /// If `answers`, starts checking that live contacts are not evicted.
@@ -500,9 +523,14 @@ impl Run {
             true => self.world.any().map_or(Id::MAX, |node| self.world.id(node)),
             false => self.world.any_id(),
         };
+        if !self.includes_next_step() {
+            return;
+        }
         let count = 2 * self.chosen.config.k;
         let truth = self.world.census().closest(target, count, Some(node));
         let request = Request::FindNode { target };
+        self.script
+            .log_call(self.world.now(), node, describe(&request));
         let Some(Ok(lookup)) = self.world.look_up(node, request) else {
             return;
         };
@@ -543,6 +571,12 @@ impl Run {
             let Event::Finished(end) = told.event else {
                 continue;
             };
+            let (found, queries) = (end.closest.len(), end.steps.len());
+            let result = format!(
+                "the lookup of {} finds {found} nodes with {queries} queries",
+                end.target
+            );
+            self.script.log_call(told.at, told.node, result);
             let Some(asked) = self.asked.remove(&(told.node, end.lookup)) else {
                 continue;
             };

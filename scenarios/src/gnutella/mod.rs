@@ -1,6 +1,6 @@
 //! `gnutella`: searches find available files within their budgets, and downloads complete with the correct content.
 //!
-//! The fast lane (`holdfast_gnutella_scenario`) runs hundreds of servents, and takes only the seed of a fault plan. The full lane
+//! The fast lane (`holdfast_gnutella_scenario`) runs hundreds of servents, and takes only the seed and the calls of a plan. The full lane
 //! ([`full`]) runs the service, with its files and transfers.
 
 mod full;
@@ -16,7 +16,8 @@ use crate::{
 use holdfast_gnutella::Mutant;
 use holdfast_gnutella_scenario::trial;
 use holdfast_gnutella_service::Mutant as Service;
-use holdfast_record::{Lane, SeedRecord, Timeline, worker::ScenarioInfo};
+use holdfast_record::{Lane, SeedRecord, worker::ScenarioInfo};
+use holdfast_sim::overlay::Script;
 
 /// The scenario.
 pub struct Gnutella;
@@ -151,8 +152,15 @@ fn service_bug(run: &Run) -> Option<holdfast_gnutella_service::Mutant> {
 }
 
 fn run_fast(run: &Run) -> Outcome {
-    let (began, seed) = (cpu_ns(), run.source.seed());
-    let tried = trial::run(seed, None, own_bug(run, &MUTANTS, |bug| bug as u8));
+    let began = cpu_ns();
+    let plan = run.source.steps_plan(NAME);
+    let (seed, mut script) = (plan.seed, Script::new(&plan));
+    let tried = trial::run_script(
+        seed,
+        None,
+        own_bug(run, &MUTANTS, |bug| bug as u8),
+        &mut script,
+    );
     let record = SeedRecord {
         scenario: NAME.into(),
         lane: Lane::Fast,
@@ -171,8 +179,8 @@ fn run_fast(run: &Run) -> Outcome {
             .broken
             .map(|broken| failure(&(tried.simulated_ns, broken))),
     };
-    Outcome {
-        record,
-        timeline: run.timeline.then(Timeline::default),
-    }
+    let timeline = run
+        .timeline
+        .then(|| script.finish(&plan, record.failure.as_ref()));
+    Outcome { record, timeline }
 }
