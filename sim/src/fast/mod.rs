@@ -12,6 +12,7 @@ mod messages;
 mod node;
 mod protocol;
 mod quorums;
+mod replication;
 mod resources;
 mod spoilers;
 mod states;

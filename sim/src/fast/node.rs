@@ -280,7 +280,12 @@ impl<W: Workload> Cluster<W> {
                     if let Message::Raft(message) = &message {
                         let hard_state = running.store.durable_hard_state();
                         let index = running.store.durable_index();
-                        let conforms = running.monitor.send(mono, message);
+                        let conforms = (running.monitor.send(mono, message)).and(
+                            running
+                                .monitor
+                                .replication
+                                .send(running.replica.raft(), message),
+                        );
                         let checked = durable_promise(message, hard_state, index)
                             .and_then(|()| self.check_acknowledgement(node, message))
                             .and(conforms);
@@ -492,6 +497,9 @@ impl<W: Workload> Cluster<W> {
         let mut checked = self.checker.apply(u64::from(node) + 1, term, entries());
         let (mut has_grown, mut changed) = (false, None);
         for entry in entries() {
+            if GroupChange::of(entry).is_some() {
+                running.monitor.replication.apply_change(raft, entry.index);
+            }
             if entry.index == self.reference.applied() + 1 {
                 if let Some(change) = GroupChange::of(entry) {
                     self.configurations
@@ -607,7 +615,12 @@ impl<W: Workload> Cluster<W> {
         running.led = leads;
         let is_disk_idle = running.queue.is_empty() && !running.device.is_busy;
         let conforms = running.monitor.finish_step(mono, raft, is_disk_idle);
-        self.check(checked.and(conforms));
+        let durable_commit = is_disk_idle.then(|| running.store.durable_hard_state().commit);
+        let replicates = running
+            .monitor
+            .replication
+            .finish_step(raft, durable_commit);
+        self.check(checked.and(conforms).and(replicates));
     }
 
     /// Resets the timer after a change of the clock rate.

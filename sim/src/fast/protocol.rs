@@ -3,6 +3,7 @@
 //! Raft tolerates lost messages, so a replica that omits a response, campaigns early or commits late still gives correct
 //! results. [`Monitor`] predicts each step from the messages that the replica has received, and so detects these too.
 
+use super::replication::ReplicationMonitor;
 use crate::check::Violation;
 use holdfast_raft::{
     Body, Config, Event, GroupChange, Index, Message, Nanos, NodeId, Raft, Role, Term,
@@ -96,6 +97,7 @@ pub(super) struct Monitor {
     /// The index of the last membership change that this leader has sent.
     last_change: Index,
     step: Step,
+    pub replication: ReplicationMonitor,
 }
 
 impl Monitor {
@@ -108,11 +110,13 @@ impl Monitor {
             last_timeout: now,
             last_change: 0,
             step: Step::default(),
+            replication: ReplicationMonitor::new(nodes),
         }
     }
 
     /// Predicts the effects of a message that the replica is about to handle.
     pub fn receive(&mut self, now: Nanos, raft: &Raft, message: &Message) {
+        self.replication.receive(raft, message);
         let from = message.from;
         if let Body::Answer { has_log, .. } = message.body {
             self.peers[from as usize].is_empty = !has_log;
@@ -350,6 +354,7 @@ impl Monitor {
 
     /// Checks an event of the replica.
     pub fn event(&mut self, now: Nanos, raft: &Raft, event: Event) -> Result<(), Violation> {
+        self.replication.event(event);
         let new = Follower {
             heartbeat_at: now,
             ..Follower::default()
