@@ -42,6 +42,7 @@ const MARKS: &[&str] = &[
     "held-in-file",
     "inbox-used",
     "line-assigned",
+    "outage-reported",
     "paid-at-second-attempt",
     "paid-then-rejected",
     "rejected-then-paid",

@@ -16,6 +16,9 @@ use http::Method;
 use serde_json::json;
 use std::collections::BTreeMap;
 
+/// Maximum number of documents whose e-invoices are checked.
+const MAX_EXPORTS: usize = 8;
+
 impl User {
     /// Checks the complete state from a new machine, which must be the caller's.
     pub async fn audit(&mut self, host: &Host) -> Check {
@@ -48,7 +51,28 @@ impl User {
                 )?;
             }
         }
-        Ok(())
+        self.audit_files().await
+    }
+
+    /// Checks the e-invoices of some documents and a part of the validation, which steps reach too rarely.
+    async fn audit_files(&mut self) -> Check {
+        let mut draws = Draws::new(
+            self.world.plan().seed,
+            Domain::Workload,
+            crate::invoices::SWARM + 1,
+        );
+        let invoices = &self.model.invoices;
+        let is_issued =
+            |index: &usize| invoices[*index].number.is_some() && !invoices[*index].is_deleted;
+        let mut issued = Vec::from_iter((0..invoices.len()).filter(is_issued));
+        draws.shuffle(&mut issued);
+
+        for index in issued.into_iter().take(MAX_EXPORTS) {
+            for format in ["ubl", "cii"] {
+                self.export(index, format, &mut draws).await?;
+            }
+        }
+        self.send_malformed(&mut draws).await
     }
 
     /// Follows the manual's procedure. Nothing was billed after the backup, so no subscription must be cancelled.

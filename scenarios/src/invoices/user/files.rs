@@ -232,15 +232,15 @@ impl User {
                 .await
                 .map(drop),
             (3.., Some(index)) if !self.model.invoices[index].is_deleted => {
-                self.export(index, draws).await
+                let format = *draws.pick(&["ubl", "cii", "ubl", "cii", "html", "text"]);
+                self.export(index, format, draws).await
             }
             _ => self.read_sheets(draws).await,
         }
     }
 
     /// Exports a document, and validates it if it is an e-invoice. PDFs depend on the build's features.
-    async fn export(&mut self, index: usize, draws: &mut Draws) -> Check {
-        let format = *draws.pick(&["ubl", "cii", "ubl", "cii", "html", "text"]);
+    pub(super) async fn export(&mut self, index: usize, format: &str, draws: &mut Draws) -> Check {
         let is_xml = matches!(format, "ubl" | "cii");
         let invoice = &self.model.invoices[index];
         let decimals = decimals(&invoice.document.currency);

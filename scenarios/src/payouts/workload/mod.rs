@@ -223,6 +223,8 @@ impl Workload {
     async fn finish(&mut self) -> Checked {
         if cluster::is_restored(&self.world) {
             self.recover_from_restore().await?;
+        } else {
+            self.await_outage_alarm().await?;
         }
         self.set_outbox_down(false);
         self.sync().await?;
@@ -236,7 +238,8 @@ impl Workload {
         self.verified.clear();
         self.verified_balances.clear();
         self.sync().await?;
-        self.audit_all().await
+        self.audit_all().await?;
+        self.send_all_invalid_requests().await
     }
 
     fn user(&mut self) -> usize {

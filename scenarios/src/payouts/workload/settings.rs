@@ -194,13 +194,21 @@ impl Workload {
                     .await
             }
             2..5 => self.create_invalid().await,
-            _ => {
-                for (call, kind) in self.invalid_requests() {
-                    self.expect_rejection(0, call, kind).await?;
-                }
-                Ok(())
-            }
+            _ => self.send_invalid_changes().await,
         }
+    }
+
+    /// Sends the invalid requests that steps reach too rarely.
+    pub(super) async fn send_all_invalid_requests(&mut self) -> Checked {
+        self.create_invalid().await?;
+        self.send_invalid_changes().await
+    }
+
+    async fn send_invalid_changes(&mut self) -> Checked {
+        for (call, kind) in self.invalid_requests() {
+            self.expect_rejection(0, call, kind).await?;
+        }
+        Ok(())
     }
 
     /// Orders payouts that would be valid but for one field.

@@ -156,6 +156,27 @@ impl Workload {
         self.log(|| format!("the outbox is {}", if is_down { "down" } else { "up" }));
     }
 
+    /// Waits until a node reports the outage, if it keeps a file from the bank.
+    pub(super) async fn await_outage_alarm(&mut self) -> Checked {
+        let model = &self.model;
+        let is_held = !model.select(|attempt| attempt.approval.is_held).is_empty();
+        if !model.is_outbox_down || model.is_paused || is_held || model.unsent_files().is_empty() {
+            return Ok(());
+        }
+
+        let began = self.world.now();
+        loop {
+            let alarms = self.api.get("/troubles").await?["troubles"].to_string();
+            let subject = format!("whether the alarms {alarms} report the outbox");
+            match expect_equal("alarms", &subject, true, alarms.contains("/out fails: ")) {
+                Ok(()) => break self.world.mark("outage-reported"),
+                Err(difference) => self.poll_again(began, difference).await?,
+            }
+            self.api.switch_nodes();
+        }
+        Ok(())
+    }
+
     /// Waits until the service has recorded every handover. That of a recall or a second copy changes no payout.
     pub(super) async fn await_handovers(&mut self) -> Checked {
         let began = self.world.now();
