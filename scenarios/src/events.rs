@@ -107,7 +107,7 @@ impl EventMenu {
     pub(crate) fn draw(&self, plan: &mut Plan) {
         type Draw = fn(&EventMenu, &mut Draws, u32) -> Action;
         // The share of seeds, the maximum number of events, and the action, given a random node.
-        let kinds: [(f64, u64, Draw); 13] = [
+        let kinds: [(f64, u64, Draw); 14] = [
             (0.75, 10, |menu, draws, _| Action::On(menu.trigger(draws))),
             (0.15, 3, |_, _, node| Action::WriteError { node }),
             (0.1, 1, |_, draws, node| Action::SlowNode {
@@ -136,6 +136,7 @@ impl EventMenu {
                 node,
                 for_ns: draws.magnitude(SECOND, 8 * SECOND),
             }),
+            (0.12, 1, |_, _, node| Action::Diverge { node }),
         ];
         // Such a plan tests a cluster's first moments without faults.
         if plan.horizon_ns < 5 * SECOND {
@@ -308,7 +309,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!((kinds.len(), points.len()), (13, POINTS.len()));
+        assert_eq!((kinds.len(), points.len()), (14, POINTS.len()));
     }
 
     #[test]

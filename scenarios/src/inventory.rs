@@ -4,7 +4,7 @@ use crate::events::point_names;
 use holdfast_record::coverage::Inventory;
 
 /// The kinds of fault and operator action, under the names by which records count them.
-const FAULTS: [&str; 40] = [
+const FAULTS: [&str; 41] = [
     "ambush",
     "backup",
     "bit_flip",
@@ -13,6 +13,7 @@ const FAULTS: [&str; 40] = [
     "clock_step",
     "cut_candidates",
     "delay",
+    "diverge",
     "full_disk",
     "hold",
     "injected_error",

@@ -3,6 +3,7 @@
 mod backup;
 mod convergence;
 mod corruption;
+mod divergence;
 pub(crate) mod local;
 mod operator;
 mod process;

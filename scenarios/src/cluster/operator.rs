@@ -1,6 +1,8 @@
 //! The operator: performs a plan's operator actions during the faults, by the procedures in the manual.
 
-use super::{Cluster, PEER_PORT, Phase, backup, convergence, corruption, endpoints, name};
+use super::{
+    Cluster, PEER_PORT, Phase, backup, convergence, corruption, divergence, endpoints, name,
+};
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Client, ClientConfig, ClientError},
@@ -48,11 +50,13 @@ impl Operator {
         let world = &self.world;
         let fork_ns = world.plan().fork.map_or(u64::MAX, |fork| fork.at_ns);
         let mut restore_from = None;
+        let mut diverging = None;
         for event in world.events() {
             world.sleep_until(Duration::from_nanos(event.at_ns)).await;
             let is_late = world.now() >= world.horizon() || event.at_ns > fork_ns;
             match event.action {
                 Action::Restore { node } => restore_from = Some(node),
+                Action::Diverge { node } => diverging = Some(node),
                 Action::Upgrade { from } => self.upgrade(from).await?,
                 _ if is_late => {}
                 Action::Restart { node } => {
@@ -80,6 +84,10 @@ impl Operator {
             backup::restore_cluster(self, node).await?;
         }
         convergence::check(self).await?;
+        if let Some(node) = diverging.filter(|_| self.nodes().len() >= 3) {
+            divergence::inject(self, node).await?;
+            convergence::check(self).await?;
+        }
         self.cluster.note_healed(world.now());
         self.cluster.enter(Phase::Settled);
         Ok(())

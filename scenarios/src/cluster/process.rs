@@ -113,10 +113,13 @@ fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, Te
         hooks.snapshot_chunk_bytes = chunk_bytes as usize;
         hooks.snapshot_window = chunk_bytes * draws.range(2, 9);
     }
-    let corrupts =
-        |event: &Event| matches!(event.action, Action::Corrupt { node: it, .. } if it == node);
-    config.scrub.repair = world.events().iter().any(corrupts);
-    if config.scrub.repair || draws.chance(0.2) {
+    let events = world.events();
+    config.scrub.repair = events.iter().any(|event| event.action.corrupts(node));
+    // The leader's scrub starts the comparison.
+    let diverges = events
+        .iter()
+        .any(|event| matches!(event.action, Action::Diverge { .. }));
+    if config.scrub.repair || draws.chance(0.2) || diverges {
         config.scrub.interval = SCRUB_INTERVAL;
         config.scrub.bytes_per_second = 1 << 30;
     }
@@ -147,7 +150,14 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
     let cluster = world.shared::<Cluster>();
     while process.prepare(&host).await.is_some() {
         let (config, hooks) = configure(&world, node, &*process);
-        let running = match Node::start_with(host.clone(), config, hooks).await {
+        // The store reports a corrupt file with a panic. Elsewhere, every panic is a violation.
+        let has_store_files = config.kv.memory_bytes < NodeConfig::default().kv.memory_bytes;
+        let node_host = if has_store_files && config.scrub.repair {
+            holdfast_node::supervised(&host)
+        } else {
+            host.clone()
+        };
+        let running = match Node::start_with(node_host, config, hooks).await {
             Ok(running) => running,
             Err(error) if process.expects_start_error(&error) => return,
             Err(error) => return life.cannot_start(&error),

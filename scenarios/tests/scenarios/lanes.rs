@@ -108,6 +108,30 @@ fn a_failure_is_told_in_a_few_calls() {
     );
 }
 
+#[test]
+fn a_failure_in_an_overlay_shrinks_to_a_few_steps() {
+    for (scenario, bug) in [
+        ("kademlia", "distance-backwards"),
+        ("gnutella", "forwarded-back"),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
+        command.args([
+            "shrink",
+            scenario,
+            "--seconds",
+            "60",
+            "--seed",
+            "0",
+            "--mutant",
+            bug,
+        ]);
+        let output = command.output().expect("the worker starts");
+        let shrunk: Shrunk = serde_json::from_slice(&output.stdout).expect("a shrunk plan");
+        let (before, after) = shrunk.calls;
+        assert!(after < before && after <= 10, "{scenario}: {shrunk:?}");
+    }
+}
+
 /// A shrunk plan is kept as a regression, so it has to pass once its bug is mended.
 #[test]
 fn a_plan_that_ends_in_the_middle_of_calls_passes() {
@@ -185,6 +209,7 @@ fn a_lost_disk_and_every_operator_action_take_effect() {
         Action::ReplaceMember { node: 1 },
         Action::Backup { node: 2 },
         Action::Restore { node: 0 },
+        Action::Diverge { node: 2 },
     ];
     for (action, second) in actions.iter().zip(2..) {
         plan.add_event(second * SECOND, action.clone());

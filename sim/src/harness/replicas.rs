@@ -1,9 +1,5 @@
 use super::history::{Fingerprint, History};
-use crate::{
-    draw::Draws,
-    full::World,
-    plan::{Action, Event},
-};
+use crate::{draw::Draws, full::World};
 use holdfast_host::Host;
 use holdfast_raft::Index;
 use holdfast_replica::{Consistency, DiskMachine};
@@ -98,12 +94,14 @@ impl Replicas {
         if self.world.disk(node, |disk| disk.files().is_empty()) {
             self.seen().history.forget(node);
         }
-        let corrupts =
-            |event: &Event| matches!(event.action, Action::Corrupt { node: it, .. } if it == node);
         Arc::new(TablesWitness {
             replicas: self.clone(),
             node,
-            may_be_corrupted: self.world.events().iter().any(corrupts),
+            may_be_corrupted: self
+                .world
+                .events()
+                .iter()
+                .any(|event| event.action.corrupts(node)),
         })
     }
 

@@ -88,6 +88,8 @@ pub enum Action {
     Upgrade { from: u32 },
     /// The node's replicated data is silently corrupted, if a majority of the disks stays intact.
     Corrupt { node: u32, kind: Corruption },
+    /// Before the final checks, a row of the node's tables changes outside the log, if two other nodes can outvote it.
+    Diverge { node: u32 },
 }
 
 /// The way in which a disk corrupts data. The file and the block are drawn from the seed and the event's time.
@@ -214,6 +216,7 @@ impl Action {
             Action::Restore { .. } => "restore",
             Action::Upgrade { .. } => "upgrade",
             Action::Corrupt { .. } => "corrupt",
+            Action::Diverge { .. } => "diverge",
         }
     }
 
@@ -245,8 +248,14 @@ impl Action {
             | Action::ReplaceMember { node }
             | Action::Backup { node }
             | Action::Corrupt { node, .. }
+            | Action::Diverge { node }
             | Action::Restore { node } => Some(node),
         }
+    }
+
+    /// Returns whether the action makes this node's data wrong, so that the node must repair it.
+    pub fn corrupts(&self, node: u32) -> bool {
+        matches!(self, Action::Corrupt { .. } | Action::Diverge { .. }) && self.node() == Some(node)
     }
 
     /// Returns whether the run differs before the action's time too.
