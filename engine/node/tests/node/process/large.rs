@@ -71,3 +71,34 @@ fn a_store_in_files_outlives_a_kill_a_restore_and_a_compaction() {
     let (_, told) = refused_start(&data, &[]);
     assert!(told.contains("is missing the .keys file"), "{told}");
 }
+
+#[test]
+fn a_compaction_that_finds_a_corrupt_file_raises_an_alarm() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let data = folder.path().join("data");
+    let node = start(&data);
+    let pair = |n| (format!("{}/{n:05}", n % 4), format!("{n:2000}"));
+    import(&node, &folder, (0..12_000).map(pair));
+    for prefix in ["0/", "1/", "2/"] {
+        node.kv_out(&["delete", prefix, "--prefix"]);
+    }
+    let revision = node.metric("holdfast_kv_revision").to_string();
+    node.stop();
+
+    for file in fs::read_dir(data.join("replica/state")).expect("a folder") {
+        let path = file.expect("a file").path();
+        let mut bytes = fs::read(&path).expect("read");
+        if path.extension().is_some_and(|kind| kind == "history") && bytes.len() > 1 << 20 {
+            let middle = bytes.len() / 2;
+            bytes[middle] ^= 1;
+            fs::write(path, bytes).expect("written");
+        }
+    }
+    let node = start(&data);
+    node.kv_out(&["compact", &revision]);
+    wait_for("the alarm", || {
+        node.alarms().iter().any(|alarm| alarm == "corrupt")
+    });
+    node.kv_out(&["put", "new", "value"]);
+    node.kill();
+}

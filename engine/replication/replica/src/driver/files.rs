@@ -3,7 +3,7 @@
 
 use super::Driver;
 use crate::{
-    SnapshotFile, StateMachine, StoreDone,
+    SnapshotFile, StateFiles, StateMachine, StoreDone,
     state_files::{read_error, state_folder},
     storage::Done,
 };
@@ -168,6 +168,10 @@ impl<S: StateMachine> Compactor<S> {
                 }
                 Ok(false) if self.durable.changed().await.is_ok() => {}
                 Ok(false) => return,
+                // The scrub and the status report it, and the replica keeps serving what it can read.
+                Err(error) if held.1.files().and_then(StateFiles::corruption).is_some() => {
+                    return tracing::error!(%error, "compaction stopped at a corrupt file");
+                }
                 Err(error) => return drop(self.done.send(Done::Failed(error.into()))),
             }
         }
