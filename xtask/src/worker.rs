@@ -18,8 +18,10 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// The time limit for shrinking one failure.
+/// The time limit for shrinking one failure in the fast lane.
 pub const SHRINK_SECONDS: u64 = 30;
+/// The time limit in the full lane, where one run takes seconds.
+const FULL_SHRINK_SECONDS: u64 = 120;
 /// The number of trailing lines of a worker's standard error to keep for a report.
 const STDERR_TAIL_LINES: usize = 30;
 /// The number of records buffered between the pipe reader and the consumer.
@@ -246,6 +248,15 @@ impl Worker {
             // No record can be synthesized: the seed and lane are in the plan, which only the worker parses.
             None => Err(broken(&command, format!("died, {status}:\n{stderr_tail}"))),
         }
+    }
+
+    /// Like [`shrink`](Worker::shrink), with the time limit of the run's lane.
+    pub(crate) fn shrink_in_time(&self, cause: &Cause) -> Option<Shrunk> {
+        let seconds = match cause.lane {
+            Lane::Fast => SHRINK_SECONDS,
+            Lane::Full => FULL_SHRINK_SECONDS,
+        };
+        self.shrink(cause, seconds)
     }
 
     /// Finds a small plan that fails in the same way. Returns `None` if the run cannot be shrunk.

@@ -4,7 +4,7 @@ use super::{
     Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, Plan, SwarmOption, Target,
     usual_drift_bound,
 };
-use holdfast_record::PlannedCall;
+use holdfast_record::{Lane, PlannedCall};
 use std::collections::BTreeSet;
 
 /// The number of candidate plans per batch: enough to keep all processors busy, with few wasted runs.
@@ -92,8 +92,11 @@ pub fn shrink_plan(
         let pinned = plan.with(|plan| plan.calls = Some(calls));
         shrinker.attempt_with(EFFORTS[1].courses, vec![pinned]);
     }
-    shrinker.end_early(SLACK_NS);
+    if failed_at < plan.horizon_ns {
+        shrinker.end_early(SLACK_NS);
+    }
     shrinker.remove_all_faults();
+    shrinker.end_early(SLACK_NS);
     shrinker.simplify_swarm_options(1);
     for effort in EFFORTS {
         // Try the lowest limits, so that few calls are needed if the failure depends on a limit.
@@ -188,12 +191,22 @@ impl Shrinker<'_, '_> {
     /// shorter run.
     fn end_early(&mut self, slack: u64) {
         let horizon = self.plan.horizon_ns;
+        let liveness = self.plan.liveness_ns;
+        // A run of the full lane takes seconds, and always ends with a recovery.
+        if self.failed_at >= horizon && self.plan.lane == Lane::Full && self.is_long() {
+            self.attempt(
+                [4, 2]
+                    .map(|part| self.until(horizon / part, liveness))
+                    .into(),
+            );
+            return;
+        }
+
         let ends = match self.failed_at < horizon {
             true => vec![horizon.min(self.failed_at + 1 + slack)],
             false => (1..=8).map(|part| horizon / 8 * part).collect(),
         };
         let mut plans: Vec<_> = ends.iter().map(|end| self.until(*end, 0)).collect();
-        let liveness = self.plan.liveness_ns;
         plans.extend(ends.iter().map(|end| self.until(*end, liveness)));
         for plans in plans.chunks(WIDTH) {
             if self.attempt(plans.to_vec()).is_some() {

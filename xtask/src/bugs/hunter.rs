@@ -1,7 +1,7 @@
 //! Runs seeds with a planted bug, and compares them with the same seeds without it.
 
 use super::{Arguments, Found, Hunt};
-use crate::worker::{AfterFailure, Cause, Job, Order, SHRINK_SECONDS, Source, Worker};
+use crate::worker::{AfterFailure, Cause, Job, Order, Source, Worker};
 use crate::{XtaskError, simulate::reproduce};
 use holdfast_record::worker::{MutantInfo, Shrunk};
 use holdfast_record::{Lane, SeedRecord};
@@ -58,7 +58,7 @@ impl<'a> Hunter<'a> {
             mutant: Some(bug.name.clone()),
             source: Source::Seed(found.seed),
         });
-        match cause.and_then(|cause| self.worker.shrink(&cause, SHRINK_SECONDS)) {
+        match cause.and_then(|cause| self.worker.shrink_in_time(&cause)) {
             Some(shrunk) if self.worker.passes(&bug.scenario, &shrunk.plan)? => Ok(Some(shrunk)),
             _ => Ok(None),
         }

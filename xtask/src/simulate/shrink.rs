@@ -3,7 +3,7 @@
 use super::one::{read_timeline, timeline_file};
 use super::outcome::Outcome;
 use crate::XtaskError;
-use crate::worker::{Cause, SHRINK_SECONDS, Worker};
+use crate::worker::{Cause, Worker};
 use holdfast_record::TimelineEvent;
 use holdfast_reports::story::{story, turning};
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,7 @@ pub(super) fn smaller(
     name: &str,
     outcome: &mut Outcome,
 ) -> Result<Option<Smaller>, XtaskError> {
-    let Some(shrunk) = worker.shrink(cause, SHRINK_SECONDS) else {
+    let Some(shrunk) = worker.shrink_in_time(cause) else {
         return Ok(None);
     };
     let plan = outcome
