@@ -242,7 +242,7 @@ impl Starter {
             let reason = match check_marks(self, name).await {
                 Err(Obstacle::Corrupt(reason)) => reason,
                 Err(obstacle) => return Err(to_error(obstacle)),
-                Ok(_) => {
+                Ok(had_data) => {
                     self.groups.mark_repaired(name);
                     let extras = Extras {
                         has_begun,
@@ -253,6 +253,10 @@ impl Starter {
                             if self.repairs && error.is_corruption() =>
                         {
                             error.to_string()
+                        }
+                        Ok(replica) if !had_data => {
+                            note_data(self, name, &replica);
+                            return Ok(replica);
                         }
                         started => return started,
                     }
@@ -369,16 +373,18 @@ async fn can_refill(starter: &Starter, name: &str) -> Result<bool, Obstacle> {
 }
 
 /// Records that this node has the group's data, as soon as it has applied an entry.
-fn note_data(starter: &Starter, name: &'static str, replica: &ReplicaHandle<()>) {
+fn note_data<S: StateMachine>(starter: &Starter, name: &str, replica: &ReplicaHandle<S>) {
+    let name = name.to_owned();
     let (host, data, mut applied) = (
         starter.host.clone(),
         starter.data.clone(),
         replica.applied(),
     );
     starter.host.spawn("disk-group-note", async move {
+        let group = name.clone();
         if applied.wait_for(|applied| *applied > 0).await.is_ok()
             && let Err(error) = host
-                .blocking(move |disk| quarantine::note_group(disk, &data, name))
+                .blocking(move |disk| quarantine::note_group(disk, &data, &group))
                 .await
         {
             tracing::warn!(group = name, %error, "cannot record that the group has data");

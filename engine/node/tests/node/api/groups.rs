@@ -49,3 +49,24 @@ fn a_group_has_its_own_data_and_is_named_in_status_and_metrics() {
     let store = read.expect("it leads");
     assert!(store.get(b"a").is_some() && store.get(b"b").is_some());
 }
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "the test removes real files")]
+fn a_group_whose_files_are_missing_does_not_start_empty() {
+    let mut node = TestNode::start();
+    let group = start(&node);
+    put(&node, &group, "a");
+    let data = node.config.node.data.clone();
+    wait_for("the record of the group", || {
+        data.join("replica/group-ledger").exists()
+    });
+    drop(group);
+    node.restart();
+
+    std::fs::remove_dir_all(data.join("groups/ledger")).expect("removed");
+    let started = node
+        .runtime
+        .block_on(node.node().start_group("ledger", Kv::new()));
+    let error = started.map(drop).expect_err("it is rejected").to_string();
+    assert!(error.contains("engine restore"), "{error}");
+}
