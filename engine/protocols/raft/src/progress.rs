@@ -190,6 +190,8 @@ impl Progress {
         self.active = false;
         self.sent_commit = 0;
         self.round = 0;
+        // Otherwise the reset itself would count as a response at the next quorum check.
+        self.checked = (0, 0);
         self.inflights.clear();
     }
 
@@ -296,5 +298,20 @@ impl Progress {
 
     pub(crate) fn free_to(&mut self, index: Index) {
         self.inflights.free_to(index);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replica_that_has_lost_its_log_does_not_count_as_responding() {
+        let mut progress = Progress::new(2, false, 1, 8, 0);
+        progress.acknowledge(5);
+        progress.checked = (progress.round, progress.matched);
+
+        progress.reset_for_empty_log(6);
+        assert!(!progress.has_new_ack());
     }
 }
