@@ -38,6 +38,10 @@ struct Follower {
     throttled_in: Option<Mode>,
     /// The appends that it was sent while throttled, since its last message.
     appends: u32,
+    /// The commit index in the last append that it was sent.
+    sent_commit: Index,
+    /// Whether a leadership transfer to it has been reported.
+    is_transferee: bool,
 }
 
 /// Observes the inputs and outputs of one process.
@@ -51,6 +55,8 @@ pub(super) struct ReplicationMonitor {
     last_entry: Option<(Index, Option<Term>)>,
     /// The commit index that must be durable once the disk is idle, because it covers a membership change.
     min_durable_commit: Index,
+    /// Whether the commit index has advanced in this step.
+    has_committed: bool,
 }
 
 impl ReplicationMonitor {
@@ -60,6 +66,7 @@ impl ReplicationMonitor {
             reported: None,
             last_entry: None,
             min_durable_commit: 0,
+            has_committed: false,
         }
     }
 
@@ -75,16 +82,24 @@ impl ReplicationMonitor {
 
     pub fn send(&mut self, raft: &Raft, message: &Message) -> Result<(), Violation> {
         let (to, follower) = (message.to, &mut self.followers[message.to as usize]);
+        if let Body::Append { commit, .. } = message.body {
+            follower.sent_commit = commit;
+        }
+
+        // The leader may append an entry later in this step, if the step also ends the transfer.
+        let last_index = self.last_entry.map_or(0, |(index, _)| index);
         let checked = match (&message.body, follower.throttled_in) {
+            (Body::TimeoutNow, _) if !follower.is_transferee => Err(format!(
+                "transfers leadership to node {to} without reporting it"
+            )),
             (Body::Append { entries, .. }, Some(Mode::Probe)) if entries.is_empty() => Ok(()),
             (Body::Append { .. }, Some(_)) => {
                 follower.appends += 1;
                 Ok(())
             }
-            (Body::TimeoutNow, _) if follower.acknowledged < raft.last_index() => Err(format!(
-                "transfers leadership to node {to}, which has acknowledged {} of {} entries",
-                follower.acknowledged,
-                raft.last_index()
+            (Body::TimeoutNow, _) if follower.acknowledged < last_index => Err(format!(
+                "transfers leadership to node {to}, which has acknowledged {} of {last_index} entries",
+                follower.acknowledged
             )),
             _ => Ok(()),
         };
@@ -100,11 +115,15 @@ impl ReplicationMonitor {
                 }
             }
             (Event::Leader { leader, .. }, Some(reported)) => reported.leader = leader,
-            (Event::Commit { index }, Some(reported)) => reported.commit = index,
+            (Event::Commit { index }, Some(reported)) => {
+                reported.commit = index;
+                self.has_committed = true;
+            }
             (Event::Conflict { .. }, _) => self.last_entry = None,
             (Event::SnapshotNeeded { to, index }, _) => {
                 self.followers[to as usize].snapshot = Some(index);
             }
+            (Event::Transfer { to }, _) => self.followers[to as usize].is_transferee = true,
             (Event::Newcomer { node }, _) => self.followers[node as usize] = Follower::default(),
             _ => {}
         }
@@ -126,9 +145,11 @@ impl ReplicationMonitor {
         let mut checked = self.check_events(raft);
         if raft.role() == Role::Leader {
             for progress in raft.progress().iter().filter(|it| it.id() != raft.id()) {
-                checked = checked.and(self.check_follower(progress));
+                checked = checked.and(self.check_follower(raft, progress));
             }
         }
+        self.has_committed = false;
+
         let expected = self.min_durable_commit;
         if let Some(commit) = durable_commit.filter(|it| expected > raft.snapshot_index().max(*it))
         {
@@ -161,7 +182,7 @@ impl ReplicationMonitor {
         }
     }
 
-    fn check_follower(&mut self, progress: &Progress) -> Checked {
+    fn check_follower(&mut self, raft: &Raft, progress: &Progress) -> Checked {
         let (id, mode) = (progress.id(), progress.mode());
         let follower = &mut self.followers[id as usize];
         let is_throttled =
@@ -171,7 +192,13 @@ impl ReplicationMonitor {
             follower.appends = 0;
         }
 
+        let can_receive = mode == Mode::Replicate
+            && !progress.is_paused()
+            && progress.next() > raft.first_index();
         match mode {
+            _ if self.has_committed && can_receive && follower.sent_commit < raft.commit() => {
+                Err(format!("does not send the new commit index to node {id}"))
+            }
             _ if progress.matched() > follower.acknowledged => Err(format!(
                 "counts {} entries on node {id}, which has acknowledged {}",
                 progress.matched(),
