@@ -1,6 +1,6 @@
 //! Steps that concern files, pauses and the clock, and the procedure after a restore.
 
-use super::Workload;
+use super::{Workload, setup::UNREADABLE_FILE};
 use crate::payouts::{
     api::{post, request},
     bank::Message,
@@ -136,6 +136,9 @@ impl Workload {
         self.sync().await?;
         self.send_now().await?;
         self.sync().await?;
+        if self.draws.chance(0.5) {
+            self.await_outage_alarm().await?;
+        }
         if self.draws.chance(0.7) {
             self.change_recipient().await?;
         } else {
@@ -324,11 +327,12 @@ impl Workload {
         self.create_forgotten().await
     }
 
-    /// Strays are the only files that the workload does not wait for, so the backup may predate their import.
+    /// The workload does not wait for strays or for the unreadable file, so the backup may predate their import.
     fn return_strays_to_inbox(&mut self) {
         let files = &mut self.server.lock().files;
-        for name in &self.strays {
-            let is_read = |path: &&String| path.starts_with("/in/read/") && path.ends_with(name);
+        let strays = self.strays.iter().map(|name| ("/in/read/", name.as_str()));
+        for (directory, name) in strays.chain([("/in/refused/", UNREADABLE_FILE)]) {
+            let is_read = |path: &&String| path.starts_with(directory) && path.ends_with(name);
             let path = files.keys().find(is_read).cloned();
             if let Some(content) = path.and_then(|path| files.remove(&path)) {
                 files.insert(format!("/in/{name}"), content);
