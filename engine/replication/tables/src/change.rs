@@ -76,6 +76,15 @@ impl<'a> Change<'a> {
         Ok(self.reader.last_insert_rowid())
     }
 
+    /// Runs part of the command as `service`, which then owns the external effects that this part requests. The two
+    /// services must be [coupled](crate::Services::coupled).
+    pub fn delegate<T>(&mut self, service: &'static str, part: impl FnOnce(&mut Self) -> T) -> T {
+        let own = std::mem::replace(&mut self.service, service);
+        let result = part(self);
+        self.service = own;
+        result
+    }
+
     /// Sets the name of the changed resource for the audit log.
     pub fn concerns(&mut self, resource: impl Into<String>) {
         self.resource = resource.into();
