@@ -54,7 +54,7 @@ pub(crate) fn in_tables(planted: &Planted) -> Services {
     let services = services.partial();
     services
         .coupled(&["flags", "flag-drafts", "flag-holds", "experiments"])
-        .coupled(&[OUTBOX, "links", "invoices"])
+        .coupled(&[OUTBOX, "links", "invoices", "invoices-upgrade"])
 }
 
 #[cfg(test)]

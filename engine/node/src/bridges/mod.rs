@@ -15,6 +15,8 @@ pub(crate) mod experiments_flags;
 pub(crate) mod gnutella_blobs;
 #[cfg(feature = "invoices")]
 pub(crate) mod invoices_ledger;
+#[cfg(any(feature = "invoices", feature = "payouts"))]
+mod ledger_entries;
 #[cfg(feature = "models")]
 pub(crate) mod models_runtimes;
 #[cfg(feature = "payouts")]

@@ -23,6 +23,7 @@ pub mod render;
 mod section;
 mod store;
 pub mod types;
+mod upgrade;
 mod worker;
 
 pub use apply::Invoices;

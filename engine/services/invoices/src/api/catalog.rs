@@ -8,6 +8,7 @@ use crate::{
     command::{Applied, Order, not_found},
     store,
     types::{Customer, Product, Record, SELLER, Seller, Series, TaxRate, Webhook},
+    upgrade,
 };
 use holdfast_api::{
     Answer, Consistency, Problem, RequestContext, Typed, operations,
@@ -28,6 +29,11 @@ fn found<R: Record>(tables: Reader<'_>, id: &str) -> Applied<R> {
 
 async fn set<R: Record>(asked: RequestContext<'_>, mut record: R) -> Result<Answer<R>, Problem> {
     record.tidy().map_err(Problem::bad_request)?;
+    if R::KIND == Seller::KIND {
+        let enabled = upgrade::enable_if_supported(&asked.backend.tables).await;
+        enabled.map_err(|error| asked.backend.not_carried_out(error))?;
+    }
+
     let (id, mut random) = (record.id().to_owned(), [0; 32]);
     asked
         .backend

@@ -33,6 +33,7 @@ pub use subscriptions::{Cancel, CancelRequest, Change, GetSubscription, Subscrib
 use crate::{
     Invoices, Outside,
     command::{Applied, Command, Order, Outcome, separated},
+    upgrade::Upgrade,
 };
 use holdfast_api::{
     Backend, Consistency, Parts, Problem, ProblemKind as P, RequestContext, Scope,
@@ -54,7 +55,7 @@ const DEFINITION: Service = Service {
     paths: &joined::<{ TYPED.len() + files::PATHS.len() }>(TYPED, files::PATHS),
     foreign: bank::STRIPE,
     tables: Some(|services, planted| {
-        services.with(Invoices {
+        services.with(Upgrade).with(Invoices {
             mutant: planted.get(),
         })
     }),

@@ -24,6 +24,7 @@ use crate::{
     course::{Bearing, Pause},
     store::{self, Placed},
     types::Seller,
+    upgrade,
 };
 use holdfast_invoice::Date;
 use holdfast_tables::{Change, Effect, Migration, Reader, Schema, Service, SqlError};
@@ -107,6 +108,8 @@ struct ApplyContext<'a, 'b> {
     /// The current date, from `bearing`.
     today: Date,
     seller: Seller,
+    /// Whether the rules of [data version 20](crate::upgrade) apply.
+    is_upgraded: bool,
     mutant: Option<Mutant>,
 }
 
@@ -118,6 +121,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         );
         Ok(ApplyContext {
             today: bearing.today,
+            is_upgraded: upgrade::is_upgraded(**change)?,
             change,
             now,
             bearing,

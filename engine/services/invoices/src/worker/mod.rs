@@ -126,7 +126,10 @@ impl Worker {
             check_mutant,
             mutant: outside.mutant,
         };
-        let mut tasks = vec![scheduler::spawn(host, &tables, outside)];
+        let mut tasks = vec![
+            scheduler::spawn(host, &tables, outside),
+            crate::upgrade::spawn(host, &tables),
+        ];
         // The ledger review after each leader change would repair nearly every entry that this planted bug loses.
         let has_review = !planted!(outside.mutant, SilenceIsBooked);
         if let Some(books) = outside.books.clone().filter(|_| has_review) {
