@@ -8,6 +8,7 @@ mod invoices;
 mod lists;
 mod proof;
 mod show;
+mod stripe;
 mod subscriptions;
 
 pub use bank::{
@@ -53,7 +54,7 @@ const DEFINITION: Service = Service {
     about: "Invoicing from draft to payment, compliant with EN 16931 and booked in the ledger. Amounts in responses are \
      integers in minor units, such as cents. Amounts in a draft are written as they appear on the invoice.",
     paths: &joined::<{ TYPED.len() + files::PATHS.len() }>(TYPED, files::PATHS),
-    foreign: bank::STRIPE,
+    foreign: stripe::STRIPE,
     tables: Some(|services, planted| {
         services.with(Upgrade).with(Invoices {
             mutant: planted.get(),
