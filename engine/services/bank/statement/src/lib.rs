@@ -1,7 +1,30 @@
 //! Reads bank statements of any supported format into one model.
 
+mod archive;
+mod bai2;
+mod camt;
+mod csv;
+mod detect;
+mod error;
+mod legacy;
+mod mt940;
+mod ofx;
+mod values;
+
+pub use archive::{is_statement, read};
+pub use error::StatementError;
+pub use legacy::InvoiceKey;
+
 use holdfast_money::{Currency, Date};
 use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The maximum number of lines in a file, or in all members of an archive.
+pub const MAX_LINES: usize = 1_000_000;
+/// The maximum decompressed size of an archive.
+pub const MAX_UNPACKED_BYTES: u64 = 256 << 20;
+/// The maximum length of a line's text, in characters.
+pub const MAX_TEXT: usize = 2_000;
 
 /// The format of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -31,6 +54,28 @@ pub enum Format {
     /// A table exported from online banking.
     #[serde(rename = "csv")]
     Csv,
+}
+
+impl Format {
+    /// Returns the name that is also used in JSON, such as `camt.053`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Format::Camt052 => "camt.052",
+            Format::Camt053 => "camt.053",
+            Format::Camt054 => "camt.054",
+            Format::Mt940 => "mt940",
+            Format::Mt942 => "mt942",
+            Format::Bai2 => "bai2",
+            Format::Ofx => "ofx",
+            Format::Csv => "csv",
+        }
+    }
+}
+
+impl fmt::Display for Format {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
 }
 
 /// How to read a file that does not say so itself.
@@ -67,6 +112,17 @@ pub struct File {
     pub skipped: u32,
 }
 
+impl File {
+    fn new(format: Format) -> File {
+        File {
+            hash: 0,
+            format,
+            statements: Vec::new(),
+            skipped: 0,
+        }
+    }
+}
+
 /// The bookings of one account in one currency.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -85,6 +141,20 @@ pub struct Statement {
     pub closing: Option<Balance>,
     /// The booked lines, in file order. None has the amount 0.
     pub lines: Vec<Line>,
+}
+
+impl Statement {
+    fn new(account: &str, currency: Currency) -> Statement {
+        Statement {
+            account: values::non_empty(account),
+            currency,
+            is_provisional: false,
+            sequence: None,
+            opening: None,
+            closing: None,
+            lines: Vec::new(),
+        }
+    }
 }
 
 /// The balance of an account.
@@ -132,6 +202,9 @@ pub struct Line {
     /// For camt, the id under which payouts stored the line before data version 20.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub legacy_id: Option<String>,
+    /// For camt, MT940 and CSV, how invoices identified the line before data version 20. Not serialized.
+    #[serde(skip)]
+    pub invoice_key: Option<InvoiceKey>,
 }
 
 impl Line {
@@ -149,6 +222,7 @@ impl Line {
             is_charge: false,
             returned: None,
             legacy_id: None,
+            invoice_key: None,
         }
     }
 }

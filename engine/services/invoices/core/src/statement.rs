@@ -1,12 +1,8 @@
-//! Bank statements in camt.053, camt.054, MT940 or CSV.
+//! Bank statements as a flat list of lines with ids. [`holdfast_statement`] reads the files.
 
-mod camt;
-mod csv;
-mod mt940;
-
-use crate::{Currency, Date, Number, ReadError, table::SheetError, text::decode};
+use crate::{Currency, Date, Number, ReadError, iban, table::SheetError};
+use holdfast_statement::{self as reader, Format, InvoiceKey, Options, Statement};
 use std::collections::BTreeMap;
-use xxhash_rust::xxh3::xxh3_128;
 
 /// The maximum number of lines in a statement.
 pub const MAX_LINES: usize = 100_000;
@@ -44,7 +40,7 @@ pub enum StatementError {
         /// The cause and the expected format.
         cause: String,
     },
-    /// A file in any other format is invalid as CSV.
+    /// A file in any other format is invalid.
     #[error(transparent)]
     Csv(#[from] SheetError),
     /// The statement has more than [`MAX_LINES`] lines.
@@ -52,93 +48,94 @@ pub enum StatementError {
     TooLong,
 }
 
-/// Reads the booked payments of a statement, in file order. The format is detected from the content.
+impl From<reader::StatementError> for StatementError {
+    fn from(error: reader::StatementError) -> StatementError {
+        match error {
+            reader::StatementError::Camt(fault) => StatementError::Camt(ReadError {
+                line: u32::try_from(fault.line).unwrap_or(u32::MAX),
+                element: fault
+                    .path
+                    .rsplit('/')
+                    .next()
+                    .and_then(|step| step.split('[').next())
+                    .filter(|name| !name.is_empty())
+                    .map(str::to_owned),
+                cause: fault.rule,
+            }),
+            reader::StatementError::Text {
+                format: Format::Mt940,
+                line,
+                cause,
+            } => StatementError::Mt940 { line, cause },
+            reader::StatementError::Table(error) => StatementError::Csv(error),
+            reader::StatementError::TooLong => StatementError::TooLong,
+            other => StatementError::Csv(SheetError::of_file(other.to_string())),
+        }
+    }
+}
+
+/// Reads the booked payments of a statement. The format is detected from the content.
 ///
 /// # Errors
-/// The file is not a bank statement, or a date or an amount is invalid or ambiguous.
+/// The file is not a bank statement, a date or an amount is invalid or ambiguous, or the balances do not add up.
 pub fn read(bytes: &[u8]) -> Result<Vec<Line>, StatementError> {
-    let text = decode(bytes);
-    let bookings = if text.trim_start().starts_with('<') {
-        camt::read(bytes)?
-    } else if mt940::is_mt940(&text) {
-        mt940::read(&text)?
-    } else {
-        csv::read(bytes)?
-    };
-    if bookings.len() > MAX_LINES {
-        return Err(StatementError::TooLong);
+    // The caller decides on the currency of a line that names none, so any that fits the file's symbols will do.
+    let mut default = Currency::EUR;
+    let mut files = reader::read(bytes, &Options::new(default));
+    if let Some(currency) = files
+        .as_ref()
+        .err()
+        .and_then(reader::StatementError::possible_currency)
+    {
+        default = currency;
+        files = reader::read(bytes, &Options::new(default));
     }
-    let mut seen: BTreeMap<u128, usize> = BTreeMap::new();
-    let lines = bookings.into_iter().map(|booking| {
-        let hash = booking.hash();
-        let equal_before = seen
-            .entry(hash)
-            .and_modify(|count| *count += 1)
-            .or_default();
-        Line {
-            id: format!("{hash:032x}-{equal_before}"),
-            date: booking.date,
-            amount: booking.amount,
-            currency: booking.currency,
-            payer: booking.payer,
-            iban: booking.iban,
-            text: booking.text,
+
+    let mut lines = Vec::new();
+    for file in files? {
+        let mut seen: BTreeMap<u128, usize> = BTreeMap::new();
+        for statement in &file.statements {
+            for line in &statement.lines {
+                let key = InvoiceKey::of(statement, line);
+                let equal_before = seen
+                    .entry(key.hash)
+                    .and_modify(|count| *count += 1)
+                    .or_default();
+                let id = format!("{:032x}-{equal_before}", key.hash);
+                // A currency other than the default one can only come from the file.
+                let currency = key
+                    .currency
+                    .or(Some(statement.currency).filter(|own| *own != default));
+                lines.push(convert(statement, line, id, currency));
+            }
         }
-    });
-    Ok(lines.collect())
+        if lines.len() > MAX_LINES {
+            return Err(StatementError::TooLong);
+        }
+    }
+    Ok(lines)
 }
 
-/// A statement line that has not been assigned an id yet.
-struct Booking {
-    /// The statement's account, or empty if the file does not specify it.
-    account: String,
-    /// The bank's own reference.
-    reference: Option<String>,
-    date: Date,
-    amount: Number,
+fn convert(
+    statement: &Statement,
+    line: &reader::Line,
+    id: String,
     currency: Option<Currency>,
-    payer: Option<String>,
-    iban: Option<String>,
-    text: String,
-}
-
-impl Booking {
-    /// Hashes the identifying fields. Ids are persisted, so neither the fields nor their encoding may change.
-    ///
-    /// The date and amount are included even if there is a reference, because banks reuse references, for example for
-    /// reversals.
-    fn hash(&self) -> u128 {
-        let (date, amount) = (self.date.to_string(), self.amount.trimmed().to_string());
-        let mut facts = vec![self.account.as_str(), &date, &amount];
-        match &self.reference {
-            Some(reference) => facts.push(reference),
-            None => facts.extend([
-                self.currency.map_or("", Currency::code),
-                self.payer.as_deref().unwrap_or_default(),
-                self.iban.as_deref().unwrap_or_default(),
-                &self.text,
-            ]),
-        }
-        xxh3_128(facts.join("\0").as_bytes())
+) -> Line {
+    let mut text = line.text.clone();
+    for end_to_end in line.end_to_end.iter().filter(|id| !line.text.contains(*id)) {
+        text.extend([if text.is_empty() { "" } else { " " }, end_to_end]);
     }
-}
-
-/// Returns false for the placeholders that banks write instead of a reference.
-fn is_reference(text: &str) -> bool {
-    let placeholders = ["NONREF", "NOTPROVIDED", "NOT PROVIDED", "N/A"];
-    !text.trim_matches(['0', ' ']).is_empty()
-        && !placeholders
-            .iter()
-            .any(|word| text.eq_ignore_ascii_case(word))
-}
-
-/// Joins texts into one line with single spaces.
-fn one_line(texts: impl IntoIterator<Item = impl AsRef<str>>) -> String {
-    let mut line = String::new();
-    for text in texts {
-        for word in text.as_ref().split_whitespace() {
-            line.extend([if line.is_empty() { "" } else { " " }, word]);
-        }
+    Line {
+        id,
+        date: line.date,
+        amount: statement.currency.major(line.amount),
+        currency,
+        payer: line.name.clone(),
+        iban: line
+            .account
+            .as_deref()
+            .and_then(|account| iban(account).ok()),
+        text,
     }
-    line
 }

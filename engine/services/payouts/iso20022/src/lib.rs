@@ -15,6 +15,6 @@ pub use message::{
     Resolution, Return, Statement, Status, Verdict,
 };
 pub use order::{Address, Money, Order, Party, Recall, Service, Transfer, uetr};
-pub use read::{fields, is_xml, read};
+pub use read::{AccountReport, Remittance, fields, is_xml, read, read_statements};
 pub use reasons::{Meaning, ReasonKind, reason};
 pub use write::{write_order, write_recall, write_transfer};

@@ -2,9 +2,12 @@
 
 mod answers;
 mod payments;
+mod report;
 mod statements;
 mod values;
 mod xml;
+
+pub use report::{AccountReport, Remittance, read_statements};
 
 use crate::{Body, Fault, Message};
 use holdfast_xml::decode_lenient;

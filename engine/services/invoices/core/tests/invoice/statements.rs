@@ -100,8 +100,8 @@ fn camt_gives_the_booked_payments_of_each_entry() {
     assert_eq!(lines(CAMT), expected);
     let less_a_fee = CAMT.replace("30.00", "29.50");
     assert_eq!(
-        lines(&less_a_fee)[0],
-        "2027-02-01 29.5 EUR Invoice 7 RF18539007547034 E2"
+        lines(&less_a_fee)[..3],
+        [expected[0], expected[1], "2027-02-01 -0.5 EUR"]
     );
 }
 
@@ -225,7 +225,7 @@ fn an_error_names_the_location_and_the_cause() {
         ),
         (
             &CAMT.replace("DBIT", "OUT"),
-            "line 11, element CdtDbtInd: `OUT` is neither",
+            "line 11, element CdtDbtInd: `OUT` is no direction",
         ),
         (
             &MT940.replace("CR119,", "CR"),
@@ -242,7 +242,7 @@ fn an_error_names_the_location_and_the_cause() {
 #[test]
 fn the_number_of_lines_is_bounded() {
     let text = format!(
-        ":25:1\n{}",
+        ":25:1\n{}:62F:C270201EUR1,",
         ":61:270201C1,NTRF\n".repeat(statement::MAX_LINES + 1)
     );
     assert_eq!(

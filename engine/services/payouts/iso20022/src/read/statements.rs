@@ -2,7 +2,7 @@
 
 use super::{
     Collector,
-    values::{self, CREDITOR, DEBTOR, count, date, flag, money, not_a, reference},
+    values::{self, CREDITOR, DEBTOR, count, date, flag, money_in, not_a, reference},
     xml::{Element, Fate},
 };
 use crate::{Balance, Body, Detail, Entry, Fault, Money, Party, Refs, Statement};
@@ -14,9 +14,46 @@ const ACCOUNT: [&str; 2] = ["Acct/Id/IBAN", "Acct/Id/Othr/Id"];
 const RETURNS: [&str; 5] = ["RRTN", "ARET", "UPDD", "UPCQ", "RPCR"];
 const CHARGES: [&str; 4] = ["CHRG", "FEES", "COMM", "COMT"];
 
+/// Whether mandatory elements may be missing.
+#[derive(Clone, Copy, Default)]
+pub(super) enum Rules {
+    #[default]
+    Strict,
+    /// Ids and statuses are optional, and an amount without a currency has that of the account, or else this one.
+    Lenient(Currency),
+}
+
+impl Rules {
+    /// Returns a mandatory value, or `default` if it may be missing.
+    fn need<'a>(
+        self,
+        parent: Element<'a>,
+        paths: &[&str],
+        default: &'a str,
+    ) -> Result<&'a str, Fault> {
+        match self {
+            Rules::Strict => Ok(parent.need(paths)?.content()),
+            Rules::Lenient(_) => Ok(parent.value(paths).unwrap_or(default)),
+        }
+    }
+
+    fn currency(self, amount: Element) -> Result<Currency, Fault> {
+        match self {
+            Rules::Lenient(default) if amount.attributes().all(|(name, _)| name != "Ccy") => {
+                let code = amount
+                    .lineage()
+                    .find_map(|outer| outer.value(&["Acct/Ccy"]));
+                Ok(code.and_then(|code| code.parse().ok()).unwrap_or(default))
+            }
+            _ => values::currency(amount),
+        }
+    }
+}
+
 /// The completed statements, and the partial state of the current statement and entry.
 #[derive(Default)]
 pub(super) struct Statements {
+    rules: Rules,
     statements: Vec<Statement>,
     entries: Vec<Entry>,
     batches: Vec<(Refs, Option<u64>)>,
@@ -26,7 +63,7 @@ pub(super) struct Statements {
 impl Collector for Statements {
     fn visit(&mut self, element: Element, message: Element) -> Result<Fate, Fault> {
         match element.name() {
-            "TxDtls" => self.details.push(detail(element)?),
+            "TxDtls" => self.details.push(detail(element, self.rules)?),
             "Btch" => {
                 let count = element.optional(&["NbOfTxs"], count)?;
                 self.batches.push((values::refs(element), count));
@@ -38,7 +75,8 @@ impl Collector for Statements {
             }
             "Stmt" | "Ntfctn" | "Rpt" => {
                 let entries = take(&mut self.entries);
-                self.statements.push(statement(element, message, entries)?);
+                self.statements
+                    .push(statement(element, message, entries, self.rules)?);
             }
             _ => return Ok(Fate::Keep),
         }
@@ -54,8 +92,17 @@ impl Collector for Statements {
 }
 
 impl Statements {
+    pub fn new(rules: Rules) -> Statements {
+        Statements {
+            rules,
+            ..Statements::default()
+        }
+    }
+
     fn entry(&mut self, entry: Element) -> Result<Entry, Fault> {
-        let status = entry.need(&["Sts", "Sts/Cd", "Sts/Prtry"])?.content();
+        let status = self
+            .rules
+            .need(entry, &["Sts", "Sts/Cd", "Sts/Prtry"], "BOOK")?;
         let is_booked = status.eq_ignore_ascii_case("BOOK");
         let days = ["BookgDt/Dt", "BookgDt/DtTm", "ValDt/Dt", "ValDt/DtTm"];
         let date = entry.optional(&days, date)?;
@@ -71,7 +118,7 @@ impl Statements {
         let (refs, count) = only.unwrap_or_default();
         let own_code = entry.value(&["BkTxCd/Prtry/Cd"]).unwrap_or_default();
         Ok(Entry {
-            money: signed(entry)?,
+            money: signed(entry, self.rules)?,
             is_booked,
             is_reversal: entry.optional(&["RvslInd"], flag)?.unwrap_or(false),
             is_return: are_returns || has_code(entry, &RETURNS),
@@ -100,20 +147,21 @@ fn sign(parent: Element) -> Result<i64, Fault> {
     }
 }
 
-fn signed(parent: Element) -> Result<Money, Fault> {
-    let mut money = money(parent.need(&["Amt"])?)?;
+fn signed(parent: Element, rules: Rules) -> Result<Money, Fault> {
+    let amount = parent.need(&["Amt"])?;
+    let mut money = money_in(amount, rules.currency(amount)?)?;
     money.amount *= sign(parent)?;
     Ok(money)
 }
 
-fn detail(detail: Element) -> Result<Detail, Fault> {
+fn detail(detail: Element, rules: Rules) -> Result<Detail, Fault> {
     let entry = detail.parent().parent();
     let direction = detail.leaf(&["CdtDbtInd"]).map_or(entry, |_| detail);
-    let (sign, currency) = (sign(direction)?, values::currency(entry.need(&["Amt"])?)?);
+    let (sign, currency) = (sign(direction)?, rules.currency(entry.need(&["Amt"])?)?);
     let mut amounts = ["Amt", "AmtDtls/TxAmt/Amt", "AmtDtls/InstdAmt/Amt"]
         .into_iter()
         .filter_map(|path| detail.leaf(&[path]));
-    let amount = amounts.find(|amount| values::currency(*amount).is_ok_and(|its| its == currency));
+    let amount = amounts.find(|amount| rules.currency(*amount).is_ok_and(|its| its == currency));
     let is_return = detail
         .find("RtrInf")
         .and_then(Element::last_child)
@@ -131,7 +179,10 @@ fn detail(detail: Element) -> Result<Detail, Fault> {
     Ok(Detail {
         refs: detail.find("Refs").map(values::refs).unwrap_or_default(),
         reference: reference(detail, &["Refs/AcctSvcrRef"]),
-        amount: amount.map(money).transpose()?.map(|its| sign * its.amount),
+        amount: amount
+            .map(|amount| money_in(amount, currency))
+            .transpose()?
+            .map(|its| sign * its.amount),
         name: Some(other.name).filter(|name| !name.is_empty()),
         account: other.iban.or(other.account),
         text: values::remittance(detail),
@@ -159,7 +210,12 @@ fn other_party(
     (is_own || is_foreign).then_some(party)
 }
 
-fn statement(element: Element, message: Element, entries: Vec<Entry>) -> Result<Statement, Fault> {
+fn statement(
+    element: Element,
+    message: Element,
+    entries: Vec<Entry>,
+    rules: Rules,
+) -> Result<Statement, Fault> {
     let pages = ["StmtPgntn", "NtfctnPgntn", "RptPgntn"];
     let pages = pages.into_iter().find_map(|name| element.find(name));
     let (page, is_last) = match pages.or_else(|| message.find("GrpHdr/MsgPgntn")) {
@@ -169,7 +225,7 @@ fn statement(element: Element, message: Element, entries: Vec<Entry>) -> Result<
         ),
         None => (None, None),
     };
-    let balances = Balances::read(element)?;
+    let balances = Balances::read(element, rules)?;
     balances.check(&entries)?;
     // The summary of a report or of a page may cover entries of other messages.
     if element.name() != "Rpt" && page.unwrap_or(1) <= 1 && is_last != Some(false) {
@@ -188,10 +244,10 @@ fn statement(element: Element, message: Element, entries: Vec<Entry>) -> Result<
         found.map(|one| one.balance)
     };
     Ok(Statement {
-        id: element.need(&["Id"])?.content().to_owned(),
+        id: rules.need(element, &["Id"], "")?.to_owned(),
         sequence: element.optional(&["ElctrncSeqNb", "LglSeqNb"], count)?,
         page,
-        account: element.need(&ACCOUNT)?.content().to_owned(),
+        account: rules.need(element, &ACCOUNT, "")?.to_owned(),
         currency: stated.transpose()?.or(of_balances),
         opening: whole(&OPENING),
         closing: whole(&CLOSING),
@@ -231,7 +287,7 @@ struct Stated<'a> {
 struct Balances<'a>(Vec<Stated<'a>>);
 
 impl<'a> Balances<'a> {
-    fn read(statement: Element<'a>) -> Result<Balances<'a>, Fault> {
+    fn read(statement: Element<'a>, rules: Rules) -> Result<Balances<'a>, Fault> {
         let mut balances = Vec::new();
         for element in statement.all("Bal") {
             let code = element.value(&["Tp/CdOrPrtry/Cd"]).unwrap_or_default();
@@ -239,7 +295,7 @@ impl<'a> Balances<'a> {
             // point-in-time balances.
             let ends_page = INTERIM.contains(&code) && statement.name() == "Stmt";
             if ends_page || OPENING.contains(&code) || CLOSING.contains(&code) {
-                let Money { amount, currency } = signed(element)?;
+                let Money { amount, currency } = signed(element, rules)?;
                 let date = date(element.need(&["Dt/Dt", "Dt/DtTm"])?)?;
                 balances.push(Stated {
                     element,

@@ -60,7 +60,12 @@ pub(super) fn currency(amount: Element) -> Result<Currency, Fault> {
 }
 
 pub(super) fn money(element: Element) -> Result<Money, Fault> {
-    let (number, currency) = (number(element)?, currency(element)?);
+    money_in(element, currency(element)?)
+}
+
+/// Reads an amount whose currency is known.
+pub(super) fn money_in(element: Element, currency: Currency) -> Result<Money, Fault> {
+    let number = number(element)?;
     let amount = currency.exact(number).ok_or_else(|| {
         element.fault(match currency.round(number) {
             Some(_) => format!(
@@ -118,14 +123,21 @@ pub(super) fn one_line<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
     words.join(" ")
 }
 
+/// Joins the unstructured parts of `RmtInf`. A part of the maximum length continues without a space.
+pub(super) fn unstructured(information: Element) -> String {
+    let mut text = String::new();
+    for part in information.all("Ustrd").map(Element::content) {
+        let was_cut = part.chars().count() == PART_LENGTH;
+        text.extend([part, if was_cut { "" } else { " " }]);
+    }
+    text
+}
+
 /// Joins the unstructured and the structured remittance information of a transaction, and the bank's text.
 pub(super) fn remittance(transaction: Element) -> String {
     let mut text = String::new();
     for information in transaction.all("RmtInf") {
-        for part in information.all("Ustrd").map(Element::content) {
-            let was_cut = part.chars().count() == PART_LENGTH;
-            text.extend([part, if was_cut { "" } else { " " }]);
-        }
+        text += &unstructured(information);
         for part in information.all("Strd") {
             let reference = part.leaf(&["CdtrRefInf/Ref", "CdtrRefInf/CdtrRef"]);
             let documents = part.all("RfrdDocInf").filter_map(|one| one.find("Nb"));

@@ -1,0 +1,177 @@
+//! Tables exported from online banking.
+
+use crate::{error, file, options, summary};
+use holdfast_statement::read;
+
+pub const KBC: &str = "Rekeningnummer;Munt;Datum;Omschrijving;Valuta;Bedrag;Saldo;credit;debet;rekeningnummer tegenpartij;Naam tegenpartij;Vrije mededeling\n\
+    BE68539007547034;EUR;02/02/2027;HUUR;02/02/2027;-40,00;860,00;;-40,00;;Bert;\n\
+    BE68539007547034;EUR;01/02/2027;OVERSCHRIJVING;01/02/2027;240,00;900,00;240,00;;NO93 8601 1117 947;Anna;F-7\n";
+
+fn check(cases: &[(&str, &str)]) {
+    for (text, expected) in cases {
+        assert_eq!(summary(&file(text)), *expected, "{text}");
+    }
+}
+
+#[test]
+fn the_headers_of_banks_are_read() {
+    let line = file(KBC).statements.remove(0).lines.remove(1);
+    assert_eq!(
+        (
+            line.name.as_deref(),
+            line.account.as_deref(),
+            line.text.as_str()
+        ),
+        (Some("Anna"), Some("NO9386011117947"), "OVERSCHRIJVING F-7")
+    );
+    check(&[
+        (KBC, "BE68539007547034 EUR 66000..86000: [-4000, 24000]"),
+        (
+            "id,created,amount,currency,description\ntx_1,2027-02-01 09:00:00 +0000,240.00,GBP,F-7",
+            "? GBP ..: [24000]",
+        ),
+        (
+            "Type,Product,Started Date,Completed Date,Description,Amount,Fee,Currency,State,Balance\nTOPUP,Current,2027-02-01 09:00:00,2027-02-01 09:00:01,F-7,5.00,0.00,EUR,COMPLETED,6.00",
+            "? EUR 100..600: [500]",
+        ),
+        (
+            "Details,Posting Date,Description,Amount,Type,Balance,Check or Slip #\nCREDIT,02/13/2027,F-7,5.00,ACH_CREDIT, ,,",
+            "? EUR ..: [500]",
+        ),
+        (
+            "ID pohybu;Datum;Objem;Měna;Protiúčet;VS\n1;01.02.2027;5,00;CZK;123456/0800;7",
+            "? CZK ..: [500]",
+        ),
+        (
+            "Könyvelés dátuma;Összeg;Közlemény\n2027.02.01;1 500 Ft;F-7",
+            "? HUF ..: [150000]",
+        ),
+    ]);
+}
+
+#[test]
+fn another_currency_never_counts_as_the_default() {
+    check(&[
+        (
+            "Monn.;Date de valeur;Description 1;Débit;Crédit\nCHF;2027-02-01;a;;2.00\nUSD;2027-02-01;a;1.00;",
+            "? CHF ..: [200] | ? USD ..: [-100]",
+        ),
+        ("Date,Amount,Unit\n2027-02-01,2,SEK", "? SEK ..: [200]"),
+        (
+            "Bokföringsdag;Belopp;Valuta\n2027-02-01;2;SEK",
+            "? SEK ..: [200]",
+        ),
+        (
+            "Currency: CHF\nDate,Amount\n2027-02-01,2",
+            "? CHF ..: [200]",
+        ),
+        (
+            "Account in CAD\nDate,Amount\n2027-02-01,$2",
+            "? CAD ..: [200]",
+        ),
+        (
+            "Date,Amount,Balance (GBP)\n2027-02-01,2,",
+            "? GBP ..: [200]",
+        ),
+        (
+            "Date,Amount,Original Currency\n2027-02-01,2,USD",
+            "? EUR ..: [200]",
+        ),
+    ]);
+    assert!(error("Date,Withdrawal,Deposit\n2027-02-01,,$240.00").contains("is not in EUR"));
+    assert!(error("Date,Amount,Currency\n2027-02-01,£2,EUR").contains("conflicting"));
+}
+
+#[test]
+fn only_a_known_status_is_a_payment() {
+    let text =
+        |status| format!("Date,Status,Amount\n2027-02-01,{status},5\n2027-02-01,Completed,6");
+    for status in ["Denied", "REJECTED", "expired", "Storniert", "rejeté"] {
+        let file = file(&text(status));
+        assert_eq!(
+            (summary(&file).as_str(), file.skipped),
+            ("? EUR ..: [600]", 1)
+        );
+    }
+    assert!(error(&text("Limbo")).contains("`Limbo` is an unknown status"));
+}
+
+#[test]
+fn balances_are_given_only_if_they_chain() {
+    check(&[
+        (
+            "Date,Amount,Balance\n2027-02-01,5,6\n2027-02-01,2,8",
+            "? EUR 100..800: [500, 200]",
+        ),
+        (
+            "Date,Amount,Balance\n2027-02-01,5,6\n2027-02-02,2,9",
+            "? EUR ..: [500, 200]",
+        ),
+        (
+            "Date,Amount,Balance\n2027-02-01,5,6\n2027-02-01,-5,1",
+            "? EUR ..: [500, -500]",
+        ),
+    ]);
+}
+
+#[test]
+fn the_own_account_is_not_confused_with_the_counterparty() {
+    check(&[
+        (
+            "Date,Amount,Name,IBAN\n2027-02-01,1,A,NO9386011117947\n2027-02-02,2,A,NO9386011117947",
+            "? EUR ..: [100, 200]",
+        ),
+        (
+            "Date,Amount,Name,IBAN\n2027-02-01,1,A,NO9386011117947\n2027-02-02,2,B,NO9386011117947",
+            "NO9386011117947 EUR ..: [100, 200]",
+        ),
+        (
+            "IBAN: NO93 8601 1117 947\nDate,Amount\n2027-02-01,1",
+            "NO9386011117947 EUR ..: [100]",
+        ),
+    ]);
+}
+
+#[test]
+fn options_override_detection() {
+    let with = |bytes: &[u8], table: &[(&str, &str)]| {
+        read(bytes, &options(table))
+            .map(|mut files| files.remove(0))
+            .map_err(|error| error.to_string())
+    };
+    let table = [
+        ("columns", "date=Nap,amount=Mennyi CHF,name=Ki"),
+        ("dates", "mdy"),
+        ("decimal", "comma"),
+        ("delimiter", "!"),
+        ("encoding", "latin2"),
+    ];
+    let file = with(
+        b"Nap!Amount!Mennyi CHF!Ki\n01/02/2027!9!1.250!\xA3o\xB6",
+        &table,
+    )
+    .expect("a file");
+    let line = &file.statements[0].lines[0];
+    assert_eq!(summary(&file), "? CHF ..: [125000]");
+    assert_eq!(
+        (line.date.to_string().as_str(), line.name.as_deref()),
+        ("2027-01-02", Some("Łoś"))
+    );
+
+    let numbers = [("columns", "date=1,amount=3,text=2")];
+    for header in ["", "Date;Text;Amount\n"] {
+        let file = with(
+            format!("{header}01.02.2027;a, b;5,00\n02.02.2027;c;-1,50").as_bytes(),
+            &numbers,
+        );
+        assert_eq!(summary(&file.expect("a file")), "? EUR ..: [500, -150]");
+    }
+    for (table, expected) in [
+        (("columns", "colour=Date"), "unknown field `colour`"),
+        (("columns", "date=1,amount=3"), "column 3"),
+        (("sheet", "May"), "`sheet`"),
+    ] {
+        let error = with(b"Date,Amount\n2027-02-01,5", &[table]).expect_err(expected);
+        assert!(error.contains(expected), "{error}");
+    }
+}
