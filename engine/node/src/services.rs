@@ -25,6 +25,7 @@ services! {
     holdfast_clocks::api::MANIFEST => "clocks",
     holdfast_documents::api::MANIFEST => "documents",
     holdfast_ledger_service::MANIFEST => "ledger",
+    holdfast_bank::MANIFEST => "bank",
     holdfast_invoices::MANIFEST => "invoices",
     holdfast_payouts::MANIFEST => "payouts",
     holdfast_flags_service::api::MANIFEST => "flags",
@@ -50,11 +51,20 @@ pub(crate) fn in_tables(planted: &Planted) -> Services {
     let services = services.fold(Services::new(), |all, add| add(all, planted));
     #[cfg(feature = "experiments")]
     let services = services.with(crate::bridges::experiments_flags::tables(planted));
+    #[cfg(feature = "bank")]
+    let services = services.with(crate::bridges::bank::tables(planted));
     #[cfg(not(feature = "standard"))]
     let services = services.partial();
     services
         .coupled(&["flags", "flag-drafts", "flag-holds", "experiments"])
-        .coupled(&[OUTBOX, "links", "invoices", "invoices-upgrade"])
+        .coupled(&[
+            OUTBOX,
+            "links",
+            "invoices",
+            "invoices-upgrade",
+            "bank",
+            "payouts",
+        ])
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! Connects services, which never depend on each other. A service defines a trait for what it needs, and a bridge implements
 //! that trait with another service.
 
+#[cfg(feature = "bank")]
+pub(crate) mod bank;
 #[cfg(feature = "columns")]
 pub(crate) mod columns_tables;
 #[cfg(feature = "crawl")]
@@ -15,7 +17,7 @@ pub(crate) mod experiments_flags;
 pub(crate) mod gnutella_blobs;
 #[cfg(feature = "invoices")]
 pub(crate) mod invoices_ledger;
-#[cfg(any(feature = "invoices", feature = "payouts"))]
+#[cfg(feature = "bank")]
 mod ledger_entries;
 #[cfg(feature = "models")]
 pub(crate) mod models_runtimes;

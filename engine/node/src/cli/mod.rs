@@ -1,5 +1,7 @@
 //! The command list, and the commands that need the node itself.
 
+#[cfg(feature = "bank")]
+mod bank;
 #[cfg(feature = "links")]
 mod embedded;
 pub mod etcd;
@@ -62,6 +64,10 @@ pub enum Command {
     #[cfg(feature = "gnutella")]
     #[command(subcommand)]
     Gnutella(holdfast_gnutella_cli::Gnutella),
+    /// Import bank statements, review their lines, and reconcile the books
+    #[cfg(feature = "bank")]
+    #[command(subcommand)]
+    Bank(bank::Bank),
     /// Create, send and validate invoices, and record their payments
     #[cfg(feature = "invoices")]
     #[command(subcommand)]
@@ -170,6 +176,8 @@ impl Command {
             Command::Sitemap(sitemap) => os::run_scratch(|host| {
                 sitemap.run(host, connection, embedded::crawl::START_CRAWLER)
             }),
+            #[cfg(feature = "bank")]
+            Command::Bank(bank) => os::run(|host| bank.run(host, connection)),
             #[cfg(feature = "invoices")]
             Command::Invoices(invoices) => os::run(|host| invoices.run(host, connection)),
             #[cfg(feature = "payouts")]

@@ -169,6 +169,10 @@ impl NodeConfig {
             Box::new(crawl::CrawlWorker(&self.crawl)),
             #[cfg(feature = "crawl")]
             Box::new(self.crawl.clone()),
+            #[cfg(feature = "bank")]
+            Box::new(Bridge(bank::connect)),
+            #[cfg(feature = "bank")]
+            Box::new(holdfast_bank::BankLauncher),
             #[cfg(feature = "invoices")]
             Box::new(Bridge(invoices_ledger::connect)),
             #[cfg(feature = "invoices")]

@@ -8,15 +8,18 @@ use crate::{
     store,
     types::{SELLER, Seller},
 };
-use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_api::{Backend, Problem};
 use holdfast_host::{BoxFuture, Host, TaskHandle};
-use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
+use holdfast_replica::{
+    Consistency,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
 use holdfast_tables::{
     CallError, Change, Fault, Migration, Reader, Schema, Service, SqlError, TablesHandle,
 };
 use std::time::Duration;
 
-/// The record kind of the upgrade. Its body is the last row id of the records that existed before.
+/// The record kind of the upgrade. Its body is the last row id of the older records that are not indexed yet.
 const UPGRADE: &str = "upgrade";
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -40,14 +43,26 @@ impl Service for Upgrade {
     const SINCE: u32 = 20;
 
     fn apply(&self, change: &mut Change<'_>, (): ()) -> Result<(), Fault<CommandError>> {
-        let sql = "INSERT OR IGNORE INTO invoices_records (kind, id, body)
-                   SELECT ?1, ?2, CAST(ifnull(max(rowid), 0) AS TEXT) FROM invoices_records";
-        change.execute(sql, [UPGRADE, SELLER])?;
-        Ok(())
+        Ok(record(change)?)
     }
 }
 
-/// Returns the last row id of the records that predate the upgrade, or `None` before the upgrade.
+/// Records the upgrade, unless it is recorded already.
+pub(crate) fn record(change: &Change<'_>) -> Result<(), SqlError> {
+    let sql = "INSERT OR IGNORE INTO invoices_records (kind, id, body)
+               SELECT ?1, ?2, CAST(ifnull(max(rowid), 0) AS TEXT) FROM invoices_records";
+    change.execute(sql, [UPGRADE, SELLER]).map(drop)
+}
+
+/// Records that the index of payers has all customers after this row id.
+pub(crate) fn set_last_old_record(change: &Change<'_>, row: i64) -> Result<(), SqlError> {
+    let sql = "UPDATE invoices_records SET body = ?3 WHERE kind = ?1 AND id = ?2";
+    change
+        .execute(sql, [UPGRADE, SELLER, &row.to_string()])
+        .map(drop)
+}
+
+/// Returns the last row id of the records that the index of payers lacks, or `None` before the upgrade.
 pub(crate) fn last_old_record(tables: Reader<'_>) -> Result<Option<i64>, SqlError> {
     store::any_record(tables, UPGRADE, SELLER)
 }

@@ -1,6 +1,7 @@
 //! Format-independent facts from bank responses. Each may arrive twice, late or out of order.
 
 use crate::types::{Payee, Reason, RecallState};
+pub use holdfast_bank::Balance;
 use holdfast_money::{Currency, Date};
 use serde::{Deserialize, Serialize};
 
@@ -161,12 +162,4 @@ pub struct Balances {
     pub currency: Option<Currency>,
     pub opening: Option<Balance>,
     pub closing: Option<Balance>,
-}
-
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Balance {
-    pub amount: i64,
-    /// The statement's date and sequence number, used to order statements.
-    pub date: Date,
-    pub sequence: Option<u64>,
 }

@@ -5,9 +5,10 @@ use crate::{
     course::{Course, DAY},
     proposer::now,
     rails::{self, MAX_RECORDS, Terms},
-    store::{self, Attempt, Statements, kind, select_attempts},
+    store::{self, Attempt, kind, select_attempts},
     types::{Account, FileState, Status, Webhook, time},
 };
+use holdfast_bank::{Filter, State};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError, TablesHandle, params};
@@ -70,7 +71,9 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
             "lines",
             count(
                 "SELECT count(*) FROM (SELECT 1 FROM payouts_lines WHERE state < 2 LIMIT 10000)",
-            )?,
+            )?
+            .saturating_add(holdfast_bank::count_open(tables, "payouts")?)
+            .min(10_000),
         ),
     ];
     let mut warnings: Vec<String> = course.brake(now).into_iter().chain(own).collect();
@@ -216,8 +219,7 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
         });
     }
     // A line can only be missing on days that statements cover.
-    let statements: Statements =
-        store::note(tables, kind::STATEMENTS, &terms.account.id)?.unwrap_or_default();
+    let (statements, _) = store::totals(tables, &terms.account.id)?;
     if let Some((first, last)) = statements.opening.zip(statements.closing) {
         let covered = ((first.date.number() + 6) * DAY, last.date.number() * DAY);
         for status in [
@@ -239,7 +241,9 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
 fn of_statements(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
     let sql = "SELECT id, body ->> 'why' FROM payouts_lines WHERE state < 2 AND state = 0 ORDER BY place LIMIT 1";
     let suspect = tables.first(sql, [], |row| <(String, String)>::try_from(row))?;
+    let in_book = holdfast_bank::lines(tables, Filter::In(State::Contradictory), 0, 1)?.pop();
     let mut warnings: Vec<String> = suspect
+        .or(in_book.and_then(|row| Some((row.id, row.review?.reason))))
         .map(|(id, why)| {
             format!(
                 "bank statement line {id} does not match: {why}. See `engine payouts unmatched`"
@@ -248,14 +252,10 @@ fn of_statements(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
         .into_iter()
         .collect();
     for Account { id, currency, .. } in store::records(tables, "", MAX_RECORDS)? {
-        let statements: Statements =
-            store::note(tables, kind::STATEMENTS, &id)?.unwrap_or_default();
+        let (statements, _) = store::totals(tables, &id)?;
         if let (Some(first), Some(last), Some(currency)) =
             (statements.opening, statements.closing, currency)
-            && let gap = last
-                .amount
-                .saturating_sub(first.amount)
-                .saturating_sub(statements.lines)
+            && let gap = statements.gap()
             && gap != 0
         {
             let gap = currency.show(gap);

@@ -29,6 +29,7 @@ mod launch;
 mod lifecycle;
 mod mutant;
 mod plan;
+mod positions;
 mod proposer;
 mod rails;
 mod section;
@@ -43,5 +44,7 @@ pub use course::pause_after_recovery;
 pub use health::{Backlog, backlog};
 pub use launch::MANIFEST;
 pub use mutant::{CheckMutant, Mutant};
+#[doc(hidden)]
+pub use positions::positions;
 pub use section::{DropSection, PayoutsSection};
 pub use worker::{Books, Movement, Outside, Phase, ReservationState, Worker, WorkerFailures};

@@ -5,15 +5,16 @@ use crate::{
     apply::AT_ONCE,
     command::{Applied, Command, Done, Order, separated},
     fact::Fact,
-    formats::Heard,
+    formats::{Heard, Response, statement::old_facts},
     rails::{MAX_RECORDS, Timetable},
     store,
     types::{Answer, Rail, time},
 };
 use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_bank::{Filter, Importer, Operation, Trust, statement::File};
 use holdfast_host::Host;
 use holdfast_money::Date;
-use holdfast_tables::{Caller, Reader};
+use holdfast_tables::{CallError, Caller, Reader, Service};
 use std::collections::BTreeSet;
 
 /// The maximum number of errors reported for a bank response.
@@ -99,33 +100,103 @@ impl<'a> Proposer<'a> {
         Ok(self.carry(order, Vec::new()).await?.0)
     }
 
-    /// Proposes the facts of a bank response. Idempotent.
+    /// Returns a proposer of the bank book's commands.
+    pub fn importer(&self) -> Importer<'a> {
+        let data = [(
+            Payouts::SCHEMA.name.to_owned(),
+            store::json(&self.timetable),
+        )];
+        Importer::new(self.backend, self.caller.clone(), data.into())
+    }
+
+    /// Imports a file from a bank. Idempotent.
     pub async fn answer(
         self,
         id: String,
         name: &str,
-        Heard {
+        response: Response,
+    ) -> Result<Answer, Problem> {
+        let proposer = self.in_parts().timed(&BTreeSet::new()).await?;
+        let mut answer = Answer {
+            id,
+            name: name.to_owned(),
+            read: time(now(&proposer.backend.host)),
+            ..Answer::default()
+        };
+        let heard = match response {
+            Response::Facts(heard) => heard,
+            Response::Statements(files) => proposer.import(files, &mut answer).await?,
+        };
+        proposer.propose_facts(heard, &mut answer).await?;
+        proposer.propose(Order::Answered(answer.clone())).await?;
+
+        // The file may have explained lines that were waiting.
+        let service = Payouts::SCHEMA.name;
+        let open = (proposer.backend).read_tables(Consistency::Stale, move |tables| {
+            holdfast_bank::lines(tables, Filter::OpenInAccountsOf(service), 0, 1)
+        });
+        if !open.await?.is_empty() {
+            let service = service.to_owned();
+            proposer
+                .importer()
+                .propose(Operation::RematchRecent { service })
+                .await?;
+        }
+        Ok(answer)
+    }
+
+    /// Imports statements into the bank book, account by account, and counts their lines in `answer`. Returns the facts
+    /// that remain for this service.
+    async fn import(&self, files: Vec<File>, answer: &mut Answer) -> Result<Heard, Problem> {
+        let mut heard = Heard {
+            format: files
+                .first()
+                .map(|file| file.format.to_string())
+                .unwrap_or_default(),
+            facts: Vec::new(),
+            faults: Vec::new(),
+        };
+        if !self.importer().is_supported().await? {
+            let not_upgraded = || self.backend.not_carried_out(CallError::NotUpgraded);
+            heard.facts = old_facts(&files).ok_or_else(not_upgraded)?;
+            return Ok(heard);
+        }
+
+        for file in files.into_iter().flat_map(split_by_account) {
+            match self
+                .importer()
+                .import(vec![file], None, Trust::KnownAccounts)
+                .await?
+            {
+                Ok(import) => {
+                    for result in import.results {
+                        answer.facts += 1;
+                        answer.new += u32::from(result.is_changed && !result.is_open);
+                        answer.unmatched += u32::from(result.is_open);
+                    }
+                }
+                Err(rejection) => heard.facts.push(Fact::Odd(rejection.words())),
+            }
+        }
+        Ok(heard)
+    }
+
+    /// Proposes facts, and counts them in `answer`.
+    async fn propose_facts(&self, heard: Heard, answer: &mut Answer) -> Result<(), Problem> {
+        let Heard {
             format,
             mut facts,
             mut faults,
-        }: Heard,
-    ) -> Result<Answer, Problem> {
-        let proposer = self.in_parts().timed(&BTreeSet::new()).await?;
+        } = heard;
         if faults.len() > MAX_FAULTS {
             faults[MAX_FAULTS - 1] =
                 format!("{} more records have faults", faults.len() + 1 - MAX_FAULTS);
             faults.truncate(MAX_FAULTS);
         }
-        let read = time(now(&proposer.backend.host));
-        let mut answer = Answer {
-            id,
-            name: name.to_owned(),
-            format,
-            read,
-            facts: facts.len() as u32,
-            faults,
-            ..Answer::default()
-        };
+        answer.format = format;
+        answer.facts += facts.len() as u32;
+        answer.faults = faults;
+
         // Sorting facts by payout touches fewer table pages. The facts of one payout keep their order, as do those that
         // refer to none.
         if facts.len() > AT_ONCE {
@@ -147,18 +218,37 @@ impl<'a> Proposer<'a> {
                 weight += weight_of(&fact);
                 some.push(fact);
             }
-            let done = proposer
+            let done = self
                 .propose(Order::Facts {
-                    name: name.to_owned(),
+                    name: answer.name.clone(),
                     facts: some,
                 })
                 .await?;
             (answer.new, answer.unmatched) =
                 (answer.new + done.count, answer.unmatched + done.left);
         }
-        proposer.propose(Order::Answered(answer.clone())).await?;
-        Ok(answer)
+        Ok(())
     }
+}
+
+/// Splits a file, so that an account which is not ours does not keep the others from being imported.
+fn split_by_account(mut file: File) -> Vec<File> {
+    let mut parts: Vec<File> = Vec::new();
+    for statement in std::mem::take(&mut file.statements) {
+        let is_same = |part: &&mut File| {
+            let first = &part.statements[0];
+            first.account == statement.account && first.currency == statement.currency
+        };
+        match parts.iter_mut().find(is_same) {
+            Some(part) => part.statements.push(statement),
+            None => {
+                let mut part = file.clone();
+                part.statements.push(statement);
+                parts.push(part);
+            }
+        }
+    }
+    parts
 }
 
 /// Estimates the number of payouts that a fact concerns.

@@ -62,7 +62,7 @@ pub enum Invoices {
     },
     /// Import a bank statement and match its lines to invoices; lines already imported are skipped
     Statement {
-        /// camt.053, camt.054, MT940 or CSV; `-` reads standard input
+        /// camt, MT940, BAI2, OFX, CSV, or a ZIP file of these; `-` reads standard input
         file: PathBuf,
     },
     /// Set the logo for future invoices

@@ -11,19 +11,26 @@ use crate::{
     types::{BankLine, LineState},
 };
 use holdfast_api::{
-    Answer, HandlerResult, Problem, Query, ReplyBody, RequestContext,
+    Answer, Consistency, HandlerResult, Parts, Problem, Query, ReplyBody, RequestContext, Scope,
     call::json_reply,
     list_request, operations,
     table::{Call, Operation, Reply},
 };
+use holdfast_bank::{Bank, Filter, Row, State, Target, Trust, api::read_statements};
 use holdfast_invoice::{Number, statement};
-use holdfast_tables::{Caller, Reader, params};
+use holdfast_tables::{Caller, Reader, Service, SqlError, params};
 use http::{Method, Response};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The maximum number of statement lines per command.
+/// The maximum number of statement lines per command of an old cluster, and per read.
 const LINES_AT_ONCE: usize = 100;
+/// The service's name in the bank book.
+const NAME: &str = Invoices::SCHEMA.name;
+/// Lists have the service's old lines first. The cursors of the bank book's lines start here.
+const BANK_CURSORS: i64 = 1 << 48;
+/// The scope that makes a statement count for the accounts of payouts.
+const TREASURY: Scope = Scope::new("treasury:write");
 
 /// The result of importing a bank statement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -65,14 +72,57 @@ impl ImportStatement {
         [
             "invoicesImportStatement",
             "Import a bank statement and match its lines to invoices; lines already imported are skipped",
-            "camt.053, camt.054, MT940 or CSV.",
+            "camt.052, camt.053, camt.054, MT940, MT942, BAI2, OFX or CSV, or a ZIP file of these.",
         ],
         Reply::json::<StatementReply>("The lines, each matched or with candidate invoices."),
         |call| Box::pin(import(call)),
     );
 }
 
-fn line(tables: Reader<'_>, id: &str) -> Applied<Option<BankLine>> {
+fn bank(parts: &Parts) -> &Bank {
+    parts.get().expect("the bank book starts first")
+}
+
+/// Returns whether a line of the bank book may concern an invoice.
+fn is_visible(row: &Row) -> bool {
+    row.service == NAME || row.line().amount > 0
+}
+
+fn view(tables: Reader<'_>, row: Row) -> Result<BankLine, SqlError> {
+    let is_own = row.service == NAME || row.state == State::PossibleDuplicate;
+    let state = match row.state {
+        _ if row.is_dismissed || !is_own => LineState::Dismissed,
+        State::Matched => LineState::Matched,
+        state if state.is_open() => LineState::Unmatched,
+        _ => LineState::Dismissed,
+    };
+    let currency = row.account(tables)?.currency;
+    let line = row.line().clone();
+    let words = [line.text].into_iter().chain(line.end_to_end);
+
+    let review = row.review.filter(|_| state == LineState::Unmatched);
+    let (reason, mut invoices) = review.map_or((None, Vec::new()), |review| {
+        (Some(review.reason), review.candidates)
+    });
+    if let Some(matched) = row.matched.filter(|_| state == LineState::Matched) {
+        invoices.extend(matched.items.into_iter().map(|(number, _)| number));
+    }
+    Ok(BankLine {
+        id: row.id,
+        state,
+        date: line.date,
+        amount: currency.major(line.amount),
+        currency: Some(currency),
+        payer: line.name,
+        iban: line.account,
+        text: Vec::from_iter(words).join(" ").trim().to_owned(),
+        invoices,
+        reason,
+    })
+}
+
+/// Reads a line that was imported before data version 20, and is not in the bank book yet.
+fn old_line(tables: Reader<'_>, id: &str) -> Applied<Option<BankLine>> {
     Ok(tables.first(
         "SELECT body FROM invoices_bank_lines WHERE id = ?1",
         [id],
@@ -83,12 +133,62 @@ fn line(tables: Reader<'_>, id: &str) -> Applied<Option<BankLine>> {
 async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Query::parse(call.head.uri.query())?.finish()?;
     let body = call.read_body().await?;
+    let backend = call.backend;
+    let bank = bank(call.parts);
+    let importer = bank.importer(backend, Some(call.caller(&[])?)).await?;
+    if !importer.is_supported().await? {
+        return import_on_old_cluster(call, &body).await;
+    }
+
+    let scopes = [TREASURY, holdfast_bank::api::WRITES];
+    let has_scope =
+        |scope| (call.identity.as_ref()).is_some_and(|client| client.check(scope).is_ok());
+    let trust = if scopes.into_iter().any(has_scope) {
+        Trust::Full
+    } else {
+        Trust::Restricted
+    };
+    let options = bank.options(backend, None).await?;
+    let files = read_statements(&mut call, body, options).await?;
+    let mut results = importer.import(files, None, trust).await??.results;
+    results.retain(|result| result.place != 0);
+
+    let mut reply = StatementReply {
+        new: 0,
+        outgoing: 0,
+        lines: Vec::new(),
+    };
+    for results in results.chunks(LINES_AT_ONCE).map(<[_]>::to_vec) {
+        let read = move |tables: Reader<'_>| {
+            let mut lines = Vec::new();
+            for result in results {
+                let row = holdfast_bank::row(tables, result.place)?;
+                if is_visible(&row) {
+                    lines.push((result.is_new, view(tables, row)?));
+                }
+            }
+            Ok(lines)
+        };
+        for (is_new, line) in read_back(backend, read).await? {
+            reply.new += u32::from(is_new);
+            reply.lines.push(line);
+        }
+    }
+    reply.outgoing = (results.len() - reply.lines.len()) as u32;
+    Ok(json_reply(&reply))
+}
+
+/// Imports a statement while a member lacks the bank book.
+async fn import_on_old_cluster(
+    call: Call<'_>,
+    body: &[u8],
+) -> Result<Response<ReplyBody>, Problem> {
     // Line ids make the import idempotent, and its commands cannot share one idempotency key.
     let caller = Caller {
         idempotency: None,
         ..call.caller(&[])?
     };
-    let all = statement::read(&body).map_err(|error| Problem::bad_request(error.to_string()))?;
+    let all = statement::read(body).map_err(|error| Problem::bad_request(error.to_string()))?;
     let mut all: Vec<BankLine> = all.into_iter().map(BankLine::unmatched).collect();
     // Banks may list the newest line first, but a returned payment must be applied after the original.
     all.sort_by_key(|line| line.amount <= Number::ZERO);
@@ -109,7 +209,7 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let ids: Vec<String> = some.iter().map(|line| line.id.clone()).collect();
         let kept = move |tables: Reader<'_>| {
             ids.iter()
-                .filter_map(|id| line(tables, id).transpose())
+                .filter_map(|id| old_line(tables, id).transpose())
                 .collect::<Applied<Vec<_>>>()
         };
         reply.lines.extend(read_back(call.backend, kept).await?);
@@ -173,14 +273,23 @@ async fn bank_lines(
     asked: RequestContext<'_>,
     request: BankLinesRequest,
 ) -> HandlerResult<Page<BankLine>> {
-    let state = word(&request.state.unwrap_or(LineState::Unmatched));
-    let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
+    let state = request.state.unwrap_or(LineState::Unmatched);
+    let filter = match state {
+        LineState::Unmatched => Filter::QueueOf(NAME),
+        LineState::Matched => Filter::MatchedBy(NAME),
+        LineState::Dismissed => Filter::Dismissed,
+    };
+    let read = move |tables: Reader<'_>, from: Option<AtRow>, limit: usize| {
+        let after = from.map_or(0, |from| from.0);
         let sql = "SELECT place, body FROM invoices_bank_lines WHERE state = ?1 AND place > ?2 ORDER BY place LIMIT ?3";
-        tables.all(
-            sql,
-            params![state, from.map_or(0, |from| from.0), limit as i64],
-            |row| Ok((row.get(0)?, column(row, 1)?)),
-        )
+        let values = params![word(&state), after, limit as i64];
+        let mut lines = tables.all(sql, values, |row| Ok((row.get(0)?, column(row, 1)?)))?;
+
+        let after = after.saturating_sub(BANK_CURSORS);
+        for row in holdfast_bank::lines(tables, filter, after, limit - lines.len())? {
+            lines.push((BANK_CURSORS + row.place, view(tables, row)?));
+        }
+        Ok(lines)
     };
     let (found, next) = asked
         .list(&request.list(), PAGE, read, |(place, _)| AtRow(*place))
@@ -207,20 +316,31 @@ async fn assign(
     id: String,
     invoices: Vec<String>,
 ) -> Result<Answer<BankLine>, Problem> {
-    let (_, is_replayed) = propose(
-        &asked,
-        Order::Assign {
-            line: id.clone(),
-            invoices,
-        },
-    )
-    .await?;
-    Ok(Answer::from(
-        read_back(asked.backend, move |tables| line(tables, &id))
-            .await?
-            .expect("lines are never deleted"),
-    )
-    .replayed(is_replayed))
+    let wanted = id.clone();
+    let row = (asked.backend).read_tables(Consistency::Linearizable, move |tables| {
+        holdfast_bank::find(tables, &wanted)
+    });
+    let line = id.clone();
+    let is_replayed = if row.await?.as_ref().is_some_and(is_visible) {
+        let service = NAME.to_owned();
+        let operation = if invoices.is_empty() {
+            holdfast_bank::Operation::Dismiss { line, service }
+        } else {
+            let target = Target::Items(service, invoices);
+            holdfast_bank::Operation::Assign { line, target }
+        };
+        let importer = bank(asked.parts).importer(asked.backend, asked.caller());
+        importer.await?.propose(operation).await?.1
+    } else {
+        propose(&asked, Order::Assign { line, invoices }).await?.1
+    };
+
+    let read = move |tables: Reader<'_>| match holdfast_bank::find(tables, &id)? {
+        Some(row) => Ok(view(tables, row)?),
+        None => Ok(old_line(tables, &id)?
+            .expect("a line is deleted only when the bank book takes it over")),
+    };
+    Ok(Answer::from(read_back(asked.backend, read).await?).replayed(is_replayed))
 }
 
 async fn handle_assign(

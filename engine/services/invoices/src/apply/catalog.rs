@@ -1,6 +1,6 @@
 //! Record updates.
 
-use super::{ApplyContext, compose::is_blank};
+use super::{ApplyContext, compose::is_blank, evidence::index_payer};
 use crate::{
     command::{Applied, conflict, invalid, not_found},
     store::{self, LOGO, json},
@@ -32,6 +32,7 @@ impl ApplyContext<'_, '_> {
         let first = known
             .as_ref()
             .and_then(|known| known.get("first")?.as_u64());
+        let old_iban = known.as_ref().and_then(|known| known.get("iban")).cloned();
         let mut all = defaults;
         all.extend(known.into_iter().flatten().chain(members));
         all.retain(|_, value| {
@@ -41,7 +42,14 @@ impl ApplyContext<'_, '_> {
         });
         let tax = match kind {
             Seller::KIND => whole::<Seller>(&all)?.tax,
-            Customer::KIND => whole::<Customer>(&all)?.tax,
+            Customer::KIND => {
+                let customer = whole::<Customer>(&all)?;
+                if self.is_upgraded {
+                    let old_iban = old_iban.as_ref().and_then(Value::as_str);
+                    index_payer(self.change, old_iban, &customer)?;
+                }
+                customer.tax
+            }
             Product::KIND => whole::<Product>(&all)?.tax,
             TaxRate::KIND => whole::<TaxRate>(&all).map(|_| None)?,
             Series::KIND => {

@@ -1,11 +1,12 @@
 //! The single code path for changing the state of an invoice.
 
-use super::{ApplyContext, catalog::MAX_WEBHOOKS, entries::Cause, invariants, matching::key};
+use super::{ApplyContext, catalog::MAX_WEBHOOKS, entries::Cause, invariants};
 use crate::{
     Mutant,
     store::{self, Placed, json, word},
     types::{Event, EventKind, Status, Summary, Webhook, Work},
 };
+use holdfast_bank::text::key;
 use holdfast_host::UnixTime;
 use holdfast_invoice::Date;
 use holdfast_planted::planted;

@@ -1,5 +1,6 @@
 //! Applies commands, as pure functions of the tables and the command.
 
+mod bank;
 mod brake;
 mod catalog;
 mod compose;
@@ -10,9 +11,11 @@ mod drafts;
 mod dunning;
 mod entries;
 mod events;
+mod evidence;
 mod invariants;
-mod matching;
+mod old_matching;
 mod payments;
+mod references;
 mod subscriptions;
 mod tasks;
 

@@ -5,11 +5,13 @@ use super::{
     proposer, read_back, reading, show,
 };
 use crate::{
+    Payouts,
     command::{Applied, Order, conflict},
+    formats::statement::to_line,
     health,
     proposer::read,
     rails::MAX_RECORDS,
-    store::{self, Book, FileRow, OpenLine, Statements, column, kind},
+    store::{self, Book, FileRow, OpenLine, column},
     types::{self, Account, Amount, BankLine, File, FileVerdict, Finding, Reconciliation, time},
     worker,
 };
@@ -19,14 +21,18 @@ use holdfast_api::{
     show::columns,
     table::Reply,
 };
+use holdfast_bank::{Filter, State, Target};
 use holdfast_money::Currency;
-use holdfast_tables::{Reader, Row, SqlError};
+use holdfast_tables::{Reader, Row, Service, SqlError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// The maximum number of lines per page. Each is compared with the open payouts.
 const LINES: usize = 50;
+/// The list has the service's old lines first. The cursors of the bank book's lines start here.
+const BANK_CURSORS: i64 = 1 << 48;
+const OWN_LINES: Filter = Filter::OpenInAccountsOf(Payouts::SCHEMA.name);
 
 /// Identifies a payment file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -145,15 +151,39 @@ async fn findings(
         .map(Page::answer)
 }
 
+/// Converts a line of the bank book.
+fn open_line(tables: Reader<'_>, row: &holdfast_bank::Row) -> Result<OpenLine, SqlError> {
+    let account = row.account(tables)?;
+    // The other service's reason would be about invoices.
+    let review = row.review.clone().filter(|_| row.state != State::Unmatched);
+    Ok(OpenLine {
+        line: to_line(&row.offer(), &account.id, account.currency),
+        account: account.id,
+        why: review.map_or_else(|| "it names no payout".to_owned(), |review| review.reason),
+    })
+}
+
 async fn unmatched(
     asked: RequestContext<'_>,
     request: ListRequest,
 ) -> Result<Answer<Page<BankLine>>, Problem> {
-    let sql = "SELECT place, body FROM payouts_lines INDEXED BY payouts_lines_open WHERE state < 2 AND state IN (0, 1) AND place > ?1 ORDER BY place LIMIT ?2";
-    let (lines, next) = rows(&asked, &request, (sql, 0, LINES), |row| {
-        column::<OpenLine>(row, 1)
-    })
-    .await?;
+    let read = |tables: Reader<'_>, from: Option<AtRow>, limit: usize| {
+        let after = from.map_or(0, |from| from.0);
+        let sql = "SELECT place, body FROM payouts_lines INDEXED BY payouts_lines_open
+                   WHERE state < 2 AND state IN (0, 1) AND place > ?1 ORDER BY place LIMIT ?2";
+        let old = |row: &Row<'_>| Ok((row.get(0)?, column(row, 1)?));
+        let mut lines = tables.all(sql, [after, limit as i64], old)?;
+
+        let after = after.saturating_sub(BANK_CURSORS);
+        for row in holdfast_bank::lines(tables, OWN_LINES, after, limit - lines.len())? {
+            lines.push((BANK_CURSORS + row.place, open_line(tables, &row)?));
+        }
+        Ok(lines)
+    };
+    let (lines, next) = asked
+        .list(&request, LINES, read, |(place, _)| AtRow(*place))
+        .await?;
+    let lines = lines.into_iter().map(|(_, line)| line).collect();
     let lines = asked
         .backend
         .read_tables(Consistency::Stale, |tables| candidates::add(tables, lines))
@@ -221,8 +251,22 @@ async fn assign(
         ledger_account,
     }: AssignRequest,
 ) -> Result<Answer<()>, Problem> {
+    let id = line.to_ascii_uppercase();
+    let find = move |tables: Reader<'_>| -> Applied<(Option<Currency>, bool)> {
+        if let Some(row) = holdfast_bank::find(tables, &id)?
+            && let account = row.account(tables)?
+            && account.owner == Payouts::SCHEMA.name
+        {
+            return Ok((Some(account.currency), true));
+        }
+        let sql = "SELECT body FROM payouts_lines WHERE id = ?1 AND body IS NOT NULL";
+        let old: Option<OpenLine> = tables.first(sql, [id], |row| column(row, 0))?;
+        Ok((old.map(|old| old.line.currency), false))
+    };
+    let (currency, is_in_book) = read(asked.backend, Consistency::Linearizable, find).await?;
+
     if let Some(name) = ledger_account.as_ref().filter(|_| to.is_empty()) {
-        let (books, id) = (books(asked.parts)?, line.to_ascii_uppercase());
+        let books = books(asked.parts)?;
         let is_mirror = is_mirror(&asked, name).await?;
         let fault = books
             .fault_of(name)
@@ -230,28 +274,32 @@ async fn assign(
         fault.map_or(Ok(()), |fault| {
             Err(Problem::bad_request(format!("`ledger_account`: {fault}")))
         })?;
-        let open = move |tables: Reader<'_>| -> Applied<Option<OpenLine>> {
-            Ok(tables.first(
-                "SELECT body FROM payouts_lines WHERE id = ?1 AND body IS NOT NULL",
-                [id],
-                |row| column(row, 0),
-            )?)
-        };
-        if let Some(open) = read(asked.backend, Consistency::Linearizable, open).await? {
-            books.open(name, open.line.currency).await?;
+        if let Some(currency) = currency {
+            books.open(name, currency).await?;
         }
     }
+
     let proposer = proposer(&asked).timed(&Default::default()).await?;
-    let (_, is_replayed) = proposer
-        .carry(
-            Order::Assign {
-                line,
-                to,
-                ledger_account,
-            },
-            Vec::new(),
-        )
-        .await?;
+    let is_replayed = if is_in_book {
+        let target = match ledger_account {
+            Some(name) if to.is_empty() => Target::LedgerAccount(name),
+            None if !to.is_empty() => Target::Items(Payouts::SCHEMA.name.to_owned(), to),
+            _ => {
+                let detail =
+                    "assign a line either `to` payouts or a file, or to a `ledger_account`";
+                return Err(Problem::bad_request(detail));
+            }
+        };
+        let operation = holdfast_bank::Operation::Assign { line, target };
+        proposer.importer().propose(operation).await?.1
+    } else {
+        let order = Order::Assign {
+            line,
+            to,
+            ledger_account,
+        };
+        proposer.carry(order, Vec::new()).await?.1
+    };
     Ok(Answer::from(()).replayed(is_replayed))
 }
 
@@ -280,20 +328,16 @@ async fn reconcile(
 ) -> Result<Answer<Page<Reconciliation>>, Problem> {
     let books = books(asked.parts)?;
     until_booked(asked.backend).await?;
+    holdfast_bank::api::wait_until_booked(asked.backend).await?;
     let accounts = asked.backend.read_tables(Consistency::Stale, |tables| {
-        let with_statements = |account: Account| {
-            Ok((
-                store::note::<Statements>(tables, kind::STATEMENTS, &account.id)?,
-                account,
-            ))
-        };
+        let with_statements = |account: Account| Ok((store::totals(tables, &account.id)?, account));
         store::records(tables, "", MAX_RECORDS)?
             .into_iter()
             .map(with_statements)
             .collect::<Result<Vec<_>, SqlError>>()
     });
     let mut all = Vec::new();
-    for (statements, Account { id, currency, .. }) in accounts.await? {
+    for ((statements, later), Account { id, currency, .. }) in accounts.await? {
         let Some(currency) = currency else { continue };
         let mut balances = [0; 3];
         for (balance, book) in balances
@@ -306,14 +350,15 @@ async fn reconcile(
                 .clamp(i64::MIN.into(), i64::MAX.into()) as i64;
         }
         let (closing, [books, in_transit, suspense]) = (
-            statements.and_then(|all| all.closing),
+            statements.closing,
             balances.map(|balance| Amount::of(balance, currency)),
         );
         all.push(Reconciliation {
             account: id,
             date: closing.map(|closing| closing.date),
             bank: closing.map(|closing| Amount::of(closing.amount, currency)),
-            agrees: closing.is_some_and(|closing| closing.amount == balances[0]),
+            agrees: closing
+                .is_some_and(|closing| closing.amount.saturating_add(later) == balances[0]),
             currency,
             books,
             in_transit,

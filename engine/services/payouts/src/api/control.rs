@@ -88,7 +88,7 @@ async fn until(
 }
 
 /// Waits until the ledger has processed all current entries, or the timeout expires.
-pub(super) async fn until_booked(backend: &Backend) -> Result<(), Problem> {
+pub(crate) async fn until_booked(backend: &Backend) -> Result<(), Problem> {
     let last = backend
         .read_tables(Consistency::Linearizable, store::last_entry)
         .await?;

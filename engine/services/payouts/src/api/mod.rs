@@ -13,6 +13,7 @@ pub use bank::{
     Answers, Assign, AssignRequest, Dismiss, DismissRequest, FileName, Files, Findings, GetFile,
     Reconcile, ResolveFile, ResolveFileRequest, Take, Unmatched,
 };
+pub(crate) use control::until_booked;
 pub use control::{
     Check, CheckReply, CountReply, NoMembers, Pause, Resume, SendNow, SendReply, SendRequest,
 };

@@ -103,7 +103,7 @@ const READ_ANSWER: Operation = upload(
     [
         "payoutsRead",
         "Import a bank response file; importing it again has no effect",
-        "ACH, pain.002, pacs.002, pacs.004, camt.029, camt.053 or camt.054.",
+        "ACH, pain.002, pacs.002, pacs.004, camt.029, or a statement: camt, MT940, BAI2, OFX, or a ZIP file of these.",
     ],
     TREASURY,
     &[Parameter::query(

@@ -1,5 +1,7 @@
-//! Books statement lines and balances, so that the ledger account for a bank account always matches the bank's
-//! statements.
+//! Applies statement lines to attempts.
+//!
+//! The [bank book](super::bank) stores and books lines. The commands that do so here remain for old logs, for clusters
+//! that still have old members, and for the lines that those have left open.
 
 use super::{
     ApplyContext,
@@ -13,7 +15,9 @@ use crate::{
     fact::{Balance, Balances, Line, News, Refused},
     ids,
     rails::MAX_RECORDS,
-    store::{self, Book, Mark, OpenLine, Statements, Step, column, json, kind, line_state},
+    store::{
+        self, Attempt, Book, Mark, OpenLine, Statements, Step, column, json, kind, line_state,
+    },
     types::{Account, Record},
 };
 use holdfast_money::Currency;
@@ -24,7 +28,7 @@ use holdfast_tables::{SqlError, params};
 const MATCHED_AGAIN: i64 = 200;
 
 impl ApplyContext<'_, '_> {
-    fn read_accounts(&mut self) -> Result<(), SqlError> {
+    pub(super) fn read_accounts(&mut self) -> Result<(), SqlError> {
         if self.memo.accounts.is_none() {
             self.memo.accounts = Some(store::records(self.tables(), "", MAX_RECORDS)?);
         }
@@ -158,7 +162,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Marks the attempts that a mismatched debit refers to, so that none of them is retried.
-    fn suspect(&mut self, line: &Line) -> Result<(), SqlError> {
+    pub(super) fn suspect(&mut self, line: &Line) -> Result<(), SqlError> {
         for end in line.ends.iter().filter(|_| line.amount < 0) {
             if let Some(mut attempt) = store::attempt_by_end_to_end(self.tables(), end)? {
                 attempt.mark(Mark::Suspect);
@@ -193,6 +197,26 @@ impl ApplyContext<'_, '_> {
         let Match::Attempts(attempts, kept) = found else {
             return self.book_line(line, step, [&from, &fees]).map(|()| false);
         };
+        let is_new = self.hear_line(line, attempts, kept)?;
+        self.book_line(line, step, [&from, &transit])?;
+        if !line.is_notification {
+            self.shift(
+                &line.id,
+                Step::Charge,
+                [&fees, &transit],
+                (kept, line.currency),
+            )?;
+        }
+        Ok(is_new)
+    }
+
+    /// Updates the attempts that a line matches. Returns true if any has changed.
+    pub(super) fn hear_line(
+        &mut self,
+        line: &Line,
+        attempts: Vec<Attempt>,
+        kept: i64,
+    ) -> Result<bool, SqlError> {
         if !line.is_notification {
             invariants::assert_line(&line.id, line.amount, &attempts, kept);
         }
@@ -212,15 +236,6 @@ impl ApplyContext<'_, '_> {
         for attempt in attempts {
             is_new |=
                 self.hear_and_mark(attempt, &news, (!line.is_notification).then_some(mark))?;
-        }
-        self.book_line(line, step, [&from, &transit])?;
-        if !line.is_notification {
-            self.shift(
-                &line.id,
-                Step::Charge,
-                [&fees, &transit],
-                (kept, line.currency),
-            )?;
         }
         Ok(is_new)
     }
@@ -302,7 +317,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Matches a line to the file or payouts specified by an operator.
-    fn named(&mut self, account: &str, line: &Line, names: &[String]) -> Applied<Match> {
+    pub(super) fn named(&mut self, account: &str, line: &Line, names: &[String]) -> Applied<Match> {
         let elsewhere =
             |name: &str| conflict(format!("{name} does not belong to account `{account}`"));
         if let [name] = names

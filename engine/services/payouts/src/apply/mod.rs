@@ -1,6 +1,7 @@
 //! Applies commands, as pure functions of the tables and the command.
 
 mod answers;
+mod bank;
 mod booking;
 mod files;
 mod holds;

@@ -1,6 +1,6 @@
 //! ISO 20022 messages.
 
-use super::{Draft, Heard, Item, statement};
+use super::{Draft, Heard, Item};
 use crate::{
     fact::{About, Cause, Fact, News, Refused},
     types::{Format, Payee, Reason, RecallState, Scheme},
@@ -128,7 +128,9 @@ pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
             };
             all.into_iter().map(resolved).collect()
         }
-        Body::Statements(all) => statement::facts(all, &message.name),
+        Body::Statements(_) => {
+            return Err("the statement starts too far into its envelope".to_owned());
+        }
     };
     Ok(Heard {
         format: message.name,

@@ -3,7 +3,7 @@
 
 mod ach;
 mod iso;
-mod statement;
+pub(crate) mod statement;
 
 use crate::{
     fact::Fact,
@@ -12,6 +12,8 @@ use crate::{
 };
 use data_encoding::HEXLOWER;
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
+use holdfast_bank::statement::{File, Options, is_statement};
+use holdfast_money::Currency;
 use holdfast_tables::{Reader, SqlError};
 use ring::digest::{SHA256, digest};
 use std::io::{self, Read, Write};
@@ -107,17 +109,35 @@ pub(crate) struct Heard {
     pub faults: Vec<String>,
 }
 
-/// Parses a bank response, detecting the format from the content.
-pub(crate) fn read(bytes: &[u8]) -> Result<Heard, String> {
+/// A parsed file from a bank.
+pub(crate) enum Response {
+    Facts(Heard),
+    /// Statements, which go to the bank book.
+    Statements(Vec<File>),
+}
+
+/// Parses a file from a bank, detecting the format from the content.
+pub(crate) fn read(bytes: &[u8]) -> Result<Response, String> {
+    if !is_statement(bytes) {
+        return read_facts(bytes).map(Response::Facts);
+    }
+    // Only CSV, which is not accepted here, can lack its currency.
+    let files = holdfast_bank::statement::read(bytes, &Options::new(Currency::EUR));
+    files
+        .map(Response::Statements)
+        .map_err(|error| error.to_string())
+}
+
+fn read_facts(bytes: &[u8]) -> Result<Heard, String> {
     match bytes {
         [b'P', b'K', 3, 4, ..] | [0x1F, 0x8B, ..] => {
-            Err("it is an archive: unpack it first".to_owned())
+            Err("it is an archive without statements: unpack it first".to_owned())
         }
         _ if bytes.trim_ascii().is_empty() => Err("it is empty".to_owned()),
         _ if holdfast_iso20022::is_xml(bytes) => iso::read(bytes),
         _ if holdfast_nacha::is_nacha(bytes) => ach::read(bytes),
         _ => Err(
-            "it is neither an ACH file nor a message of ISO 20022, such as pain.002 or camt.053"
+            "it is neither an ACH file nor a message of ISO 20022, such as pain.002, nor a statement in camt, MT940, BAI2 or OFX"
                 .to_owned(),
         ),
     }

@@ -12,6 +12,7 @@ pub(crate) use entries::{Book, Entry, Step, entries};
 pub(crate) use files::{FileRow, content, file, file_by_id, files_in, find_file};
 
 use crate::types::{Notice, Payee, Record};
+use holdfast_bank::Totals;
 use holdfast_tables::{Change, Reader, Row, SqlError, params};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -49,7 +50,7 @@ pub(crate) mod line_state {
     pub const DISMISSED: i64 = 3;
 }
 
-/// A summary of all statements of an account.
+/// A summary of the statements of an account that were imported before data version 20.
 #[derive(Clone, Copy, Debug, Default, Serialize, serde::Deserialize)]
 pub(crate) struct Statements {
     /// The opening balance of the earliest statement, and the closing balance of the latest.
@@ -57,6 +58,27 @@ pub(crate) struct Statements {
     pub closing: Option<crate::fact::Balance>,
     /// The sum of all lines.
     pub lines: i64,
+}
+
+impl From<Statements> for Totals {
+    fn from(old: Statements) -> Totals {
+        Totals {
+            opening: old.opening,
+            closing: old.closing,
+            lines: old.lines,
+        }
+    }
+}
+
+/// Returns the summary of an account's statements, and the sum of the lines after its latest closing balance.
+pub(crate) fn totals(tables: Reader<'_>, account: &str) -> Result<(Totals, i64), SqlError> {
+    match holdfast_bank::totals(tables, account)? {
+        Some(totals) => Ok(totals),
+        None => {
+            let old: Option<Statements> = note(tables, kind::STATEMENTS, account)?;
+            Ok((old.unwrap_or_default().into(), 0))
+        }
+    }
 }
 
 /// An unmatched statement line.

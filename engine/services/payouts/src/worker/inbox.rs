@@ -6,7 +6,7 @@
 use super::{LOOK, WorkerContext, drop::Place, words};
 use crate::{
     Mutant,
-    formats::{self, Heard},
+    formats::{self, Heard, Response},
 };
 use holdfast_host::{BoxFuture, Moment};
 use holdfast_planted::planted;
@@ -56,7 +56,7 @@ struct Inbox<'a> {
 }
 
 /// A file's hash, and its facts or its parse error.
-type Opened = (String, Result<Heard, String>);
+type Opened = (String, Result<Response, String>);
 
 impl Task for Inbox<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
@@ -147,12 +147,14 @@ impl Inbox<'_> {
         };
         let name = taken.split_once('-').map_or(taken, |(_, name)| name);
         let target = format!("{}/{taken}", if heard.is_ok() { READ } else { REFUSED });
-        let heard = heard.unwrap_or_else(|why| Heard {
-            format: "refused".to_owned(),
-            facts: Vec::new(),
-            faults: vec![format!(
-                "nothing of it was used: {why}. It lies in the inbox as {target}"
-            )],
+        let heard = heard.unwrap_or_else(|why| {
+            Response::Facts(Heard {
+                format: "refused".to_owned(),
+                facts: Vec::new(),
+                faults: vec![format!(
+                    "nothing of it was used: {why}. It lies in the inbox as {target}"
+                )],
+            })
         });
         if planted!(self.context.mutant, AnswerMovedFirst) {
             self.inbox.rename(&path, &target).await?;

@@ -1,35 +1,20 @@
-//! Matches bank statement lines to invoices. Only unambiguous lines are matched.
+//! Imports and matches bank lines as data version 19 did, for old logs and for clusters that still have old members.
+//! These rules must not change. The current ones are in [`evidence`](super::evidence).
 
-use super::{
-    ApplyContext,
-    payments::{only_standing, unsettled},
-};
+use super::{ApplyContext, payments::unsettled, references::MAX_SUGGESTED};
 use crate::{
     Mutant,
     command::{Applied, conflict, invalid, not_found},
     store::{self, Placed, folded, json, word},
-    types::{BankLine, Customer, LineState, Method, Payment},
+    types::{BankLine, Customer, LineState},
 };
-use holdfast_invoice::{Currency, Kind, MAX_AMOUNT, Number};
+use holdfast_bank::{participant::Offer, statement::Line, text::key};
+use holdfast_invoice::{Currency, Number};
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
-/// The maximum runs of letters or digits read from the remittance text, and the maximum runs per invoice number.
-const MAX_RUNS: usize = 400;
-const RUNS_OF_A_NUMBER: usize = 7;
-/// A number with fewer letters and digits may occur by chance, so it counts only if the amount also matches.
-const SURE_LENGTH: usize = 6;
-/// The maximum number of invoices with a matching amount to examine, and the maximum to suggest.
+/// The maximum number of invoices with a matching amount to examine.
 const MAX_EQUAL: i64 = 200;
-const MAX_SUGGESTED: usize = 5;
-
-/// Returns the letters and digits of a text, in upper case.
-pub(super) fn key(text: &str) -> String {
-    text.chars()
-        .filter(|letter| letter.is_alphanumeric())
-        .flat_map(char::to_uppercase)
-        .collect()
-}
 
 /// Returns a key for a name that does not depend on how a bank transliterates accents.
 fn name_key(name: &str) -> String {
@@ -37,26 +22,6 @@ fn name_key(name: &str) -> String {
         .replace("AE", "A")
         .replace("OE", "O")
         .replace("UE", "U")
-}
-
-/// Returns the keys of all candidate invoice numbers in a text. Payers change separators, and banks break lines
-/// anywhere.
-fn keys(text: &str) -> Vec<String> {
-    let letters: Vec<char> = text.chars().collect();
-    let runs = letters.chunk_by(|one, next| {
-        (one.is_numeric(), one.is_alphabetic()) == (next.is_numeric(), next.is_alphabetic())
-    });
-    let runs = runs
-        .map(|run| key(&run.iter().collect::<String>()))
-        .filter(|run| !run.is_empty());
-    let runs: Vec<String> = runs.take(MAX_RUNS).collect();
-    let spans = (0..runs.len()).flat_map(|first| {
-        (first..runs.len().min(first + RUNS_OF_A_NUMBER)).map(move |last| first..=last)
-    });
-    spans
-        .map(|span| runs[span].concat())
-        .filter(|key| key.contains(char::is_numeric))
-        .collect()
 }
 
 /// The invoices that a line pays, or the candidates and the reason it was not matched.
@@ -144,35 +109,6 @@ impl ApplyContext<'_, '_> {
         Ok(named)
     }
 
-    /// Finds the invoices whose numbers appear in a text.
-    fn named(&self, text: &str, amount: i64) -> Result<Vec<Placed>, SqlError> {
-        let mut named: Vec<Placed> = Vec::new();
-        for key in keys(text) {
-            for found in self.tables().all(
-                "SELECT place, summary FROM invoices WHERE number_key = ?1",
-                [&key],
-                store::placed,
-            )? {
-                let is_meant = key.len() >= SURE_LENGTH
-                    || [found.summary.open, found.summary.paid].contains(&amount);
-                if is_meant
-                    && found.summary.kind == Kind::Invoice
-                    && named.iter().all(|known| known.place != found.place)
-                {
-                    named.push(found);
-                }
-            }
-        }
-        Ok(named)
-    }
-
-    fn has_payment_by_hand(&self, invoice: &Placed, amount: i64) -> Result<bool, SqlError> {
-        let mut payments = store::payments(self.tables(), invoice.place)?.into_iter();
-        Ok(payments.any(|one| {
-            one.amount == amount && one.method == Method::Bank && !one.id.starts_with("bank:")
-        }))
-    }
-
     /// Looks for a unique open invoice with this amount whose customer matches the payer's account or name.
     fn judge_by_payer(
         &self,
@@ -217,37 +153,26 @@ impl ApplyContext<'_, '_> {
         })
     }
 
-    /// Applies a payment to invoices in order. The last one receives the remainder.
     fn pay_from(
         &mut self,
         line: &mut BankLine,
-        mut left: i64,
-        mut invoices: Vec<Placed>,
+        amount: i64,
+        invoices: Vec<Placed>,
     ) -> Result<(), SqlError> {
-        (line.state, line.reason, line.invoices) = (LineState::Matched, None, Vec::new());
-        let count = invoices.len();
-        for (at, invoice) in invoices.iter_mut().enumerate() {
-            let amount = if at + 1 == count {
-                left
-            } else {
-                left.min(unsettled(&invoice.summary))
-            };
-            if amount != 0 {
-                left -= amount;
-                let (id, note) = (format!("bank:{}", line.id), line.payer.clone());
-                self.take_payment(
-                    invoice,
-                    Payment {
-                        id,
-                        amount,
-                        date: line.date,
-                        method: Method::Bank,
-                        note,
-                    },
-                )?;
-                line.invoices.push(invoice.summary.name().to_owned());
-            }
-        }
+        let mut booking = Line::new(line.date, amount);
+        booking.name.clone_from(&line.payer);
+        let offer = Offer {
+            id: &line.id,
+            revision: 0,
+            line: &booking,
+            format: None,
+            is_provisional: true,
+        };
+        let shares = self.share(&offer, invoices)?;
+
+        line.invoices = shares.into_iter().map(|(number, _)| number).collect();
+        line.state = LineState::Matched;
+        line.reason = None;
         Ok(())
     }
 
@@ -270,34 +195,7 @@ impl ApplyContext<'_, '_> {
         let currency = line
             .currency
             .expect("a line gets its currency when it is imported");
-        let mut invoices: Vec<Placed> = Vec::new();
-        for name in names {
-            let invoice = store::find(self.tables(), name)?;
-            only_standing(&invoice.summary)?;
-            let most = currency.major(invoice.summary.paid - invoice.summary.refunded);
-            if line.amount < Number::ZERO && (names.len() > 1 || -line.amount > most) {
-                return Err(conflict(format!(
-                    "a refund must apply to a single invoice and not exceed its payments, which are {most} for {name}. \
-                     Use `refund`, and dismiss the line"
-                )));
-            }
-            if invoice.summary.currency != currency {
-                return Err(invalid(format!(
-                    "{name} is not in {currency}. Record the payment with `pay`, and dismiss the line"
-                )));
-            }
-            if currency
-                .exact(line.amount)
-                .is_some_and(|amount| invoice.summary.paid + amount > MAX_AMOUNT)
-            {
-                return Err(invalid(format!(
-                    "the sum of the payments for {name} would exceed 15 digits"
-                )));
-            }
-            if invoices.iter().all(|known| known.place != invoice.place) {
-                invoices.push(invoice);
-            }
-        }
+        let invoices = self.assignable(names, line.amount, currency)?;
         match currency.exact(line.amount) {
             _ if invoices.is_empty() => {
                 (line.state, line.reason, line.invoices) = (LineState::Dismissed, None, Vec::new())
@@ -318,24 +216,5 @@ impl ApplyContext<'_, '_> {
         self.change
             .execute(sql, params![line.id, word(&line.state), json(line)])
             .map(drop)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_number_is_found_however_a_payer_has_written_it() {
-        let has = |text: &str| keys(text).contains(&key("INV-2027-0042"));
-        for text in [
-            "INV-2027-0042",
-            "Rg. inv 2027/0042 vom 3.1.",
-            "SVWZ+INV20270042Danke",
-            "INV-2027-00 42",
-        ] {
-            assert!(has(text), "{text}");
-        }
-        assert!(!has("INV-2027-00421") && !has("INV-2027-004"));
     }
 }

@@ -1,0 +1,115 @@
+//! Connects the bank book to invoices, payouts and the ledger.
+
+use super::ledger_entries::{self, Entries};
+use holdfast_api::{Backend, Consistency, Planted, Problem, ProblemKind, launch::StartContext};
+use holdfast_bank::{Bank, Books, Entry, Mutant, Position, participant::Participant};
+use holdfast_host::BoxFuture;
+use holdfast_ledger_service::api::{AccountName, AccountReply, AccountRequest, GetAccount};
+use holdfast_money::Currency;
+use std::sync::Arc;
+
+/// The ledger code of this service's accounts and transfers: the UNTDID 1001 code for a statement of account.
+const CODE: u16 = 493;
+
+/// Returns the bank book's table service. Payouts see a line first, since their references are the more specific.
+pub(crate) fn tables(planted: &Planted) -> Bank {
+    let participants: Vec<Box<dyn Participant>> = vec![
+        #[cfg(feature = "payouts")]
+        Box::new(holdfast_payouts::Payouts {
+            mutant: planted.get(),
+        }),
+        #[cfg(feature = "invoices")]
+        Box::new(holdfast_invoices::Invoices {
+            mutant: planted.get(),
+        }),
+    ];
+    let repeats_lines = [
+        #[cfg(feature = "payouts")]
+        (planted.get() == Some(holdfast_payouts::Mutant::LineAgain)),
+        #[cfg(feature = "invoices")]
+        (planted.get() == Some(holdfast_invoices::Mutant::StatementLineAgain)),
+    ];
+    let mutant = repeats_lines.contains(&true).then_some(Mutant::LineAgain);
+    Bank::new(participants, mutant.or(planted.get()))
+}
+
+pub(crate) fn connect(context: &mut StartContext) {
+    if let Some(entries) = Entries::connect(context, "bank", CODE) {
+        let backend = context.backend();
+        let books: Arc<dyn Books> = Arc::new(Ledger { entries, backend });
+        context.setup.resources.insert(books);
+    }
+    let setup = &mut context.setup;
+    setup.resources.insert(tables(&setup.planted));
+}
+
+struct Ledger {
+    entries: Entries,
+    backend: Arc<Backend>,
+}
+
+impl Ledger {
+    async fn account(&self, name: &str) -> Result<AccountReply, Problem> {
+        let request = AccountRequest {
+            id: AccountName::parse(name).map_err(Problem::bad_request)?,
+            at: None,
+            consistency: Consistency::Linearizable,
+        };
+        self.entries.call::<GetAccount>(request).await
+    }
+}
+
+impl Books for Ledger {
+    fn open<'a>(&'a self, name: &'a str, currency: Currency) -> BoxFuture<'a, Result<(), Problem>> {
+        Box::pin(async move {
+            self.entries.open(name, currency).await?;
+            if self.account(name).await?.ledger != u32::from(currency.number()) {
+                let detail = format!("ledger account `{name}` is not in {currency}");
+                return Err(Problem::bad_request(detail));
+            }
+            Ok(())
+        })
+    }
+
+    fn book<'a>(&'a self, entries: &'a [Entry]) -> BoxFuture<'a, Vec<Result<(), Problem>>> {
+        Box::pin(async move {
+            let entries = entries.iter().map(|entry| ledger_entries::Entry {
+                id: &entry.id,
+                date: entry.date,
+                description: &entry.description,
+                notes: Default::default(),
+                currency: entry.currency,
+                postings: &entry.postings,
+            });
+            let entries = Vec::from_iter(entries);
+            self.entries.book_all(&entries).await
+        })
+    }
+
+    fn has<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<bool, Problem>> {
+        Box::pin(async move { Ok(self.entries.postings(id).await?.is_some()) })
+    }
+
+    fn balance<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<i64, Problem>> {
+        Box::pin(async move {
+            match self.account(name).await {
+                Ok(account) => {
+                    let balance = (account.debits_posted.0).wrapping_sub(account.credits_posted.0);
+                    let limits = (i64::MIN.into(), i64::MAX.into());
+                    Ok(balance.cast_signed().clamp(limits.0, limits.1) as i64)
+                }
+                Err(problem) if problem.kind == ProblemKind::NotFound => Ok(0),
+                Err(problem) => Err(problem),
+            }
+        })
+    }
+
+    fn positions(&self) -> BoxFuture<'_, Result<Vec<Position>, Problem>> {
+        Box::pin(async move {
+            let mut positions = Vec::new();
+            #[cfg(feature = "payouts")]
+            positions.extend(holdfast_payouts::positions(&self.backend).await?);
+            Ok(positions)
+        })
+    }
+}

@@ -1,0 +1,97 @@
+//! The client API.
+
+mod accounts;
+mod import;
+mod lines;
+mod reconcile;
+
+pub use import::{IMPORT_PATH, ImportReply, read_statements};
+pub use lines::BookLine;
+pub use reconcile::wait_until_booked;
+
+use crate::{Bank, Books};
+use accounts::{Accounts, SetAccount};
+use holdfast_api::{
+    Problem, ProblemKind, Scope,
+    backend::{COMMAND, READ},
+    table::{Path, Service, joined},
+    typed_paths,
+};
+use lines::{Assign, Discard, GetLine, Lines, Rematch, Unmatch};
+use reconcile::Reconcile;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
+    name: "bank",
+    about: "The bank book: statements, their matches with invoices and payouts, and the review queue. Amounts are \
+     decimal strings in major units.",
+    paths: &joined::<{ TYPED.len() + import::PATHS.len() }>(TYPED, import::PATHS),
+    ..Service::BARE
+};
+
+const TYPED: &[Path] = typed_paths!("bank":
+    Accounts;
+    SetAccount;
+    Lines;
+    GetLine;
+    Assign;
+    Unmatch;
+    Rematch;
+    Discard;
+    Reconcile;
+);
+
+/// The scope for reading accounts and lines.
+pub const READS: Scope = Scope::new("bank:read");
+/// The scope for importing and matching. It can record payments of invoices and settle payouts.
+pub const WRITES: Scope = Scope::new("bank:write");
+const READ_ERRORS: &[&[ProblemKind]] = &[
+    &[
+        ProblemKind::NotFound,
+        ProblemKind::InvalidCursor,
+        ProblemKind::WrongStatus,
+    ],
+    READ,
+];
+const WRITE_ERRORS: &[&[ProblemKind]] = &[
+    &[
+        ProblemKind::NotFound,
+        ProblemKind::WrongStatus,
+        ProblemKind::ReadTimeout,
+    ],
+    COMMAND,
+];
+
+/// A request without fields.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "BankEmptyRequest")]
+pub struct EmptyRequest {}
+
+/// The service's state on one node.
+pub(crate) struct Parts {
+    pub bank: Bank,
+    pub books: Option<Arc<dyn Books>>,
+}
+
+impl Parts {
+    fn of(parts: &holdfast_api::Parts) -> &Parts {
+        parts.get().expect("the launcher has added them")
+    }
+
+    fn books(&self) -> Result<&dyn Books, Problem> {
+        self.books.as_deref().ok_or_else(|| {
+            let detail = "the ledger is disabled on this node: set ledger.enabled = true";
+            Problem::new(ProblemKind::WrongStatus, detail)
+        })
+    }
+}
+
+/// Reports a failure to read what a command has written as an unknown outcome, since the command has succeeded.
+fn after_write(problem: Problem) -> Problem {
+    Problem::new(ProblemKind::OutcomeUnknown, problem.detail)
+}
