@@ -20,7 +20,7 @@ const MAX_FINDINGS_PER_RULE: usize = 20;
 const MAX_FINDINGS: usize = 1000;
 
 /// The rule id for values that would abort the official rules or that the XML Schema rejects.
-const XSD: &str = "XSD";
+pub(crate) const XSD: &str = "XSD";
 
 /// The official id of a rule.
 pub(crate) type RuleId = &'static str;
@@ -267,6 +267,34 @@ impl Checker {
     /// Returns the single number at a path.
     pub fn number<'a, const N: usize>(&self, node: Node<'a>, path: [Symbol; N]) -> Stated<'a> {
         Stated::new(node, self.one(node.all(path)))
+    }
+
+    /// Returns whether no violation has been recorded.
+    pub fn is_clean(&self) -> bool {
+        self.failures.borrow().is_empty()
+    }
+
+    /// Runs rules, and records each violation under the id and severity that `adapt` returns for it, if any.
+    pub fn adapted(
+        &self,
+        run: impl FnOnce(&Checker),
+        adapt: impl Fn(RuleId, Severity) -> Option<(RuleId, Severity)>,
+    ) {
+        let inner = Checker::new(self.syntax);
+        run(&inner);
+
+        let mut failures = self.failures.borrow_mut();
+        for (rule, found) in inner.failures.into_inner() {
+            for failure in found {
+                let Some((rule, severity)) = adapt(rule, failure.severity) else {
+                    continue;
+                };
+                failures.entry(rule).or_default().push(Failure {
+                    severity,
+                    ..failure
+                });
+            }
+        }
     }
 
     /// Returns the findings in report order.

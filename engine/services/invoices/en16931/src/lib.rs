@@ -1,11 +1,13 @@
 //! Checks UBL and CII invoices against the rules of EN 16931.
 //!
 //! [`validate`] reads the XML into one arena and runs the rules of its syntax. Rule ids and results match the official
-//! validation artefacts, quirks included; the README lists what is and is not checked.
+//! validation artefacts, quirks included; the README lists what is and is not checked. [`validate_claimed`] also checks
+//! the XML Schema and the profile that the invoice claims.
 //!
 //! - `xml` indexes the parsed document by the names that rules look up, which `names` interns.
 //! - `ubl` and `cii` hold the rules of each syntax; `model` and `vat` hold the logic that both share.
 //! - `occurrence` runs the cardinality rules, which are defined as tables in `data/`.
+//! - `schema` checks the structure, and `profile` holds the rules of XRechnung, Peppol BIS and Factur-X.
 //! - `checker` collects the findings, and `rulebook` has their severities and messages.
 #![allow(
     non_upper_case_globals,
@@ -18,7 +20,9 @@ pub mod codes;
 mod model;
 mod names;
 mod occurrence;
+mod profile;
 mod rulebook;
+mod schema;
 mod ubl;
 mod value;
 mod vat;
@@ -34,11 +38,43 @@ use xml::Document;
 /// The maximum size of a document that [`validate`] accepts.
 pub const MAX_BYTES: usize = 64 << 20;
 
-/// Checks an invoice or a credit note, optionally wrapped in a Peppol envelope, against all rules of its syntax.
+/// Checks an invoice or a credit note, optionally wrapped in a Peppol envelope, against the rules of EN 16931 alone.
 ///
 /// # Errors
 /// When the bytes are not well-formed XML, or the XML is not an invoice in UBL or CII.
 pub fn validate(xml: &[u8]) -> Result<Report, Unreadable> {
+    run(xml, check_standard).map(|(report, ())| report)
+}
+
+/// Checks an invoice or a credit note against the XML Schema and the rules of the profile that it claims (BT-24).
+///
+/// ```
+/// let verdict = holdfast_en16931::validate_claimed(include_bytes!("../tests/invoice-ubl.xml"))?;
+/// assert!(verdict.report.is_valid() && verdict.profile == "EN 16931");
+/// # Ok::<(), holdfast_en16931::Unreadable>(())
+/// ```
+///
+/// # Errors
+/// The same as [`validate`].
+pub fn validate_claimed(xml: &[u8]) -> Result<Verdict, Unreadable> {
+    let (report, coverage) = run(xml, profile::check)?;
+    Ok(Verdict {
+        report,
+        profile: coverage.profile,
+        unchecked: coverage.unchecked,
+    })
+}
+
+/// Runs the rules of EN 16931.
+fn check_standard(check: &Checker, document: &Document<'_>) {
+    match check.syntax() {
+        Syntax::Ubl => ubl::check(check, document),
+        Syntax::Cii => cii::check(check, document),
+    }
+}
+
+/// Parses a document and runs rules on it.
+fn run<T>(xml: &[u8], rules: fn(&Checker, &Document<'_>) -> T) -> Result<(Report, T), Unreadable> {
     if xml.len() > MAX_BYTES {
         return Err(Unreadable::new(1, Cause::TooLarge));
     }
@@ -48,12 +84,9 @@ pub fn validate(xml: &[u8]) -> Result<Report, Unreadable> {
     let source = holdfast_xml::decode(xml).map_err(Unreadable::of_xml)?;
     let (syntax, document) = read(&source)?;
     let check = Checker::new(syntax);
-    match syntax {
-        Syntax::Ubl => ubl::check(&check, &document),
-        Syntax::Cii => cii::check(&check, &document),
-    }
+    let result = rules(&check, &document);
     let findings = check.into_findings(&document);
-    Ok(Report { syntax, findings })
+    Ok((Report { syntax, findings }, result))
 }
 
 /// Parses a document and finds the invoice in it.
@@ -101,10 +134,22 @@ impl Report {
     }
 }
 
+/// The result of checking an invoice against the profile that it claims.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Verdict {
+    /// The violations.
+    pub report: Report,
+    /// The name of the profile that the invoice was checked against, such as `XRechnung 3.0`.
+    pub profile: &'static str,
+    /// The sets of rules that apply to the invoice but were not checked.
+    pub unchecked: Vec<String>,
+}
+
 /// A single rule violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// The official rule id, or `XSD` for a malformed or wrongly repeated value.
+    /// The official rule id, or `XSD` for a violation of the XML Schema.
     pub rule: &'static str,
     /// Whether the finding makes the invoice invalid. Otherwise it is a warning.
     pub is_fatal: bool,

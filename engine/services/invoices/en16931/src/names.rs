@@ -17,6 +17,7 @@ pub(crate) enum Namespace {
     Rsm,
     Ram,
     Udt,
+    Qdt,
     /// A pseudo-namespace for unprefixed attributes, which keeps them distinct from elements.
     Attribute,
     Other,
@@ -35,6 +36,22 @@ impl Namespace {
                 Self::Ram
             }
             "urn:un:unece:uncefact:data:standard:UnqualifiedDataType:100" => Self::Udt,
+            "urn:un:unece:uncefact:data:standard:QualifiedDataType:100" => Self::Qdt,
+            _ => Self::Other,
+        }
+    }
+
+    /// Returns the namespace that a prefix stands for in the tables.
+    pub fn of_prefix(prefix: &str) -> Self {
+        match prefix {
+            "" => Self::Attribute,
+            "cac" => Self::Cac,
+            "cbc" => Self::Cbc,
+            "ext" => Self::Ext,
+            "rsm" => Self::Rsm,
+            "ram" => Self::Ram,
+            "udt" => Self::Udt,
+            "qdt" => Self::Qdt,
             _ => Self::Other,
         }
     }
@@ -80,14 +97,8 @@ impl Vocabulary {
     /// Adds one step of a path in a table, such as `cbc:ID` or `@schemeID`.
     pub fn intern(&mut self, step: &'static str) -> Symbol {
         let name = match step.split_once([':', '@']) {
-            Some(("", local)) => (Namespace::Attribute, local),
-            Some(("cac", local)) => (Namespace::Cac, local),
-            Some(("cbc", local)) => (Namespace::Cbc, local),
-            Some(("ext", local)) => (Namespace::Ext, local),
-            Some(("rsm", local)) => (Namespace::Rsm, local),
-            Some(("ram", local)) => (Namespace::Ram, local),
-            Some(("udt", local)) => (Namespace::Udt, local),
-            _ => (Namespace::Other, step),
+            Some((prefix, local)) => (Namespace::of_prefix(prefix), local),
+            None => (Namespace::Other, step),
         };
         let next = Symbol(self.len() as u16);
         *self.0.entry(name).or_insert(next)

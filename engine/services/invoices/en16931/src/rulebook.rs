@@ -42,6 +42,8 @@ pub(crate) struct Rulebook {
     pub cii: cii::Limits,
     counted: [Vec<(RuleId, Severity)>; 2],
     coded: BTreeMap<RuleId, Entry>,
+    /// The rules that profiles add to EN 16931.
+    of_profiles: BTreeMap<RuleId, Entry>,
 }
 
 impl Rulebook {
@@ -55,12 +57,13 @@ impl Rulebook {
             ubl: ubl::Limits::take(&mut ubl),
             cii: cii::Limits::take(&mut cii),
             coded: entries(include_str!("../data/messages.txt")),
+            of_profiles: entries(include_str!("../data/profile-messages.txt")),
         }
     }
 
     /// Returns the severity and message of a rule implemented in code.
     pub fn describe(&self, syntax: Syntax, rule: RuleId) -> (Severity, &str) {
-        let entry = self.coded.get(rule);
+        let entry = self.coded.get(rule).or_else(|| self.of_profiles.get(rule));
         let found =
             entry.and_then(|entry| Some((entry.severities[syntax as usize]?, &*entry.message)));
         debug_assert!(found.is_some(), "messages.txt lacks {rule} for {syntax}");

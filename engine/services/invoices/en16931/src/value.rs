@@ -132,6 +132,43 @@ pub(crate) fn date(text: &str) -> Option<i64> {
     Some(date.duration_since(Date::ZERO).as_mins() - zone_minutes(zone)?)
 }
 
+/// Returns whether a text is `hh:mm:ss`, optionally with a fraction and a time zone.
+pub(crate) fn is_time(text: &str) -> bool {
+    let [h1, h2, b':', m1, m2, b':', s1, s2, rest @ ..] = text.as_bytes() else {
+        return false;
+    };
+    let zone = match rest {
+        [b'.', b'0'..=b'9', more @ ..] => {
+            &more[more.iter().take_while(|byte| byte.is_ascii_digit()).count()..]
+        }
+        _ => rest,
+    };
+    let parts = [[*h1, *h2], [*m1, *m2], [*s1, *s2]].map(|digits| natural(&digits));
+    let is_clock = matches!(
+        parts,
+        [Some(0..24), Some(0..60), Some(0..60)] | [Some(24), Some(0), Some(0)]
+    );
+    is_clock && zone_minutes(zone).is_some()
+}
+
+pub(crate) fn is_date_time(text: &str) -> bool {
+    let parts = text.split_once('T');
+    parts.is_some_and(|(day, time)| day.len() == 10 && date(day).is_some() && is_time(time))
+}
+
+/// Returns whether a text is padded Base64, ignoring white space.
+pub(crate) fn is_base64(text: &str) -> bool {
+    let (mut digits, mut padding) = (0_usize, 0);
+    for byte in text.bytes().filter(|byte| !byte.is_ascii_whitespace()) {
+        match byte {
+            b'=' => padding += 1,
+            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'+' | b'/' if padding == 0 => digits += 1,
+            _ => return false,
+        }
+    }
+    padding <= 2 && (digits + padding).is_multiple_of(4)
+}
+
 fn zone_minutes(zone: &[u8]) -> Option<i64> {
     match *zone {
         [] | [b'Z'] => Some(0),

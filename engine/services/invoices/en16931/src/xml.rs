@@ -166,6 +166,28 @@ impl<'a> Node<'a> {
         })
     }
 
+    /// Returns all attributes with their names as written.
+    pub fn raw_attributes(self) -> impl Iterator<Item = (&'a str, &'a str)> {
+        self.element().attributes()
+    }
+
+    /// Returns whether there is text between the children of this element.
+    pub fn has_own_text(self) -> bool {
+        let mut parts = self.element().own_text();
+        parts.any(|text| !text.trim_ascii().is_empty())
+    }
+
+    /// Returns the elements at a path of local names, such as `a/b|c`, in any namespace. `.` is the element itself.
+    pub fn select(self, path: &str) -> Vec<Self> {
+        let mut nodes = vec![self];
+        for step in path.split('/').filter(|step| *step != ".") {
+            let is_match = |child: &Self| step.split('|').any(|name| name == child.local_name());
+            let children = nodes.into_iter().flat_map(Self::children);
+            nodes = children.filter(is_match).collect();
+        }
+        nodes
+    }
+
     pub fn attribute(self, symbol: Symbol) -> Option<&'a str> {
         self.attributes()
             .find_map(|(name, value)| (name == symbol).then_some(value))
