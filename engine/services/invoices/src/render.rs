@@ -199,7 +199,7 @@ pub fn read(file: &[u8]) -> Result<Document, String> {
     holdfast_invoice::read(&xml_of(file)?).map_err(|error| error.to_string())
 }
 
-/// The result of validating a file against EN 16931.
+/// The result of validating a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceValidation")]
 pub struct Validation {
@@ -227,12 +227,41 @@ pub struct Finding {
     pub message: String,
 }
 
-/// Checks UBL, CII or Factur-X against the rules of EN 16931.
+/// The result of validating a file against the profile that it claims.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceValidation")]
+#[non_exhaustive]
+pub struct Verdict {
+    /// The violations.
+    #[serde(flatten)]
+    pub validation: Validation,
+    /// The profile that the file was checked against, such as XRechnung 3.0.
+    pub profile: String,
+    /// The sets of rules that apply to the file but were not checked.
+    pub unchecked: Vec<String>,
+}
+
+/// Returns only the violations of [`validate_claimed`].
+///
+/// # Errors
+/// The same as [`validate_claimed`].
+pub fn validate(file: &[u8]) -> Result<Validation, String> {
+    validate_claimed(file).map(|verdict| verdict.validation)
+}
+
+/// Checks UBL, CII or Factur-X against the XML Schema and the rules of the profile that it claims.
 ///
 /// # Errors
 /// The file is not in any of these formats.
-pub fn validate(file: &[u8]) -> Result<Validation, String> {
-    let report = holdfast_en16931::validate(&xml_of(file)?).map_err(|error| error.to_string())?;
+pub fn validate_claimed(file: &[u8]) -> Result<Verdict, String> {
+    let xml = xml_of(file)?;
+    let verdict = holdfast_en16931::validate_claimed(&xml).map_err(|error| error.to_string())?;
+    let mut unchecked = verdict.unchecked;
+    if matches!(xml, Cow::Owned(_)) {
+        unchecked.push("the PDF itself (PDF/A-3 and its Factur-X metadata)".to_owned());
+    }
+
+    let report = verdict.report;
     let (is_valid, syntax) = (report.is_valid(), report.syntax.to_string());
     let findings = report.findings.into_iter().map(|one| Finding {
         rule: one.rule.to_owned(),
@@ -241,9 +270,13 @@ pub fn validate(file: &[u8]) -> Result<Validation, String> {
         line: one.line,
         message: one.message,
     });
-    Ok(Validation {
-        is_valid,
-        syntax,
-        findings: findings.collect(),
+    Ok(Verdict {
+        validation: Validation {
+            is_valid,
+            syntax,
+            findings: findings.collect(),
+        },
+        profile: verdict.profile.to_owned(),
+        unchecked,
     })
 }

@@ -1,8 +1,12 @@
 """The files of invoices, judged by the official rules, the XML Schemas, qpdf and poppler."""
 
+import copy
 import json
 import os
+import random
+import re
 import subprocess
+from xml.etree import ElementTree
 
 from support import DATA, Case, line
 
@@ -55,8 +59,9 @@ class Documents(Case):
 
     def test_files_of_others_get_their_verdict(self):
         self.assertEqual(self.say("validate", DATA / "factur-x/pdf/EN16931_Einfach.pdf"), "")
-        told = self.engine("invoices", "validate", DATA / "factur-x/pdf/Facture_FR_MINIMUM.pdf", code=1).stdout
-        self.assertIn("BR-16", [one.split()[0] for one in told.splitlines()])
+        for name, profile in [("Facture_FR_MINIMUM", "Factur-X MINIMUM"), ("Facture_FR_BASICWL", "Factur-X BASIC WL")]:
+            self.assertEqual(json.loads(self.say("validate", DATA / f"factur-x/pdf/{name}.pdf", "--json"))["profile"], profile)
+        self.assertRegex(self.engine("invoices", "validate", DATA / "factur-x/pdf/XRECHNUNG_Einfach.pdf").stderr, "not checked: .*xrechnung_2.1")
         example = DATA / "en16931/examples/ubl/ubl-tc434-example4.xml"
         (self.folder / "wrong.xml").write_text(example.read_text().replace(">4675.00</cbc:Payable", ">4675.01</cbc:Payable"))
         self.assertRegex(self.engine("invoices", "validate", "wrong.xml", code=1).stdout, r"\ABR-CO-16 fatal wrong.xml:\d+ .*\n\Z")
@@ -67,3 +72,47 @@ class Documents(Case):
         self.serve()
         verdict = self.ask("POST", "/validation", (self.folder / "wrong.xml").read_bytes())
         self.assertEqual((verdict["is_valid"], verdict["findings"][0]["rule"]), (False, "BR-CO-16"))
+
+
+class Profiles(Case):
+    def test_reference_invoices_are_valid(self):
+        self.say("validate", *(DATA / "xrechnung/valid").glob("*.xml"), *(DATA / "cius/peppol/examples").glob("*.xml"))
+
+    def test_the_schema_is_checked(self):
+        text = (DATA / "cius/peppol/examples/base-example.xml").read_text()
+        for new, message in [("<cbc:Remark>x</cbc:Remark><cbc:IssueDate>", "has no element Remark"), ("<cbc:Note>x</cbc:Note><cbc:IssueDate>", "must come before Note"), ('<cbc:IssueDate a="1">', "has no attribute a")]:
+            (self.folder / "a.xml").write_text(text.replace("<cbc:IssueDate>", new, 1))
+            self.assertIn(message, self.engine("invoices", "validate", "a.xml", code=1).stdout)
+
+    def test_mutated_invoices_violate_the_same_rules_as_under_saxon(self):
+        rng, files = random.Random(66), []
+        samples = sorted((DATA / "xrechnung/valid").glob("*.xml")) + sorted((DATA / "cius/peppol/examples").glob("*.xml")) * 2
+        for number in range(300):
+            tree = ElementTree.parse(rng.choice(samples))
+            nodes = [(parent, child) for parent in tree.iter() for child in parent if "en16931:2017" not in "".join(child.itertext())]
+            parent, child = rng.choice(nodes)
+            if rng.random() < 0.1:
+                parent.insert(list(parent).index(child), copy.deepcopy(child))
+            elif len(child) or rng.random() < 0.5:
+                parent.remove(child)
+            else:
+                child.text = rng.choice(["7", "59", "48", "384", "1.5"])
+            for prefix, uri in dict(pair for _, pair in ElementTree.iterparse(samples[1], ["start-ns"])).items():
+                ElementTree.register_namespace(prefix, uri)
+            files.append(self.folder / f"{number}.xml")
+            tree.write(files[-1], encoding="unicode")
+
+        saxon = subprocess.run([f"{os.environ['HOLDFAST_SAXON']}/bin/python3", DATA / "cius/check.py", *files], capture_output=True, text=True, check=True)
+        verdicts = self.engine("invoices", "validate", "--json", *files, code=1).stdout.splitlines()
+        differences, compared = [], 0
+        for official, verdict in zip(saxon.stdout.splitlines(), map(json.loads, verdicts), strict=True):
+            found = {f"{'fatal' if one['is_fatal'] else 'warning'} {one['rule']}" for one in verdict["findings"]}
+            if "fatal XSD" in found:
+                continue
+            expected = {re.sub(r"(R043)-\d", r"\1", rule) for rule in official.split("\t")[1].split(",") if rule and not rule.startswith("information")}
+            found = {rule for rule in found if re.search(r" (PEPPOL|BR-DE-|BR-DEX|BR-TMP|DE-R)", rule)}
+            compared += bool(expected)
+            if found != expected:
+                differences.append((verdict["file"], found - expected, expected - found))
+        self.assertEqual(differences, [])
+        self.assertGreater(compared, 20)

@@ -36,6 +36,14 @@ fn documents_pass_the_official_rules() {
 }
 
 #[test]
+fn files_are_validated_against_the_profile_that_they_claim() {
+    if let Some(data) = public("cius").and(public("xrechnung")) {
+        let data = data.parent().map(PathBuf::from);
+        SCRIPTS.run("documents.Profiles", &["HOLDFAST_SAXON"], &[], data);
+    }
+}
+
+#[test]
 fn mail_webhooks_and_stripe_work_with_the_programs_of_others() {
     SCRIPTS.run("outside.Outside", &[], &[], None);
 }

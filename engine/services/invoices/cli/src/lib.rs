@@ -4,7 +4,7 @@
 mod create;
 
 use clap::{Args, Subcommand};
-use holdfast_api::{client::decode, percent_encode};
+use holdfast_api::{client::decode, percent_encode, typed::members};
 use holdfast_cli::{
     Connection, Failure, finish,
     os::{Output, exists, files::read_input},
@@ -14,7 +14,7 @@ use holdfast_client::{Call, Effect};
 use holdfast_host::Host;
 use holdfast_invoices::{
     api::{GetInvoice, ImportStatement, InvoiceRequest, LOGO_PATH, MAX_LOGO_BYTES, StatementReply},
-    render::{self, Format},
+    render::{self, Finding, Format, Verdict},
 };
 use http::Method;
 use serde_json::json;
@@ -43,10 +43,10 @@ pub enum Invoices {
         #[arg(long, value_parser = Format::NAMES, default_value = "ubl")]
         format: String,
     },
-    /// Validate e-invoices against the rules of EN 16931; needs no node
+    /// Validate e-invoices against the profile that they claim; needs no node
     ///
-    /// Prints one line per violated rule, starting with its official id. XML Schemas and national rules are not
-    /// checked.
+    /// Checks the XML Schema and the rules of EN 16931, XRechnung, Peppol BIS or Factur-X. Prints one line per violated
+    /// rule, starting with its official id. Standard error names the profile, and any rules that were not checked.
     #[command(
         after_help = "Exit codes: 0 all files are valid, 1 a fatal rule is violated or a file is not an e-invoice"
     )]
@@ -202,33 +202,23 @@ fn validate(files: &[PathBuf], connection: &Connection) -> Result<(), Failure> {
     for file in files {
         let checked = read_input(file, MAX_FILE_BYTES)
             .map_err(|error| error.to_string())
-            .and_then(|bytes| render::validate(&bytes));
-        invalid += usize::from(!checked.as_ref().is_ok_and(|checked| checked.is_valid));
+            .and_then(|bytes| render::validate_claimed(&bytes));
+        invalid += usize::from(
+            !checked
+                .as_ref()
+                .is_ok_and(|verdict| verdict.validation.is_valid),
+        );
         match checked {
-            Ok(it) if connection.json => print_json(
-                &json!({"file": file, "is_valid": it.is_valid, "syntax": it.syntax, "findings": it.findings}),
-            )?,
+            Ok(verdict) if connection.json => {
+                let mut fields = members(&verdict);
+                fields.insert("file".to_owned(), json!(file));
+                print_json(&fields)?
+            }
             Err(why) if connection.json => {
                 print_json(&json!({"file": file, "is_valid": false, "error": why}))?
             }
             Err(why) => eprintln!("{}: {why}", file.display()),
-            Ok(it) => {
-                for one in &it.findings {
-                    let flag = if one.is_fatal { "fatal" } else { "warning" };
-                    writeln!(
-                        io::stdout(),
-                        "{} {flag} {}:{} {}: {}",
-                        one.rule,
-                        file.display(),
-                        one.line,
-                        one.path,
-                        one.message
-                    )?;
-                }
-                if it.is_valid {
-                    eprintln!("{}: valid {}", file.display(), it.syntax);
-                }
-            }
+            Ok(verdict) => print_verdict(file, &verdict)?,
         }
     }
     match (invalid, files) {
@@ -242,6 +232,38 @@ fn validate(files: &[PathBuf], connection: &Connection) -> Result<(), Failure> {
             files.len()
         ))),
     }
+}
+
+fn print_verdict(file: &Path, verdict: &Verdict) -> io::Result<()> {
+    let (file, validation) = (file.display(), &verdict.validation);
+    for finding in &validation.findings {
+        let Finding {
+            rule,
+            line,
+            path,
+            message,
+            ..
+        } = finding;
+        let flag = if finding.is_fatal { "fatal" } else { "warning" };
+        writeln!(
+            io::stdout(),
+            "{rule} {flag} {file}:{line} {path}: {message}"
+        )?;
+    }
+
+    let result = if validation.is_valid {
+        "valid"
+    } else {
+        "invalid"
+    };
+    eprintln!(
+        "{file}: {result} {} ({})",
+        validation.syntax, verdict.profile
+    );
+    for rules in &verdict.unchecked {
+        eprintln!("{file}: not checked: {rules}");
+    }
+    Ok(())
 }
 
 fn read(file: &Path, connection: &Connection) -> Result<(), Failure> {

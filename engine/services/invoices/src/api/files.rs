@@ -6,7 +6,7 @@ use super::{
 use crate::{
     Invoices,
     command::Order,
-    render::{self, Format, Validation},
+    render::{self, Format, Verdict},
     store,
     types::Draft,
 };
@@ -87,10 +87,10 @@ const VALIDATE: Operation = upload(
     Method::POST,
     [
         "invoicesValidate",
-        "Validate an e-invoice against the rules of EN 16931",
+        "Validate an e-invoice against the profile that it claims",
         "UBL, CII, or a PDF with Factur-X.",
     ],
-    Reply::json::<Validation>("The violated rules."),
+    Reply::json::<Verdict>("The violated rules, and those that were not checked."),
     |call| Box::pin(validate(call)),
 );
 
@@ -213,7 +213,7 @@ async fn uploaded(call: &mut Call<'_>) -> Result<Bytes, Problem> {
 
 async fn validate(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     Ok(json_reply(
-        &render::validate(&uploaded(&mut call).await?).map_err(Problem::bad_request)?,
+        &render::validate_claimed(&uploaded(&mut call).await?).map_err(Problem::bad_request)?,
     ))
 }
 
