@@ -57,6 +57,7 @@ pub(crate) fn in_tables(planted: &Planted) -> Services {
     let services = services.partial();
     services
         .coupled(&["flags", "flag-drafts", "flag-holds", "experiments"])
+        .coupled(&["journal", "journal-batches"])
         .coupled(&[
             OUTBOX,
             "links",

@@ -1,7 +1,7 @@
 //! Books invoice entries in the ledger.
 
 use super::ledger_entries::{self, Entries};
-use holdfast_api::launch::StartContext;
+use holdfast_api::{Problem, launch::StartContext};
 use holdfast_host::BoxFuture;
 use holdfast_invoices::{Books, NotBooked, types::Entry};
 use std::{collections::BTreeMap, sync::Arc};
@@ -18,19 +18,46 @@ pub(crate) fn connect(context: &mut StartContext) {
 
 struct Ledger(Entries);
 
+fn ledger_entry<'a>(id: &'a str, entry: &'a Entry) -> ledger_entries::Entry<'a> {
+    ledger_entries::Entry {
+        id,
+        date: entry.date,
+        description: &entry.description,
+        notes: [("customer".to_owned(), entry.customer.clone())].into(),
+        currency: entry.currency,
+        postings: &entry.postings,
+    }
+}
+
+fn outcome(result: Result<(), Problem>) -> Result<(), NotBooked> {
+    result.map_err(|problem| NotBooked(format!("the ledger: {}", problem.detail)))
+}
+
 impl Books for Ledger {
     fn book<'a>(&'a self, id: &'a str, entry: &'a Entry) -> BoxFuture<'a, Result<(), NotBooked>> {
+        Box::pin(
+            async move { outcome(self.0.book_all(&[ledger_entry(id, entry)]).await.remove(0)) },
+        )
+    }
+
+    fn book_all<'a>(
+        &'a self,
+        entries: &'a [(String, Entry)],
+    ) -> BoxFuture<'a, Vec<Result<(), NotBooked>>> {
         Box::pin(async move {
-            let entry = ledger_entries::Entry {
-                id,
-                date: entry.date,
-                description: &entry.description,
-                notes: [("customer".to_owned(), entry.customer.clone())].into(),
-                currency: entry.currency,
-                postings: &entry.postings,
-            };
-            let booked = self.0.book_all(&[entry]).await.remove(0);
-            booked.map_err(|problem| NotBooked(format!("the ledger: {}", problem.detail)))
+            let entries: Vec<_> = entries
+                .iter()
+                .map(|(id, entry)| ledger_entry(id, entry))
+                .collect();
+            let results = self.0.book_all(&entries).await;
+            results.into_iter().map(outcome).collect()
+        })
+    }
+
+    fn has_all<'a>(&'a self, ids: &'a [String]) -> BoxFuture<'a, Result<bool, NotBooked>> {
+        Box::pin(async move {
+            let has_all = self.0.has_all(ids).await;
+            has_all.map_err(|problem| NotBooked(problem.detail))
         })
     }
 

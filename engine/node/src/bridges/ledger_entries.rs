@@ -6,16 +6,12 @@ use holdfast_api::{
 use holdfast_ledger_service::{
     LedgerHandle,
     api::{
-        AccountName, BalanceRule, Book, BookRequest, GetTransaction, Number, Open, OpenRequest,
-        PostingReply, TransactionRequest, is_of_closed_period,
+        self, AccountName, BalanceRule, Book, BookRequest, GetTransaction, Number, Open,
+        OpenRequest, PostingReply, TransactionRequest, is_of_closed_period,
     },
 };
 use holdfast_money::{Currency, Date};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
-use tokio::sync::Mutex;
+use std::{collections::BTreeMap, sync::Arc};
 
 /// A balanced entry.
 pub(crate) struct Entry<'a> {
@@ -35,7 +31,6 @@ pub(crate) struct Entries {
     service: &'static str,
     /// The ledger code of the service's accounts and transfers.
     code: u16,
-    opened: Mutex<BTreeSet<String>>,
 }
 
 /// Returns the ID for an entry dated in a closed period. Such an entry is dated on the day it is booked instead.
@@ -53,23 +48,21 @@ impl Entries {
             parts,
             service,
             code,
-            opened: Mutex::default(),
         })
     }
 
-    pub async fn call<T: Typed>(&self, request: T::Request) -> Result<T::Reply, Problem> {
-        let context = RequestContext::by_service::<T>(&self.backend, &self.parts, self.service);
-        Ok(T::carry_out(context, request).await?.into_reply())
+    fn context<T: Typed>(&self) -> RequestContext<'_> {
+        RequestContext::by_service::<T>(&self.backend, &self.parts, self.service)
     }
 
-    /// Opens an account once per node run. An existing account may still lack its name if a crash interrupted its
-    /// opening.
-    pub async fn open(&self, name: &str, currency: Currency) -> Result<(), Problem> {
-        let mut opened = self.opened.lock().await;
-        if opened.contains(name) {
-            return Ok(());
-        }
+    pub async fn call<T: Typed>(&self, request: T::Request) -> Result<T::Reply, Problem> {
+        Ok(T::carry_out(self.context::<T>(), request)
+            .await?
+            .into_reply())
+    }
 
+    /// Opens an account, or completes an opening that a crash interrupted before the account was named.
+    pub async fn open(&self, name: &str, currency: Currency) -> Result<(), Problem> {
         let account = OpenRequest {
             id: AccountName::parse(name).map_err(Problem::bad_request)?,
             name: None,
@@ -87,24 +80,76 @@ impl Entries {
         {
             return Err(problem);
         }
-        opened.insert(name.to_owned());
         Ok(())
     }
 
-    /// Books entries in order, opening accounts as needed, and returns the result of each. Idempotent for a given id.
-    pub async fn book_all(&self, entries: &[Entry<'_>]) -> Vec<Result<(), Problem>> {
-        let mut results = Vec::new();
+    /// Opens the accounts of the entries. An invalid name is skipped, and fails only the entries that use it.
+    async fn open_all(&self, entries: &[Entry<'_>]) -> Result<(), Problem> {
+        let mut currencies = BTreeMap::new();
         for entry in entries {
-            results.push(self.book(entry).await);
+            for name in entry.postings.keys() {
+                currencies.entry(name.as_str()).or_insert(entry.currency);
+            }
         }
-        results
+
+        let account = |(name, currency): (&&str, &Currency)| {
+            Some((AccountName::parse(name).ok()?, u32::from(currency.number())))
+        };
+        let accounts: BTreeMap<AccountName, u32> = currencies.iter().filter_map(account).collect();
+        let rest = api::open_all(&self.context::<Open>(), &accounts, self.code).await?;
+        for name in rest {
+            if let Err(problem) = self.open(name.as_str(), currencies[name.as_str()]).await
+                && problem.kind != ProblemKind::BadRequest
+            {
+                return Err(problem);
+            }
+        }
+        Ok(())
     }
 
-    async fn book(&self, entry: &Entry<'_>) -> Result<(), Problem> {
-        for name in entry.postings.keys() {
-            self.open(name, entry.currency).await?;
-        }
+    /// Books entries, opening accounts as needed, and returns the result of each. Idempotent for a given id: an entry
+    /// that exists with the same postings counts as booked, whatever its description and date.
+    ///
+    /// Entries are booked in order, except that those dated in a closed period come last.
+    pub async fn book_all(&self, entries: &[Entry<'_>]) -> Vec<Result<(), Problem>> {
+        let results = self.try_book_all(entries).await;
+        results.unwrap_or_else(|problem| vec![Err(problem); entries.len()])
+    }
 
+    async fn try_book_all(
+        &self,
+        entries: &[Entry<'_>],
+    ) -> Result<Vec<Result<(), Problem>>, Problem> {
+        self.open_all(entries).await?;
+
+        // An entry that was booked late must keep that id, even if it now has a date in an open period.
+        let context = self.context::<Book>();
+        let late_ids: Vec<String> = entries.iter().map(|entry| late(entry.id)).collect();
+        let were_late = api::are_booked(&context, &late_ids).await?;
+        let request = |(entry, was_late): (&Entry<'_>, bool)| {
+            if was_late {
+                self.late_request(entry)
+            } else {
+                self.request(entry)
+            }
+        };
+        let requests: Vec<BookRequest> = entries.iter().zip(were_late).map(request).collect();
+        let mut results = api::book_all(&context, &requests).await;
+
+        let (closed, requests): (Vec<_>, Vec<_>) = results
+            .iter_mut()
+            .zip(entries)
+            .filter(|(result, _)| matches!(result, Err(problem) if is_of_closed_period(problem)))
+            .map(|(result, entry)| (result, self.late_request(entry)))
+            .unzip();
+        let late_results = api::book_all(&context, &requests).await;
+        for (result, late_result) in closed.into_iter().zip(late_results) {
+            *result = late_result;
+        }
+        Ok(results)
+    }
+
+    fn request(&self, entry: &Entry<'_>) -> BookRequest {
         let side = |sign: i64| {
             let postings = entry.postings.iter();
             postings
@@ -112,7 +157,7 @@ impl Entries {
                 .map(|(name, amount)| (name.clone(), Number(amount.unsigned_abs().into())))
                 .collect()
         };
-        let request = BookRequest {
+        BookRequest {
             id: entry.id.to_owned(),
             debit: side(1),
             credit: side(-1),
@@ -121,18 +166,22 @@ impl Entries {
             date: (entry.date.number() >= 0).then(|| entry.date.to_string()),
             notes: entry.notes.clone(),
             code: self.code,
-        };
-        match self.call::<Book>(request.clone()).await {
-            Err(problem) if is_of_closed_period(&problem) => {
-                let request = BookRequest {
-                    id: late(entry.id),
-                    date: None,
-                    ..request
-                };
-                self.call::<Book>(request).await.map(drop)
-            }
-            booked => booked.map(drop),
         }
+    }
+
+    fn late_request(&self, entry: &Entry<'_>) -> BookRequest {
+        BookRequest {
+            id: late(entry.id),
+            date: None,
+            ..self.request(entry)
+        }
+    }
+
+    /// Returns whether entries were booked under all of the ids.
+    pub async fn has_all(&self, ids: &[String]) -> Result<bool, Problem> {
+        let both: Vec<String> = ids.iter().flat_map(|id| [id.clone(), late(id)]).collect();
+        let booked = api::are_booked(&self.context::<GetTransaction>(), &both).await?;
+        Ok(booked.chunks(2).all(|pair| pair.contains(&true)))
     }
 
     /// Reads the postings that were booked under an id, with debits positive. Returns `None` if it was not booked, and

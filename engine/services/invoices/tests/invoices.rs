@@ -14,6 +14,11 @@ fn invoices_go_from_draft_to_paid() {
 }
 
 #[test]
+fn entries_are_booked_in_batches() {
+    SCRIPTS.run("booking.Batches", &[], &[], None);
+}
+
+#[test]
 fn subscriptions_are_billed_and_prorated() {
     SCRIPTS.run("life.Subscriptions", &[], &[], None);
 }

@@ -1,5 +1,6 @@
 //! The worker that runs on the leader: it performs tasks and proposes commands for due work.
 
+mod booking;
 mod mime;
 mod provider;
 mod review;
@@ -19,13 +20,14 @@ use crate::{
     store::{self, TaskRow},
     types::{Entry, Mail, Status, Webhook, Work},
 };
+use booking::{Batcher, LaneLimits};
 use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_http::{Addresses, Client, ClientConfig, tls::Roots};
 use holdfast_paper::Occasion;
 use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use holdfast_tables::{
-    CallError, Effect, End, Performer, Pool, PoolSettings, Reader, Service, SqlError, TablesHandle,
+    CallError, Effect, End, Performer, Pool, Reader, Service, SqlError, TablesHandle,
 };
 use provider::{Charging, Provider};
 use std::{
@@ -47,6 +49,33 @@ const HTTP_TIMEOUT: Duration = Duration::from_secs(20);
 pub trait Books: Send + Sync + 'static {
     /// Books an entry, creating accounts as needed. Idempotent for a given id.
     fn book<'a>(&'a self, id: &'a str, entry: &'a Entry) -> BoxFuture<'a, Result<(), NotBooked>>;
+
+    /// Books entries, each under its id, and returns the result of each. The default implementation books them one by
+    /// one.
+    fn book_all<'a>(
+        &'a self,
+        entries: &'a [(String, Entry)],
+    ) -> BoxFuture<'a, Vec<Result<(), NotBooked>>> {
+        Box::pin(async move {
+            let mut results = Vec::with_capacity(entries.len());
+            for (id, entry) in entries {
+                results.push(self.book(id, entry).await);
+            }
+            results
+        })
+    }
+
+    /// Returns whether entries were booked under all of the ids. The default implementation reads them one by one.
+    fn has_all<'a>(&'a self, ids: &'a [String]) -> BoxFuture<'a, Result<bool, NotBooked>> {
+        Box::pin(async move {
+            for id in ids {
+                if self.postings(id).await?.is_none() {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        })
+    }
 
     /// Reads the postings that were booked under an id, debits as positive amounts. Returns `None` if it was not booked, and no
     /// postings if it was reversed.
@@ -113,10 +142,16 @@ impl Worker {
             config.timeouts.total = HTTP_TIMEOUT;
             Client::new(host, config, &outside.roots).map_err(|error| error.to_string())
         };
+        let batcher = outside
+            .books
+            .clone()
+            .map(|books| Batcher::spawn(host, books));
+        let (batcher, batcher_task) = batcher.unzip();
         let context = WorkerContext {
             host: host.clone(),
             tables: tables.clone(),
-            books: outside.books.clone(),
+            batcher,
+            lanes: LaneLimits::default(),
             mailer: smtp::Mailer::new(host, &outside.section, &outside.roots)?,
             provider: stripe::Stripe::new(client(Addresses::Any)?, &outside.section)
                 .map(|stripe| Box::new(stripe) as _),
@@ -130,6 +165,7 @@ impl Worker {
             scheduler::spawn(host, &tables, outside),
             crate::upgrade::spawn(host, &tables),
         ];
+        tasks.extend(batcher_task);
         // The ledger review after each leader change would repair nearly every entry that this planted bug loses.
         let has_review = !planted!(outside.mutant, SilenceIsBooked);
         if let Some(books) = outside.books.clone().filter(|_| has_review) {
@@ -140,7 +176,7 @@ impl Worker {
                 host,
                 tables,
                 Arc::new(Performing(Arc::new(context))),
-                PoolSettings::default(),
+                booking::pool_settings(),
             ),
             tasks,
         })
@@ -157,7 +193,8 @@ impl Drop for Worker {
 struct WorkerContext {
     host: Host,
     tables: TablesHandle,
-    books: Option<Arc<dyn Books>>,
+    batcher: Option<Batcher>,
+    lanes: LaneLimits,
     mailer: Option<smtp::Mailer>,
     attachment: Format,
     provider: Option<Box<dyn Provider>>,
@@ -177,6 +214,7 @@ impl Performer for Performing {
     fn perform(&self, effect: Effect) -> BoxFuture<'static, End> {
         let context = self.0.clone();
         Box::pin(async move {
+            let _permit = context.lanes.acquire(&effect.lane).await;
             let report = context
                 .perform(&effect)
                 .await
@@ -265,7 +303,7 @@ impl WorkerContext {
     }
 
     async fn book(&self, id: &str, entry: &Entry) -> Report {
-        let Some(books) = &self.books else {
+        let Some(batcher) = &self.batcher else {
             return Report::NoLedger;
         };
         let id = if planted!(self.mutant, EntryIdByAttempt) {
@@ -273,7 +311,7 @@ impl WorkerContext {
         } else {
             id
         };
-        match books.book(id, entry).await {
+        match batcher.book(id, entry).await {
             Ok(()) => Report::Done,
             Err(_) if planted!(self.mutant, SilenceIsBooked) => Report::Done,
             Err(NotBooked(why)) => Report::Later(why),

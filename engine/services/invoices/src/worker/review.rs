@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// The length of such a run. It exceeds the number of entries that can be in flight, which the ledger may confirm in a
 /// different order than it booked them.
-const RUN: i64 = 300;
+const RUN: i64 = 1_500;
 
 /// Checks the ledger once per term in which this node is the leader.
 pub(super) fn spawn(host: &Host, tables: &TablesHandle, books: Arc<dyn Books>) -> TaskHandle {
@@ -74,12 +74,8 @@ impl Review {
             let sql = "SELECT body ->> 'id' FROM invoices_tasks WHERE booked <= ?1 ORDER BY booked DESC LIMIT ?2";
             tables.all(sql, [end, RUN], |row| row.get::<_, String>(0))
         };
-        for id in self.tables.read(Consistency::Stale, ids).await? {
-            let postings = self.books.postings(&id).await;
-            if postings.map_err(|NotBooked(reason)| reason)?.is_none() {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        let ids = self.tables.read(Consistency::Stale, ids).await?;
+        let has_all = self.books.has_all(&ids).await;
+        Ok(has_all.map_err(|NotBooked(reason)| reason)?)
     }
 }

@@ -155,6 +155,20 @@ impl Ids {
         })
     }
 
+    /// Looks up the ids and the ledgers of accounts.
+    pub async fn resolve<'n>(
+        context: &RequestContext<'_>,
+        names: impl Iterator<Item = &'n AccountName> + Clone,
+    ) -> Result<Ids, Problem> {
+        let ids = Ids::of(context, names.clone()).await?;
+        ids.with_ledgers(context, names).await
+    }
+
+    /// Returns whether the reference is a number, or a name that an account has.
+    pub fn is_known(&self, name: &AccountName) -> bool {
+        name.number().is_some() || self.ids.contains_key(&name.0)
+    }
+
     /// Looks up the ledgers of accounts.
     pub async fn with_ledgers<'n>(
         mut self,

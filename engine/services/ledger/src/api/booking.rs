@@ -19,6 +19,19 @@ pub(super) fn number_of(transaction: &str) -> u128 {
     xxh3_128(format!("transaction {transaction}").as_bytes()).max(1)
 }
 
+/// Returns the number under which the description of a standalone transfer is stored.
+pub(super) fn number_of_transfer(transfer: u128) -> u128 {
+    xxh3_128(&[&b"transfer "[..], &transfer.to_le_bytes()].concat()).max(1)
+}
+
+/// Returns the number under which a transfer's description is stored, if it has one.
+fn description_of(transfer: &Transfer) -> u128 {
+    transaction_of(transfer).unwrap_or_else(|| match transfer.pending_id {
+        0 => number_of_transfer(transfer.id),
+        reservation => number_of_transfer(reservation),
+    })
+}
+
 /// Derives a transfer's id from its index in the transaction.
 fn part_id(transaction: u128, part: u32) -> u128 {
     let bytes = [&transaction.to_le_bytes()[..], &part.to_le_bytes()].concat();
@@ -46,6 +59,12 @@ pub(super) fn parts<H: History>(ledger: &Ledger<H>, transaction: u128) -> Vec<Ev
         ledger.history().events(times, MAX_PARTS, &mut show);
     }
     parts
+}
+
+/// Returns whether a transaction is booked.
+pub(super) fn is_booked<H: History>(ledger: &Ledger<H>, transaction: u128) -> bool {
+    let first = ledger.history().find(part_id(transaction, 0));
+    matches!(first, Found::Transfer(first) if transaction_of(&first) == Some(transaction))
 }
 
 /// Returns whether an event changes posted totals: a single-phase transfer, or one that posts a reservation.
@@ -115,21 +134,71 @@ pub(super) fn transfers(
 }
 
 /// The transfer that caused a chain to fail, and its status.
+#[derive(Clone, Copy)]
 pub(super) struct Cause {
     pub transfer: Transfer,
     pub status: TransferStatus,
 }
 
-/// Creates linked transfers atomically. Returns their results, which are `Exists` if they were already created.
+/// The results of a chain's transfers, which are `Exists` if they were already created, or the cause of its failure.
+type ChainResult = Result<Vec<CreateResult<TransferStatus>>, Cause>;
+
+/// Creates linked transfers atomically.
 pub(super) async fn create_all(
-    asked: &RequestContext<'_>,
-    mut transfers: Vec<Transfer>,
-) -> Result<Result<Vec<CreateResult<TransferStatus>>, Cause>, Problem> {
-    if planted!(ledger(asked)?.mutant, PartsApart) {
-        transfers.iter_mut().for_each(|transfer| transfer.flags = 0);
+    context: &RequestContext<'_>,
+    transfers: Vec<Transfer>,
+) -> Result<ChainResult, Problem> {
+    Ok(create_chains(context, vec![transfers]).await?.remove(0))
+}
+
+/// Creates chains of linked transfers in one request, each chain atomically.
+pub(super) async fn create_chains(
+    context: &RequestContext<'_>,
+    mut chains: Vec<Vec<Transfer>>,
+) -> Result<Vec<ChainResult>, Problem> {
+    if chains.is_empty() {
+        return Ok(Vec::new());
     }
+    if planted!(ledger(context)?.mutant, PartsApart) {
+        let transfers = chains.iter_mut().flatten();
+        transfers.for_each(|transfer| transfer.flags = 0);
+    }
+
+    let transfers = chains.concat();
     let change = Change::Transfers(&transfers);
-    let results = create(asked, change, CreateResult::<TransferStatus>::from_bytes).await?;
+    let created = create(context, change, CreateResult::<TransferStatus>::from_bytes).await?;
+    if created.len() != transfers.len() {
+        let detail = "unexpected response from the ledger";
+        return Err(Problem::new(P::Internal, detail));
+    }
+
+    let mut created = created.into_iter();
+    let mut results = Vec::with_capacity(chains.len());
+    let mut repeated = Vec::new();
+    for chain in chains {
+        let result = chain_result(&chain, created.by_ref().take(chain.len()).collect());
+        // On a retry the first transfer reports `Exists`, which fails the rest of the chain although it exists too.
+        if matches!(&result, Err(cause) if cause.status == TransferStatus::Exists) {
+            repeated.push((results.len(), chain));
+        }
+        results.push(result);
+    }
+
+    if !repeated.is_empty() {
+        let found = read(context, Consistency::Stale, move |ledger| {
+            let found = repeated
+                .iter()
+                .filter_map(|(index, chain)| Some((*index, existing(ledger, chain)?)));
+            found.collect::<Vec<_>>()
+        });
+        for (index, existing) in found.await? {
+            results[index] = Ok(existing);
+        }
+    }
+    Ok(results)
+}
+
+fn chain_result(chain: &[Transfer], results: Vec<CreateResult<TransferStatus>>) -> ChainResult {
     // The other transfers fail only because they are linked to the cause.
     let is_cause = |result: &CreateResult<TransferStatus>| {
         !matches!(
@@ -137,23 +206,13 @@ pub(super) async fn create_all(
             TransferStatus::Created | TransferStatus::LinkedEventFailed
         )
     };
-    let Some(place) = results.iter().position(is_cause) else {
-        return Ok(Ok(results));
-    };
-    let cause = Cause {
-        transfer: transfers[place],
-        status: results[place].status,
-    };
-    // On a retry the first transfer reports `Exists`, which fails the rest of the chain although it exists too.
-    if cause.status == TransferStatus::Exists {
-        let found = read(asked, Consistency::Stale, move |ledger| {
-            existing(ledger, &transfers)
-        });
-        if let Some(results) = found.await? {
-            return Ok(Ok(results));
-        }
+    match results.iter().position(is_cause) {
+        None => Ok(results),
+        Some(index) => Err(Cause {
+            transfer: chain[index],
+            status: results[index].status,
+        }),
     }
-    Ok(Err(cause))
 }
 
 /// Returns the result `Exists` with the time of creation for each transfer, if all of them exist.
@@ -186,9 +245,9 @@ pub(super) async fn book(
     if let Some(day) = closed {
         // The description predates the closing of the period. Accept this only as a retry of a booked transaction.
         let found = read(asked, Consistency::Linearizable, move |ledger| {
-            parts(ledger, id)
+            is_booked(ledger, id)
         });
-        if found.await?.is_empty() {
+        if !found.await? {
             return Err(refused_words(&name, &JournalError::Closed(day)));
         }
     }
@@ -220,19 +279,46 @@ pub(super) async fn refused_cause(
     name: &str,
     cause: &Cause,
 ) -> Problem {
-    let Cause { transfer, status } = cause;
-    let accounts = [transfer.debit_account_id, transfer.credit_account_id];
-    let known = tables(asked, Consistency::Stale, move |reader| {
+    let causes = [(name.to_owned(), *cause)];
+    refused_causes(asked, &causes).await.remove(0)
+}
+
+/// Builds the problems for rejected transfers or transactions, each identified by its name.
+pub(super) async fn refused_causes(
+    context: &RequestContext<'_>,
+    causes: &[(String, Cause)],
+) -> Vec<Problem> {
+    if causes.is_empty() {
+        return Vec::new();
+    }
+
+    let accounts: BTreeSet<u128> = causes
+        .iter()
+        .flat_map(|(_, Cause { transfer, .. })| {
+            [transfer.debit_account_id, transfer.credit_account_id]
+        })
+        .collect();
+    let known = tables(context, Consistency::Stale, move |reader| {
         names(reader, accounts)
     });
+    // Without the names, the messages show account numbers.
     let known = known.await.unwrap_or_default();
+    causes
+        .iter()
+        .map(|(name, cause)| rejection(&known, name, cause))
+        .collect()
+}
+
+fn rejection(known: &BTreeMap<u128, Named>, name: &str, cause: &Cause) -> Problem {
+    let Cause { transfer, status } = cause;
+    let accounts = [transfer.debit_account_id, transfer.credit_account_id];
     let beyond = match status {
         TransferStatus::ExceedsCredits => Some(accounts[0]),
         TransferStatus::ExceedsDebits => Some(accounts[1]),
         _ => None,
     };
     if let Some(account) = beyond {
-        let (account, status) = (shown(&known, account), status.name());
+        let (account, status) = (shown(known, account), status.name());
         let words = format!("the balance of `{account}` would be beyond its limit ({status})");
         return Problem::new(P::WrongStatus, format!("{name} was refused: {words}"));
     }
@@ -270,7 +356,7 @@ impl Words {
         let accounts = transfers().flat_map(|one| [one.debit_account_id, one.credit_account_id]);
         let accounts: BTreeSet<u128> = accounts.collect();
         let transactions: BTreeSet<u128> = transfers()
-            .filter_map(|transfer| transaction_of(&transfer))
+            .map(|transfer| description_of(&transfer))
             .collect();
         tables(asked, consistency, move |reader| {
             Ok(Words {
@@ -289,6 +375,11 @@ impl Words {
     /// Returns the description of the transaction that a transfer belongs to.
     pub fn transaction(&self, transfer: &Transfer) -> Option<&Description> {
         self.transactions.get(&transaction_of(transfer)?)
+    }
+
+    /// Returns the description of a transfer: that of its transaction, its reservation, or its own.
+    pub fn description(&self, transfer: &Transfer) -> Option<&Description> {
+        self.transactions.get(&description_of(transfer))
     }
 
     /// Returns the balance of one of an event's accounts right after the event.

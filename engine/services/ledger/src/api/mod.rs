@@ -2,6 +2,7 @@
 
 mod account_name;
 mod accounts;
+mod batch;
 mod booking;
 mod changes;
 mod export;
@@ -21,6 +22,7 @@ pub use accounts::{
     AccountReply, AccountRequest, Accounts, AccountsReply, AccountsRequest, BalanceRule,
     GetAccount, Open, OpenRequest,
 };
+pub use batch::{are_booked, book_all, describe_transfers, open_all};
 pub use booking::is_of_closed_period;
 pub use changes::{ChangeReply, Changes, ChangesReply, ChangesRequest};
 pub use export::ExportFormat;
@@ -79,7 +81,11 @@ const DEFINITION: Service = Service {
         Close;
         ExportJournal;
     ),
-    tables: Some(|services, _| services.with(crate::journal::Journal)),
+    tables: Some(|services, _| {
+        services
+            .with(crate::journal::Journal)
+            .with(crate::journal::Batches)
+    }),
     ..Service::BARE
 };
 

@@ -102,8 +102,35 @@ impl BookRequest {
         Err(Problem::bad_request(fault))
     }
 
-    /// Resolves the accounts, and returns the debits and the credits.
-    async fn sides(&self, asked: &RequestContext<'_>) -> Result<[Vec<Side>; 2], Problem> {
+    /// Returns the accounts whose names are valid.
+    pub(super) fn accounts(&self) -> impl Iterator<Item = AccountName> {
+        let names = self.debit.keys().chain(self.credit.keys());
+        let names = names.take(MAX_PARTS);
+        names.filter_map(|name| AccountName::parse(name).ok())
+    }
+
+    /// Validates the request, and returns its description and its transfers. `ids` must have its accounts.
+    pub(super) fn prepare(&self, ids: &Ids) -> Result<(Description, Vec<Transfer>), Problem> {
+        let description = self.description()?;
+        let [debits, credits] = self.sides(ids)?;
+        let transfers = booking::transfers(description.id, self.code, &debits, &credits);
+        let transfers =
+            transfers.ok_or_else(|| Problem::bad_request(self.imbalance(&debits, &credits)))?;
+        Ok((description, transfers))
+    }
+
+    /// Builds the error message for postings that do not balance.
+    fn imbalance(&self, debits: &[Side], credits: &[Side]) -> String {
+        let debit = sum(debits);
+        let credit = sum(credits);
+        if debit == credit {
+            return self.across_ledgers(debits.iter().chain(credits));
+        }
+        format!("debits ({debit}) and credits ({credit}) must be equal")
+    }
+
+    /// Returns the debits and the credits.
+    fn sides(&self, ids: &Ids) -> Result<[Vec<Side>; 2], Problem> {
         let mut names = Vec::new();
         for (side, amounts) in [("debit", &self.debit), ("credit", &self.credit)] {
             if amounts.is_empty() {
@@ -126,9 +153,6 @@ impl BookRequest {
             );
             return Err(Problem::bad_request(why));
         }
-        let accounts = || names.iter().map(|(name, _)| name);
-        let ids = Ids::of(asked, accounts()).await?;
-        let ids = ids.with_ledgers(asked, accounts()).await?;
         let (mut seen, mut sides) = (BTreeSet::new(), Vec::new());
         for (name, amount) in &names {
             let id = ids.get(name);
@@ -213,10 +237,11 @@ impl TransactionReply {
         let credits = postings(events, words, |event| event.transfer.credit_account_id);
         let debits = debits.map(|(posting, debit)| PostingReply { debit, ..posting });
         let credits = credits.map(|(posting, credit)| PostingReply { credit, ..posting });
-        let told = transaction_of(&first.transfer).and_then(|id| words.transactions.get(&id));
+        let told = words.description(&first.transfer);
+        let transaction = words.transaction(&first.transfer);
         let told_day = told.and_then(|told| told.day);
         TransactionReply {
-            id: told.map_or_else(|| first.transfer.id.to_string(), |told| told.name.clone()),
+            id: transaction.map_or_else(|| first.transfer.id.to_string(), |told| told.name.clone()),
             date: date(told_day.unwrap_or((first.timestamp / DAY) as u32)),
             description: told.map(|told| told.text.clone()).unwrap_or_default(),
             notes: told.map(|told| told.notes.clone()).unwrap_or_default(),
@@ -393,18 +418,9 @@ operations! {
 }
 
 async fn book(asked: RequestContext<'_>, request: BookRequest) -> HandlerResult<TransactionReply> {
-    let description = request.description()?;
-    let [debits, credits] = request.sides(&asked).await?;
-    let transfers = booking::transfers(description.id, request.code, &debits, &credits);
-    let unequal = || {
-        let (debit, credit) = (sum(&debits), sum(&credits));
-        let why = match debit == credit {
-            true => request.across_ledgers(debits.iter().chain(&credits)),
-            false => format!("debits ({debit}) and credits ({credit}) must be equal"),
-        };
-        Problem::bad_request(why)
-    };
-    let transfers = transfers.ok_or_else(unequal)?;
+    let accounts: Vec<AccountName> = request.accounts().collect();
+    let ids = Ids::resolve(&asked, accounts.iter()).await?;
+    let (description, transfers) = request.prepare(&ids)?;
     if let Err(cause) = booking::book(&asked, description, transfers).await? {
         return Err(refused_cause(&asked, &format!("`{}`", request.id), &cause).await);
     }

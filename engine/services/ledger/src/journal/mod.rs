@@ -1,9 +1,11 @@
 //! The ledger's metadata tables: account names, and transaction dates and descriptions. The amounts are in the ledger
 //! itself.
 
+mod batches;
 mod command;
 mod service;
 
+pub(crate) use batches::{Batches, Outcome};
 pub use command::{Class, Command, Description, JournalError};
 pub use service::Journal;
 pub(crate) use service::{
