@@ -31,7 +31,7 @@ class Batches(Case):
 
     def test_each_entry_of_a_batch_has_its_own_result(self):
         self.open_shop()
-        self.issue(line(100), id="first")
+        self.issue(line(100), id="first", issue_date="2025-02-01")
         self.proof("first")
         postings = json.loads(self.ledger("transaction", "invoice:first:1", "--json"))["postings"]
         sides = [f"--{side}={one['account']}={one[side]}" for one in postings for side in ["debit", "credit"] if side in one]
@@ -40,8 +40,8 @@ class Batches(Case):
         self.ledger("close", "2025-12-31")
 
         self.serve()
-        self.issue(line(100), id="reworded", issue_date="2025-06-01", series="old")
-        self.issue(line(100), id="closed", issue_date="2025-06-01", series="old")
+        self.issue(line(100), id="reworded", issue_date="2025-06-01")
+        self.issue(line(100), id="closed", issue_date="2025-06-01")
         self.issue(line(200), id="different")
         self.issue(line(100), id="plain")
         self.serve("ledger.enabled=true")

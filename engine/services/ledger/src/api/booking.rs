@@ -176,7 +176,8 @@ pub(super) async fn create_chains(
     let mut results = Vec::with_capacity(chains.len());
     let mut repeated = Vec::new();
     for chain in chains {
-        let result = chain_result(&chain, created.by_ref().take(chain.len()).collect());
+        let own: Vec<_> = created.by_ref().take(chain.len()).collect();
+        let result: ChainResult = cause_of(&chain, &own).map_or(Ok(own), Err);
         // On a retry the first transfer reports `Exists`, which fails the rest of the chain although it exists too.
         if matches!(&result, Err(cause) if cause.status == TransferStatus::Exists) {
             repeated.push((results.len(), chain));
@@ -198,7 +199,7 @@ pub(super) async fn create_chains(
     Ok(results)
 }
 
-fn chain_result(chain: &[Transfer], results: Vec<CreateResult<TransferStatus>>) -> ChainResult {
+fn cause_of(chain: &[Transfer], results: &[CreateResult<TransferStatus>]) -> Option<Cause> {
     // The other transfers fail only because they are linked to the cause.
     let is_cause = |result: &CreateResult<TransferStatus>| {
         !matches!(
@@ -206,13 +207,11 @@ fn chain_result(chain: &[Transfer], results: Vec<CreateResult<TransferStatus>>) 
             TransferStatus::Created | TransferStatus::LinkedEventFailed
         )
     };
-    match results.iter().position(is_cause) {
-        None => Ok(results),
-        Some(index) => Err(Cause {
-            transfer: chain[index],
-            status: results[index].status,
-        }),
-    }
+    let index = results.iter().position(is_cause)?;
+    Some(Cause {
+        transfer: chain[index],
+        status: results[index].status,
+    })
 }
 
 /// Returns the result `Exists` with the time of creation for each transfer, if all of them exist.
