@@ -178,7 +178,7 @@ impl Books {
             .to_owned();
         let has_root = class.is_some() && Class::of_name(&label) == class;
         for component in label.split(':').skip(has_root.into()) {
-            let component = component.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
+            let component = component.replace(|letter: char| !letter.is_alphanumeric(), "-");
             name += &format!(":{}{}", component[..1].to_uppercase(), &component[1..]);
         }
         name

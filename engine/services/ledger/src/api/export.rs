@@ -273,19 +273,33 @@ fn for_beancount(name: &str, class: Option<Class>) -> String {
     }
     let mut made = root.to_owned();
     for part in parts {
-        let letters = part.chars().map(|letter| match letter {
-            'A'..='Z' | 'a'..='z' | '0'..='9' => letter,
-            _ => '-',
-        });
-        let letters: String = letters.collect();
-        let (first, rest) = letters.split_at(1);
-        let first = match first {
-            "-" => "X-".to_owned(),
-            first => first.to_ascii_uppercase(),
-        };
-        made += &format!(":{first}{rest}");
+        made += &format!(":{}", beancount_segment(part));
     }
     made
+}
+
+/// Converts a nonempty segment. Beancount accepts all characters outside ASCII, but a segment that does not start with a
+/// capital or a digit needs a prefix.
+fn beancount_segment(segment: &str) -> String {
+    let segment = segment.replace(
+        |letter: char| letter.is_ascii() && !letter.is_ascii_alphanumeric(),
+        "-",
+    );
+    let mut letters = segment.chars();
+    let capital: String = letters
+        .next()
+        .into_iter()
+        .flat_map(char::to_uppercase)
+        .collect();
+    // Unicode also counts Roman numerals and enclosed letters as upper case, and beancount does not.
+    let is_capital = |letter: char| {
+        letter.is_uppercase() && !letter.is_numeric() && !matches!(letter, 'Ⓐ'..='Ⓩ' | '🄰'..='🆉')
+    };
+    if capital.starts_with(|letter: char| letter.is_ascii_digit() || is_capital(letter)) {
+        capital + letters.as_str()
+    } else {
+        format!("X-{}", segment.strip_prefix('-').unwrap_or(&segment))
+    }
 }
 
 #[cfg(test)]
@@ -296,11 +310,11 @@ mod tests {
     fn names_and_amounts_are_as_the_programs_want_them() {
         for (name, class, expected) in [
             ("assets:bank", Some(Class::Asset), "Assets:Bank"),
-            ("Erlöse:Süd", Some(Class::Income), "Income:Erl-se:S-d"),
+            ("Erlöse:Süd", Some(Class::Income), "Income:Erlöse:Süd"),
             ("assets", Some(Class::Asset), "Assets:Assets"),
             ("assets:", Some(Class::Asset), "Assets:Assets"),
             ("17", None, "Equity:Accounts:17"),
-            ("équipe", None, "Equity:Accounts:X-quipe"),
+            ("équipe", None, "Equity:Accounts:Équipe"),
         ] {
             assert_eq!(for_beancount(name, class), expected);
         }
