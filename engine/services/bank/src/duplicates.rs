@@ -78,7 +78,9 @@ impl Features {
 
     fn compare(&self, other: &Features) -> Likeness {
         let (own, theirs) = (&self.report, &other.report);
-        let end_to_end = agree(own.line.end_to_end.first(), theirs.line.end_to_end.first());
+        // Some formats have only capital letters.
+        let ids = (own.line.end_to_end.first()).zip(theirs.line.end_to_end.first());
+        let end_to_end = ids.map(|(own, theirs)| own.eq_ignore_ascii_case(theirs));
         if end_to_end == Some(false)
             || agree(self.iban.as_ref(), other.iban.as_ref()) == Some(false)
         {

@@ -6,6 +6,7 @@ use crate::{
     command::{Report, RunningBalances},
 };
 use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_host::Disk;
 use holdfast_money::Date;
 use holdfast_statement::{File, Format, Line, Options, Statement};
 use holdfast_tables::{
@@ -172,7 +173,7 @@ impl<'a> Importer<'a> {
             results: Vec::new(),
             skipped: files.iter().map(|file| file.skipped).sum(),
         };
-        let split = move |_: &mut _| {
+        let split = move |_: &mut dyn Disk| {
             let parts = files
                 .into_iter()
                 .flat_map(|file| split(file, &account, trust));

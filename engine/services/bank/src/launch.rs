@@ -7,11 +7,12 @@ use crate::{
     worker::{self, Failures},
 };
 use holdfast_api::{
-    Backend, Consistency,
+    Backend,
     launch::{Launcher, Manifest, StartContext, Step},
     lifecycle::{HealthCheck, Lifecycle},
 };
 use holdfast_host::BoxFuture;
+use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError};
 use std::sync::{Arc, atomic::Ordering};
 

@@ -83,12 +83,6 @@ async fn enable(tables: &TablesHandle) -> Result<(), CallError> {
     Ok(())
 }
 
-/// Rejects a request that needs the new rules while any member may be older.
-pub(crate) async fn require(backend: &Backend) -> Result<(), Problem> {
-    let enabled = enable(&backend.tables).await;
-    enabled.map_err(|error| backend.not_carried_out(error))
-}
-
 /// Enables the new rules if all members support them.
 pub(crate) async fn enable_if_supported(tables: &TablesHandle) -> Result<(), CallError> {
     match enable(tables).await {

@@ -10,6 +10,7 @@ use holdfast_api::{
         RequestBody,
     },
 };
+use holdfast_host::Disk;
 use holdfast_statement::{File, Format, Options};
 use holdfast_tabular::help;
 use http::{Method, Response};
@@ -112,7 +113,7 @@ pub async fn read_statements(
     // The whole file is parsed and checked before anything is stored.
     call.reserve(PARSED_FACTOR * bytes.as_ref().len() as u64)
         .await?;
-    let read = move |_: &mut _| holdfast_statement::read(bytes.as_ref(), &options);
+    let read = move |_: &mut dyn Disk| holdfast_statement::read(bytes.as_ref(), &options);
     let files = call.backend.host.blocking(read).await;
     files.map_err(|error| Problem::bad_request(error.to_string()))
 }

@@ -17,6 +17,9 @@ const EXTENSIONS: [&str; 13] = [
     "csv", "tsv", "xls", "xlsx", "sta", "mt940", "940", "942", "bai", "bai2", "ofx", "qfx", "qbo",
 ];
 
+/// The start of an ACH file.
+const NACHA: &[u8] = b"101";
+
 type Archive<'a> = ZipArchive<Cursor<&'a [u8]>>;
 
 /// Reads a statement file, or each statement file in a ZIP archive. The format is detected from the content.
@@ -155,7 +158,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Returns whether neither the name nor the content of a member suggests a statement.
+    /// Returns whether neither the name nor the content of a member suggests a message from the bank. A status report
+    /// or a return must not be dropped.
     fn is_attachment(&self, name: &str, bytes: &[u8]) -> bool {
         let extension = name
             .rsplit('.')
@@ -164,8 +168,8 @@ impl Reader<'_> {
             .to_ascii_lowercase();
         !EXTENSIONS.contains(&extension.as_str())
             && match Kind::of(bytes) {
-                Kind::Other => !csv::has_header(bytes, self.options),
-                kind => !kind.is_statement(),
+                Kind::Other => !bytes.starts_with(NACHA) && !csv::has_header(bytes, self.options),
+                _ => false,
             }
     }
 }

@@ -4,10 +4,7 @@
 use super::{
     AccountName, BookRequest,
     account_name::Ids,
-    booking::{
-        Cause, create_chains, is_booked, number_of, number_of_transfer, refused_causes,
-        refused_words,
-    },
+    booking::{Cause, create_chains, is_booked, number_of, refused_causes, refused_words},
     create, read, tables,
 };
 use crate::{
@@ -234,28 +231,6 @@ pub fn open_all<'a>(
             rest.extend(rejected.map(|(name, _)| name.clone()));
         }
         Ok(rest)
-    })
-}
-
-/// Records descriptions for transfers that belong to no transaction, by transfer id. The description of a reservation
-/// also applies to the transfer that posts or voids it. A transfer keeps its first description.
-pub fn describe_transfers<'a>(
-    context: &'a RequestContext<'_>,
-    descriptions: Vec<(u128, String)>,
-) -> BoxFuture<'a, Result<(), Problem>> {
-    Box::pin(async move {
-        let commands = descriptions.into_iter().map(|(id, text)| {
-            Command::Describe(Description {
-                id: number_of_transfer(id),
-                name: id.to_string(),
-                day: None,
-                text,
-                notes: BTreeMap::new(),
-                ends_period: false,
-            })
-        });
-        // Without a date, a description is rejected only if the transfer has another one.
-        propose_all(context, commands.collect()).await.map(drop)
     })
 }
 

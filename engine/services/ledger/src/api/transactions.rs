@@ -237,11 +237,10 @@ impl TransactionReply {
         let credits = postings(events, words, |event| event.transfer.credit_account_id);
         let debits = debits.map(|(posting, debit)| PostingReply { debit, ..posting });
         let credits = credits.map(|(posting, credit)| PostingReply { credit, ..posting });
-        let told = words.description(&first.transfer);
-        let transaction = words.transaction(&first.transfer);
+        let told = words.transaction(&first.transfer);
         let told_day = told.and_then(|told| told.day);
         TransactionReply {
-            id: transaction.map_or_else(|| first.transfer.id.to_string(), |told| told.name.clone()),
+            id: told.map_or_else(|| first.transfer.id.to_string(), |told| told.name.clone()),
             date: date(told_day.unwrap_or((first.timestamp / DAY) as u32)),
             description: told.map(|told| told.text.clone()).unwrap_or_default(),
             notes: told.map(|told| told.notes.clone()).unwrap_or_default(),

@@ -31,6 +31,10 @@ pub(super) fn see_invoices(node: &TestNode, judge: &mut Judge<'_>) {
         "invoicesImportStatement",
         &send("POST", "/statements", statement),
     );
+    for file in [&statement[..], b"<html/>"] {
+        let response = node.request("POST", "/v1/bank/statements", &[], file);
+        judge.see("bankImport", &response);
+    }
     judge.see("invoicesSetLogo", &send("PUT", "/logo", b""));
     judge.see("invoicesSetLogo", &send("PUT", "/logo", b"<svg/>"));
 }

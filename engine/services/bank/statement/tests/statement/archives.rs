@@ -41,7 +41,12 @@ fn each_statement_in_an_archive_is_a_file() {
 
 #[test]
 fn a_bad_member_rejects_the_archive() {
-    for (name, content) in [("b.xml", &formats::CAMT[..300]), ("b.csv", "x,y\n1,2")] {
+    for (name, content) in [
+        ("b.xml", &formats::CAMT[..300]),
+        ("b.csv", "x,y\n1,2"),
+        ("b.xml", "<Document><CstmrPmtStsRpt/></Document>"),
+        ("b.ach", "101 121042882"),
+    ] {
         let error = read(
             &zip(&[("a", formats::MT940), (name, content)]),
             &options(&[]),
