@@ -20,6 +20,7 @@ macro_rules! profiles {
 pub(super) const COMMON: &str = "common";
 
 const PROFILES: &[(&str, &str)] = profiles![
+    "bank",
     "blobs",
     "clocks",
     "columns",

@@ -87,6 +87,9 @@ impl Model {
             require(first > last, conflict("`first` was already issued"))?;
             self.numbering.first.insert(id.to_owned(), first);
         }
+        if collection == "customers" {
+            self.add_payer(id, &record);
+        }
 
         self.records
             .entry(collection)

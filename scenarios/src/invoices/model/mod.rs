@@ -13,14 +13,14 @@ mod lifecycle;
 mod subscriptions;
 
 pub use background::ChargeResult;
-pub use bank::Transfer;
+pub use bank::{OPENING_BALANCE, Transfer};
 pub use invoice::{Invoice, Mail};
 pub use subscriptions::period_start;
 
 use calendar::Day;
 use holdfast_node::http::ProblemKind;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of an expected error, and its reason.
 #[derive(Clone, Copy, Debug)]
@@ -70,7 +70,12 @@ pub struct Model {
     /// The invoices and credit notes in the order of their creation, including deleted drafts.
     pub invoices: Vec<Invoice>,
     pub subscriptions: Vec<subscriptions::Subscription>,
+    /// All transfers at the bank, oldest first.
     pub transfers: Vec<Transfer>,
+    /// The currencies for which a statement with an opening balance was imported.
+    opened_accounts: BTreeSet<String>,
+    /// The id of each customer, with each name and IBAN that it has had.
+    payers: BTreeSet<(String, String)>,
     numbering: catalog::Numbering,
 }
 
@@ -113,6 +118,9 @@ impl Model {
             for (account, amount) in &entry.postings {
                 *balances.entry(account.clone()).or_default() += amount;
             }
+        }
+        for (account, amount) in self.bank_postings() {
+            *balances.entry(account).or_default() += amount;
         }
         balances
     }

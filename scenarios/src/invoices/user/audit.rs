@@ -18,6 +18,8 @@ use std::collections::BTreeMap;
 
 /// Maximum number of documents whose e-invoices are checked.
 const MAX_EXPORTS: usize = 8;
+/// The codes of the ledger accounts that invoices and the bank book open.
+const LEDGER_CODES: [u16; 2] = [380, 493];
 
 impl User {
     /// Checks the complete state from a new machine, which must be the caller's.
@@ -147,7 +149,10 @@ impl User {
         expected.retain(|_, balance| *balance != 0);
         let mut backoff = Backoff::default();
         loop {
-            let actual = self.read_balances().await?;
+            let mut actual = BTreeMap::new();
+            for code in LEDGER_CODES {
+                actual.extend(self.read_balances(code).await?);
+            }
             let mut accounts = expected.keys().chain(actual.keys());
             let Some(account) =
                 accounts.find(|account| expected.get(*account) != actual.get(*account))
@@ -167,14 +172,14 @@ impl User {
         }
     }
 
-    /// Reads the non-zero balances of the service's accounts in this workload's currencies.
-    async fn read_balances(&mut self) -> Check<BTreeMap<String, i64>> {
+    /// Reads the non-zero balances of the accounts with a code in this workload's currencies.
+    async fn read_balances(&mut self, code: u16) -> Check<BTreeMap<String, i64>> {
         let mut balances = BTreeMap::new();
         let mut cursor = String::new();
         loop {
             let call = Call::new(
                 Method::GET,
-                format!("/v1/ledger/accounts?code=380{cursor}"),
+                format!("/v1/ledger/accounts?code={code}{cursor}"),
                 Effect::Read,
             );
             let page = self.api.expect(&call).await?;

@@ -11,26 +11,38 @@ pub const FORMATS: [&str; 7] = [
     "camt.054",
     "mt940",
 ];
+/// The seller's account, which holds all currencies.
+const ACCOUNT: &str = "DE89370400440532013000";
 
-/// Writes a statement of transfers that have the same format and currency.
-pub fn write(transfers: &[Transfer]) -> String {
-    let currency = &transfers[0].currency;
-    let account = if currency == "EUR" {
-        "DE89370400440532013000"
-    } else {
-        "DE02120300000000202051"
-    };
-    match transfers[0].format {
+/// Consecutive transfers of one currency.
+pub struct Statement {
+    pub format: &'static str,
+    /// Later statements have higher numbers.
+    pub number: u32,
+    pub opening: i64,
+    pub transfers: Vec<Transfer>,
+}
+
+impl Statement {
+    pub fn closing(&self) -> i64 {
+        let amounts = self.transfers.iter().map(|transfer| transfer.amount);
+        self.opening + amounts.sum::<i64>()
+    }
+}
+
+pub fn write(statement: &Statement) -> String {
+    let transfers = &statement.transfers;
+    match statement.format {
         format if format.starts_with("csv") => csv(transfers, format),
-        "mt940" => mt940(transfers, account, currency),
+        "mt940" => mt940(statement),
         "camt.053" => camt(
             transfers,
-            account,
+            &camt_balances(statement),
             ["camt.053.001.08", "BkToCstmrStmt", "Stmt"],
         ),
         _ => camt(
             transfers,
-            account,
+            &camt_account(),
             ["camt.054.001.08", "BkToCstmrDbtCdtNtfctn", "Ntfctn"],
         ),
     }
@@ -91,19 +103,32 @@ fn csv(transfers: &[Transfer], layout: &str) -> String {
     }
 }
 
-fn mt940(transfers: &[Transfer], account: &str, currency: &str) -> String {
+fn mt940(statement: &Statement) -> String {
+    let Statement {
+        transfers, number, ..
+    } = statement;
+    let currency = &transfers[0].currency;
     let short_date = |transfer: &Transfer| date(transfer.day)[2..].replace('-', "");
     let amount = |cents: i64| decimal(cents.abs(), 2).replace('.', ",");
-    let mut balance = 100_000_000;
-    let day = short_date(&transfers[0]);
+    let balance = |cents: i64, transfer: &Transfer| {
+        let direction = if cents < 0 { "D" } else { "C" };
+        format!(
+            "{direction}{}{currency}{}",
+            short_date(transfer),
+            amount(cents)
+        )
+    };
     let mut file = format!(
-        ":20:STATEMENT\r\n:25:{account}\r\n:28C:1/1\r\n:60F:C{day}{currency}{}\r\n",
-        amount(balance)
+        ":20:STATEMENT\r\n:25:{ACCOUNT}\r\n:28C:{number}/1\r\n:60F:{}\r\n",
+        balance(statement.opening, &transfers[0])
     );
 
     for transfer in transfers {
-        balance += transfer.amount;
-        let direction = if transfer.amount < 0 { "D" } else { "C" };
+        let direction = match (transfer.reverses, transfer.amount) {
+            (Some(_), _) => "RC",
+            (None, ..0) => "D",
+            (None, _) => "C",
+        };
         file += &format!(
             ":61:{}{direction}{}NTRFNONREF\r\n:86:166?00TRANSFER",
             short_date(transfer),
@@ -116,11 +141,37 @@ fn mt940(transfers: &[Transfer], account: &str, currency: &str) -> String {
         file.extend(transfer.iban.iter().map(|iban| format!("\r\n?31{iban}")));
         file += &format!("\r\n?32{}\r\n", transfer.payer);
     }
-    let day = short_date(&transfers[transfers.len() - 1]);
-    file + &format!(":62F:C{day}{currency}{}\r\n-", amount(balance))
+    let last = &transfers[transfers.len() - 1];
+    file + &format!(":62F:{}\r\n-", balance(statement.closing(), last))
 }
 
-fn camt(transfers: &[Transfer], account: &str, [schema, message, report]: [&str; 3]) -> String {
+fn camt_account() -> String {
+    format!("<Acct><Id><IBAN>{ACCOUNT}</IBAN></Id></Acct>")
+}
+
+/// Writes the number, the account and the balances of a camt.053.
+fn camt_balances(statement: &Statement) -> String {
+    let balance = |kind: &str, amount: i64, transfer: &Transfer| {
+        format!(
+            "<Bal><Tp><CdOrPrtry><Cd>{kind}</Cd></CdOrPrtry></Tp><Amt Ccy=\"{}\">{}</Amt>\
+             <CdtDbtInd>{}</CdtDbtInd><Dt><Dt>{}</Dt></Dt></Bal>",
+            transfer.currency,
+            decimal(amount.abs(), 2),
+            if amount < 0 { "DBIT" } else { "CRDT" },
+            date(transfer.day),
+        )
+    };
+    let transfers = &statement.transfers;
+    format!(
+        "<ElctrncSeqNb>{}</ElctrncSeqNb>{}{}{}",
+        statement.number,
+        camt_account(),
+        balance("OPBD", statement.opening, &transfers[0]),
+        balance("CLBD", statement.closing(), &transfers[transfers.len() - 1]),
+    )
+}
+
+fn camt(transfers: &[Transfer], header: &str, [schema, message, report]: [&str; 3]) -> String {
     let entry = |transfer: &Transfer, status: &str| {
         let Transfer {
             currency,
@@ -128,17 +179,19 @@ fn camt(transfers: &[Transfer], account: &str, [schema, message, report]: [&str;
             text,
             ..
         } = transfer;
-        let (direction, role) = if transfer.amount < 0 {
-            ("DBIT", "Cdtr")
-        } else {
-            ("CRDT", "Dbtr")
+        // In a reversal, the parties keep their roles.
+        let (direction, reversal, role) = match (transfer.reverses, transfer.amount) {
+            (Some(_), _) => ("DBIT", "<RvslInd>true</RvslInd>", "Dbtr"),
+            (None, ..0) => ("DBIT", "", "Cdtr"),
+            (None, _) => ("CRDT", "", "Dbtr"),
         };
         let iban = transfer
             .iban
             .as_ref()
             .map(|iban| format!("<{role}Acct><Id><IBAN>{iban}</IBAN></Id></{role}Acct>"));
         format!(
-            "<Ntry><Amt Ccy=\"{currency}\">{}</Amt><CdtDbtInd>{direction}</CdtDbtInd><Sts><Cd>{status}</Cd></Sts>\
+            "<Ntry><Amt Ccy=\"{currency}\">{}</Amt><CdtDbtInd>{direction}</CdtDbtInd>{reversal}\
+             <Sts><Cd>{status}</Cd></Sts>\
              <BookgDt><Dt>{}</Dt></BookgDt><NtryDtls><TxDtls><RltdPties><{role}><Pty><Nm>{payer}</Nm></Pty></{role}>{}\
              </RltdPties><RmtInf><Ustrd>{text}</Ustrd></RmtInf></TxDtls></NtryDtls></Ntry>",
             decimal(transfer.amount.abs(), 2),
@@ -155,6 +208,6 @@ fn camt(transfers: &[Transfer], account: &str, [schema, message, report]: [&str;
     format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
          <Document xmlns=\"urn:iso:std:iso:20022:tech:xsd:{schema}\"><{message}>\
-         <{report}><Acct><Id><IBAN>{account}</IBAN></Id></Acct>{booked}{pending}</{report}></{message}></Document>"
+         <{report}>{header}{booked}{pending}</{report}></{message}></Document>"
     )
 }

@@ -43,7 +43,6 @@ pub(super) fn notification(model: &Model, draws: &mut Draws, id: AttemptId) -> M
     let amount = -model.order(id).amount;
     let details = xml::details(&echo(model, draws, id), amount, account.currency, None);
     let entry = Entry {
-        reference: "N".to_owned(),
         amount,
         details,
         ..Entry::default()

@@ -123,7 +123,7 @@ pub(super) fn details(
 /// An entry of a statement or a notification.
 #[derive(Default)]
 pub(super) struct Entry {
-    /// The bank's unique reference.
+    /// The bank's unique reference. It is empty in a notification.
     pub reference: String,
     pub amount: i64,
     pub details: String,
@@ -134,17 +134,21 @@ pub(super) struct Entry {
 
 impl Entry {
     pub fn to_xml(&self, currency: Currency, day: i64) -> String {
+        let optional = |path: &str, content: &str| match content.trim() {
+            "" => String::new(),
+            content => element(path, content),
+        };
         let parts = [
             signed(self.amount, currency),
             element("Sts/Cd", if self.is_pending { "PDNG" } else { "BOOK" }),
             element("BookgDt/Dt", &date(day)),
-            element("AcctSvcrRef", &self.reference),
+            optional("AcctSvcrRef", &self.reference),
             element(
                 "BkTxCd/Domn/Fmly/SubFmlyCd",
                 if self.is_charge { "CHRG" } else { "OTHR" },
             ),
             element("NtryDtls", &self.details),
-            element("AddtlNtryInf", &format!("{} {}", self.text, self.reference)),
+            optional("AddtlNtryInf", &format!("{} {}", self.text, self.reference)),
         ];
         element("Ntry", &parts.concat())
     }
