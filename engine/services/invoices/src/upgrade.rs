@@ -8,7 +8,6 @@ use crate::{
     store,
     types::{SELLER, Seller},
 };
-use holdfast_api::{Backend, Problem};
 use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_replica::{
     Consistency,
