@@ -1,5 +1,8 @@
 //! Exposes the data of other services as tables in the `holdfast` schema.
 
+#[cfg(any(feature = "invoices", feature = "payouts"))]
+mod money;
+
 use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, launch::StartContext,
     parse_rfc3339,
@@ -278,7 +281,7 @@ fn tables(context: &StartContext) -> Vec<OwnTable> {
         context.part::<LedgerHandle>().cloned(),
     );
     let crawl = context.part::<CrawlHandle>().cloned();
-    vec![
+    let tables = vec![
         table(
             "crawl_pages",
             holdfast_crawl::api::READS,
@@ -299,5 +302,8 @@ fn tables(context: &StartContext) -> Vec<OwnTable> {
             TRANSFERS,
             move |last| transfers(of_ledger.clone(), ledger.clone(), last),
         ),
-    ]
+    ];
+    #[cfg(any(feature = "invoices", feature = "payouts"))]
+    let tables = tables.into_iter().chain(money::tables(context)).collect();
+    tables
 }

@@ -1,6 +1,9 @@
 //! Replicated log commands, their errors, and task results.
 
-use crate::types::{BankLine, ChangeRequest, CreditRequest, Draft, PayRequest, SubscribeRequest};
+use crate::{
+    stripe::{Lookup, Notice},
+    types::{BankLine, ChangeRequest, CreditRequest, Draft, PayRequest, SubscribeRequest},
+};
 use holdfast_invoice::{Currency, Date};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::{Map, Value};
@@ -91,6 +94,25 @@ pub enum Order {
         amount: i64,
         currency: Currency,
     },
+    /// Records what an event reports about a payment at Stripe.
+    StripeEvent(Notice),
+    /// Records the balance transactions that were read from Stripe.
+    StripeLookup(Lookup),
+    /// Assigns a Stripe payment that has no invoice.
+    StripeAssign {
+        payment: String,
+        invoice: String,
+    },
+    /// Ends the alarm for one Stripe payment, or for a batch of all.
+    StripeDismiss {
+        payment: Option<String>,
+    },
+    /// Pays an invoice with its customer's credit.
+    ApplyCredit {
+        invoice: String,
+    },
+    /// Sets whether finalisation applies the customer's credit.
+    AutomaticCredit(bool),
     Subscribe(SubscribeRequest),
     Change(ChangeRequest),
     /// Cancels a subscription effective on a date, or at the end of its period.
@@ -141,6 +163,10 @@ impl Order {
                 | Delete { .. }
                 | Retry { .. }
                 | DropTasks { .. }
+                | StripeEvent(_)
+                | StripeLookup(_)
+                | StripeDismiss { .. }
+                | AutomaticCredit(_)
                 | Wake
                 | Pause
                 | Recovered

@@ -20,8 +20,11 @@ mod lifecycle;
 mod mutant;
 mod query;
 pub mod render;
+#[doc(hidden)]
+pub mod rows;
 mod section;
 mod store;
+mod stripe;
 pub mod types;
 mod upgrade;
 mod worker;

@@ -4,6 +4,7 @@ use crate::{
     Mutant,
     course::Bearing,
     store::{self, Placed, TaskRow, word},
+    stripe,
     types::{Status, Summary, TaskState},
 };
 use holdfast_host::{BoxFuture, Host};
@@ -212,5 +213,5 @@ fn most_urgent_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, S
             task.work.name()
         )));
     }
-    Ok(None)
+    stripe::warning(tables, now)
 }

@@ -8,6 +8,7 @@ use crate::{
     store,
     types::{SELLER, Seller},
 };
+use holdfast_api::{Backend, Problem};
 use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_replica::{
     Consistency,
@@ -80,6 +81,12 @@ async fn enable(tables: &TablesHandle) -> Result<(), CallError> {
         tables.propose::<Upgrade>(None, &()).await?;
     }
     Ok(())
+}
+
+/// Rejects a request that needs the new rules while any member may be older.
+pub(crate) async fn require(backend: &Backend) -> Result<(), Problem> {
+    let enabled = enable(&backend.tables).await;
+    enabled.map_err(|error| backend.not_carried_out(error))
 }
 
 /// Enables the new rules if all members support them.

@@ -59,6 +59,16 @@ fn a_card_is_charged_only_after_the_check() {
 }
 
 #[test]
+fn refunds_disputes_and_fees_at_stripe_are_booked() {
+    SCRIPTS.run("stripe_account.Account", &[], &[], None);
+}
+
+#[test]
+fn the_month_end_adds_up() {
+    SCRIPTS.run("month_end.MonthEnd", &[], &[], None);
+}
+
+#[test]
 fn the_page_is_used_in_a_browser() {
     SCRIPTS.run(
         "outside.Browser",

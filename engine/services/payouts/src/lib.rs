@@ -32,6 +32,8 @@ mod plan;
 mod positions;
 mod proposer;
 mod rails;
+#[doc(hidden)]
+pub mod rows;
 mod section;
 mod store;
 pub mod types;

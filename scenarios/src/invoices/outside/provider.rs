@@ -85,6 +85,10 @@ impl Outside {
 
         match (&head.method, path) {
             (&Method::GET, ["v1", "customers", id]) => Ok((StatusCode::OK, customer(id))),
+            // The seller's own checkout exists only in events.
+            (&Method::GET, ["v1", "payment_intents", id]) if id.starts_with("pi_checkout_") => {
+                Ok(error(StatusCode::NOT_FOUND, "no such payment intent"))
+            }
             (&Method::GET, ["v1", "payment_intents", id]) => {
                 Ok(self.read_intent(host, self.intent_index(id)?))
             }

@@ -27,7 +27,10 @@ fn whole(tables: Reader<'_>, Placed { place, summary }: Placed) -> Applied<Invoi
 }
 
 /// Proposes a command, and responds with the invoice that it created or changed.
-async fn change(asked: &RequestContext<'_>, order: Order) -> Result<Answer<Invoice>, Problem> {
+pub(super) async fn change(
+    asked: &RequestContext<'_>,
+    order: Order,
+) -> Result<Answer<Invoice>, Problem> {
     let (outcome, is_replayed) = propose(asked, order).await?;
     let invoice = read_back(asked.backend, move |tables| {
         whole(

@@ -3,13 +3,18 @@
 mod bank;
 mod catalog;
 mod control;
+mod customer_credit;
 mod files;
 mod invoices;
 mod lists;
 mod proof;
+mod receivables;
+mod report;
 mod show;
 mod stripe;
+mod stripe_payments;
 mod subscriptions;
+mod taxes;
 
 pub use bank::{
     Assign, AssignRequest, BankLines, BankLinesRequest, Dismiss, ImportStatement, StatementReply,
@@ -20,6 +25,9 @@ pub use catalog::{
     SetWebhook, Webhooks,
 };
 pub use control::{NoMembers, Pause, Resume, RetryAll};
+pub use customer_credit::{
+    ApplyCredit, CreditMode, CreditPolicy, CreditPolicyRequest, GetCreditPolicy, SetCreditPolicy,
+};
 pub use files::{LOGO_PATH, MAX_LOGO_BYTES};
 pub use holdfast_api::page::Page;
 pub use invoices::{
@@ -29,7 +37,15 @@ pub use invoices::{
 };
 pub use lists::{Events, List, ListInvoices, OpenTask, Tasks, TasksRequest};
 pub use proof::{Proof, Prove, ProvenEntry};
+pub use receivables::{
+    AgedAmounts, Receivables, ReceivablesReport, ReceivablesRequest, open_totals,
+};
+pub use stripe_payments::{
+    AssignStripePayment, DismissStripePayments, StripeAssignRequest, StripeDismissRequest,
+    StripeDismissal, StripePayment, StripePayments, StripePaymentsRequest,
+};
 pub use subscriptions::{Cancel, CancelRequest, Change, GetSubscription, Subscribe, Subscriptions};
+pub use taxes::{TaxAccount, TaxReport, TaxRow, Taxes, TaxesRequest};
 
 use crate::{
     Invoices, Outside,
@@ -82,6 +98,13 @@ const TYPED: &[Path] = typed_paths!("invoices":
     RetryAll;
     Pause;
     Resume;
+    ApplyCredit;
+    GetCreditPolicy, SetCreditPolicy;
+    Receivables;
+    Taxes;
+    StripePayments;
+    AssignStripePayment;
+    DismissStripePayments;
     Events;
     Tasks;
     GetSeller, SetSeller;

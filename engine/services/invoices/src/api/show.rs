@@ -84,11 +84,12 @@ pub(super) fn proof(proof: &Proof) -> String {
     });
     let payments = proof.payments.iter().map(|one| {
         format!(
-            "{}  {}  {}  {}",
+            "{}  {}  {}  {}{}",
             one.date,
             currency.show(one.amount),
             word(&one.method),
-            one.id
+            one.id,
+            because(&one.note).replace(char::is_control, " ")
         )
     });
     let entries = proof.entries.iter().flat_map(|proven| {
@@ -108,7 +109,7 @@ pub(super) fn proof(proof: &Proof) -> String {
         [head].into_iter().chain(postings.map(|(account, amount)| {
             format!(
                 "    {account:34} {:>14}",
-                currency.major(*amount).to_string()
+                proven.entry.currency.major(*amount).to_string()
             )
         }))
     });

@@ -1,12 +1,9 @@
 //! Receives Stripe's webhook events.
 
 use super::{OF_CHANGES, command, outcome, outside};
-use crate::{
-    Invoices,
-    worker::{check_signature, reported_payment},
-};
+use crate::{Invoices, command::Order, stripe::events, upgrade, worker::check_signature};
 use holdfast_api::{
-    Problem, ProblemKind as P, ReplyBody,
+    Backend, Consistency, Problem, ProblemKind as P, ReplyBody,
     call::json_reply,
     table::{Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody},
 };
@@ -68,23 +65,58 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
     }
     let event: Value =
         serde_json::from_slice(&body).map_err(|error| Problem::bad_request(error.to_string()))?;
-    if let Some(order) = reported_payment(&event) {
+    let key = outside(call.parts).section.stripe_key.as_ref();
+    let applied = if key.is_some_and(|key| events::is_of_other_mode(&event, &key.0)) {
+        Err(Problem::bad_request(
+            "event rejected: its `livemode` does not match the mode of invoices.stripe_key",
+        ))
+    } else {
+        apply_event(call.backend, call.operation.id, &event).await
+    };
+    applied.inspect_err(|problem| {
+        tracing::warn!(
+            event = event["id"].as_str(),
+            why = problem.detail,
+            "cannot apply a Stripe event"
+        );
+    })?;
+    Ok(json_reply(&json!({"received": true})))
+}
+
+/// Applies an authenticated event. Stripe repeats it after an error.
+async fn apply_event(backend: &Backend, operation: &str, event: &Value) -> Result<(), Problem> {
+    let notice = events::notice(event)
+        .map_err(|field| Problem::bad_request(format!("event rejected: {field}")))?;
+    let Some(notice) = notice else {
+        return Ok(());
+    };
+    let propose = |order| async move {
         let caller = Caller {
             actor: "stripe".to_owned(),
-            operation: call.operation.id.to_owned(),
+            operation: operation.to_owned(),
             idempotency: None,
         };
-        let carried = call
-            .backend
-            .propose_to::<Invoices>(caller, &command(call.backend, order))
-            .await?;
-        outcome(carried).inspect_err(|problem| {
-            tracing::warn!(
-                event = event["id"].as_str(),
-                why = problem.detail,
-                "Stripe reported a payment that cannot be applied to any invoice"
-            );
-        })?;
+        backend
+            .propose_to::<Invoices>(caller, &command(backend, order))
+            .await
+    };
+
+    let enabled = upgrade::enable_if_supported(&backend.tables).await;
+    enabled.map_err(|error| backend.not_carried_out(error))?;
+    let mut paid = Ok(());
+    if let Some(order) = events::payment(event, &notice) {
+        paid = outcome(propose(order).await?).map(drop);
+        // Members of older versions can apply the payment, but nothing else.
+        if !backend
+            .read_tables(Consistency::Stale, upgrade::is_upgraded)
+            .await?
+        {
+            return paid;
+        }
     }
-    Ok(json_reply(&json!({"received": true})))
+
+    // A payment that its invoice has rejected is recorded too, so that it raises the alarm.
+    upgrade::require(backend).await?;
+    outcome(propose(Order::StripeEvent(notice)).await?)?;
+    paid
 }

@@ -50,6 +50,7 @@ impl ApplyContext<'_, '_> {
     ) -> Applied<Placed> {
         let mut invoice = store::find(self.tables(), &request.invoice)?;
         only_standing(&invoice.summary)?;
+        self.check_unambiguous(&invoice, request.amount)?;
         let original = store::document(self.tables(), invoice.place)?;
         let left = self.left_to_credit(&invoice, &original)?;
         let mut items: Vec<Item> = lines

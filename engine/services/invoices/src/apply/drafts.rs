@@ -257,7 +257,8 @@ impl ApplyContext<'_, '_> {
         let cause = Cause::sale(&document, 1, format!("Invoice {}", number.text));
         self.record(invoice, EventKind::Finalized, None, Some(cause), |it| {
             (it.status, it.payable) = (Status::Open, document.totals.payable);
-        })
+        })?;
+        self.apply_automatic_credit(invoice)
     }
 
     /// Inserts the rows of a new invoice. The caller must then write its document and summary.

@@ -1,5 +1,6 @@
 //! Applies commands, as pure functions of the tables and the command.
 
+mod amounts;
 mod bank;
 mod brake;
 mod catalog;
@@ -7,6 +8,7 @@ mod compose;
 mod conformity;
 mod credit;
 mod credit_lines;
+mod customer_credit;
 mod drafts;
 mod dunning;
 mod entries;
@@ -16,9 +18,11 @@ mod invariants;
 mod old_matching;
 mod payments;
 mod references;
+mod stripe;
 mod subscriptions;
 mod tasks;
 
+pub(crate) use customer_credit::is_credit_automatic;
 pub(crate) use entries::{Account, account};
 
 use crate::{
@@ -213,6 +217,16 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             } => self.with(&invoice, |context, it| {
                 context.reported(it, &intent, amount, currency)
             }),
+            Order::StripeEvent(notice) => Ok(self.stripe_event(notice).map(one)?),
+            Order::StripeLookup(lookup) => self.stripe_lookup(lookup).map(one),
+            Order::StripeAssign { payment, invoice } => self.with(&invoice, |context, it| {
+                context.assign_stripe_payment(it, &payment)
+            }),
+            Order::StripeDismiss { payment } => self
+                .dismiss_stripe_payments(payment.as_deref())
+                .map(counted),
+            Order::ApplyCredit { invoice } => self.with(&invoice, Self::apply_credit),
+            Order::AutomaticCredit(is_on) => Ok(self.set_automatic_credit(is_on).map(one)?),
             Order::Subscribe(request) => self.subscribe(request).map(one),
             Order::Change(request) => self.change_lines(request).map(one),
             Order::Cancel { id, from } => self.cancel(&id, from).map(one),
@@ -221,7 +235,9 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             Order::Retry {
                 invoice: Some(invoice),
             } => self.with(&invoice, Self::retry),
-            Order::Retry { invoice: None } => Ok(counted(self.wake_all()? + self.retry_failed()?)),
+            Order::Retry { invoice: None } => Ok(counted(
+                self.wake_all()? + self.retry_failed()? + self.wake_lookups()?,
+            )),
             Order::DropTasks { invoice } => self.with(&invoice, Self::drop_tasks),
             Order::Wake => Ok(counted(self.wake_all()?)),
             Order::Pause => self.pause(Pause::Operator).map(one).map_err(Into::into),

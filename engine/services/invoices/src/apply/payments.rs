@@ -5,6 +5,7 @@ use crate::{
     Mutant,
     command::{Applied, conflict, invalid},
     store::{self, Placed, json, word},
+    stripe::Facts,
     types::{Charge, EventKind, Method, PayRequest, Payment, Status, Summary, Work},
 };
 use holdfast_invoice::{Currency, MAX_AMOUNT};
@@ -112,6 +113,7 @@ impl ApplyContext<'_, '_> {
                 ))),
             };
         }
+        self.check_unambiguous(invoice, request.amount)?;
         if earlier.len() >= MAX_PAYMENTS {
             return Err(conflict(format!(
                 "an invoice can have at most {MAX_PAYMENTS} payments"
@@ -132,21 +134,46 @@ impl ApplyContext<'_, '_> {
         invoice: &mut Placed,
         payment: Payment,
     ) -> Result<(), SqlError> {
+        let cause = Cause::money(&invoice.summary, &payment);
+        let detail = invoice.summary.currency.show(payment.amount.abs());
+        self.book_payment(invoice, &payment, cause, detail)
+    }
+
+    /// Records a payment or a refund like [`Self::take_payment`], and names its reason in the event and the entry.
+    pub(super) fn take_described_payment(
+        &mut self,
+        invoice: &mut Placed,
+        payment: Payment,
+        reason: &str,
+    ) -> Result<(), SqlError> {
+        let summary = &invoice.summary;
+        let cause = Cause {
+            description: format!("{reason} for invoice {}", summary.name()),
+            ..Cause::money(summary, &payment)
+        };
+        let detail = format!("{}: {reason}", summary.currency.show(payment.amount.abs()));
+        self.book_payment(invoice, &payment, cause, detail)
+    }
+
+    pub(super) fn book_payment(
+        &mut self,
+        invoice: &mut Placed,
+        payment: &Payment,
+        cause: Cause,
+        detail: String,
+    ) -> Result<(), SqlError> {
         let sql = "INSERT INTO invoices_payments (place, id, body) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING";
-        if self
-            .change
-            .execute(sql, params![invoice.place, payment.id, json(&payment)])?
-            == 0
-        {
+        let values = params![invoice.place, payment.id, json(payment)];
+        if self.change.execute(sql, values)? == 0 {
             return Ok(());
         }
-        let (it, amount) = (&invoice.summary, payment.amount);
+
+        let amount = payment.amount;
         let kind = match amount {
             ..0 => EventKind::Refunded,
-            _ if amount < unsettled(it) => EventKind::PartlyPaid,
+            _ if amount < unsettled(&invoice.summary) => EventKind::PartlyPaid,
             _ => EventKind::Paid,
         };
-        let (detail, cause) = (it.currency.show(amount.abs()), Cause::money(it, &payment));
         self.record(invoice, kind, Some(detail), Some(cause), |it| {
             it.paid += amount.max(0);
             it.refunded -= amount.min(0);
@@ -231,9 +258,14 @@ impl ApplyContext<'_, '_> {
 
     /// Charges the outstanding amount through the provider, unless a charge is in progress. A draft is finalised first.
     pub(super) fn collect(&mut self, invoice: &mut Placed) -> Applied {
+        let was_draft = invoice.summary.status == Status::Draft;
         self.finalize(invoice)?;
         let it = &invoice.summary;
         only_standing(it)?;
+        if was_draft && it.paid > 0 && it.open == 0 {
+            // The customer's credit has paid it.
+            return Ok(());
+        }
         if it.open == 0 {
             return Err(conflict(format!(
                 "{} is {} and has no outstanding amount",
@@ -279,6 +311,10 @@ impl ApplyContext<'_, '_> {
         amount: i64,
         currency: Currency,
     ) -> Applied {
+        // An operator may have assigned the payment to another invoice than the one that it names.
+        if self.is_upgraded && self.stripe_payment(intent, currency)?.paid.is_some() {
+            return Ok(());
+        }
         self.finalize(invoice)?;
         let it = &invoice.summary;
         if it.status == Status::Issued
@@ -313,6 +349,23 @@ impl ApplyContext<'_, '_> {
             method: Method::Stripe,
             note: None,
         };
-        self.take_payment(invoice, payment)
+        if !self.is_upgraded {
+            return self.take_payment(invoice, payment);
+        }
+
+        let currency = invoice.summary.currency;
+        let mut tracked = self.stripe_payment(intent, currency)?;
+        if tracked.paid.is_some() {
+            return Ok(());
+        }
+        if tracked.facts.currency != currency {
+            tracked.other_currency = Some(tracked.facts.currency);
+            tracked.facts = Facts::new(currency);
+        }
+        tracked.paid = Some((invoice.place, payment.date));
+        tracked.facts.received = amount;
+        tracked.is_dismissed = false;
+        self.take_payment(invoice, payment)?;
+        self.book_stripe_payment(invoice, tracked)
     }
 }

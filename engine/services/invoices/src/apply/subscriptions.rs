@@ -301,7 +301,8 @@ impl ApplyContext<'_, '_> {
                 },
             )?;
         }
-        if let Some(charge) = charge {
+        if let Some(mut charge) = charge.filter(|_| invoice.summary.open > 0) {
+            charge.amount = invoice.summary.open;
             let id = self.new_id("charge");
             self.add_task(invoice.place, id, Work::Charge(charge))?;
         }

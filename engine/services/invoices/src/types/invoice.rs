@@ -144,8 +144,8 @@ pub struct PayRequest {
     /// A client-chosen id. A payment with the same id is recorded only once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// The amount, such as "119.00". A JSON number is in minor units. Defaults to the outstanding amount, or for a
-    /// refund to the overpaid amount.
+    /// The amount, such as "119.00". A JSON number is in minor units, and is rejected if it looks like an amount of
+    /// the invoice in major units. Defaults to the outstanding amount, or for a refund to the overpaid amount.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<Money>,
     /// The payment date. Defaults to today.

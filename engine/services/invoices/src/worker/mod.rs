@@ -1,6 +1,7 @@
 //! The worker that runs on the leader: it performs tasks and proposes commands for due work.
 
 mod booking;
+mod fees;
 mod mime;
 mod provider;
 mod review;
@@ -9,8 +10,8 @@ mod smtp;
 mod stripe;
 mod webhook;
 
+pub(crate) use stripe::check_signature;
 pub use stripe::signature as stripe_signature;
-pub(crate) use stripe::{check_signature, reported_payment};
 
 use crate::{
     CheckMutant, Invoices, InvoicesSection, Mutant,
@@ -166,6 +167,8 @@ impl Worker {
             crate::upgrade::spawn(host, &tables),
         ];
         tasks.extend(batcher_task);
+        let stripe = stripe::Stripe::new(client(Addresses::Any)?, &outside.section);
+        tasks.extend(stripe.map(|stripe| fees::spawn(host, &tables, stripe)));
         // The ledger review after each leader change would repair nearly every entry that this planted bug loses.
         let has_review = !planted!(outside.mutant, SilenceIsBooked);
         if let Some(books) = outside.books.clone().filter(|_| has_review) {

@@ -1,23 +1,23 @@
-//! The Stripe integration: charges as payment intents, and the webhook events that report them.
+//! The Stripe integration: charges as payment intents, and the signatures of webhook events.
 
 use super::provider::{Intent, Provider, Setback};
 use crate::{
     InvoicesSection,
-    command::Order,
+    stripe::events::{INVOICE, to_stripe_units},
     types::{Charge, Summary},
 };
 use data_encoding::HEXLOWER;
 use holdfast_host::BoxFuture;
 use holdfast_http::{BodyPolicy, Client, Request};
-use holdfast_invoice::Currency;
 use http::{Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::hmac;
 use serde_json::Value;
+use std::fmt;
 use url::{Url, form_urlencoded};
 
-/// The payment intent metadata key that holds the invoice id or number.
-const INVOICE: &str = "holdfast_invoice";
+/// The API version of all requests. Without it, Stripe would use the account's default, which can change.
+const API_VERSION: &str = "2024-12-18.acacia";
 /// The maximum size of a response, in bytes.
 const ANSWER_BYTES: u64 = 1 << 20;
 /// The maximum time between the signing of an event and its arrival, in seconds.
@@ -31,19 +31,56 @@ pub(super) struct Stripe {
     authorization: String,
 }
 
-/// Returns the number of decimals that Stripe uses for a currency. For these codes it differs from ISO 4217.
-fn exponent(currency: Currency) -> u32 {
-    match currency.code() {
-        "ISK" | "UGX" => 2,
-        "MGA" => 0,
-        _ => currency.exponent(),
+/// The reason a request to Stripe did not succeed.
+pub(super) enum ApiError {
+    /// Stripe has rejected the request, and would do so again.
+    Rejected(String),
+    NotFound(String),
+    /// The request may succeed later, or may have succeeded.
+    Transient(String),
+}
+
+impl ApiError {
+    fn of_response(status: StatusCode, error: &Value) -> ApiError {
+        let message = format!(
+            "Stripe answers {status}: {}",
+            error["message"].as_str().unwrap_or("it gives no reason")
+        );
+        let is_transient = !error.is_object()
+            || error["type"] == "api_error"
+            || matches!(error["code"].as_str(), Some("rate_limit" | "lock_timeout"));
+        match status {
+            // Omit the response, which may quote part of the API key.
+            StatusCode::UNAUTHORIZED => {
+                ApiError::Transient("Stripe does not take invoices.stripe_key".to_owned())
+            }
+            StatusCode::FORBIDDEN => {
+                ApiError::Transient("invoices.stripe_key lacks a permission at Stripe".to_owned())
+            }
+            _ if is_transient => ApiError::Transient(message),
+            StatusCode::NOT_FOUND => ApiError::NotFound(message),
+            StatusCode::BAD_REQUEST | StatusCode::PAYMENT_REQUIRED => ApiError::Rejected(message),
+            _ => ApiError::Transient(message),
+        }
     }
 }
 
-/// Converts an amount from `from` to `to` decimal places, if the result is exact.
-fn rescaled(amount: i64, from: u32, to: u32) -> Option<i64> {
-    let (product, divisor) = (amount.checked_mul(10_i64.pow(to))?, 10_i64.pow(from));
-    (product % divisor == 0).then_some(product / divisor)
+impl fmt::Display for ApiError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (ApiError::Rejected(message)
+        | ApiError::NotFound(message)
+        | ApiError::Transient(message)) = self;
+        f.write_str(message)
+    }
+}
+
+impl From<ApiError> for Setback {
+    fn from(error: ApiError) -> Setback {
+        match error {
+            ApiError::Rejected(message) | ApiError::NotFound(message) => Setback::Declined(message),
+            ApiError::Transient(message) => Setback::Unknown(message),
+        }
+    }
 }
 
 impl Stripe {
@@ -62,8 +99,8 @@ impl Stripe {
         &self,
         path: &[&str],
         post: Option<(&str, &[(&str, &str)])>,
-    ) -> Result<Value, Setback> {
-        let unknown = |error: &dyn std::fmt::Display| Setback::Unknown(format!("Stripe: {error}"));
+    ) -> Result<Value, ApiError> {
+        let unknown = |error: &dyn fmt::Display| ApiError::Transient(format!("Stripe: {error}"));
         let path: String = path
             .iter()
             .map(|part| format!("/{}", utf8_percent_encode(part, IN_A_PATH)))
@@ -80,8 +117,9 @@ impl Stripe {
                 .header("content-type", "application/x-www-form-urlencoded")
                 .and_then(|request| request.header("idempotency-key", key)),
         };
-        let request =
-            request.and_then(|request| request.header("authorization", &self.authorization));
+        let request = request
+            .and_then(|request| request.header("authorization", &self.authorization))
+            .and_then(|request| request.header("stripe-version", API_VERSION));
         let request = request.map_err(|error| unknown(&error))?;
         let answer = self
             .client
@@ -92,24 +130,18 @@ impl Stripe {
             answer.head.status,
             serde_json::from_slice::<Value>(&answer.body).unwrap_or_default(),
         );
-        let said = format!(
-            "Stripe answers {status}: {}",
-            body["error"]["message"]
-                .as_str()
-                .unwrap_or("it gives no reason")
-        );
-        match status {
-            StatusCode::OK if body.is_object() => Ok(body),
-            StatusCode::BAD_REQUEST | StatusCode::PAYMENT_REQUIRED | StatusCode::NOT_FOUND
-                if body["error"].is_object() =>
-            {
-                Err(Setback::Declined(said))
-            }
-            // Omit the response, which may quote part of the API key.
-            StatusCode::UNAUTHORIZED => Err(Setback::Unknown(
-                "Stripe does not take invoices.stripe_key".to_owned(),
-            )),
-            _ => Err(Setback::Unknown(said)),
+        if status == StatusCode::OK && body.is_object() {
+            Ok(body)
+        } else {
+            Err(ApiError::of_response(status, &body["error"]))
+        }
+    }
+
+    /// Reads an object of a collection. Returns null if Stripe does not have it.
+    pub async fn find(&self, collection: &str, id: &str) -> Result<Value, ApiError> {
+        match self.ask(&[collection, id], None).await {
+            Err(ApiError::NotFound(_)) => Ok(Value::Null),
+            found => found,
         }
     }
 
@@ -127,7 +159,7 @@ impl Stripe {
     }
 
     /// Confirms a payment intent as off-session. Retries without that flag for Stripe mocks, which reject it.
-    async fn confirm_off_session(&self, id: &str) -> Result<Value, Setback> {
+    async fn confirm_off_session(&self, id: &str) -> Result<Value, ApiError> {
         let path = ["payment_intents", id, "confirm"];
         match self
             .ask(
@@ -136,7 +168,7 @@ impl Stripe {
             )
             .await
         {
-            Err(Setback::Declined(why)) if why.ends_with("Unexpected off_session") => {
+            Err(ApiError::Rejected(why)) if why.ends_with("Unexpected off_session") => {
                 self.ask(&path, Some((id, &[]))).await
             }
             answer => answer,
@@ -146,7 +178,7 @@ impl Stripe {
     /// Reads a payment intent. An error response does not indicate whether money has moved.
     async fn intent(&self, intent: &str) -> Result<Value, Setback> {
         let read = self.ask(&["payment_intents", intent], None).await;
-        read.map_err(|(Setback::Declined(why) | Setback::Unknown(why))| Setback::Unknown(why))
+        read.map_err(|error| Setback::Unknown(error.to_string()))
     }
 }
 
@@ -159,7 +191,7 @@ impl Provider for Stripe {
     ) -> BoxFuture<'a, Result<String, Setback>> {
         Box::pin(async move {
             let currency = charge.currency;
-            let amount = rescaled(charge.amount, currency.exponent(), exponent(currency));
+            let amount = to_stripe_units(charge.amount, currency);
             let amount = amount.ok_or_else(|| {
                 Setback::Declined(format!(
                     "Stripe cannot charge {}",
@@ -195,8 +227,7 @@ impl Provider for Stripe {
     ) -> BoxFuture<'a, Result<Intent, Setback>> {
         Box::pin(async move {
             let intent = self.intent(id).await?;
-            let currency = charge.currency;
-            let amount = rescaled(charge.amount, currency.exponent(), exponent(currency));
+            let amount = to_stripe_units(charge.amount, charge.currency);
             match intent["status"].as_str().unwrap_or_default() {
                 "requires_confirmation" => Ok(Intent::Unconfirmed),
                 "canceled" if intent["amount"].as_i64() == amount => Ok(Intent::Cancelled),
@@ -208,7 +239,7 @@ impl Provider for Stripe {
 
     fn confirm<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), Setback>> {
         Box::pin(async move {
-            match self.confirm_off_session(id).await {
+            match self.confirm_off_session(id).await.map_err(Setback::from) {
                 Ok(confirmed) => outcome(&confirmed, None),
                 // Another attempt may have confirmed it in the meantime.
                 Err(Setback::Declined(why)) => outcome(&self.intent(id).await?, Some(why)),
@@ -225,7 +256,7 @@ impl Provider for Stripe {
             // An earlier confirmation may have arrived in the meantime. The next attempt reads the state.
             response
                 .map(drop)
-                .map_err(|(Setback::Declined(why) | Setback::Unknown(why))| Setback::Unknown(why))
+                .map_err(|error| Setback::Unknown(error.to_string()))
         })
     }
 }
@@ -241,6 +272,9 @@ fn outcome(intent: &Value, rejection: Option<String>) -> Result<(), Setback> {
     ) {
         ("succeeded", _) => Ok(()),
         ("requires_confirmation", Some(why)) => Err(Setback::Declined(why)),
+        ("requires_action", None) => Err(Setback::Declined(
+            "Stripe has not charged it: requires_action. The customer must authenticate the payment".to_owned(),
+        )),
         (status @ ("requires_payment_method" | "requires_action" | "canceled"), why) => {
             Err(Setback::Declined(why.unwrap_or_else(|| {
                 format!("Stripe has not charged it: {status}")
@@ -291,22 +325,6 @@ pub(crate) fn check_signature(
     }
 }
 
-/// Parses an event that reports a payment for one of our invoices.
-pub(crate) fn reported_payment(event: &Value) -> Option<Order> {
-    let intent =
-        Some(&event["data"]["object"]).filter(|_| event["type"] == "payment_intent.succeeded")?;
-    let currency: Currency = intent["currency"].as_str()?.parse().ok()?;
-    let amount = intent["amount_received"]
-        .as_i64()
-        .or(intent["amount"].as_i64())?;
-    Some(Order::Collected {
-        invoice: intent["metadata"][INVOICE].as_str()?.to_owned(),
-        intent: intent["id"].as_str()?.to_owned(),
-        amount: rescaled(amount, exponent(currency), currency.exponent())?,
-        currency,
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -331,10 +349,7 @@ mod tests {
 
     #[test]
     fn amounts_are_counted_as_stripe_does() {
-        let told = |code: &str, amount| {
-            let currency: Currency = code.parse().expect("a currency");
-            rescaled(amount, currency.exponent(), exponent(currency))
-        };
+        let told = |code: &str, amount| to_stripe_units(amount, code.parse().expect("a currency"));
         assert_eq!(
             [
                 told("EUR", 1990),

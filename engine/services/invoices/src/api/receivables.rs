@@ -1,0 +1,316 @@
+//! The report of receivables by age.
+
+use super::{
+    OF_READS, READS,
+    report::{Source, decimal, scan, table},
+};
+use crate::{course::Bearing, store, types::Summary};
+use holdfast_api::{
+    Answer, Backend, Consistency, HandlerResult, Problem, RequestContext, operations,
+    table::Operation,
+};
+use holdfast_invoice::{Currency, Date};
+use holdfast_tables::{Reader, SqlError, params};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The number of customers after which a report is continued by another request.
+const MAX_CUSTOMERS: usize = 20_000;
+/// The number of invoices decoded per read.
+const BATCH: usize = 1_000;
+
+/// A request for the receivables by age.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "InvoiceReceivablesRequest")]
+#[non_exhaustive]
+pub struct ReceivablesRequest {
+    /// The day at whose end the amounts are taken. Defaults to today.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub as_of: Option<Date>,
+    /// Filters by customer id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub customer: Option<String>,
+    /// Lists only customers after this id: `continue_after` of the previous response.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
+    /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
+    #[serde(default)]
+    pub consistency: Consistency,
+}
+
+/// Open amounts by the number of days past the due date, as decimals in major units.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceAgedAmounts")]
+#[non_exhaustive]
+pub struct AgedAmounts {
+    /// The customer id. Absent in totals.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub customer: Option<String>,
+    /// The customer name on the latest of these invoices. Absent in totals.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub customer_name: Option<String>,
+    /// The currency.
+    pub currency: Currency,
+    /// The amount that is not overdue.
+    pub not_due: String,
+    /// The amount that is 1 to 30 days overdue.
+    pub days_1_30: String,
+    /// The amount that is 31 to 60 days overdue.
+    pub days_31_60: String,
+    /// The amount that is 61 to 90 days overdue.
+    pub days_61_90: String,
+    /// The amount that is more than 90 days overdue.
+    pub days_over_90: String,
+    /// The sum of these amounts.
+    pub open: String,
+    /// The credit that is owed to the customer. It is not deducted from `open`.
+    pub credit: String,
+}
+
+/// The receivables by age.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceReceivablesReport")]
+#[non_exhaustive]
+pub struct ReceivablesReport {
+    /// The day at whose end the amounts are taken.
+    pub as_of: Date,
+    /// The amounts of up to 20,000 customers, ordered by id and currency.
+    pub customers: Vec<AgedAmounts>,
+    /// The totals by currency, including customers that are not listed in this response.
+    pub totals: Vec<AgedAmounts>,
+    /// The value of `after` for the remaining customers, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub continue_after: Option<String>,
+}
+
+operations! {
+    /// Reports the receivables by age.
+    Receivables: ReceivablesRequest => ReceivablesReport, at "/v1/invoices/billing/receivables", by receivables,
+        Operation::read::<Self>(
+            "invoicesReceivables",
+            READS,
+            "Show open amounts by customer, currency and age, as of a date",
+            "The report.",
+        )
+        .refusing(OF_READS)
+        .verb("receivables", &[]),
+        show: show_report;
+}
+
+/// The open amount and the credit of an invoice.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Balance {
+    open: i64,
+    credit: i64,
+}
+
+/// The sums of one customer or of all, in one currency.
+struct Sums {
+    name: Option<String>,
+    currency: Currency,
+    by_age: [i128; 5],
+    credit: i128,
+}
+
+type ByCurrency = BTreeMap<&'static str, Sums>;
+
+fn add<'a>(
+    sums: &'a mut ByCurrency,
+    invoice: &Summary,
+    balance: Balance,
+    as_of: Date,
+) -> &'a mut Sums {
+    let currency = invoice.currency;
+    let sums = sums.entry(currency.code()).or_insert(Sums {
+        name: None,
+        currency,
+        by_age: [0; 5],
+        credit: 0,
+    });
+    let due_date = invoice.due_date.unwrap_or(invoice.issue_date);
+    let age = match as_of.number() - due_date.number() {
+        ..=0 => 0,
+        1..=30 => 1,
+        31..=60 => 2,
+        61..=90 => 3,
+        _ => 4,
+    };
+    sums.by_age[age] += i128::from(balance.open);
+    sums.credit += i128::from(balance.credit);
+    sums
+}
+
+fn aged(customer: Option<&String>, sums: Sums) -> AgedAmounts {
+    let currency = sums.currency;
+    let [not_due, days_1_30, days_31_60, days_61_90, days_over_90] =
+        sums.by_age.map(|sum| decimal(sum, currency));
+    AgedAmounts {
+        customer: customer.cloned(),
+        customer_name: sums.name,
+        currency,
+        not_due,
+        days_1_30,
+        days_31_60,
+        days_61_90,
+        days_over_90,
+        open: decimal(sums.by_age.iter().sum(), currency),
+        credit: decimal(sums.credit, currency),
+    }
+}
+
+/// Adds up the entries until `as_of`. Returns the balances other than 0, by the row id of their invoice.
+///
+/// Entries never change, so the result is a consistent snapshot although it takes many reads.
+async fn balances(
+    backend: &Backend,
+    request: &ReceivablesRequest,
+    as_of: Date,
+) -> Result<Vec<(i64, Balance)>, Problem> {
+    let customer = request.customer.clone();
+    let read = move |tables: Reader<'_>, first: i64, last: i64| {
+        let sql = r#"SELECT place,
+                ifnull(body ->> ('$.work.entry.postings."assets:receivable:' || (body ->> '$.work.entry.currency') || '"'), 0),
+                -ifnull(body ->> ('$.work.entry.postings."liabilities:customer-credit:' || (body ->> '$.work.entry.currency') || '"'), 0)
+            FROM invoices_tasks
+            WHERE id BETWEEN ?1 AND ?2 AND body ->> '$.work.entry.date' <= ?3
+                AND (?4 IS NULL OR body ->> '$.work.entry.customer' = ?4)"#;
+        tables.all(
+            sql,
+            params![first, last, as_of.to_string(), customer],
+            |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)),
+        )
+    };
+
+    let mut balances = BTreeMap::<i64, Balance>::new();
+    let visit = |(place, open, credit): (i64, i64, i64)| {
+        let balance = balances.entry(place).or_default();
+        balance.open += open;
+        balance.credit += credit;
+        if *balance == Balance::default() {
+            balances.remove(&place);
+        }
+    };
+    scan(backend, request.consistency, Source::Tasks, read, visit).await?;
+    Ok(balances.into_iter().collect())
+}
+
+async fn receivables(
+    context: RequestContext<'_>,
+    request: ReceivablesRequest,
+) -> HandlerResult<ReceivablesReport> {
+    let backend = context.backend;
+    let now = backend.host.unix_time().as_nanos();
+    let bearing = backend.read_tables(request.consistency, move |tables| {
+        Bearing::read(tables, now, None)
+    });
+    let as_of = request.as_of.unwrap_or(bearing.await?.today);
+
+    let mut totals = ByCurrency::new();
+    let mut customers = BTreeMap::<String, ByCurrency>::new();
+    let mut is_truncated = false;
+    for batch in balances(backend, &request, as_of).await?.chunks(BATCH) {
+        let places = Vec::from_iter(batch.iter().map(|(place, _)| *place));
+        let read = move |tables: Reader<'_>| {
+            let invoice = |place| store::at(tables, place)?.ok_or(SqlError::QueryReturnedNoRows);
+            places
+                .into_iter()
+                .map(invoice)
+                .collect::<Result<Vec<_>, _>>()
+        };
+        let invoices = backend.read_tables(Consistency::Stale, read).await?;
+
+        for (invoice, (_, balance)) in invoices.into_iter().zip(batch) {
+            let invoice = invoice.summary;
+            add(&mut totals, &invoice, *balance, as_of);
+            if Some(&invoice.customer) > request.after.as_ref() {
+                let sums = customers.entry(invoice.customer.clone()).or_default();
+                let sums = add(sums, &invoice, *balance, as_of);
+                sums.name = Some(invoice.customer_name);
+            }
+            if customers.len() > MAX_CUSTOMERS {
+                customers.pop_last();
+                is_truncated = true;
+            }
+        }
+    }
+
+    let continue_after = customers
+        .keys()
+        .next_back()
+        .filter(|_| is_truncated)
+        .cloned();
+    let customers = customers.into_iter().flat_map(|(customer, sums)| {
+        sums.into_values()
+            .map(move |sums| aged(Some(&customer), sums))
+    });
+    Ok(Answer::from(ReceivablesReport {
+        as_of,
+        customers: customers.collect(),
+        totals: totals.into_values().map(|sums| aged(None, sums)).collect(),
+        continue_after,
+    }))
+}
+
+fn show_report(report: &ReceivablesReport) -> String {
+    let header = [
+        "Customer", "Name", "Currency", "Not due", "1-30", "31-60", "61-90", "Over 90", "Open",
+        "Credit",
+    ];
+    let rows = report
+        .customers
+        .iter()
+        .chain(&report.totals)
+        .cloned()
+        .map(|row| {
+            [
+                row.customer.unwrap_or_else(|| "Total".to_owned()),
+                row.customer_name.unwrap_or_default(),
+                row.currency.to_string(),
+                row.not_due,
+                row.days_1_30,
+                row.days_31_60,
+                row.days_61_90,
+                row.days_over_90,
+                row.open,
+                row.credit,
+            ]
+        });
+    let more = report.continue_after.as_ref();
+    let more = more.map(|customer| format!("More customers follow: use --after {customer:?}\n"));
+    format!(
+        "Receivables as of {}, by days overdue\n{}{}",
+        report.as_of,
+        table(header, 3, rows),
+        more.unwrap_or_default()
+    )
+}
+
+/// Returns the open amount of all invoices in minor units, ordered by currency. Currencies without one are omitted.
+///
+/// # Errors
+/// The tables cannot be read.
+#[doc(hidden)]
+pub async fn open_totals(
+    backend: &Backend,
+    consistency: Consistency,
+) -> Result<Vec<(Currency, i128)>, Problem> {
+    let read = |tables: Reader<'_>, first: i64, last: i64| {
+        let sql = "SELECT summary -> 'currency', open FROM invoices INDEXED BY invoices_unpaid
+                   WHERE open > 0 AND place BETWEEN ?1 AND ?2";
+        tables.all(sql, [first, last], |row| {
+            Ok((store::body(row)?, row.get(1)?))
+        })
+    };
+
+    let mut totals = BTreeMap::new();
+    let visit = |(currency, open): (Currency, i64)| {
+        totals
+            .entry(currency.code())
+            .or_insert((currency, 0_i128))
+            .1 += i128::from(open);
+    };
+    scan(backend, consistency, Source::Invoices, read, visit).await?;
+    Ok(totals.into_values().collect())
+}
