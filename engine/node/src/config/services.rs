@@ -15,7 +15,7 @@ pub use holdfast_experiments::ExperimentsSection;
 #[cfg(feature = "gnutella")]
 pub use holdfast_gnutella_service::GnutellaSection;
 #[cfg(feature = "invoices")]
-pub use holdfast_invoices::InvoicesSection;
+pub use holdfast_invoices::{InvoicesSection, PdfSection};
 pub use holdfast_kv::{EtcdSection, KvSection};
 #[cfg(feature = "ledger")]
 pub use holdfast_ledger_service::LedgerSection;
@@ -111,6 +111,8 @@ sections! {
     "ledger" => ledger: LedgerSection,
     /// `[invoices]`: the mail server and the payment provider.
     "invoices" => invoices: InvoicesSection,
+    /// `[pdf]`: fonts for invoices.
+    "invoices" => pdf: PdfSection,
     /// `[payouts]`: the locations for exchanging files with banks.
     "payouts" => payouts: PayoutsSection,
     /// `[experiments]`: guardrail checks, and the size of uploads.
@@ -175,6 +177,8 @@ impl NodeConfig {
             Box::new(holdfast_bank::BankLauncher),
             #[cfg(feature = "invoices")]
             Box::new(Bridge(invoices_ledger::connect)),
+            #[cfg(feature = "invoices")]
+            Box::new(self.pdf.clone()),
             #[cfg(feature = "invoices")]
             Box::new(self.invoices.clone()),
             #[cfg(feature = "payouts")]

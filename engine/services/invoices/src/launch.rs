@@ -1,15 +1,41 @@
 //! Starts the invoices worker.
 
-use crate::{InvoicesSection, Outside, Worker, api::SERVICE, lifecycle::lifecycle};
+use crate::{
+    InvoicesSection, Outside, PdfSection, Worker,
+    api::SERVICE,
+    lifecycle::lifecycle,
+    render::{FallbackFonts, Printer},
+};
 use holdfast_api::launch::{
     LaunchError, Launcher, Manifest, NodeSettings, Outbound, StartContext, Step,
 };
+use holdfast_host::read_file;
+
+const MAX_FONT_BYTES: u64 = 64 << 20;
 
 #[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
     has_alarm: true,
     ..Manifest::new(&SERVICE)
 };
+
+impl Launcher for PdfSection {
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            let mut fonts = FallbackFonts::default();
+            for path in self.fonts.clone() {
+                let name = path.display().to_string();
+                let host = &context.setup.host;
+                let file = host.blocking(move |disk| read_file(disk, &path, MAX_FONT_BYTES));
+                let file = file.await.map_err(|error| error.to_string());
+                file.and_then(|file| Ok(fonts.add(file)?))
+                    .map_err(|error| LaunchError::service(format!("pdf.fonts, {name}: {error}")))?;
+            }
+            context.setup.resources.insert(fonts);
+            Ok(())
+        })
+    }
+}
 
 impl Launcher for InvoicesSection {
     fn validate(&self, _node: &NodeSettings) -> Option<String> {
@@ -27,7 +53,7 @@ impl Launcher for InvoicesSection {
                 books: setup.resources.remove(),
                 addresses,
                 roots,
-                printer: Default::default(),
+                printer: Printer::with_fonts(setup.resources.remove().unwrap_or_default()),
                 warned_in: Default::default(),
                 mutant: setup.planted.get(),
             };

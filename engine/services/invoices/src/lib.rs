@@ -34,5 +34,5 @@ pub use course::pause_after_recovery;
 pub use launch::MANIFEST;
 pub use mutant::{CheckMutant, Mutant};
 pub use query::{Backlog, backlog};
-pub use section::{InvoicesSection, Secret};
+pub use section::{InvoicesSection, PdfSection, Secret};
 pub use worker::{Books, NotBooked, Outside, Worker, stripe_signature};

@@ -1,8 +1,12 @@
 //! Invoice files: export in each format, and validation and parsing of third-party files.
 
-use crate::{store, types::Status};
+use crate::{
+    apply::{missing_field, tax_error},
+    store::{self, FullDocument},
+    types::{Customer, CustomerOptions, Record, SELLER, Seller, SellerOptions, Status},
+};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
-use holdfast_invoice::{Document, cii, ubl};
+use holdfast_invoice::{Document, Profile, Supplement, cii, ubl};
 use holdfast_paper::{Extras, Logo};
 use holdfast_tables::{Reader, SqlError};
 use schemars::JsonSchema;
@@ -11,6 +15,8 @@ use std::{
     borrow::Cow,
     sync::{Arc, Mutex},
 };
+
+pub use holdfast_paper::FallbackFonts;
 
 /// An invoice export format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -56,11 +62,65 @@ impl Format {
     }
 }
 
+/// A format, and the profile of an e-invoice in it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Export {
+    /// The format.
+    pub format: Format,
+    /// The profile, if the format is UBL or CII.
+    pub profile: Profile,
+}
+
+impl Export {
+    /// The names of all formats and profiles.
+    pub const NAMES: [&str; 8] = [
+        "pdf",
+        "ubl",
+        "cii",
+        "html",
+        "text",
+        "xrechnung",
+        "xrechnung-cii",
+        "peppol",
+    ];
+
+    /// Finds a format and profile by name.
+    pub fn named(name: &str) -> Option<Export> {
+        let (format, profile) = match name {
+            "xrechnung" => (Format::Ubl, Profile::XRechnung),
+            "xrechnung-cii" => (Format::Cii, Profile::XRechnung),
+            "peppol" => (Format::Ubl, Profile::Peppol),
+            _ => return Format::named(name).map(Export::from),
+        };
+        Some(Export { format, profile })
+    }
+}
+
+impl From<Format> for Export {
+    fn from(format: Format) -> Export {
+        Export {
+            format,
+            profile: Profile::En16931,
+        }
+    }
+}
+
 /// Loads invoices for rendering. Caches the last decoded logo; clones share the cache.
 #[derive(Clone, Default)]
-pub struct Printer(Arc<Mutex<Option<(String, Logo)>>>);
+pub struct Printer {
+    logo: Arc<Mutex<Option<(String, Logo)>>>,
+    fonts: FallbackFonts,
+}
 
 impl Printer {
+    pub(crate) fn with_fonts(fonts: FallbackFonts) -> Printer {
+        Printer {
+            fonts,
+            ..Printer::default()
+        }
+    }
+
     pub(crate) fn read(
         &self,
         tables: Reader<'_>,
@@ -68,8 +128,24 @@ impl Printer {
     ) -> Result<Printable, SqlError> {
         let sql = "SELECT logo FROM invoices_documents WHERE place = ?1";
         let logo: Option<String> = tables.one(sql, [invoice.place], |row| row.get(0))?;
+
+        // A participant id only routes a document, so one that was set after finalisation applies too.
+        let mut document = store::full_document(tables, invoice.place)?;
+        let seller: Option<SellerOptions> = store::any_record(tables, Seller::KIND, SELLER)?;
+        let customer: Option<CustomerOptions> =
+            store::any_record(tables, Customer::KIND, &invoice.summary.customer)?;
+        let supplement = &mut document.supplement;
+        supplement.seller_peppol_id = supplement
+            .seller_peppol_id
+            .take()
+            .or_else(|| seller?.peppol_id);
+        supplement.buyer_peppol_id = supplement
+            .buyer_peppol_id
+            .take()
+            .or_else(|| customer?.peppol_id);
         Ok(Printable {
-            document: store::document(tables, invoice.place)?,
+            document,
+            fonts: self.fonts.clone(),
             logo: logo.map(|id| self.logo(tables, id)).transpose()?.flatten(),
             open: None,
             is_void: invoice.summary.status == Status::Void,
@@ -77,7 +153,7 @@ impl Printer {
     }
 
     fn logo(&self, tables: Reader<'_>, id: String) -> Result<Option<Logo>, SqlError> {
-        let mut last = self.0.lock().expect("no panic under this lock");
+        let mut last = self.logo.lock().expect("no panic under this lock");
         if last.as_ref().is_none_or(|(known, _)| *known != id) {
             let bytes = store::any_record::<String>(tables, store::LOGO, &id)?
                 .and_then(|text| BASE64.decode(text).ok());
@@ -91,7 +167,8 @@ impl Printer {
 
 /// A document with everything needed to render it.
 pub(crate) struct Printable {
-    pub document: Document,
+    pub document: FullDocument,
+    fonts: FallbackFonts,
     /// The amount for the QR code, overriding the payable amount.
     pub open: Option<i64>,
     logo: Option<Logo>,
@@ -107,42 +184,100 @@ impl Printable {
     /// accounting software would book them.
     fn hindrance(&self) -> Option<String> {
         let currency = self.document.currency;
-        Some(match () {
-            () if self.document.number.is_none() => {
-                "a draft cannot be exported as an e-invoice: finalise it first".to_owned()
-            }
-            () if self.is_void => "a void invoice cannot be exported as an e-invoice".to_owned(),
-            () if currency.exponent() > 2 => {
-                format!("BR-DEC-23: EN 16931 allows two decimals, and {currency} has more")
-            }
-            () if !holdfast_en16931::codes::is_currency(currency.code()) => {
-                format!("BR-CL-04: EN 16931 does not list {currency}")
-            }
-            () => return None,
+        if self.document.number.is_none() {
+            Some("a draft cannot be exported as an e-invoice: finalise it first".to_owned())
+        } else if self.is_void {
+            Some("a void invoice cannot be exported as an e-invoice".to_owned())
+        } else if currency.exponent() > 2 {
+            Some(format!(
+                "BR-DEC-23: EN 16931 allows two decimals, and {currency} has more"
+            ))
+        } else if !holdfast_en16931::codes::is_currency(currency.code()) {
+            Some(format!("BR-CL-04: EN 16931 does not list {currency}"))
+        } else {
+            tax_error(&self.document).map(|error| format!("the invoice has no e-invoice: {error}"))
+        }
+    }
+
+    /// Returns the attachment of an email: the profile that the customer requires, or else `default`.
+    pub fn attachment(&self, default: Format) -> Export {
+        let required = self.document.supplement.profile;
+        required.map_or(default.into(), |profile| Export {
+            format: Format::Ubl,
+            profile,
         })
     }
 
     /// Renders the document. The output is deterministic.
-    pub fn write(&self, format: Format) -> Result<Vec<u8>, String> {
-        let document = &self.document;
-        let text = match (format, self.hindrance()) {
-            (Format::Pdf, hindrance) => {
-                let cii = hindrance.is_none().then(|| cii::write(document));
-                let extras = Extras {
-                    logo: self.logo.as_ref(),
-                    cii: cii.as_deref(),
-                    open: self.open,
-                    is_void: self.is_void,
-                };
-                return holdfast_paper::pdf(document, &extras).map_err(|error| error.to_string());
-            }
-            (Format::Ubl | Format::Cii, Some(hindrance)) => return Err(hindrance),
-            (Format::Ubl, None) => ubl::write(document),
-            (Format::Cii, None) => cii::write(document),
-            (Format::Html, _) => holdfast_paper::html(document),
-            (Format::Text, _) => holdfast_paper::text(document),
+    pub fn write(&self, export: Export) -> Result<Vec<u8>, String> {
+        let FullDocument {
+            document,
+            supplement,
+        } = &self.document;
+        let text = match export.format {
+            Format::Pdf => return self.pdf(self.xml(Format::Cii.into()).ok().as_deref()),
+            Format::Ubl | Format::Cii => self.xml(export)?,
+            Format::Html => holdfast_paper::html_with(document, supplement),
+            Format::Text => holdfast_paper::text_with(document, supplement),
         };
         Ok(text.into_bytes())
+    }
+
+    fn xml(&self, Export { format, profile }: Export) -> Result<String, String> {
+        if let Some(error) = self
+            .hindrance()
+            .or_else(|| missing_field(&self.document, profile))
+        {
+            return Err(error);
+        }
+        let write = if format == Format::Ubl {
+            ubl::write_with
+        } else {
+            cii::write_with
+        };
+        let xml = write(&self.document, &self.document.supplement, profile);
+        if profile == Profile::En16931 {
+            return Ok(xml);
+        }
+
+        // The profiles have rules about texts and rounding that finalising does not check.
+        let findings = validate(xml.as_bytes())?.findings;
+        match findings.into_iter().find(|finding| finding.is_fatal) {
+            Some(Finding { rule, message, .. }) => Err(format!(
+                "the buyer would reject this invoice: {rule}: {message}"
+            )),
+            None => Ok(xml),
+        }
+    }
+
+    /// Writes a PDF. Fails if letters or digits would be missing; a missing symbol is printed as U+FFFD.
+    fn pdf(&self, cii: Option<&str>) -> Result<Vec<u8>, String> {
+        let extras = Extras {
+            logo: self.logo.as_ref(),
+            cii,
+            open: self.open,
+            is_void: self.is_void,
+        };
+        let pdf = holdfast_paper::pdf_with(
+            &self.document,
+            &self.document.supplement,
+            &extras,
+            &self.fonts,
+        );
+        let pdf = pdf.map_err(|error| error.to_string())?;
+
+        let letters = pdf
+            .missing
+            .into_iter()
+            .filter(|letter| letter.is_alphanumeric());
+        let letters = String::from_iter(letters.take(20));
+        if letters.is_empty() {
+            return Ok(pdf.bytes);
+        }
+        Err(format!(
+            "no font for PDFs has the characters {letters}. Add one to `pdf.fonts` in the node's configuration, or for \
+             an e-invoice file pass it with --font"
+        ))
     }
 }
 
@@ -160,22 +295,32 @@ pub fn file_name(number: &str, format: Format) -> String {
 /// # Errors
 /// The file cannot be read, or cannot be rendered in this format.
 pub fn convert(file: &[u8], format: Format) -> Result<Vec<u8>, String> {
-    let document = read(file)?;
+    convert_with(file, format, FallbackFonts::default())
+}
+
+/// Renders a third-party e-invoice like [`convert`], with more fonts for a PDF.
+///
+/// # Errors
+/// The same as [`convert`].
+pub fn convert_with(file: &[u8], format: Format, fonts: FallbackFonts) -> Result<Vec<u8>, String> {
+    let document = FullDocument {
+        document: read(file)?,
+        supplement: Supplement::default(),
+    };
+    let printable = Printable {
+        document,
+        fonts,
+        open: None,
+        logo: None,
+        is_void: false,
+    };
     match format {
         Format::Ubl | Format::Cii => Err(
             "converting it to another e-invoice format would lose data. Use html or text"
                 .to_owned(),
         ),
-        Format::Pdf => {
-            holdfast_paper::pdf(&document, &Extras::default()).map_err(|error| error.to_string())
-        }
-        Format::Html | Format::Text => Printable {
-            document,
-            open: None,
-            logo: None,
-            is_void: false,
-        }
-        .write(format),
+        Format::Pdf => printable.pdf(None),
+        Format::Html | Format::Text => printable.write(format.into()),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::render::Format;
 use serde::Deserialize;
-use std::fmt;
+use std::{fmt, path::PathBuf};
 use url::Url;
 
 /// `[invoices]`. Must be the same on all cluster members, because the leader does the work. Invoices trust the
@@ -46,6 +46,15 @@ impl Default for InvoicesSection {
             stripe_url: "https://api.stripe.com".to_owned(),
         }
     }
+}
+
+/// `[pdf]`. Should be the same on all cluster members.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct PdfSection {
+    /// TrueType or OpenType files for the scripts other than Latin, Greek and Cyrillic, in order of preference.
+    pub fonts: Vec<PathBuf>,
 }
 
 /// A password or a key. It is never printed.

@@ -4,10 +4,11 @@ use crate::{
     command::{Applied, invalid, not_found},
     types::{Draft, Payment, Record, SELLER, Seller, Subscription, Summary, Task},
 };
-use holdfast_invoice::Document;
+use holdfast_invoice::{Document, Supplement};
 use holdfast_tables::{Reader, Row, SqlError, params};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
+use std::ops::Deref;
 use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 
 /// The kind of the records that store logos by hash, and of the record that points to the current logo.
@@ -144,6 +145,33 @@ pub(crate) fn document(tables: Reader<'_>, place: i64) -> Result<Document, SqlEr
         [place],
         body,
     )
+}
+
+/// A document with its supplement. Both are stored in one JSON object.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct FullDocument {
+    #[serde(flatten)]
+    pub document: Document,
+    #[serde(skip_serializing_if = "Supplement::is_empty")]
+    pub supplement: Supplement,
+}
+
+impl Deref for FullDocument {
+    type Target = Document;
+
+    fn deref(&self) -> &Document {
+        &self.document
+    }
+}
+
+pub(crate) fn full_document(tables: Reader<'_>, place: i64) -> Result<FullDocument, SqlError> {
+    let sql = "SELECT document, ifnull(document -> 'supplement', '{}') FROM invoices_documents WHERE place = ?1";
+    tables.one(sql, [place], |row| {
+        Ok(FullDocument {
+            document: column(row, 0)?,
+            supplement: column(row, 1)?,
+        })
+    })
 }
 
 pub(crate) fn draft(tables: Reader<'_>, place: i64) -> Result<Option<Draft>, SqlError> {

@@ -5,7 +5,7 @@
 
 use crate::{
     Mutant, store,
-    types::{Account, Amount, Format, Payee, Rail, Record, Scheme},
+    types::{Account, Amount, Format, Payee, Rail, RailOptions, RailRecord, Record, Scheme},
 };
 use holdfast_banking::{self as banking, Calendar, Flow, Hours, TimeOfDay};
 use holdfast_money::{Currency, Date, MAX_AMOUNT};
@@ -112,6 +112,7 @@ impl Rail {
 #[derive(Clone, Debug)]
 pub(crate) struct Terms {
     pub rail: Rail,
+    pub options: RailOptions,
     pub account: Account,
     pub scheme: Scheme,
     pub currency: Currency,
@@ -128,19 +129,27 @@ pub(crate) type Rails = BTreeMap<String, Terms>;
 /// Reads all rails.
 pub(crate) fn read(tables: Reader<'_>) -> Result<Rails, SqlError> {
     let accounts = store::records::<Account>(tables, "", MAX_RECORDS)?;
-    let rails = store::records::<Rail>(tables, "", MAX_RECORDS)?;
-    let terms = rails.into_iter().filter_map(|rail| {
-        let account = accounts
-            .iter()
-            .find(|one| Some(one.id()) == rail.account.as_deref())?;
-        Some((rail.id.clone(), Terms::of(rail, account.clone()).ok()?))
-    });
+    let rails = store::records::<RailRecord>(tables, "", MAX_RECORDS)?;
+    let terms = rails.into_iter().filter_map(
+        |RailRecord {
+             base: rail,
+             options,
+         }| {
+            let account = accounts
+                .iter()
+                .find(|one| Some(one.id()) == rail.account.as_deref())?;
+            Some((
+                rail.id.clone(),
+                Terms::of(rail, options, account.clone()).ok()?,
+            ))
+        },
+    );
     Ok(terms.collect())
 }
 
 impl Terms {
     /// Combines a rail and its account, or returns the reason why they are incompatible.
-    pub fn of(rail: Rail, account: Account) -> Result<Terms, String> {
+    pub fn of(rail: Rail, options: RailOptions, account: Account) -> Result<Terms, String> {
         let scheme = rail.scheme.ok_or("a rail needs a `scheme`")?;
         let currency = account.currency.ok_or("the account has no currency")?;
         let format = rail.format.ok_or("a rail needs a `format`")?;
@@ -164,6 +173,14 @@ impl Terms {
             }
             _ if scheme.is_ach() != (format == Format::Nacha) || format == Format::Camt056 => {
                 Some("`format` must be nacha for ACH, and pain.001 or pacs.008 otherwise")
+            }
+            _ if options.balanced == Some(true) && !scheme.is_ach() => {
+                Some("`balanced` applies only to ACH")
+            }
+            _ if options.pain_version.is_some_and(|version| version != 9)
+                && (format != Format::Pain001 || options.pain_version != Some(3)) =>
+            {
+                Some("`pain_version` must be 9, or 3 for the `format` pain.001")
             }
             _ if format == Format::Pacs008
                 && account.bic.is_none()
@@ -189,6 +206,7 @@ impl Terms {
             MAX_AMOUNT / i64::from(MAX_FILE_SIZE)
         };
         Ok(Terms {
+            options,
             cost: amount("cost", &rail.cost, 0)?,
             fee: amount("fee", &rail.fee, 0)?,
             max_amount: amount("max_amount", &rail.max_amount, most)?.min(most),

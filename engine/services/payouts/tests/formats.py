@@ -33,6 +33,41 @@ class Formats(Case):
         self.assertEqual(kinds, ["camt.056"] * 2 + ["pacs.008"] * 2 + ["pain.001"] * 3)
         self.check("iso20022/check-xsd.py", files)
 
+    def test_version_3_and_structured_references(self):
+        if not (DATA / "iso20022/xsd/pain.001.001.03.xsd").exists():
+            self.skipTest("the schema of pain.001.001.03 is absent")
+        self.open_bank(rails=["sepa"])
+        self.refuses("pain_version", "set-rail", "sepa", "--pain-version", "4")
+        self.say("set-rail", "sepa", "--pain-version", "3")
+        self.say("set-rail", "urgent", "--scheme", "wire", "--format", "pain.001", "--pain-version", "3")
+        swiss = {"rail": "urgent", "iban": "CH4431999123000889012", "bic": "POFICHBEXXX", **TOWN}
+        self.ask("POST", "", {"amount": "1.00", "name": "Alp AG", "reference": "Invoice 7", **swiss}, 400)
+        self.pay("a", "1.00", reference="21 00000 00003 13947 14300 09017", **swiss)
+        self.pay("b", "2.00", rail="sepa", iban="BE68539007547034", reference="+++120/3456/78902+++", street="Weg 1", **TOWN)
+        self.pay("c", "3.00", rail="sepa", iban="BE68539007547034", reference="+++120/3456/78903+++")
+        files = self.send()
+        self.check("iso20022/check-xsd.py", files)
+        self.assertTrue(all(b"pain.001.001.03" in file for file in files))
+        for part in ["<Prtry>QRR</Prtry></CdOrPrtry></Tp><Ref>210000000003139471430009017<", "<Issr>BBA</Issr></Tp><Ref>120345678902<", "<Ustrd>+++120/3456/78903"]:
+            self.assertIn(part.encode(), b"".join(files))
+
+    def test_balanced_ach_files_debit_each_batch(self):
+        self.open_bank(account=DOLLARS, rails=["ach"])
+        self.say("set-rail", "ach", "--balanced", "true")
+        traces = []
+        for run in "xy":
+            for id, amount, company in [("a", "10.00", False), ("b", "5.50", True), ("c", "0.25", False)]:
+                self.ask("POST", "", {"id": run + id, "amount": amount, **IN_AMERICA, "company": company})
+            (file,) = self.send()
+            self.check("nacha/check-ach.py", [file])
+            self.assertEqual(achkit.validate(file.decode())["errors"], [])
+            lines = file.decode().splitlines()
+            debits = [(line[12:29].strip(), int(line[29:39])) for line in lines if line.startswith("627")]
+            self.assertEqual(debits, [(DOLLARS["account_number"], 1025), (DOLLARS["account_number"], 550)])
+            self.assertEqual(self.hear(file)["unmatched"], 0)
+            traces += [line[79:] for line in lines if line.startswith("6")]
+        self.assertEqual(len(set(traces)), 10)
+
     def test_ach_files_are_valid_and_their_answers_are_used(self):
         self.open_bank(account=DOLLARS, rails=["ach", "ach-same-day"])
         self.say("pause")

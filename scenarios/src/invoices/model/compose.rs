@@ -2,11 +2,12 @@
 
 use super::{
     Model, Predicted,
-    amounts::{Amounts, Line, ONE, SCALE, adjustment, decimals, fixed, share, split},
+    amounts::{Amounts, Line, ONE, Rate, SCALE, adjustment, decimals, fixed, share, split},
     calendar::{Day, date, day_of},
     conflict, first, invalid, items, require, text,
 };
 use serde_json::{Value, json};
+use std::{cell::RefCell, collections::BTreeMap};
 
 #[derive(Clone, Default)]
 pub struct Document {
@@ -15,6 +16,8 @@ pub struct Document {
     pub issue_date: Day,
     pub due_date: Day,
     pub amounts: Amounts,
+    /// The id under which each rate of the draft is booked, if any.
+    pub rate_ids: BTreeMap<Rate, Option<String>>,
     /// The other expected fields.
     pub fields: Value,
 }
@@ -25,6 +28,8 @@ struct Defaults<'a> {
     tax: &'a Value,
     /// The day that determines the VAT rates.
     day: Day,
+    is_abroad: bool,
+    rate_ids: RefCell<BTreeMap<Rate, Option<String>>>,
 }
 
 /// Returns the discounts and charges of a line or a draft, each with its sign.
@@ -79,6 +84,9 @@ impl Model {
             currency: inherited("currency").as_str().unwrap_or("EUR"),
             tax: first(&[&draft["tax"], &customer["tax"]]),
             day: delivery_date.or(period_end).unwrap_or(issue_date),
+            is_abroad: *first(&[&draft["delivery_address"]["country"], &customer["country"]])
+                != seller["country"],
+            rate_ids: RefCell::default(),
         };
         let notes = [&draft["note"], &seller["note"]].map(Value::as_str);
         let notes = Vec::from_iter(notes.into_iter().flatten());
@@ -103,6 +111,7 @@ impl Model {
             issue_date,
             due_date: day_of(&draft["due_date"]).unwrap_or(issue_date + due_days),
             amounts,
+            rate_ids: defaults.rate_ids.take(),
             fields: json!({
                 "language": inherited("language").as_str().unwrap_or("en"),
                 "buyer_reference": inherited("buyer_reference"),
@@ -138,7 +147,7 @@ impl Model {
                 let parts = split(size, &weights).into_iter().map(|part| sign * part);
                 amounts.adjustments.extend(sums.keys().copied().zip(parts));
             } else {
-                let rate = self.rate(&request["tax"], defaults.day)?;
+                let rate = self.use_rate(&request["tax"], defaults.day, defaults)?;
                 amounts.adjustments.push((rate, sign * size));
             }
         }
@@ -147,6 +156,19 @@ impl Model {
         let step = draft["round_to"].as_i64().unwrap_or(1).max(1);
         amounts.rounding = share(amounts.payable(), 1, step) * step - amounts.payable();
         Ok(amounts)
+    }
+
+    /// Resolves a rate. One that is a record is booked under its id abroad, unless another rate has its percentage.
+    fn use_rate(&self, name: &Value, day: Day, defaults: &Defaults) -> Predicted<Rate> {
+        let rate = self.rate(name, day)?;
+        let is_named = defaults.is_abroad && !self.record("rates", text(name)).is_null();
+        let id = is_named.then(|| text(name).to_owned());
+        let mut ids = defaults.rate_ids.borrow_mut();
+        let known = ids.entry(rate).or_insert(id.clone());
+        if *known != id {
+            *known = None;
+        }
+        Ok(rate)
     }
 
     fn line(&self, request: &Value, defaults: &Defaults) -> Predicted<Line> {
@@ -161,9 +183,10 @@ impl Model {
             &product["tax"],
             &self.seller()["tax"],
         ]);
-        let rate = self.rate(
+        let rate = self.use_rate(
             tax,
             day_of(&request["period"]["end"]).unwrap_or(defaults.day),
+            defaults,
         )?;
         let quantity = fixed(&request["quantity"], SCALE).unwrap_or(ONE);
 

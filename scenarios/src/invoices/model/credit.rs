@@ -8,7 +8,7 @@ use super::{
     conflict, invalid,
     invoice::sale,
     items,
-    lifecycle::amount,
+    lifecycle::{amount, check_unambiguous},
     require, text,
 };
 use serde_json::{Value, json};
@@ -123,6 +123,9 @@ impl Model {
                 .is_some_and(|(corrected, _)| *corrected == index);
             return require(is_same, conflict("a different request has used the id"))
                 .map(|()| note);
+        }
+        if self.invoices[index].is_standing() {
+            check_unambiguous(&self.invoices[index], request)?;
         }
         self.check_creditable(index)?;
         let document = &self.invoices[index].document;

@@ -235,7 +235,10 @@ pub fn sale(document: &Document, sign: i64) -> BTreeMap<String, i64> {
         ),
     ]);
     for (rate, subtotal) in &amounts.subtotals {
-        let account = format!("liabilities:vat:{currency}:{}", rate.percent_text());
+        let mut account = format!("liabilities:vat:{currency}:{}", rate.percent_text());
+        if let Some(Some(id)) = document.rate_ids.get(rate) {
+            account += &format!(":{id}");
+        }
         *postings.entry(account).or_default() -= sign * subtotal.tax;
     }
     postings

@@ -2,7 +2,7 @@
 
 use super::{
     Invoice, Mail, Model, Predicted,
-    amounts::{decimals, fixed},
+    amounts::{ONE, decimals, fixed},
     calendar::day_of,
     conflict, invalid,
     invoice::{Charge, Payment, sale},
@@ -26,6 +26,33 @@ pub(super) fn amount(request: &Value, currency: &str) -> Predicted<Option<i64>> 
     amount
         .map(Some)
         .ok_or(invalid("the amount is negative or has too many decimals"))
+}
+
+/// Rejects a JSON number that is one of the invoice's amounts only if it is read in major units.
+pub(super) fn check_unambiguous(invoice: &Invoice, request: &Value) -> Predicted {
+    let Some(number @ 1..) = request["amount"].as_i64() else {
+        return Ok(());
+    };
+    let unit = 10_i64.pow(decimals(&invoice.document.currency));
+    let amounts = &invoice.document.amounts;
+    let mut known = vec![
+        amounts.total(),
+        amounts.total() - invoice.credited,
+        invoice.payable(),
+        invoice.received(),
+        invoice.overpaid(),
+        invoice.unsettled(),
+    ];
+    known.extend(invoice.payments.iter().map(|payment| payment.amount));
+    for line in &amounts.lines {
+        known.push(line.amount());
+        known.extend((line.price % (ONE / unit) == 0).then_some(line.price / (ONE / unit)));
+    }
+    let is_known = |amount: i64| known.iter().any(|known| known.abs() == amount);
+    require(
+        is_known(number) || !is_known(number.saturating_mul(unit)),
+        invalid("the number may be in major units"),
+    )
 }
 
 impl Model {
@@ -179,6 +206,7 @@ impl Model {
                 .map(|()| None);
         }
 
+        check_unambiguous(invoice, request)?;
         let day = day_of(&request["date"]).unwrap_or(self.today);
         require(day <= self.today + 31, invalid("the date is too far ahead"))?;
         let default = if sign > 0 {

@@ -228,7 +228,15 @@ impl Model {
             period = current;
         }
 
-        let document = self.preview(&terms, period, &subscription.pending)?;
+        let mut document = self.preview(&terms, period, &subscription.pending)?;
+        // Prorated lines keep the account of the invoice that they come from.
+        if let Some(last) = subscription.last_invoice {
+            for line in &subscription.pending {
+                if let Some(id) = self.invoices[last].document.rate_ids.get(&line.rate) {
+                    document.rate_ids.entry(line.rate).or_insert(id.clone());
+                }
+            }
+        }
         if terms["collect"] == true && document.amounts.payable() > 0 {
             self.stripe_details(&document.customer)?;
         }

@@ -95,9 +95,7 @@ pub fn amount_near(draws: &mut Draws, limit: i64, currency: &str) -> Value {
         5 => limit / 2,
         _ => draws.range(1, limit.max(2) as u64) as i64,
     };
-    // The service may reject a number that could be an amount of the invoice in major units. The model does not
-    // predict that, but the tests of the service check it.
-    if draws.chance(0.3) || (amount != limit && amount > 0) {
+    if draws.chance(0.3) {
         json!(decimal(amount, decimals(currency)))
     } else {
         json!(amount)

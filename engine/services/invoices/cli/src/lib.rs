@@ -14,7 +14,7 @@ use holdfast_client::{Call, Effect};
 use holdfast_host::Host;
 use holdfast_invoices::{
     api::{GetInvoice, ImportStatement, InvoiceRequest, LOGO_PATH, MAX_LOGO_BYTES, StatementReply},
-    render::{self, Finding, Format, Verdict},
+    render::{self, Export, FallbackFonts, Finding, Format, Verdict},
 };
 use http::Method;
 use serde_json::json;
@@ -35,12 +35,12 @@ pub enum Invoices {
     Create(create::Create),
     /// Export an invoice as a PDF with an embedded e-invoice (Factur-X, ZUGFeRD)
     Pdf(Target),
-    /// Export an invoice as UBL, CII, HTML or text
+    /// Export an invoice as UBL, CII, XRechnung, Peppol BIS, HTML or text
     Export {
         #[command(flatten)]
         target: Target,
         /// The output format
-        #[arg(long, value_parser = Format::NAMES, default_value = "ubl")]
+        #[arg(long, value_parser = Export::NAMES, default_value = "ubl")]
         format: String,
     },
     /// Validate e-invoices against the profile that they claim; needs no node
@@ -85,6 +85,9 @@ pub struct Target {
     /// [default: the invoice number plus .pdf for a PDF, otherwise standard output]
     #[arg(long, short, value_name = "FILE", alias = "output")]
     out: Option<PathBuf>,
+    /// A font for other scripts in the PDF of an e-invoice file. A node uses `pdf.fonts`
+    #[arg(long = "font", value_name = "FILE")]
+    fonts: Vec<PathBuf>,
 }
 
 /// Returns a closure that prefixes an error with the file name.
@@ -109,16 +112,8 @@ impl Invoices {
         let (host, connection) = (&host, &connection);
         finish(match self {
             Invoices::Create(create) => create.run(host, connection).await,
-            Invoices::Pdf(target) => target.write(Format::Pdf, host, connection).await,
-            Invoices::Export { target, format } => {
-                target
-                    .write(
-                        Format::named(&format).expect("it is one of the names"),
-                        host,
-                        connection,
-                    )
-                    .await
-            }
+            Invoices::Pdf(target) => target.write("pdf", host, connection).await,
+            Invoices::Export { target, format } => target.write(&format, host, connection).await,
             Invoices::Validate { files } => validate(&files, connection),
             Invoices::Read { file } => read(&file, connection),
             Invoices::Statement { file } => import(&file, host, connection).await,
@@ -130,20 +125,33 @@ impl Invoices {
 impl Target {
     async fn write(
         self,
-        format: Format,
+        format_name: &str,
         host: &Host,
         connection: &Connection,
     ) -> Result<(), Failure> {
+        let format = Export::named(format_name)
+            .expect("it is one of the names")
+            .format;
         let source = Path::new(&self.invoice);
         let is_file = source
             .extension()
             .is_some_and(|end| end.eq_ignore_ascii_case("xml") || end.eq_ignore_ascii_case("pdf"));
-        let (bytes, name) = match is_file {
-            true => (
-                render::convert(&contents(source)?, format).map_err(about(source))?,
-                source.with_extension("pdf"),
-            ),
-            false => self.fetch(format, host, connection).await?,
+        if !self.fonts.is_empty() && (!is_file || format != Format::Pdf) {
+            return Err(Failure::Incomplete(
+                "--font applies only to the PDF of an e-invoice file. A node uses `pdf.fonts`"
+                    .to_owned(),
+            ));
+        }
+        let (bytes, name) = if is_file {
+            let mut fonts = FallbackFonts::default();
+            for font in &self.fonts {
+                fonts.add(contents(font)?).map_err(about(font))?;
+            }
+            let bytes = render::convert_with(&contents(source)?, format, fonts);
+            (bytes.map_err(about(source))?, source.with_extension("pdf"))
+        } else {
+            let (bytes, number) = self.fetch(format_name, host, connection).await?;
+            (bytes, render::file_name(&number, format).into())
         };
         let file = match self.out {
             Some(file) => Some(file).filter(|file| file != Path::new("-")),
@@ -168,13 +176,13 @@ impl Target {
         }
     }
 
-    /// Downloads the file from a node. Returns its contents and default name.
+    /// Downloads the file from a node. Returns its contents and the invoice number.
     async fn fetch(
         &self,
-        format: Format,
+        format: &str,
         host: &Host,
         connection: &Connection,
-    ) -> Result<(Vec<u8>, PathBuf), Failure> {
+    ) -> Result<(Vec<u8>, String), Failure> {
         let client = connection.client(host).await?;
         let found = client
             .ask::<GetInvoice>(&InvoiceRequest {
@@ -183,17 +191,11 @@ impl Target {
             })
             .await?;
         let id = percent_encode(found.summary.id.as_bytes()).replace('/', "%2F");
-        let target = format!(
-            "/v1/invoices/id:{id}/file?format={}",
-            Format::NAMES[format as usize]
-        );
+        let target = format!("/v1/invoices/id:{id}/file?format={format}");
         let answer = client
             .send(&Call::new(Method::GET, target, Effect::Read))
             .await?;
-        Ok((
-            answer.body.into(),
-            render::file_name(found.summary.name(), format).into(),
-        ))
+        Ok((answer.body.into(), found.summary.name().to_owned()))
     }
 }
 

@@ -1,8 +1,8 @@
 //! Invoice arithmetic: computes lines, VAT and totals from quantities, prices and rates.
 
 use crate::{
-    Adjustment, Category, Currency, Gross, Line, MAX_AMOUNT, Number, Tax, TaxTotal, Totals,
-    allocate,
+    Adjustment, Category, Currency, Gross, Line, MAX_AMOUNT, NamedRate, Number, Tax, TaxTotal,
+    Totals, allocate,
     money::{rounded, whole},
 };
 use rust_decimal::Decimal;
@@ -96,6 +96,14 @@ type Key = (Category, Number);
 /// # Errors
 /// [`TooLarge`]
 pub fn compute(basis: Basis) -> Result<Computed, TooLarge> {
+    compute_with(basis, &[])
+}
+
+/// Computes a document like [`compute`]. With net prices, each tax of a stacked rate is rounded separately.
+///
+/// # Errors
+/// [`TooLarge`]
+pub fn compute_with(basis: Basis, named: &[NamedRate]) -> Result<Computed, TooLarge> {
     let rates = rates(&basis);
     let lines = basis
         .items
@@ -120,7 +128,7 @@ pub fn compute(basis: Basis) -> Result<Computed, TooLarge> {
             percent: tax.percent.0,
         };
         let (taxable, amount) = match basis.prices {
-            Prices::Net => own.add_tax()?,
+            Prices::Net => own.add_tax(NamedRate::find(named, &tax))?,
             Prices::Gross => own.take_tax_out(basis.currency)?,
         };
         taxes.push(TaxTotal {
@@ -296,9 +304,13 @@ impl Rate<'_> {
     }
 
     /// Returns the taxable amount and its VAT.
-    fn add_tax(&self) -> Result<(i64, i64), TooLarge> {
+    fn add_tax(&self, named: Option<&NamedRate>) -> Result<(i64, i64), TooLarge> {
         let taxable = self.sum()?;
-        Ok((taxable, share(taxable, self.percent, Decimal::ONE_HUNDRED)?))
+        let tax = match named.filter(|rate| !rate.parts.is_empty()) {
+            Some(rate) => sum(rate.taxes_on(taxable))?,
+            None => share(taxable, self.percent, Decimal::ONE_HUNDRED)?,
+        };
+        Ok((taxable, tax))
     }
 
     /// Converts gross amounts to net amounts that add up to the taxable amount. Returns the taxable amount and its VAT.

@@ -14,18 +14,22 @@ pub mod ubl;
 
 mod compute;
 mod document;
+mod supplement;
 mod syntax;
 mod unit;
 mod xml;
 
 use holdfast_money::{self as money, table, text};
 
-pub use compute::{Basis, Computed, Item, Prices, Reduction, Size, TooLarge, compute};
+pub use compute::{
+    Basis, Computed, Item, Prices, Reduction, Size, TooLarge, compute, compute_with,
+};
 pub use document::{
     Address, Adjustment, Category, DirectDebit, Document, Foreign, Gross, Kind, Language, Line,
     Party, Payment, Preceding, Tax, TaxTotal, Totals,
 };
 pub use holdfast_money::{Currency, Date, Interval, MAX_AMOUNT, Number, Period, allocate, iban};
+pub use supplement::{NamedRate, Paper, Profile, Supplement, sales_tax_name};
 pub use syntax::read;
 pub use unit::unit_code;
 pub use xml::ReadError;

@@ -2,12 +2,12 @@
 
 use crate::{
     Adjustment, Category, Currency, Date, DirectDebit, Document, Foreign, Kind, Language, Line,
-    Number, Party, Period, ReadError, Tax, cii, ubl,
+    Number, Party, Period, Profile, ReadError, Supplement, Tax, cii, ubl,
     xml::{self, Element},
 };
 
-/// The specification identifier of the core standard (BT-24), also used by the Factur-X EN 16931 profile.
-pub(crate) const SPECIFICATION: &str = "urn:cen.eu:en16931:2017";
+/// The UNTDID 4461 code for an unspecified payment means.
+pub(crate) const ANY_MEANS: &str = "1";
 /// The placeholder number for a document that has none.
 const DRAFT: &str = "DRAFT";
 /// The default unit code, meaning "one".
@@ -120,11 +120,49 @@ pub(crate) fn read_lines(element: Element, paths: &[&str]) -> Option<String> {
     (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
-/// Returns the UNTDID 4461 code for a transfer to the document's account, if it has one.
-pub(crate) fn transfer_code(document: &Document) -> Option<&'static str> {
-    let is_sepa = document.currency == Currency::EUR;
-    let code = if is_sepa { "58" } else { "30" };
-    document.payment.iban.as_ref().map(|_| code)
+/// What a writer needs besides the document.
+#[derive(Clone, Copy)]
+pub(crate) struct Output<'a> {
+    pub supplement: &'a Supplement,
+    pub profile: Profile,
+}
+
+impl<'a> Output<'a> {
+    /// Returns the number of the account to pay into, if it has no IBAN.
+    pub fn local_account(self, document: &Document) -> Option<&'a String> {
+        let is_needed = document.kind == Kind::Invoice && document.payment.iban.is_none();
+        let number = self.supplement.account_number.as_ref();
+        number.filter(|_| is_needed)
+    }
+
+    /// Returns the UNTDID 4461 code for a transfer to the document's account. The profiles need a code even without one.
+    pub fn payment_means(self, document: &Document) -> Option<&'static str> {
+        let has_iban = document.payment.iban.is_some();
+        if has_iban && document.currency == Currency::EUR {
+            Some("58")
+        } else if has_iban || self.local_account(document).is_some() {
+            Some("30")
+        } else {
+            (self.profile != Profile::En16931).then_some(ANY_MEANS)
+        }
+    }
+
+    /// Returns the scheme and the value of the seller's and the buyer's electronic addresses.
+    pub fn endpoints(self, document: &'a Document) -> [Option<(&'a str, &'a str)>; 2] {
+        let parties = [
+            (&self.supplement.seller_peppol_id, &document.seller.email),
+            (&self.supplement.buyer_peppol_id, &document.buyer.email),
+        ];
+        parties.map(|(peppol_id, email)| {
+            let participant = peppol_id.as_ref().and_then(|id| id.split_once(':'));
+            participant.or(email.as_deref().map(|email| ("EM", email)))
+        })
+    }
+
+    /// Returns the rate in the VAT breakdown. The German rules require it in every category (BR-DE-14).
+    pub fn breakdown_rate(self, tax: &Tax) -> Option<Number> {
+        rate(tax).or((self.profile != Profile::En16931).then_some(Number::ZERO))
+    }
 }
 
 /// Converts an amount for output. EN 16931 allows two decimals, so a third is written only if it is not 0.

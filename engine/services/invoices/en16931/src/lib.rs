@@ -28,6 +28,8 @@ mod value;
 mod vat;
 mod xml;
 
+pub use profile::check_participant_id;
+
 use checker::Checker;
 use holdfast_xml::{Element, ErrorKind, Options, Parser, excerpt};
 use names::Namespace;

@@ -38,6 +38,12 @@ impl Format {
         }
     }
 
+    /// Formats a number with the decimals that it needs.
+    pub fn number(self, number: Number) -> String {
+        let (sign, digits) = self.digits(number, 0);
+        format!("{sign}{digits}")
+    }
+
     pub fn percent(self, percent: Number) -> String {
         let (sign, digits) = self.digits(percent, 0);
         match self.language {

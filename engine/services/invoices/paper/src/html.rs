@@ -18,10 +18,7 @@ impl Page<'_> {
     /// Returns the paragraphs below the name of a line.
     fn details(&self, row: &Row) -> Vec<String> {
         let [quantity, price, rate, _] = &row.figures;
-        let product = format!(
-            "{quantity} × {price} · {}\u{a0}{rate}",
-            self.sheet.words.vat
-        );
+        let product = format!("{quantity} × {price} · {}\u{a0}{rate}", self.sheet.tax_name);
         [&[product], &row.details[..]].concat()
     }
 }

@@ -7,7 +7,7 @@ use crate::{
     words::{Words, fill},
     wrap::one_line,
 };
-use holdfast_invoice::{Document, Kind};
+use holdfast_invoice::{Document, Kind, Supplement};
 
 /// The reason for an email.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,23 +41,32 @@ pub struct Letter {
 
 /// Composes the email for a document, in the document's language.
 pub fn letter(document: &Document, occasion: Occasion) -> Letter {
+    letter_with(document, &Supplement::default(), occasion)
+}
+
+/// Composes the email for a document with its supplement.
+pub fn letter_with(document: &Document, supplement: &Supplement, occasion: Occasion) -> Letter {
     // Omit the summary: the message states the amount due, which in a reminder may be less than the invoice's.
     let mut sheet = Sheet {
         summary: None,
-        ..Sheet::new(document)
+        ..Sheet::new(document, supplement)
     };
+    let author = Author::new(document, supplement);
     let (words, seller) = (sheet.words, one_line(&document.seller.name));
     let subject = fill(
         words.subject,
         &[("document", &sheet.heading()), ("seller", &seller)],
     );
     let (subject, message) = match occasion {
-        Occasion::Issued => (subject, announcement(document, document.totals.payable)),
+        Occasion::Issued => (
+            subject,
+            announcement(document, &author, document.totals.payable),
+        ),
         Occasion::Copy { open } => {
             if open <= 0 {
                 sheet.account.clear();
             }
-            (subject, announcement(document, open))
+            (subject, announcement(document, &author, open))
         }
         Occasion::Reminder { level, open } => {
             let label = match level {
@@ -66,7 +75,7 @@ pub fn letter(document: &Document, occasion: Occasion) -> Letter {
             };
             (
                 words.labelled(&label, &subject),
-                reminder(document, level, open),
+                reminder(document, &author, level, open),
             )
         }
     };
@@ -84,8 +93,8 @@ pub fn letter(document: &Document, occasion: Occasion) -> Letter {
 }
 
 /// Returns the sentences that introduce a document and request payment of the outstanding amount.
-fn announcement(document: &Document, open: i64) -> Vec<String> {
-    let (words, format) = (Words::of(document.language), Author::new(document).format);
+fn announcement(document: &Document, author: &Author<'_>, open: i64) -> Vec<String> {
+    let (words, format) = (Words::of(document.language), author.format);
     let Some(number) = &document.number else {
         return vec![words.here_is_draft.to_owned()];
     };
@@ -110,8 +119,8 @@ fn announcement(document: &Document, open: i64) -> Vec<String> {
 }
 
 /// Returns the sentences of a payment reminder.
-fn reminder(document: &Document, level: u32, open: i64) -> Vec<String> {
-    let (words, author) = (Words::of(document.language), Author::new(document));
+fn reminder(document: &Document, author: &Author<'_>, level: u32, open: i64) -> Vec<String> {
+    let words = Words::of(document.language);
     let (statement, request) = match level {
         ..=1 => (words.still_open, words.pay_soon),
         _ => (words.still_open_again, words.pay_now),

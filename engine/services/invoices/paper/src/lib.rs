@@ -15,21 +15,32 @@ mod text;
 mod words;
 mod wrap;
 
-pub use letter::{Letter, Occasion, letter};
+pub use letter::{Letter, Occasion, letter, letter_with};
 
-use holdfast_invoice::{Category, Document, Language};
+use holdfast_invoice::{Category, Document, Language, Supplement};
 use sheet::Sheet;
+use std::{collections::BTreeSet, sync::Arc};
 use words::Words;
 
 /// Returns the invoice as a complete HTML page.
 pub fn html(document: &Document) -> String {
-    let sheet = Sheet::new(document);
+    html_with(document, &Supplement::default())
+}
+
+/// Returns the invoice with its supplement as a complete HTML page.
+pub fn html_with(document: &Document, supplement: &Supplement) -> String {
+    let sheet = Sheet::new(document, supplement);
     html::page(&sheet, &sheet.heading(), &[])
 }
 
 /// Returns the invoice as plain text of at most 78 columns.
 pub fn text(document: &Document) -> String {
-    text::page(&Sheet::new(document), &[])
+    text_with(document, &Supplement::default())
+}
+
+/// Returns the invoice with its supplement as plain text of at most 78 columns.
+pub fn text_with(document: &Document, supplement: &Supplement) -> String {
+    text::page(&Sheet::new(document, supplement), &[])
 }
 
 /// Returns the labels for the two proration lines of a plan change: unused time and remaining time.
@@ -39,7 +50,8 @@ pub fn proration_words(language: Language) -> [&'static str; 2] {
 
 /// Returns the standard legal wording for a category without VAT, or `None` if the category needs no reason.
 pub fn exemption_words(category: Category, language: Language) -> Option<&'static str> {
-    Words::of(language).exemption(category)
+    let words = Words::of(language);
+    words.exemption(&words.vat, category)
 }
 
 /// PDF inputs that are not part of the document.
@@ -104,12 +116,63 @@ impl Logo {
     }
 }
 
-/// Returns the invoice as PDF/A-3. With [`Extras::cii`], it is a Factur-X invoice.
+/// Fonts for the characters that the built-in font lacks, in order of preference. Clones share their data.
+#[derive(Clone, Default)]
+pub struct FallbackFonts(Vec<Arc<pdf::Shaper>>);
+
+impl FallbackFonts {
+    /// Adds a TrueType or OpenType font, or the first font of a collection.
+    ///
+    /// # Errors
+    /// The file is not such a font, or this build has no PDF support.
+    pub fn add(&mut self, file: Vec<u8>) -> Result<(), &'static str> {
+        let font = pdf::Shaper::load(file).ok_or(if cfg!(feature = "pdf") {
+            "the file is not a TrueType or OpenType font"
+        } else {
+            "this build has no PDF support"
+        })?;
+        self.0.push(Arc::new(font));
+        Ok(())
+    }
+}
+
+/// A PDF, and what it cannot show.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Pdf {
+    /// The file.
+    pub bytes: Vec<u8>,
+    /// The characters that no font has. They are printed as U+FFFD.
+    pub missing: BTreeSet<char>,
+}
+
+/// Returns the invoice as PDF/A-3. With [`Extras::cii`], it is a Factur-X invoice. Use [`pdf_with`] to learn whether
+/// characters are missing.
 ///
 /// # Errors
 /// [`PaperError::Write`] if the result would not be valid PDF/A. No document is known to cause that.
 pub fn pdf(document: &Document, extras: &Extras<'_>) -> Result<Vec<u8>, PaperError> {
-    pdf::write(document, extras, extras.logo.map(|logo| &logo.0))
+    let (supplement, fonts) = Default::default();
+    pdf_with(document, &supplement, extras, &fonts).map(|pdf| pdf.bytes)
+}
+
+/// Returns the invoice with its supplement as PDF/A-3.
+///
+/// # Errors
+/// [`PaperError::Write`] if the result would not be valid PDF/A, for example because a font forbids embedding.
+pub fn pdf_with(
+    document: &Document,
+    supplement: &Supplement,
+    extras: &Extras<'_>,
+    fonts: &FallbackFonts,
+) -> Result<Pdf, PaperError> {
+    pdf::write(
+        document,
+        supplement,
+        extras,
+        extras.logo.map(|logo| &logo.0),
+        &fonts.0,
+    )
 }
 
 /// Returns the invoice XML that is attached to a Factur-X, ZUGFeRD or XRechnung PDF.

@@ -2,11 +2,12 @@
 
 use crate::{
     format::{self, Format},
-    words::{self, Words, fill},
+    words::{self, TaxWords, Words, fill},
     wrap::{hard_lines, one_line},
 };
 use holdfast_invoice::{
-    Address, Adjustment, Category, Date, Document, Foreign, Kind, Line, Tax, TaxTotal,
+    Address, Adjustment, Category, Date, Document, Foreign, Kind, Language, Line, Supplement, Tax,
+    TaxTotal, sales_tax_name,
 };
 
 /// Countries whose addresses have the postcode after the city and the region.
@@ -19,6 +20,8 @@ pub(crate) struct Sheet {
     /// The document type, such as "Invoice" or "Credit note".
     pub title: &'static str,
     pub number: Option<String>,
+    /// The name of the seller's tax, such as "VAT".
+    pub tax_name: String,
     /// A label that marks the document as a draft or as void.
     pub stamp: Option<&'static str>,
     /// The seller's name, followed by the address lines.
@@ -80,13 +83,13 @@ pub(crate) enum Emphasis {
 }
 
 impl Sheet {
-    pub fn new(document: &Document) -> Sheet {
-        let author = Author::new(document);
+    pub fn new(document: &Document, supplement: &Supplement) -> Sheet {
+        let author = Author::new(document, supplement);
         let (words, seller) = (author.words, &document.seller);
         let notes = document.notes.iter().chain(&document.payment.terms);
         let contact = [&seller.contact, &seller.email, &seller.phone];
         let identifiers = facts([
-            (words.vat_id, seller.vat_id.clone()),
+            (author.tax_words.seller_id, seller.vat_id.clone()),
             (words.tax_number, seller.tax_number.clone()),
             (words.registration, seller.registration.clone()),
         ]);
@@ -100,6 +103,7 @@ impl Sheet {
                 Kind::CreditNote => words.credit_note,
             }),
             number: document.number.clone(),
+            tax_name: one_line(author.tax_name),
             stamp: document.number.is_none().then_some(words.draft),
             seller: [vec![seller.name.clone()], author.address(&seller.address)].concat(),
             buyer: buyer
@@ -149,9 +153,9 @@ impl Sheet {
     }
 
     /// Returns the column headings for [`Row::figures`].
-    pub fn figure_heads(&self) -> [&'static str; 4] {
+    pub fn figure_heads(&self) -> [&str; 4] {
         let words = self.words;
-        [words.quantity, words.price, words.vat, words.amount]
+        [words.quantity, words.price, &self.tax_name, words.amount]
     }
 
     /// Returns the seller's details as paragraphs, for a footer without columns.
@@ -190,7 +194,10 @@ pub(crate) fn account_name(document: &Document) -> &String {
 /// Localises the parts of one document.
 pub(crate) struct Author<'a> {
     document: &'a Document,
+    supplement: &'a Supplement,
     words: &'static Words,
+    tax_words: &'static TaxWords,
+    tax_name: &'a str,
     pub format: Format,
     /// Whether prices and amounts are shown including VAT.
     is_gross: bool,
@@ -199,16 +206,29 @@ pub(crate) struct Author<'a> {
 }
 
 impl<'a> Author<'a> {
-    pub fn new(document: &'a Document) -> Author<'a> {
+    pub fn new(document: &'a Document, supplement: &'a Supplement) -> Author<'a> {
         let words = Words::of(document.language);
+        let usual_name = sales_tax_name(&document.seller.address.country);
+        let is_vat = usual_name.is_none() && supplement.tax_name.is_none();
+        let tax_words = if is_vat { &words.vat } else { &words.sales_tax };
+        let usual_name = usual_name.filter(|_| document.language == Language::En);
         let reason = |TaxTotal { tax, .. }: &'a TaxTotal| {
-            let reason = tax.reason.as_deref().or(words.exemption(tax.category));
-            Some((tax, reason?))
+            // A document stores the default reason in the wording for VAT.
+            let default = words.exemption(&words.vat, tax.category);
+            let own = tax.reason.as_deref().filter(|own| Some(*own) != default);
+            Some((tax, own.or(words.exemption(tax_words, tax.category))?))
         };
         let lines = &document.lines;
         Author {
             document,
+            supplement,
             words,
+            tax_words,
+            tax_name: supplement
+                .tax_name
+                .as_deref()
+                .or(usual_name)
+                .unwrap_or(tax_words.name),
             format: Format {
                 language: document.language,
                 currency: document.currency,
@@ -272,7 +292,7 @@ impl<'a> Author<'a> {
             (words.customer_number, document.buyer.id.clone()),
             (words.buyer_reference, document.buyer_reference.clone()),
             (words.order_reference, document.order_reference.clone()),
-            (words.buyer_vat_id, document.buyer.vat_id.clone()),
+            (self.tax_words.buyer_id, document.buyer.vat_id.clone()),
             (
                 words.buyer_registration,
                 document.buyer.registration.clone(),
@@ -377,11 +397,11 @@ impl<'a> Author<'a> {
         rate + self.footnote_mark(tax)
     }
 
-    fn tax_name(&self, tax: &Tax) -> &'static str {
+    fn name_of(&self, tax: &Tax) -> &'a str {
         match tax.category {
             Category::CanaryIslands => "IGIC",
             Category::CeutaMelilla => "IPSI",
-            _ => self.words.vat,
+            _ => self.tax_name,
         }
     }
 
@@ -395,11 +415,30 @@ impl<'a> Author<'a> {
         let footnote =
             |(tax, reason): &(&Tax, &str)| format!("{} {reason}", self.footnote_mark(tax));
         let includes_vat = self.is_gross && self.document.totals.tax != 0;
-        let gross = includes_vat.then(|| self.words.prices_include_vat.to_owned());
+        let gross = includes_vat.then(|| self.tax_words.included.to_owned());
         gross
             .into_iter()
             .chain(self.reasons.iter().map(footnote))
+            .chain(self.converted_tax())
             .collect()
+    }
+
+    /// Returns the sentence that states the VAT in the accounting currency.
+    fn converted_tax(&self) -> Option<String> {
+        let (currency, amount) = self.supplement.converted_tax(self.document)?;
+        let (_, rate) = self.supplement.exchange?;
+        let format = Format {
+            currency,
+            ..self.format
+        };
+        let values = [
+            ("tax", self.tax_name),
+            ("currency", currency.code()),
+            ("rate", &format.number(rate)),
+            ("original", self.document.currency.code()),
+        ];
+        let label = fill(self.words.converted_tax, &values);
+        Some(self.words.labelled(&label, &format.amount(amount)))
     }
 
     fn sum(&self, label: impl Into<String>, amount: i64, emphasis: Emphasis) -> Sum {
@@ -425,7 +464,7 @@ impl<'a> Author<'a> {
             .as_ref()
             .filter(|_| self.document.taxes.len() > 1)
         {
-            label += &format!(" ({}\u{a0}{})", self.tax_name(tax), self.rate(tax));
+            label += &format!(" ({}\u{a0}{})", self.name_of(tax), self.rate(tax));
         }
         let amount = adjustment
             .gross
@@ -438,34 +477,33 @@ impl<'a> Author<'a> {
         )
     }
 
-    fn tax(
-        &self,
-        TaxTotal {
-            tax,
-            taxable,
-            amount,
-        }: &TaxTotal,
-    ) -> Sum {
+    /// Returns one line for a rate, or one for each of its stacked taxes.
+    fn tax(&self, total: &TaxTotal) -> Vec<Sum> {
+        let tax = &total.tax;
         let sentence = match tax.category {
-            Category::OutsideScope => self.words.not_taxed,
+            Category::OutsideScope => self.tax_words.not_taxed,
             _ if self.is_gross => self.words.tax_included,
             _ => self.words.tax_added,
         };
-        let (rate, base) = (self.rate(tax), self.format.amount(*taxable));
-        let label = fill(
-            sentence,
-            &[
-                ("tax", self.tax_name(tax)),
-                ("rate", &rate),
-                ("base", &base),
-            ],
-        );
         let emphasis = if self.is_gross {
             Emphasis::Part
         } else {
             Emphasis::Step
         };
-        self.sum(label, *amount, emphasis)
+        let base = self.format.amount(total.taxable);
+        let line = |name: &str, rate: String, amount| {
+            let values = [("tax", name), ("rate", &rate), ("base", &base)];
+            self.sum(fill(sentence, &values), amount, emphasis)
+        };
+
+        let parts = self.supplement.rate(tax).map(|rate| rate.split(total));
+        match parts.filter(|parts| !parts.is_empty()) {
+            None => vec![line(self.name_of(tax), self.rate(tax), total.amount)],
+            Some(parts) => parts
+                .into_iter()
+                .map(|(name, percent, amount)| line(name, self.format.percent(percent), amount))
+                .collect(),
+        }
     }
 
     fn sums(&self) -> Vec<Sum> {
@@ -480,18 +518,18 @@ impl<'a> Author<'a> {
             sums.push(self.sum(words.subtotal, subtotal, Emphasis::Step));
             sums.extend(document.adjustments.iter().map(|one| self.adjustment(one)));
         }
-        let taxes = document.taxes.iter().map(|tax| self.tax(tax));
+        let taxes = document.taxes.iter().flat_map(|tax| self.tax(tax));
         let total = self.sum(words.total, totals.total, Emphasis::Total);
         if self.is_gross {
             sums.push(total);
             sums.extend(taxes);
-            sums.push(self.sum(words.net, totals.net, Emphasis::Part));
+            sums.push(self.sum(self.tax_words.net, totals.net, Emphasis::Part));
         } else {
-            sums.push(self.sum(words.net, totals.net, Emphasis::Step));
+            sums.push(self.sum(self.tax_words.net, totals.net, Emphasis::Step));
             sums.extend(taxes);
             // The Factur-X MINIMUM profile states the VAT without its rates.
             if document.taxes.is_empty() && totals.tax != 0 {
-                sums.push(self.sum(words.vat, totals.tax, Emphasis::Step));
+                sums.push(self.sum(self.tax_name, totals.tax, Emphasis::Step));
             }
             sums.push(total);
         }
@@ -514,15 +552,20 @@ impl<'a> Author<'a> {
     fn account(&self) -> Vec<Fact> {
         let (document, payment) = (self.document, &self.document.payment);
         let asks_for_transfer = self.asks_for_payment() && !self.is_direct_debit();
-        let Some(iban) = payment.iban.as_ref().filter(|_| asks_for_transfer) else {
+        let local = self.supplement;
+        if !asks_for_transfer || payment.iban.is_none() && local.account_number.is_none() {
             return Vec::new();
-        };
+        }
         facts([
             (
                 self.words.account_name,
                 Some(account_name(document).clone()),
             ),
-            ("IBAN", Some(format::iban(iban))),
+            ("Routing number", local.routing_number.clone()),
+            ("Sort code", local.sort_code.clone()),
+            (self.words.bank_code, local.bank_code.clone()),
+            (self.words.account_number, local.account_number.clone()),
+            ("IBAN", payment.iban.as_deref().map(format::iban)),
             ("BIC", payment.bic.clone()),
             (self.words.reference, payment_reference(document).cloned()),
         ])

@@ -7,7 +7,10 @@ use super::{
 use crate::{
     command::{Applied, Order, not_found},
     store,
-    types::{Customer, Product, Record, SELLER, Seller, Series, TaxRate, Webhook},
+    types::{
+        Customer, CustomerRecord, ExchangeRate, Product, RateRecord, Record, SELLER, Seller,
+        SellerRecord, Series, TaxRate, Webhook,
+    },
     upgrade,
 };
 use holdfast_api::{
@@ -29,7 +32,9 @@ fn found<R: Record>(tables: Reader<'_>, id: &str) -> Applied<R> {
 
 async fn set<R: Record>(asked: RequestContext<'_>, mut record: R) -> Result<Answer<R>, Problem> {
     record.tidy().map_err(Problem::bad_request)?;
-    if R::KIND == Seller::KIND {
+    if record.needs_upgrade() {
+        upgrade::require(asked.backend).await?;
+    } else if R::KIND == Seller::KIND {
         let enabled = upgrade::enable_if_supported(&asked.backend.tables).await;
         enabled.map_err(|error| asked.backend.not_carried_out(error))?;
     }
@@ -84,6 +89,7 @@ const fn setting<T: Typed>(
                 ("prices", "price"),
                 ("changes", "change"),
                 ("events", "event"),
+                ("parts", "part"),
             ],
         )
 }
@@ -116,6 +122,17 @@ async fn get<R: Record>(
     .map(Answer::from)
 }
 
+async fn get_seller<R: Record>(
+    context: RequestContext<'_>,
+    request: SellerRequest,
+) -> Result<Answer<R>, Problem> {
+    let request = ReadRequest {
+        id: SELLER.to_owned(),
+        consistency: request.consistency,
+    };
+    get(context, request).await
+}
+
 async fn delete<R: Record>(
     asked: RequestContext<'_>,
     Named { id }: Named,
@@ -141,23 +158,22 @@ pub struct SellerRequest {
 }
 
 operations! {
-    GetSeller: SellerRequest => Seller, at "/v1/invoices/seller",
-        by |asked, SellerRequest { consistency }| get(asked, ReadRequest { id: SELLER.to_owned(), consistency }),
+    GetSellerRecord: SellerRequest => SellerRecord, at "/v1/invoices/seller", by get_seller,
         Operation::read::<Self>("invoicesSeller", READS, "Show the seller", "The seller.").refusing(OF_READS).verb("seller", &[]);
 
-    SetSeller: Seller => Seller, at "/v1/invoices/seller", by set,
+    SetSellerRecord: SellerRecord => SellerRecord, at "/v1/invoices/seller", by set,
         setting::<Self>("invoicesSetSeller", "set-seller", "Create or update the seller, the company that issues the invoices");
 
-    SetCustomer: Customer => Customer, at "/v1/invoices/customers/{id}", by set,
+    SetCustomerRecord: CustomerRecord => CustomerRecord, at "/v1/invoices/customers/{id}", by set,
         setting::<Self>("invoicesSetCustomer", "set-customer", "Create or update a customer");
 
-    GetCustomer: ReadRequest => Customer, at "/v1/invoices/customers/{id}", by get,
+    GetCustomerRecord: ReadRequest => CustomerRecord, at "/v1/invoices/customers/{id}", by get,
         getting::<Self>("invoicesCustomer", "Show a customer").verb("customer", &[]);
 
     DeleteCustomer: Named => (), at "/v1/invoices/customers/{id}", by delete::<Customer>,
         deleting::<Self>("invoicesDeleteCustomer", "Delete a customer; its invoices are kept").verb("delete-customer", &[]), show: deleted;
 
-    Customers: ListRequest => Page<Customer>, at "/v1/invoices/customers", by list,
+    CustomerRecords: ListRequest => Page<CustomerRecord>, at "/v1/invoices/customers", by list,
         listing::<Self>("invoicesCustomers", "List customers").verb("customers", &[]),
         show: |page| show::columns(&page.items, &["id", "name", "country", "email"]);
 
@@ -174,15 +190,25 @@ operations! {
         listing::<Self>("invoicesProducts", "List products").verb("products", &[]),
         show: |page| show::columns(&page.items, &["id", "name", "prices", "tax"]);
 
-    SetRate: TaxRate => TaxRate, at "/v1/invoices/rates/{id}", by set,
+    SetRateRecord: RateRecord => RateRecord, at "/v1/invoices/rates/{id}", by set,
         setting::<Self>("invoicesSetRate", "set-rate", "Create or update a VAT rate");
 
     DeleteRate: Named => (), at "/v1/invoices/rates/{id}", by delete::<TaxRate>,
         deleting::<Self>("invoicesDeleteRate", "Delete a VAT rate").verb("delete-rate", &[]), show: deleted;
 
-    Rates: ListRequest => Page<TaxRate>, at "/v1/invoices/rates", by list,
+    RateRecords: ListRequest => Page<RateRecord>, at "/v1/invoices/rates", by list,
         listing::<Self>("invoicesRates", "List VAT rates").verb("rates", &[]),
-        show: |page| show::columns(&page.items, &["id", "percent", "category", "changes", "reason"]);
+        show: |page| show::columns(&page.items, &["id", "percent", "category", "changes", "parts", "reason"]);
+
+    SetExchangeRate: ExchangeRate => ExchangeRate, at "/v1/invoices/billing/exchange-rates/{id}", by set,
+        setting::<Self>("invoicesSetExchangeRate", "set-exchange-rate", "Create or update an exchange rate, for stating VAT in the tax currency");
+
+    DeleteExchangeRate: Named => (), at SetExchangeRate::PATH, by delete::<ExchangeRate>,
+        deleting::<Self>("invoicesDeleteExchangeRate", "Delete an exchange rate").verb("delete-exchange-rate", &[]), show: deleted;
+
+    ExchangeRates: ListRequest => Page<ExchangeRate>, at "/v1/invoices/billing/exchange-rates", by list,
+        listing::<Self>("invoicesExchangeRates", "List exchange rates").verb("exchange-rates", &[]),
+        show: |page| show::columns(&page.items, &["id", "rate"]);
 
     SetSeries: Series => Series, at "/v1/invoices/series/{id}", by set,
         setting::<Self>("invoicesSetSeries", "set-series", "Create or update a number series");
@@ -201,4 +227,27 @@ operations! {
     Webhooks: ListRequest => Page<Webhook>, at "/v1/invoices/webhooks", by list,
         listing::<Self>("invoicesWebhooks", "List webhooks").verb("webhooks", &[]),
         show: |page| show::columns(&page.items, &["id", "url", "events"]);
+}
+
+operations! {
+    /// [`GetSellerRecord`] without the fields of data version 20.
+    GetSeller: SellerRequest => Seller, at GetSellerRecord::PATH, by get_seller, GetSellerRecord::OPERATION;
+
+    /// [`SetSellerRecord`] without the fields of data version 20.
+    SetSeller: Seller => Seller, at SetSellerRecord::PATH, by set, SetSellerRecord::OPERATION;
+
+    /// [`SetCustomerRecord`] without the fields of data version 20.
+    SetCustomer: Customer => Customer, at SetCustomerRecord::PATH, by set, SetCustomerRecord::OPERATION;
+
+    /// [`GetCustomerRecord`] without the fields of data version 20.
+    GetCustomer: ReadRequest => Customer, at GetCustomerRecord::PATH, by get, GetCustomerRecord::OPERATION;
+
+    /// [`CustomerRecords`] without the fields of data version 20.
+    Customers: ListRequest => Page<Customer>, at CustomerRecords::PATH, by list, CustomerRecords::OPERATION;
+
+    /// [`SetRateRecord`] without the fields of data version 20.
+    SetRate: TaxRate => TaxRate, at SetRateRecord::PATH, by set, SetRateRecord::OPERATION;
+
+    /// [`RateRecords`] without the fields of data version 20.
+    Rates: ListRequest => Page<TaxRate>, at RateRecords::PATH, by list, RateRecords::OPERATION;
 }

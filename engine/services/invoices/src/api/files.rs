@@ -6,7 +6,7 @@ use super::{
 use crate::{
     Invoices,
     command::Order,
-    render::{self, Format, Verdict},
+    render::{self, Export, Format, Verdict},
     store,
     types::Draft,
 };
@@ -62,13 +62,13 @@ const FILE: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "invoicesFile",
-    summary: "Export an invoice as PDF with Factur-X, UBL, CII, HTML or text",
+    summary: "Export an invoice as PDF with Factur-X, UBL, CII, XRechnung, Peppol BIS, HTML or text",
     access: Access::Scope(READS),
     effect: Effect::Read,
     parameters: &[
         Parameter::query(
             "format",
-            Kind::Choice(&Format::NAMES),
+            Kind::Choice(&Export::NAMES),
             "The format. Defaults to PDF.",
         ),
         Parameter::CONSISTENCY,
@@ -167,13 +167,14 @@ async fn file(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let format = query
         .text("format")?
-        .map_or(Some(Format::Pdf), |name| Format::named(&name));
-    let format = format.ok_or_else(|| {
+        .map_or(Some(Format::Pdf.into()), |name| Export::named(&name));
+    let export = format.ok_or_else(|| {
         Problem::bad_request(format!(
             "`format` must be one of {}",
-            Format::NAMES.join(", ")
+            Export::NAMES.join(", ")
         ))
     })?;
+    let format = export.format;
     let consistency = consistency(&mut query)?;
     query.finish()?;
     let name = String::from_utf8_lossy(&call.path.get("invoice")).into_owned();
@@ -184,7 +185,7 @@ async fn file(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     .await?;
     let mut response = Response::new(ReplyBody::full(
         printable
-            .write(format)
+            .write(export)
             .map_err(|why| Problem::new(P::WrongStatus, why))?,
     ));
     let disposition = format!("inline; filename=\"{}\"", printable.file_name(format));

@@ -20,8 +20,10 @@ pub use bank::{
     Assign, AssignRequest, BankLines, BankLinesRequest, Dismiss, ImportStatement, StatementReply,
 };
 pub use catalog::{
-    Customers, DeleteCustomer, DeleteProduct, DeleteRate, DeleteWebhook, GetCustomer, GetProduct,
-    GetSeller, Products, Rates, SeriesList, SetCustomer, SetProduct, SetRate, SetSeller, SetSeries,
+    CustomerRecords, Customers, DeleteCustomer, DeleteExchangeRate, DeleteProduct, DeleteRate,
+    DeleteWebhook, ExchangeRates, GetCustomer, GetCustomerRecord, GetProduct, GetSeller,
+    GetSellerRecord, Products, RateRecords, Rates, SeriesList, SetCustomer, SetCustomerRecord,
+    SetExchangeRate, SetProduct, SetRate, SetRateRecord, SetSeller, SetSellerRecord, SetSeries,
     SetWebhook, Webhooks,
 };
 pub use control::{NoMembers, Pause, Resume, RetryAll};
@@ -107,13 +109,15 @@ const TYPED: &[Path] = typed_paths!("invoices":
     DismissStripePayments;
     Events;
     Tasks;
-    GetSeller, SetSeller;
-    Customers;
-    GetCustomer, SetCustomer, DeleteCustomer;
+    GetSellerRecord, SetSellerRecord;
+    CustomerRecords;
+    GetCustomerRecord, SetCustomerRecord, DeleteCustomer;
     Products;
     GetProduct, SetProduct, DeleteProduct;
-    Rates;
-    SetRate, DeleteRate;
+    RateRecords;
+    SetRateRecord, DeleteRate;
+    ExchangeRates;
+    SetExchangeRate, DeleteExchangeRate;
     SeriesList;
     SetSeries;
     Webhooks;

@@ -9,7 +9,9 @@ use crate::{
     Invoices,
     command::{Applied, conflict},
     store::{self, Placed},
-    types::{BankLine, Customer, LineState, Method, Payment, Record},
+    types::{
+        BankLine, Customer, LineState, Method, Payment, Record, SELLER, Seller, SellerOptions,
+    },
     upgrade,
 };
 use holdfast_bank::{
@@ -55,9 +57,12 @@ impl Participant for Invoices {
             return Ok(Vec::new());
         }
 
+        let options: Option<SellerOptions> = store::any_record(tables, Seller::KIND, SELLER)?;
         Ok(vec![KnownAccount {
             id: None,
-            number: seller.iban,
+            number: seller
+                .iban
+                .or(options.and_then(|options| options.account_number)),
             currency: seller.currency.unwrap_or(Currency::EUR),
             totals: None,
             has_unbooked_history: old_line.is_some(),

@@ -4,7 +4,10 @@ use super::{ApplyContext, compose::is_blank, evidence::index_payer};
 use crate::{
     command::{Applied, conflict, invalid, not_found},
     store::{self, LOGO, json},
-    types::{Customer, Product, Record, SELLER, Seller, Series, TaxRate, Webhook},
+    types::{
+        Customer, CustomerRecord, ExchangeRate, Product, RateRecord, Record, SELLER, Seller,
+        SellerRecord, Series, TaxRate, Webhook,
+    },
 };
 use holdfast_tables::SqlError;
 use serde::Serialize;
@@ -41,9 +44,9 @@ impl ApplyContext<'_, '_> {
                 .is_none_or(|text| !text.chars().all(is_blank))
         });
         let tax = match kind {
-            Seller::KIND => whole::<Seller>(&all)?.tax,
+            Seller::KIND => whole::<SellerRecord>(&all)?.base.tax,
             Customer::KIND => {
-                let customer = whole::<Customer>(&all)?;
+                let customer = whole::<CustomerRecord>(&all)?.base;
                 if self.is_upgraded {
                     let old_iban = old_iban.as_ref().and_then(Value::as_str);
                     index_payer(self.change, old_iban, &customer)?;
@@ -51,7 +54,8 @@ impl ApplyContext<'_, '_> {
                 customer.tax
             }
             Product::KIND => whole::<Product>(&all)?.tax,
-            TaxRate::KIND => whole::<TaxRate>(&all).map(|_| None)?,
+            TaxRate::KIND => whole::<RateRecord>(&all).map(|_| None)?,
+            ExchangeRate::KIND => whole::<ExchangeRate>(&all).map(|_| None)?,
             Series::KIND => {
                 let series = whole::<Series>(&all)?;
                 if let Some(new) = series.first.filter(|new| Some(u64::from(*new)) != first) {

@@ -1,18 +1,19 @@
 //! Builds a draft's document from the records, without writing anything.
 
-use super::ApplyContext;
+use super::{ApplyContext, supplement::distinct_rates};
 use crate::{
     command::{Applied, invalid},
-    store,
+    store::{self, FullDocument},
     types::{
-        Customer, Draft, DraftAdjustment, DraftLine, Money, Product, RateName, TaxRate,
+        Customer, Draft, DraftAdjustment, DraftLine, Money, Product, RateName, RateRecord, TaxRate,
         category_named,
     },
 };
 use holdfast_invoice::{
-    Basis, Category, Computed, Currency, Date, Document, Item, Kind, Language, Line, Number,
-    Payment, Prices, Reduction, Size, Tax, compute,
+    Basis, Category, Computed, Currency, Date, Document, Item, Kind, Language, Line, NamedRate,
+    Number, Payment, Prices, Reduction, Size, Tax, compute_with,
 };
+use std::cell::RefCell;
 
 const DUE_DAYS: u32 = 30;
 /// The unit code for countable items.
@@ -26,6 +27,10 @@ struct Setting<'a> {
     day: Date,
     /// The VAT that overrides a product's VAT.
     tax: Option<&'a RateName>,
+    /// Whether rates from `set-rate` are booked under their ids, because the sale goes to another country.
+    names_rates: bool,
+    /// The standard rate of each line, discount and charge so far.
+    rates: RefCell<Vec<NamedRate>>,
 }
 
 /// Returns true for a character that is invisible in a document.
@@ -51,8 +56,18 @@ impl ApplyContext<'_, '_> {
         store::record(self.tables(), id)?.ok_or_else(unknown)
     }
 
-    /// Builds a document without a number. `more` holds additional lines, which are computed with the others.
-    pub(super) fn compose(&self, draft: &Draft, more: &[Line]) -> Applied<Document> {
+    pub(super) fn compose(&self, draft: &Draft) -> Applied<FullDocument> {
+        self.compose_with(draft, &[], &[])
+    }
+
+    /// Builds a document without a number. `more` holds additional lines, which are computed with the others, and
+    /// `earlier` the rates of the document that they come from.
+    pub(super) fn compose_with(
+        &self,
+        draft: &Draft,
+        more: &[Line],
+        earlier: &[NamedRate],
+    ) -> Applied<FullDocument> {
         let (seller, customer) = (&self.seller, self.customer(&draft.customer)?);
         if seller.name.is_none() {
             return Err(invalid(
@@ -63,6 +78,7 @@ impl ApplyContext<'_, '_> {
         let delivery_date = draft
             .delivery_date
             .or(draft.period.is_none().then_some(issue_date));
+        let destination = draft.delivery_address.as_ref().map(|to| &to.country);
         let setting = Setting {
             currency: draft
                 .currency
@@ -78,8 +94,11 @@ impl ApplyContext<'_, '_> {
                 .or(draft.period.map(|period| period.end))
                 .unwrap_or(issue_date),
             tax: draft.tax.as_ref().or(customer.tax.as_ref()),
+            names_rates: self.is_upgraded
+                && destination.or(customer.country.as_ref()) != seller.country.as_ref(),
+            rates: RefCell::default(),
         };
-        let computed = self.amounts(draft, more, &setting)?;
+        let (computed, rates) = self.amounts(draft, more, earlier, &setting)?;
         let due_days = draft
             .due_days
             .or(customer.due_days)
@@ -90,7 +109,7 @@ impl ApplyContext<'_, '_> {
             .taxes
             .iter()
             .any(|one| one.tax.category == Category::IntraCommunity);
-        Ok(Document {
+        let document = Document {
             kind: Kind::Invoice,
             number: None,
             issue_date,
@@ -124,10 +143,20 @@ impl ApplyContext<'_, '_> {
             adjustments: computed.adjustments,
             taxes: computed.taxes,
             totals: computed.totals,
+        };
+        Ok(FullDocument {
+            supplement: self.supplement(&document, rates)?,
+            document,
         })
     }
 
-    fn amounts(&self, draft: &Draft, more: &[Line], setting: &Setting<'_>) -> Applied<Computed> {
+    fn amounts(
+        &self,
+        draft: &Draft,
+        more: &[Line],
+        earlier: &[NamedRate],
+        setting: &Setting<'_>,
+    ) -> Applied<(Computed, Vec<NamedRate>)> {
         let mut items = self.items(&draft.lines, setting)?;
         items.extend(more.iter().cloned().map(|line| Item {
             line,
@@ -148,7 +177,19 @@ impl ApplyContext<'_, '_> {
             prepaid: prepaid.transpose().map_err(invalid)?.unwrap_or(0),
             round_to: draft.round_to.unwrap_or(0).into(),
         };
-        compute(basis).map_err(|error| invalid(error.to_string()))
+
+        let mut rates = setting.rates.take();
+        for rate in more
+            .iter()
+            .filter_map(|line| NamedRate::find(earlier, &line.tax))
+        {
+            if rates.iter().all(|own| own.percent != rate.percent) {
+                rates.push(rate.clone());
+            }
+        }
+        let rates = distinct_rates(rates)?;
+        let computed = compute_with(basis, &rates).map_err(|error| invalid(error.to_string()))?;
+        Ok((computed, rates))
     }
 
     fn items(&self, lines: &[DraftLine], setting: &Setting<'_>) -> Applied<Vec<Item>> {
@@ -202,7 +243,7 @@ impl ApplyContext<'_, '_> {
             ))
         })?;
         let day = line.period.map_or(setting.day, |period| period.end);
-        let tax = self.tax(rate, &format!("{path}tax"), day, setting.language)?;
+        let tax = self.use_rate(rate, &format!("{path}tax"), day, setting)?;
         Ok(Item {
             reductions: self.reductions(path, [&line.discounts, &line.charges], setting)?,
             line: Line {
@@ -243,7 +284,7 @@ impl ApplyContext<'_, '_> {
                 let tax = one
                     .tax
                     .as_ref()
-                    .map(|rate| self.tax(rate, &path("tax"), setting.day, setting.language));
+                    .map(|rate| self.use_rate(rate, &path("tax"), setting.day, setting));
                 reductions.push(Reduction {
                     is_charge: member == "charges",
                     reason: said(&one.reason),
@@ -255,36 +296,69 @@ impl ApplyContext<'_, '_> {
         Ok(reductions)
     }
 
+    /// Resolves a rate name to the VAT in effect on a date, and adds it to the document's rates.
+    fn use_rate(
+        &self,
+        name: &RateName,
+        field: &str,
+        day: Date,
+        setting: &Setting<'_>,
+    ) -> Applied<Tax> {
+        let RateRecord { base, options } = self.rate(name, field)?;
+        let id = Some(base.id.clone()).filter(|id| setting.names_rates && !id.is_empty());
+        let tax = tax_on(base, day, setting.language);
+        if tax.category == Category::Standard {
+            let parts = options.parts.into_iter().flatten().collect();
+            setting
+                .rates
+                .borrow_mut()
+                .push(NamedRate::new(tax.percent, id, parts));
+        }
+        Ok(tax)
+    }
+
     /// Resolves a rate name to the VAT in effect on a date.
     pub(super) fn tax(
         &self,
-        RateName(name): &RateName,
-        member: &str,
+        name: &RateName,
+        field: &str,
         day: Date,
         language: Language,
     ) -> Applied<Tax> {
-        let known = match store::record::<TaxRate>(self.tables(), name)? {
+        Ok(tax_on(self.rate(name, field)?.base, day, language))
+    }
+
+    fn rate(&self, RateName(name): &RateName, field: &str) -> Applied<RateRecord> {
+        let known = match store::record(self.tables(), name)? {
             Some(rate) => Some(rate),
             None => store::record(self.tables(), &name.to_lowercase())?,
         };
-        let rate = known
-            .map_or_else(|| unnamed_rate(name), Ok)
-            .map_err(|why| invalid(format!("`{member}`: {why}")))?;
-        let category = rate.category.unwrap_or_default();
-        let code = match category {
-            Category::ReverseCharge => Some("VATEX-EU-AE"),
-            Category::IntraCommunity => Some("VATEX-EU-IC"),
-            Category::Export => Some("VATEX-EU-G"),
-            Category::OutsideScope => Some("VATEX-EU-O"),
-            _ => None,
+        let unnamed = || {
+            let base = unnamed_rate(name).map_err(|why| invalid(format!("`{field}`: {why}")))?;
+            Ok(RateRecord {
+                base,
+                ..RateRecord::default()
+            })
         };
-        let words = holdfast_paper::exemption_words(category, language);
-        Ok(Tax {
-            category,
-            percent: rate.percent_on(day),
-            reason: rate.reason.or(words.map(str::to_owned)),
-            reason_code: rate.reason_code.or(code.map(str::to_owned)),
-        })
+        known.map_or_else(unnamed, Ok)
+    }
+}
+
+fn tax_on(rate: TaxRate, day: Date, language: Language) -> Tax {
+    let category = rate.category.unwrap_or_default();
+    let code = match category {
+        Category::ReverseCharge => Some("VATEX-EU-AE"),
+        Category::IntraCommunity => Some("VATEX-EU-IC"),
+        Category::Export => Some("VATEX-EU-G"),
+        Category::OutsideScope => Some("VATEX-EU-O"),
+        _ => None,
+    };
+    let words = holdfast_paper::exemption_words(category, language);
+    Tax {
+        category,
+        percent: rate.percent_on(day),
+        reason: rate.reason.or(words.map(str::to_owned)),
+        reason_code: rate.reason_code.or(code.map(str::to_owned)),
     }
 }
 

@@ -3,7 +3,8 @@
 //! The validator is not used here: its rules change with releases of the standard, and replicas running different
 //! versions must reach the same result.
 
-use holdfast_invoice::{Category, Document, Line, Number, Tax};
+use crate::store::FullDocument;
+use holdfast_invoice::{Address, Category, Document, Line, Number, Profile, Tax};
 
 /// Returns the reason a document must not be issued, if any.
 pub(super) fn fault(document: &Document) -> Option<String> {
@@ -29,8 +30,90 @@ pub(super) fn fault(document: &Document) -> Option<String> {
     if totals.net < 0 && totals.lines + totals.charges >= 0 {
         return Some("`discounts` are more than the lines and charges".to_owned());
     }
+    None
+}
+
+/// Returns the first rule for VAT that a document violates.
+pub(crate) fn tax_error(document: &Document) -> Option<String> {
     let mut taxes = document.taxes.iter().map(|one| &one.tax);
     taxes.find_map(|tax| of_rate(tax).or_else(|| of_category(document, tax.category)))
+}
+
+/// Returns the first field that a profile requires, and that a document lacks.
+pub(crate) fn missing_field(document: &FullDocument, profile: Profile) -> Option<String> {
+    let (seller, buyer, supplement) = (&document.seller, &document.buyer, &document.supplement);
+    let is_peppol = profile == Profile::Peppol;
+    let is_domestic = seller.address.country == "DE" && buyer.address.country == "DE";
+    // Peppol includes the rules of XRechnung for invoices within Germany.
+    let is_german = profile == Profile::XRechnung || is_peppol && is_domestic;
+    let lacks_place = |address: &Address| address.city.is_none() || address.postcode.is_none();
+    let has_reference = document.buyer_reference.is_some();
+
+    let rules = [
+        (
+            is_peppol && supplement.seller_peppol_id.is_none(),
+            "`seller.peppol_id`: PEPPOL-EN16931-R020",
+            "the seller's participant id",
+        ),
+        (
+            is_peppol && supplement.buyer_peppol_id.is_none(),
+            "`customer.peppol_id`: PEPPOL-EN16931-R010",
+            "the customer's participant id",
+        ),
+        (
+            is_german && !has_reference,
+            "`buyer_reference`: BR-DE-15",
+            "the buyer's reference, such as a Leitweg-ID",
+        ),
+        (
+            is_peppol && !has_reference && document.order_reference.is_none(),
+            "`buyer_reference`: PEPPOL-EN16931-R003",
+            "a `buyer_reference` or an `order_reference`",
+        ),
+        (
+            is_german && seller.contact.is_none(),
+            "`seller.contact`: BR-DE-5",
+            "the seller's contact person or department",
+        ),
+        (
+            is_german && seller.phone.is_none(),
+            "`seller.phone`: BR-DE-6",
+            "the seller's telephone number",
+        ),
+        (
+            is_german && seller.email.is_none(),
+            "`seller.email`: BR-DE-7",
+            "the seller's email address",
+        ),
+        (
+            is_german && lacks_place(&seller.address),
+            "`seller.city`: BR-DE-3, BR-DE-4",
+            "the seller's city and postcode",
+        ),
+        (
+            is_german && lacks_place(&buyer.address),
+            "`customer.city`: BR-DE-8, BR-DE-9",
+            "the customer's city and postcode",
+        ),
+        (
+            is_german && document.delivery_address.as_ref().is_some_and(lacks_place),
+            "`delivery_address`: BR-DE-10, BR-DE-11",
+            "its city and postcode",
+        ),
+        (
+            is_german && buyer.email.is_none() && supplement.buyer_peppol_id.is_none(),
+            "`customer.email`: PEPPOL-EN16931-R010",
+            "the customer's `email` or `peppol_id`",
+        ),
+        (
+            (is_german || is_peppol) && document.currency.exponent() > 2,
+            "`currency`: BR-DEC-23",
+            "a currency with at most two decimals",
+        ),
+    ];
+    let (_, rule, needed) = rules.into_iter().find(|(is_violated, ..)| *is_violated)?;
+    let name = if is_peppol { "Peppol" } else { "XRechnung" };
+    Some(format!("{rule}: {name} needs {needed}"))
 }
 
 fn of_rate(tax: &Tax) -> Option<String> {

@@ -10,12 +10,12 @@ use super::{
 use crate::{
     Mutant,
     command::{Applied, Outcome, conflict, invalid},
-    store::{self, Placed, fingerprint},
+    store::{self, FullDocument, Placed, fingerprint},
     types::{CreditRequest, EventKind, Summary},
 };
 use holdfast_invoice::{
     Basis, Computed, Document, Item, Kind, Line, Number, Payment, Preceding, Prices, TaxTotal,
-    Totals, allocate, compute,
+    Totals, allocate, compute_with,
 };
 use holdfast_planted::planted;
 
@@ -51,7 +51,7 @@ impl ApplyContext<'_, '_> {
         let mut invoice = store::find(self.tables(), &request.invoice)?;
         only_standing(&invoice.summary)?;
         self.check_unambiguous(&invoice, request.amount)?;
-        let original = store::document(self.tables(), invoice.place)?;
+        let original = store::full_document(self.tables(), invoice.place)?;
         let left = self.left_to_credit(&invoice, &original)?;
         let mut items: Vec<Item> = lines
             .iter()
@@ -136,9 +136,12 @@ impl ApplyContext<'_, '_> {
     fn credit_note(
         &self,
         request: &CreditRequest,
-        original: Document,
+        FullDocument {
+            document: original,
+            supplement,
+        }: FullDocument,
         amounts: Computed,
-    ) -> Applied<Document> {
+    ) -> Applied<FullDocument> {
         let (issued, issue_date) = (
             original.issue_date,
             request
@@ -150,7 +153,7 @@ impl ApplyContext<'_, '_> {
                 "`issue_date`: {issue_date} is before the invoice date, {issued}"
             )));
         }
-        Ok(Document {
+        let document = Document {
             kind: Kind::CreditNote,
             number: None,
             issue_date,
@@ -166,6 +169,10 @@ impl ApplyContext<'_, '_> {
             taxes: amounts.taxes,
             totals: amounts.totals,
             ..original
+        };
+        Ok(FullDocument {
+            document,
+            supplement,
         })
     }
 }
@@ -174,7 +181,7 @@ impl ApplyContext<'_, '_> {
 fn amounts(
     request: &CreditRequest,
     items: Vec<Item>,
-    original: &Document,
+    original: &FullDocument,
     left: &[TaxTotal],
 ) -> Applied<Computed> {
     let currency = original.currency;
@@ -193,7 +200,7 @@ fn amounts(
             taxes,
             totals,
             ..
-        } = original.clone();
+        } = original.document.clone();
         return Ok(Computed {
             lines,
             adjustments,
@@ -234,15 +241,15 @@ fn amounts(
             left.iter().zip(parts).filter_map(item).collect(),
         )
     };
-    compute(Basis {
+    let basis = Basis {
         currency,
         prices,
         items,
         reductions: Vec::new(),
         prepaid: 0,
         round_to: 0,
-    })
-    .map_err(|error| invalid(error.to_string()))
+    };
+    compute_with(basis, &original.supplement.rates).map_err(|error| invalid(error.to_string()))
 }
 
 /// Gives the last credit note for a rate that rate's remaining VAT, and the final credit note the invoice's rounding

@@ -4,10 +4,10 @@ use super::{ApplyContext, conformity, entries::Cause, invariants};
 use crate::{
     Mutant,
     command::{Applied, Outcome, conflict, invalid},
-    store::{self, Placed, fingerprint, json},
+    store::{self, FullDocument, Placed, fingerprint, json},
     types::{Draft, EventKind, Series, Status, Summary},
 };
-use holdfast_invoice::{Document, Kind};
+use holdfast_invoice::{Document, Kind, sales_tax_name};
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
@@ -75,7 +75,7 @@ impl ApplyContext<'_, '_> {
         if let Some(known) = self.repeated(draft.id.as_deref(), request)? {
             return Ok(known);
         }
-        let document = self.compose(&draft, &[])?;
+        let document = self.compose(&draft)?;
         let id = draft.id.clone().unwrap_or_else(|| self.new_id("inv"));
         self.change.concerns(&id);
         let mut invoice = self.insert(draft_summary(id, &document), request)?;
@@ -91,12 +91,12 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn replace(&mut self, invoice: &mut Placed, draft: Draft) -> Applied {
         Self::only_draft(invoice, "changed")?;
-        let document = self.compose(&draft, &[])?;
+        let document = self.compose(&draft)?;
         self.go_on(invoice, &draft, document)
     }
 
     /// Saves a draft, or finalises and emails it if the draft requests that.
-    fn go_on(&mut self, invoice: &mut Placed, draft: &Draft, document: Document) -> Applied {
+    fn go_on(&mut self, invoice: &mut Placed, draft: &Draft, document: FullDocument) -> Applied {
         Self::describe(invoice, &document);
         if !draft.finalize && !draft.send {
             let number = self.next_number(&document, draft.series.as_deref())?;
@@ -156,7 +156,7 @@ impl ApplyContext<'_, '_> {
             }
             return Ok(());
         };
-        let document = self.compose(&draft, &[])?;
+        let document = self.compose(&draft)?;
         self.go_on(
             invoice,
             &Draft {
@@ -168,13 +168,27 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Checks that a document may be issued, and determines its number. Writes nothing.
-    pub(super) fn check(&self, document: &Document, series: Option<&str>) -> Applied<NextNumber> {
+    pub(super) fn check(
+        &self,
+        document: &FullDocument,
+        series: Option<&str>,
+    ) -> Applied<NextNumber> {
         self.check_brake()?;
         self.plausible("issue_date", document.issue_date, 366)?;
-        match conformity::fault(document) {
-            Some(fault) => Err(invalid(fault)),
-            None => self.next_number(document, series),
+        // Where there is no VAT, an invoice need not be an e-invoice unless the customer requires one.
+        let has_no_vat = sales_tax_name(&document.seller.address.country).is_some();
+        let profile = document.supplement.profile;
+        let needs_tax_rules = !(self.is_upgraded && has_no_vat) || profile.is_some();
+        let error = conformity::fault(document)
+            .or_else(|| conformity::tax_error(document).filter(|_| needs_tax_rules))
+            .or_else(|| conformity::missing_field(document, profile?));
+        if let Some(error) = error {
+            return Err(invalid(error));
         }
+        if document.kind == Kind::Invoice {
+            self.check_exchange(document)?;
+        }
+        self.next_number(document, series)
     }
 
     fn next_number(&self, document: &Document, series: Option<&str>) -> Applied<NextNumber> {
@@ -240,11 +254,11 @@ impl ApplyContext<'_, '_> {
     pub(super) fn issue(
         &mut self,
         invoice: &mut Placed,
-        mut document: Document,
+        mut document: FullDocument,
         number: &NextNumber,
     ) -> Result<(), SqlError> {
         self.take(number)?;
-        document.number = Some(number.text.clone());
+        document.document.number = Some(number.text.clone());
         invoice.summary.number = document.number.clone();
         if document.kind == Kind::CreditNote {
             self.write_document(invoice, None, &document)?;
@@ -252,7 +266,7 @@ impl ApplyContext<'_, '_> {
                 it.status = Status::Issued
             });
         }
-        document.payment.reference = document.number.clone();
+        document.document.payment.reference = document.number.clone();
         self.write_document(invoice, None, &document)?;
         let cause = Cause::sale(&document, 1, format!("Invoice {}", number.text));
         self.record(invoice, EventKind::Finalized, None, Some(cause), |it| {
@@ -278,7 +292,7 @@ impl ApplyContext<'_, '_> {
         &self,
         invoice: &Placed,
         draft: Option<&Draft>,
-        document: &Document,
+        document: &FullDocument,
     ) -> Result<(), SqlError> {
         let sql =
             "UPDATE invoices_documents SET logo = ?2, draft = ?3, document = ?4 WHERE place = ?1";

@@ -1,10 +1,10 @@
 //! Ledger entries for changes to an invoice.
 
 use crate::{
-    store::word,
+    store::{FullDocument, word},
     types::{Entry, Payment, Summary},
 };
-use holdfast_invoice::{Currency, Date, Document};
+use holdfast_invoice::{Currency, Date, Number, TaxTotal};
 use std::collections::BTreeMap;
 
 /// The accounts whose balances are determined by the state of the invoices.
@@ -45,6 +45,31 @@ pub(crate) fn account(account: Account, currency: Currency) -> String {
     format!("{name}:{currency}")
 }
 
+/// Returns the postings for one rate: one for each of its stacked taxes, or else a single one.
+fn tax_postings(document: &FullDocument, total: &TaxTotal) -> Vec<(String, i64)> {
+    let account = |kind: &str, percent: Number, name: Option<&str>| {
+        let name = name.map(|name| name.replace(|letter: char| !letter.is_alphanumeric(), "-"));
+        let suffix = name.map(|name| format!(":{name}")).unwrap_or_default();
+        format!(
+            "liabilities:{kind}:{}:{}{suffix}",
+            document.currency,
+            percent.trimmed()
+        )
+    };
+    match document.supplement.rate(&total.tax) {
+        Some(rate) if !rate.parts.is_empty() => {
+            let parts = rate.split(total).into_iter();
+            parts
+                .map(|(name, percent, amount)| (account("tax", percent, Some(name)), -amount))
+                .collect()
+        }
+        rate => {
+            let name = rate.and_then(|rate| rate.name.as_deref());
+            vec![(account("vat", total.tax.percent, name), -total.amount)]
+        }
+    }
+}
+
 /// One side of an entry: the sale or the payment. The other side is the change in the invoice's amounts.
 pub(super) struct Cause {
     pub date: Date,
@@ -54,15 +79,10 @@ pub(super) struct Cause {
 
 impl Cause {
     /// Returns the postings for a document's income and VAT. A `sign` of -1 reverses them.
-    pub fn sale(document: &Document, sign: i64, description: String) -> Cause {
+    pub fn sale(document: &FullDocument, sign: i64, description: String) -> Cause {
         let (currency, totals) = (document.currency, document.totals);
         let taxes = document.taxes.iter();
-        let taxes = taxes.map(|one| {
-            (
-                format!("liabilities:vat:{currency}:{}", one.tax.percent.trimmed()),
-                -one.amount,
-            )
-        });
+        let taxes = taxes.flat_map(|total| tax_postings(document, total));
         let others = [
             ("income:sales", -totals.net),
             ("income:rounding", -totals.rounding),

@@ -20,8 +20,10 @@ mod payments;
 mod references;
 mod stripe;
 mod subscriptions;
+mod supplement;
 mod tasks;
 
+pub(crate) use conformity::{missing_field, tax_error};
 pub(crate) use customer_credit::is_credit_automatic;
 pub(crate) use entries::{Account, account};
 

@@ -208,7 +208,7 @@ impl ApplyContext<'_, '_> {
                 it.name()
             )));
         }
-        let document = store::document(self.tables(), invoice.place)?;
+        let document = store::full_document(self.tables(), invoice.place)?;
         let cause = Cause::sale(&document, -1, format!("Invoice {} is void", it.name()));
         let cause = Cause {
             date: self.today.max(it.issue_date),

@@ -9,13 +9,13 @@ use super::{
 use crate::{
     Mutant,
     command::{Applied, conflict, invalid, separated},
-    store::{self, fingerprint, json},
+    store::{self, FullDocument, fingerprint, json},
     types::{
         ChangeRequest, CreditRequest, Draft, Mail, Status as InvoiceStatus, SubscribeRequest,
         Subscription, SubscriptionStatus as Status, Summary, Work,
     },
 };
-use holdfast_invoice::{Currency, Date, Document, Line, Number, Period};
+use holdfast_invoice::{Currency, Date, Document, Line, NamedRate, Number, Period};
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
@@ -123,8 +123,8 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Builds the document for a period, and checks all preconditions for invoicing it. Writes nothing.
-    fn preview(&self, terms: &SubscribeRequest, period: Period) -> Applied<Document> {
-        let document = self.compose(&draft(terms, period), &[])?;
+    fn preview(&self, terms: &SubscribeRequest, period: Period) -> Applied<FullDocument> {
+        let document = self.compose(&draft(terms, period))?;
         self.check(&document, terms.series.as_deref())?;
         if terms.send {
             self.check_sender()?;
@@ -262,7 +262,7 @@ impl ApplyContext<'_, '_> {
         if is_last {
             (draft.lines, draft.period) = (Vec::new(), it.current);
         }
-        let document = self.compose(&draft, &it.pending)?;
+        let document = self.compose_with(&draft, &it.pending, &self.prorated_rates(it)?)?;
         let number = self.check(&document, it.terms.series.as_deref())?;
         let (terms, payable) = (&it.terms, document.totals.payable);
         let to = terms
@@ -313,6 +313,18 @@ impl ApplyContext<'_, '_> {
             false => (it.periods, it.current) = (it.periods + 1, Some(period)),
         }
         Ok(())
+    }
+
+    /// Returns the named rates of the last invoice, if there are pending lines that may come from it.
+    fn prorated_rates(&self, it: &Subscription) -> Result<Vec<NamedRate>, SqlError> {
+        let Some(number) = it.last_invoice.as_ref().filter(|_| !it.pending.is_empty()) else {
+            return Ok(Vec::new());
+        };
+        let invoice =
+            store::by_number(self.tables(), number)?.ok_or(SqlError::QueryReturnedNoRows)?;
+        Ok(store::full_document(self.tables(), invoice.place)?
+            .supplement
+            .rates)
     }
 
     /// Issues a credit note for the pending lines. Returns false if the last invoice has too little left to credit.

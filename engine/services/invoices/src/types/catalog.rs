@@ -42,12 +42,16 @@ pub trait Record:
 
     /// Redacts the fields that readers must not see.
     fn hide(&mut self) {}
+
+    /// Returns whether an update has fields that members before data version 20 cannot apply.
+    #[doc(hidden)]
+    fn needs_upgrade(&self) -> bool {
+        false
+    }
 }
 
 /// The company that issues the invoices, and its defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "InvoiceSeller")]
 pub struct Seller {
     /// The legal name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -233,8 +237,6 @@ impl Record for Seller {
 
 /// A customer. Later changes do not affect finalised invoices.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "InvoiceCustomer")]
 pub struct Customer {
     /// The customer id, shown on invoices as the customer number.
     pub id: String,
@@ -396,7 +398,6 @@ impl Record for Product {
 
 /// A named VAT rate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
 pub struct TaxRate {
     /// The rate id, such as `reduced`.
     pub id: String,

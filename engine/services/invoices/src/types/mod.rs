@@ -5,6 +5,7 @@ mod catalog;
 mod draft;
 mod input;
 mod invoice;
+mod options;
 mod statement;
 mod subscription;
 mod task;
@@ -13,6 +14,10 @@ pub use catalog::{Customer, Product, Record, Seller, Series, TaxRate, Webhook};
 pub use draft::{CreditLine, CreditRequest, Draft, DraftAdjustment, DraftLine, MAX_LINES};
 pub use input::{Money, RateName};
 pub use invoice::{Event, EventKind, Invoice, Method, PayRequest, Payment, Status, Summary};
+pub use options::{
+    CustomerOptions, CustomerRecord, ExchangeRate, RateOptions, RateRecord, SellerOptions,
+    SellerRecord,
+};
 pub use statement::{BankLine, LineState};
 pub use subscription::{ChangeRequest, SubscribeRequest, Subscription, SubscriptionStatus};
 pub use task::{Charge, Entry, Mail, Task, TaskState, Work};

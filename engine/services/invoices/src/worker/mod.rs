@@ -352,8 +352,9 @@ impl WorkerContext {
                     .to_owned(),
             ));
         };
-        let format = self.attachment;
-        let file = match printable.write(format) {
+        let export = printable.attachment(self.attachment);
+        let format = export.format;
+        let file = match printable.write(export) {
             Ok(file) => file,
             Err(why) => return Ok(Report::Failed(why)),
         };
@@ -362,7 +363,11 @@ impl WorkerContext {
             time: self.host.unix_time(),
             from: (&printable.document.seller.name, &from),
             to: &mail.to,
-            letter: &holdfast_paper::letter(&printable.document, occasion),
+            letter: &holdfast_paper::letter_with(
+                &printable.document,
+                &printable.document.supplement,
+                occasion,
+            ),
             file: (&printable.file_name(format), format.media().0, &file),
         };
         Ok(mailer.send(&from, &mail.to, &message.write()).await)

@@ -8,6 +8,7 @@ mod message;
 mod order;
 mod read;
 mod reasons;
+mod reference;
 mod write;
 
 pub use message::{
@@ -17,4 +18,5 @@ pub use message::{
 pub use order::{Address, Money, Order, Party, Recall, Service, Transfer, uetr};
 pub use read::{AccountReport, Remittance, fields, is_xml, read, read_statements};
 pub use reasons::{Meaning, ReasonKind, reason};
-pub use write::{write_order, write_recall, write_transfer};
+pub use reference::{is_qr_iban, is_qr_reference};
+pub use write::{write_order, write_order_v3, write_recall, write_transfer};

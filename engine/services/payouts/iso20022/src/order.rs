@@ -54,7 +54,7 @@ pub struct Transfer {
     pub amount: i64,
     /// The payee.
     pub creditor: Party,
-    /// The remittance text. An ISO 11649 creditor reference is written as structured information.
+    /// The remittance text. An ISO 11649, Belgian or Swiss QR reference is written as structured information.
     pub text: Option<String>,
 }
 

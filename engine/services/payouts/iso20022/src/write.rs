@@ -1,6 +1,10 @@
-//! Writes pain.001.001.09, pacs.008.001.08 and camt.056.001.08.
+//! Writes pain.001.001.09 and 03, pacs.008.001.08 and camt.056.001.08.
 
-use crate::{Order, Party, Recall, Service, Transfer, uetr};
+use crate::{
+    Order, Party, Recall, Service, Transfer,
+    reference::{Structured, structured},
+    uetr,
+};
 use holdfast_money::{Currency, Date, text::latin};
 use holdfast_xml::{Style, Writer};
 
@@ -9,9 +13,26 @@ const SECONDS_PER_DAY: u64 = 86_400;
 
 /// Writes a payer's order to its bank: pain.001.001.09 with one batch.
 pub fn write_order(order: &Order) -> Vec<u8> {
-    let mut xml = Xml::new(order.service, order.currency);
+    initiation(Xml::new(order.service, order.currency), order)
+}
+
+/// Writes an order as pain.001.001.03, which has no UETR.
+pub fn write_order_v3(order: &Order) -> Vec<u8> {
+    let xml = Xml {
+        is_version_3: true,
+        ..Xml::new(order.service, order.currency)
+    };
+    initiation(xml, order)
+}
+
+fn initiation(mut xml: Xml, order: &Order) -> Vec<u8> {
     let (count, sum) = (order.transfers.len().to_string(), total(order));
-    xml.document("pain.001.001.09", "CstmrCdtTrfInitn", |xml| {
+    let (name, date) = if xml.is_version_3 {
+        ("pain.001.001.03", "ReqdExctnDt")
+    } else {
+        ("pain.001.001.09", "ReqdExctnDt/Dt")
+    };
+    xml.document(name, "CstmrCdtTrfInitn", |xml| {
         xml.group("GrpHdr", |xml| {
             xml.id("MsgId", &order.id);
             xml.leaf("CreDtTm", &time(order.created));
@@ -26,7 +47,7 @@ pub fn write_order(order: &Order) -> Vec<u8> {
             xml.leaf("NbOfTxs", &count);
             xml.leaf("CtrlSum", &sum);
             xml.payment_type();
-            xml.leaf("ReqdExctnDt/Dt", &order.date.to_string());
+            xml.leaf(date, &order.date.to_string());
             xml.party("Dbtr", &order.debtor);
             xml.account("DbtrAcct", &order.debtor);
             xml.required_bank("DbtrAgt", &order.debtor);
@@ -191,13 +212,6 @@ fn compact(text: &str) -> String {
     compact
 }
 
-/// Returns the electronic form of an ISO 11649 creditor reference, if the text is one.
-fn creditor_reference(text: &str) -> Option<String> {
-    let start = text.trim_start().get(..2)?;
-    let reference = start.eq_ignore_ascii_case("RF").then(|| compact(text))?;
-    holdfast_money::is_creditor_reference(&reference).then_some(reference)
-}
-
 /// Maps an ASCII character to the closest one in the EPC basic Latin set.
 fn sepa_character(c: char) -> char {
     match c {
@@ -227,6 +241,7 @@ struct Xml {
     out: Writer,
     service: Service,
     currency: Currency,
+    is_version_3: bool,
 }
 
 impl Xml {
@@ -238,6 +253,7 @@ impl Xml {
             out: Writer::with_declaration(style),
             service,
             currency,
+            is_version_3: false,
         }
     }
 
@@ -292,7 +308,7 @@ impl Xml {
     }
 
     fn uetr(&mut self, path: &str, transfer: &Transfer) {
-        if let Some(bits) = transfer.uetr {
+        if let Some(bits) = transfer.uetr.filter(|_| !self.is_version_3) {
             self.leaf(path, &uetr(bits));
         }
     }
@@ -330,6 +346,14 @@ impl Xml {
                 return;
             };
             xml.group("PstlAdr", |xml| {
+                // SEPA allows only address lines in version 3.
+                if xml.is_version_3 && xml.is_sepa() {
+                    let postcode = address.postcode.as_deref().unwrap_or("");
+                    xml.code("Ctry", Some(&address.country));
+                    xml.text("AdrLine", address.street.as_deref().unwrap_or(""), 70);
+                    xml.text("AdrLine", format!("{postcode} {}", address.town).trim(), 70);
+                    return;
+                }
                 xml.text("StrtNm", address.street.as_deref().unwrap_or(""), 70);
                 xml.text("PstCd", address.postcode.as_deref().unwrap_or(""), 16);
                 xml.text("TwnNm", &address.town, 35);
@@ -351,7 +375,10 @@ impl Xml {
     fn bank(&mut self, path: &str, party: &Party) {
         self.group(path, |xml| {
             xml.group("FinInstnId", |xml| {
-                xml.code("BICFI", party.bic.as_deref());
+                xml.code(
+                    if xml.is_version_3 { "BIC" } else { "BICFI" },
+                    party.bic.as_deref(),
+                );
                 let routing = party.routing.as_deref();
                 if routing.is_some_and(|number| !number.trim().is_empty()) {
                     xml.group("ClrSysMmbId", |xml| {
@@ -376,15 +403,19 @@ impl Xml {
         self.party("Cdtr", &transfer.creditor);
         self.account("CdtrAcct", &transfer.creditor);
         let text = transfer.text.as_deref().unwrap_or_default();
-        match creditor_reference(text) {
-            Some(reference) => self.group("RmtInf/Strd/CdtrRefInf", |xml| {
-                xml.group("Tp", |xml| {
-                    xml.leaf("CdOrPrtry/Cd", "SCOR");
-                    xml.leaf("Issr", "ISO");
-                });
-                xml.leaf("Ref", &reference);
-            }),
-            None => self.text("RmtInf/Ustrd", text, 140),
-        }
+        let iban = transfer.creditor.iban.as_deref().map(compact);
+        let (kind, code, issuer, reference) = match structured(text, iban.as_deref()) {
+            Some(Structured::Iso(reference)) => ("CdOrPrtry/Cd", "SCOR", "ISO", reference),
+            Some(Structured::Belgian(reference)) => ("CdOrPrtry/Cd", "SCOR", "BBA", reference),
+            Some(Structured::SwissQr(reference)) => ("CdOrPrtry/Prtry", "QRR", "", reference),
+            None => return self.text("RmtInf/Ustrd", text, 140),
+        };
+        self.group("RmtInf/Strd/CdtrRefInf", |xml| {
+            xml.group("Tp", |xml| {
+                xml.leaf(kind, code);
+                xml.leaf("Issr", issuer);
+            });
+            xml.leaf("Ref", &reference);
+        });
     }
 }

@@ -17,4 +17,7 @@ pub use codes::{Reason, change_meaning, is_routing_number, return_reason};
 pub use notice::{Correction, Notice, NoticeKind};
 pub use read::{Batch, Entry, File, is_nacha, read};
 pub use record::{Fault, Record};
-pub use write::{Class, Credit, MAX_AMOUNT, MAX_SEQUENCE, Order, WriteError, write};
+pub use write::{
+    Class, Credit, MAX_AMOUNT, MAX_SEQUENCE, OFFSET, Offset, Order, WriteError, write,
+    write_balanced,
+};

@@ -18,6 +18,9 @@ pub const MAX_SEQUENCE: u32 = 9_999_999;
 const MAX_BATCH_RECORDS: u64 = 999_999;
 const MODIFIERS: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
 const CREDITS_ONLY: u64 = 220;
+const MIXED: u64 = 200;
+/// The id and the name of an offset entry.
+pub const OFFSET: &str = "OFFSET";
 const ROUTING_RULE: &str = "must be nine digits with a valid check digit";
 const LETTER_RULE: &str = "must have a Latin letter or a digit";
 
@@ -71,6 +74,29 @@ pub struct Credit {
     pub sequence: u32,
     /// Text for the receiver, truncated to 80 characters and sent as type 05 addenda unless blank.
     pub text: Option<String>,
+}
+
+/// The company's own account, which a balanced file debits with the total of each batch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Offset {
+    /// The account number at [`Order::destination`].
+    pub account: String,
+    /// True for a savings account.
+    pub savings: bool,
+    /// The sequence number of the first batch's offset entry. Each further batch takes the next.
+    pub sequence: u32,
+}
+
+impl Offset {
+    /// Creates the offset for a checking account.
+    pub fn new(account: String, sequence: u32) -> Offset {
+        Offset {
+            account,
+            savings: false,
+            sequence,
+        }
+    }
 }
 
 /// The standard entry class of a credit.
@@ -245,17 +271,30 @@ impl Order {
 /// Fails on a number, account or id that does not fit, a duplicate sequence number, or a total of ten billion dollars
 /// or more.
 pub fn write(order: &Order) -> Result<Vec<u8>, WriteError> {
+    write_file(order, None)
+}
+
+/// Writes an order like [`write`], with a debit in each batch that equals its credits.
+///
+/// # Errors
+/// Also fails if a batch's total exceeds [`MAX_AMOUNT`], or an offset entry's sequence number is taken.
+pub fn write_balanced(order: &Order, offset: &Offset) -> Result<Vec<u8>, WriteError> {
+    write_file(order, Some(offset))
+}
+
+fn write_file(order: &Order, offset: Option<&Offset>) -> Result<Vec<u8>, WriteError> {
     order.check()?;
     let credits = order.sorted()?;
     let mut writer = Writer {
         order,
+        offset,
         bytes: Vec::with_capacity((credits.len() + 20) * (WIDTH + 1)),
     };
     writer.file_header()?;
     let (mut batches, mut totals) = (0, Totals::default());
     for mut rest in credits.chunk_by(|first, second| first.class == second.class) {
         while !rest.is_empty() {
-            let mut records = 0;
+            let mut records = u64::from(offset.is_some());
             let fitting = rest.iter().take_while(|credit| {
                 records += credit.records();
                 records <= MAX_BATCH_RECORDS
@@ -279,8 +318,15 @@ enum Value<'a> {
     Blank,
 }
 
+#[derive(Clone, Copy)]
+enum Side {
+    Credit,
+    Debit,
+}
+
 struct Writer<'a> {
     order: &'a Order,
+    offset: Option<&'a Offset>,
     bytes: Vec<u8>,
 }
 
@@ -341,6 +387,11 @@ impl Writer<'_> {
     fn batch(&mut self, number: u64, credits: &[&Credit]) -> Result<Totals, WriteError> {
         let order = self.order;
         let bank = identification(&order.destination);
+        let offset = self
+            .offset
+            .map(|offset| self.offset_entry(offset, number, credits))
+            .transpose()?;
+        let service_class = offset.as_ref().map_or(CREDITS_ONLY, |_| MIXED);
         let class = match credits[0].class {
             Class::Ppd => "PPD",
             Class::Ccd => "CCD",
@@ -352,7 +403,7 @@ impl Writer<'_> {
             &layout::BATCH_HEADER,
             &[
                 Number(5),
-                Number(CREDITS_ONLY),
+                Number(service_class),
                 Text(&plain(&order.company_name)),
                 Text(&order.reference),
                 Text(&order.company_id),
@@ -367,14 +418,18 @@ impl Writer<'_> {
             ],
         )?;
         let mut totals = Totals::default();
-        for credit in credits {
-            totals.add(self.entry(bank, credit)?);
+        let mut entries = Vec::from_iter(credits.iter().map(|credit| (*credit, Side::Credit)));
+        entries.extend(offset.iter().map(|offset| (offset, Side::Debit)));
+        // The offset is last, unless the sequence numbers have wrapped around.
+        entries.sort_by_key(|(entry, _)| entry.sequence);
+        for (entry, side) in entries {
+            totals.add(self.entry(bank, entry, side)?);
         }
         self.record(
             &layout::BATCH_CONTROL,
             &[
                 Number(8),
-                Number(CREDITS_ONLY),
+                Number(service_class),
                 Number(totals.records),
                 Number(totals.hash),
                 Number(totals.debit),
@@ -389,14 +444,43 @@ impl Writer<'_> {
         Ok(totals)
     }
 
-    fn entry(&mut self, bank: u64, credit: &Credit) -> Result<Totals, WriteError> {
+    /// Returns the fields of the debit that balances a batch.
+    fn offset_entry(
+        &self,
+        offset: &Offset,
+        batch: u64,
+        credits: &[&Credit],
+    ) -> Result<Credit, WriteError> {
+        let sequence = (u64::from(offset.sequence) + batch - 1) % (u64::from(MAX_SEQUENCE) + 1);
+        let entry = Credit {
+            class: credits[0].class,
+            routing: self.order.destination.clone(),
+            account: offset.account.clone(),
+            savings: offset.savings,
+            amount: credits.iter().map(|credit| credit.amount).sum(),
+            id: OFFSET.to_owned(),
+            name: self.order.company_name.clone(),
+            sequence: sequence as u32,
+            text: None,
+        };
+        let mut all = self.order.credits.iter();
+        let is_unique = all.all(|credit| credit.sequence != entry.sequence);
+        first_broken(&[("offset_sequence", is_unique, "must be unique in the file")])?;
+        entry.check().map(|()| entry)
+    }
+
+    fn entry(&mut self, bank: u64, credit: &Credit, side: Side) -> Result<Totals, WriteError> {
         let (receiver, addenda) = (identification(&credit.routing), credit.addenda());
         let (amount, sequence) = (credit.amount.unsigned_abs(), u64::from(credit.sequence));
+        let (action, debit) = match side {
+            Side::Credit => (2, 0),
+            Side::Debit => (7, amount),
+        };
         self.record(
             &layout::ENTRY,
             &[
                 Number(6),
-                Number(if credit.savings { 32 } else { 22 }),
+                Number(if credit.savings { 30 } else { 20 } + action),
                 Number(receiver),
                 Text(&credit.routing[8..]),
                 Text(&credit.account),
@@ -421,8 +505,8 @@ impl Writer<'_> {
         Ok(Totals {
             records: 1 + u64::from(addenda.is_some()),
             hash: receiver,
-            debit: 0,
-            credit: amount,
+            debit,
+            credit: amount - debit,
         })
     }
 

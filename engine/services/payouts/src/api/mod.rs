@@ -25,8 +25,8 @@ pub use payouts::{
 };
 pub use records::{
     Accounts, DeleteAccount, DeleteRail, DeleteRecipient, DeleteRule, DeleteWebhook, ForgetNotice,
-    GetRail, GetRecipient, Named, Notices, Rails, Recipients, Rules, SetAccount, SetRail,
-    SetRecipient, SetRule, SetWebhook, Webhooks,
+    GetRail, GetRailRecord, GetRecipient, Named, Notices, RailRecords, Rails, Recipients, Rules,
+    SetAccount, SetRail, SetRailRecord, SetRecipient, SetRule, SetWebhook, Webhooks,
 };
 pub use transfer::{ANSWER_PATH, FILES_PATH, IMPORT_PATH};
 
@@ -88,8 +88,8 @@ const TYPED: &[Path] = typed_paths!("payouts":
     Reconcile;
     Accounts;
     SetAccount, DeleteAccount;
-    Rails;
-    GetRail, SetRail, DeleteRail;
+    RailRecords;
+    GetRailRecord, SetRailRecord, DeleteRail;
     Recipients;
     GetRecipient, SetRecipient, DeleteRecipient;
     Rules;

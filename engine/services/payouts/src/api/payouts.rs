@@ -188,6 +188,11 @@ pub(super) fn checked(
                 "`reference` exceeds the bank limit of {MAX_REFERENCE} characters after transliteration, such as ü to ue"
             )
         }
+        () if spec.payee.iban.as_deref().is_some_and(holdfast_iso20022::is_qr_iban)
+            && !spec.reference.as_deref().is_some_and(holdfast_iso20022::is_qr_reference) =>
+        {
+            "`reference`: a QR-IBAN accepts only the 27-digit reference of its QR-bill".to_owned()
+        }
         () if spec.id.as_deref().is_some_and(is_reserved) => {
             "`id` is a reserved API path segment: choose another".to_owned()
         }

@@ -6,7 +6,10 @@ use crate::{
     proposer::{now, read},
     rails::{MAX_RECORDS, Timetable},
     store,
-    types::{Account, Notice, Rail, Recipient, Record, Rule, Scheme, Webhook, check_id},
+    types::{
+        Account, Notice, Rail, RailOptions, RailRecord, Recipient, Record, Rule, Scheme, Webhook,
+        check_id,
+    },
 };
 use holdfast_api::{
     Answer, Consistency, Problem, RequestContext, Scope, Typed, operations,
@@ -25,6 +28,9 @@ use serde::{Deserialize, Serialize};
 /// Countries whose IBANs are normally denominated in euros.
 const EURO_AREA: &str =
     "AD AT BE BG CY DE EE ES FI FR GR HR IE IT LT LU LV MC MT NL PT SI SK SM VA";
+
+/// The data version that introduced [`RailOptions`].
+const OPTIONS_SINCE: u32 = 20;
 
 /// Identifies a record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -169,8 +175,16 @@ fn rail_before(tables: Reader<'_>, rail: &Rail) -> Applied<Rail> {
     })
 }
 
-async fn set_rail(asked: RequestContext<'_>, rail: Rail) -> Result<Answer<Rail>, Problem> {
-    let change = rail.clone();
+async fn set_rail(
+    asked: RequestContext<'_>,
+    rail: RailRecord,
+) -> Result<Answer<RailRecord>, Problem> {
+    if rail.options != RailOptions::default() {
+        let required = asked.backend.tables.require(OPTIONS_SINCE).await;
+        required.map_err(|error| asked.backend.not_carried_out(error))?;
+    }
+
+    let change = rail.base.clone();
     let before = read(asked.backend, Consistency::Linearizable, move |tables| {
         rail_before(tables, &change)
     })
@@ -184,7 +198,12 @@ async fn set_rail(asked: RequestContext<'_>, rail: Rail) -> Result<Answer<Rail>,
         now(&asked.backend.host),
         &Default::default(),
     );
-    put(&asked, rail, before, timetable).await
+    put(&asked, rail, before.into(), timetable).await
+}
+
+async fn set_base_rail(context: RequestContext<'_>, rail: Rail) -> Result<Answer<Rail>, Problem> {
+    let reply = set_rail(context, rail.into()).await?.into_reply();
+    Ok(Answer::from(reply.base))
 }
 
 async fn get<R: Record>(
@@ -281,18 +300,27 @@ operations! {
         listing::<Self>("payoutsAccounts", "List your bank accounts").verb("accounts", &[]),
         show: |page| columns(&page.items, &["id", "currency", "name", "iban", "routing", "account_number"]);
 
-    SetRail: Rail => Rail, at "/v1/payouts/rails/{id}", by set_rail,
+    SetRailRecord: RailRecord => RailRecord, at "/v1/payouts/rails/{id}", by set_rail,
         setting::<Self>("payoutsSetRail", TREASURY, "set-rail", "Create or update a rail: a payment scheme on a bank account, with the bank's terms");
 
-    GetRail: Named => Rail, at "/v1/payouts/rails/{id}", by get,
+    GetRailRecord: Named => RailRecord, at "/v1/payouts/rails/{id}", by get,
         getting::<Self>("payoutsRail", "Show a rail").verb("rail", &[]);
 
     DeleteRail: Named => (), at "/v1/payouts/rails/{id}", by delete::<Rail>,
         deleting::<Self>("payoutsDeleteRail", TREASURY, "Delete a rail that was never used").verb("delete-rail", &[]), show: deleted;
 
-    Rails: ListRequest => Page<Rail>, at "/v1/payouts/rails", by list,
+    RailRecords: ListRequest => Page<RailRecord>, at "/v1/payouts/rails", by list,
         listing::<Self>("payoutsRails", "List rails").verb("rails", &[]),
         show: |page| columns(&page.items, &["id", "scheme", "account", "enabled", "cut_offs", "zone"]);
+
+    /// [`SetRailRecord`] without the fields of data version 20.
+    SetRail: Rail => Rail, at SetRailRecord::PATH, by set_base_rail, SetRailRecord::OPERATION;
+
+    /// [`GetRailRecord`] without the fields of data version 20.
+    GetRail: Named => Rail, at GetRailRecord::PATH, by get, GetRailRecord::OPERATION;
+
+    /// [`RailRecords`] without the fields of data version 20.
+    Rails: ListRequest => Page<Rail>, at RailRecords::PATH, by list, RailRecords::OPERATION;
 
     SetRecipient: Recipient => Recipient, at "/v1/payouts/recipients/{id}", by set,
         setting::<Self>("payoutsSetRecipient", WRITES, "set-recipient", "Create or update a recipient");

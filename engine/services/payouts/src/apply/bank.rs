@@ -92,7 +92,7 @@ impl Participant for Payouts {
         change: &mut Change<'_>,
         line: &statement::Line,
     ) -> Result<Option<OldBooking>, SqlError> {
-        let sql = "SELECT state, body FROM payouts_lines WHERE id = ?1";
+        let sql = "SELECT state, ifnull(body, 'null') FROM payouts_lines WHERE id = ?1";
         let read = |row: &holdfast_tables::Row<'_>| Ok((row.get(0)?, column(row, 1)?));
         let old: Option<(i64, Option<OpenLine>)> = change.first(sql, [&line.legacy_id], read)?;
         let Some((state, open)) = old else {

@@ -65,10 +65,16 @@ impl ApplyContext<'_, '_> {
             let is_full = is_ach
                 && self.of_day(kind::ACH_FILES, &terms.account.id, leaving.local.0)?
                     >= ACH_FILES_A_DAY;
+            // One offset entry must be able to hold the total.
+            let max_total = if terms.options.balanced == Some(true) {
+                holdfast_nacha::MAX_AMOUNT
+            } else {
+                MAX_ACH_TOTAL
+            };
             let (mut chosen, mut total) = (Vec::new(), 0);
             for attempt in waiting {
                 let Attempt { id, amount, .. } = attempt;
-                if is_ach && total + amount > MAX_ACH_TOTAL {
+                if is_ach && total + amount > max_total {
                     break;
                 }
                 after = (attempt.due.unwrap_or_default(), id);
@@ -133,6 +139,8 @@ impl ApplyContext<'_, '_> {
             leaving,
             batch_booking: terms.rail.batch_booking == Some(true),
             description: terms.rail.description.clone(),
+            offset_trace: None,
+            is_version_3: terms.options.pain_version == Some(3),
             modifier: 0,
             recalls: None,
             name: None,
@@ -162,6 +170,11 @@ impl ApplyContext<'_, '_> {
             )?;
             file.modifier = earlier as u32;
         }
+        let is_balanced = terms.options.balanced == Some(true);
+        if is_balanced {
+            let trace = (self.course.traces + attempts.len() as i64) % MAX_TRACE + 1;
+            file.offset_trace = Some(trace as u32);
+        }
         file.insert(self.change)?;
         for id in attempts {
             let trace = is_ach.then_some(self.course.traces % MAX_TRACE + 1);
@@ -177,6 +190,7 @@ impl ApplyContext<'_, '_> {
                 file.id
             );
         }
+        self.course.traces += 2 * i64::from(is_balanced);
         Ok(())
     }
 

@@ -5,7 +5,7 @@ use crate::{
     command::{Applied, conflict, invalid, not_found},
     rails::{MAX_RECORDS, Terms},
     store::{self, kind},
-    types::{Account, Rail, Recipient, Record, Rule, Webhook},
+    types::{Account, Rail, RailRecord, Recipient, Record, Rule, Webhook},
 };
 use holdfast_tables::{SqlError, params};
 use serde_json::{Map, Value};
@@ -116,15 +116,21 @@ impl ApplyContext<'_, '_> {
             .values()
             .filter(|terms| terms.account.id == account.id)
         {
-            Terms::of(terms.rail.clone(), account.clone()).map_err(|why| {
-                conflict(format!("it is used by rail `{}`: {why}", terms.rail.id))
-            })?;
+            Terms::of(terms.rail.clone(), terms.options.clone(), account.clone()).map_err(
+                |why| conflict(format!("it is used by rail `{}`: {why}", terms.rail.id)),
+            )?;
         }
         Ok(())
     }
 
     /// Validates a rail, and reschedules its waiting payouts to its next departure.
-    fn check_rail(&self, rail: Rail) -> Applied {
+    fn check_rail(
+        &self,
+        RailRecord {
+            base: rail,
+            options,
+        }: RailRecord,
+    ) -> Applied {
         self.check_clock()?;
         let name = rail
             .account
@@ -132,7 +138,7 @@ impl ApplyContext<'_, '_> {
             .ok_or_else(|| invalid("a rail needs an `account`"))?;
         let account = store::record(self.tables(), &name)?
             .ok_or_else(|| not_found(format!("account `{name}` not found")))?;
-        let terms = Terms::of(rail, account).map_err(invalid)?;
+        let terms = Terms::of(rail, options, account).map_err(invalid)?;
         if let Some(slot) = self.planner.timetable.slot(&terms.rail.id, 0) {
             let sql = "UPDATE payouts_attempts SET due = ?2, arrives = ?3 WHERE status IN (0, 1, 2) AND rail = ?1 AND due > ?4 AND earliest <= ?4 / 86400";
             self.change.execute(

@@ -29,6 +29,11 @@ pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, String>
         text: reference,
     };
     let (effective, (day, time), account) = (file.date(), file.leaving.local, file.account);
+    let offset = file.offset_trace.map(|trace| {
+        let mut offset = nacha::Offset::new(account.account_number.unwrap_or_default(), trace);
+        offset.savings = account.savings == Some(true);
+        offset
+    });
     let order = Order {
         destination: account.routing.unwrap_or_default(),
         destination_name: account.bank_name.unwrap_or_default(),
@@ -46,14 +51,26 @@ pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, String>
         same_day: (file.scheme == Scheme::AchSameDay).then_some((time.hour, time.minute)),
         credits: items.into_iter().map(credit).collect(),
     };
-    nacha::write(&order).map_err(|error| error.to_string())
+    let bytes = match offset {
+        Some(offset) => nacha::write_balanced(&order, &offset),
+        None => nacha::write(&order),
+    };
+    bytes.map_err(|error| error.to_string())
 }
 
 pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
     let file = nacha::read(bytes).map_err(|fault| fault.to_string())?;
+    let is_offset = |notice: &Notice| {
+        notice.kind == NoticeKind::Forward && !notice.is_credit && notice.id == nacha::OFFSET
+    };
     Ok(Heard {
         format: "nacha".to_owned(),
-        facts: file.notices().into_iter().map(fact).collect(),
+        facts: file
+            .notices()
+            .into_iter()
+            .filter(|notice| !is_offset(notice))
+            .map(fact)
+            .collect(),
         faults: file.faults.iter().map(ToString::to_string).collect(),
     })
 }

@@ -51,7 +51,7 @@ pub(super) fn write(
              reference,
          }| Transfer {
             // A UETR must be unique across all senders, but a payout id may be as simple as `1`.
-            uetr: (!file.scheme.is_sepa())
+            uetr: (!file.scheme.is_sepa() && !first.is_version_3)
                 .then(|| xxh3_128(format!("{} {}", first.id, attempt.end_to_end()).as_bytes())),
             end_to_end: attempt.end_to_end(),
             amount: attempt.amount,
@@ -79,6 +79,8 @@ pub(super) fn write(
             original_id: first.id.clone(),
             original_name: if first.format == Format::Pacs008 {
                 "pacs.008.001.08"
+            } else if first.is_version_3 {
+                "pain.001.001.03"
             } else {
                 "pain.001.001.09"
             },
@@ -91,6 +93,7 @@ pub(super) fn write(
             reason,
         }),
         (Format::Pacs008, _) => iso::write_transfer(&order),
+        _ if file.is_version_3 => iso::write_order_v3(&order),
         _ => iso::write_order(&order),
     }
 }
@@ -189,7 +192,16 @@ fn status(it: iso::Status) -> Option<Fact> {
             });
         }
         code if is_of_recall && code != "RJCT" => return None,
-        "RCVD" | "ACTC" | "PATC" | "PDNG" | "ACWP" => News::Received,
+        "RCVD" | "ACTC" | "PATC" | "PDNG" | "ACWP" | "ACFW" => News::Received,
+        // The payee's name was verified, or cannot be.
+        "RCVC" | "RVNC" | "RVNA" => News::Received,
+        code @ ("RVNM" | "RVMC" | "RVCM") => {
+            return Some(Fact::Odd(format!(
+                "the payee's bank reports that a name in {} differs from the account holder's ({code}). Check it, then \
+                 release or cancel the payment at your bank",
+                about.end_to_end.or(about.file)?
+            )));
+        }
         "ACCP" | "ACSP" | "ACWC" | "ACFC" | "ACPD" | "PART" => News::Accepted,
         "ACSC" => News::Settled,
         "ACCC" => News::Credited,

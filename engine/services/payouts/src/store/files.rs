@@ -30,6 +30,12 @@ pub(crate) struct FileRow {
     pub leaving: Leaving,
     pub batch_booking: bool,
     pub description: Option<String>,
+    /// For a balanced ACH file, the first of the two trace numbers that its offset entries may have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offset_trace: Option<u32>,
+    /// Whether a pain.001 has version 03.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_version_3: bool,
     /// The number of ACH files that the account created earlier that day.
     pub modifier: u32,
     /// For a recall, the attempt id and the reason code.

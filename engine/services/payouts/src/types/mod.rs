@@ -14,7 +14,10 @@ pub use payee::Payee;
 pub use payout::{
     AttemptView, CreateRequest, Event, Outcome, Payout, Reason, RecallState, Speed, Status, Step,
 };
-pub use records::{Account, Format, Notice, Rail, Recipient, Record, Rule, Scheme, Webhook};
+pub use records::{
+    Account, Format, Notice, Rail, RailOptions, RailRecord, Recipient, Record, Rule, Scheme,
+    Webhook,
+};
 
 pub(crate) use payee::{check_id, tidy, tidy_text, with_payee};
 

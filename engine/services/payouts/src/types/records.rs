@@ -5,7 +5,10 @@ use holdfast_banking::{Calendar, TimeOfDay};
 use holdfast_http::webhook;
 use holdfast_money::{Currency, Date};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{
+    Deserialize, Deserializer, Serialize,
+    de::{self, DeserializeOwned},
+};
 
 /// A client-managed record. An update contains only the fields to set, and an empty string clears a field.
 pub trait Record:
@@ -126,8 +129,6 @@ pub enum Format {
 /// A payment scheme on one of your bank accounts, with the bank's terms. Omitted terms of a new rail default to the
 /// scheme's usual values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "PayoutRail")]
 pub struct Rail {
     /// The rail id.
     pub id: String,
@@ -204,6 +205,62 @@ impl Record for Rail {
                 ),
             }
         })
+    }
+}
+
+/// A payment scheme on one of your bank accounts, with the bank's terms. Omitted terms of a new rail default to the
+/// scheme's usual values.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutRail")]
+#[non_exhaustive]
+pub struct RailRecord {
+    /// The fields of all data versions. [`Rail`] is released and exhaustive, so it cannot grow.
+    #[serde(flatten, deserialize_with = "with_path")]
+    pub base: Rail,
+    /// The fields that need data version 20.
+    #[serde(flatten, deserialize_with = "with_path")]
+    pub options: RailOptions,
+}
+
+/// The variants of a rail's files that some banks require.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct RailOptions {
+    /// Whether each ACH batch has an offset entry that debits your account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub balanced: Option<bool>,
+    /// The version of pain.001: 9, or 3 for pain.001.001.03. Defaults to 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pain_version: Option<u8>,
+}
+
+/// Deserialises flattened fields, and names the invalid one in an error.
+fn with_path<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<T, D::Error> {
+    serde_path_to_error::deserialize(from).map_err(|error| match error.path().iter().next() {
+        Some(_) => de::Error::custom(error),
+        None => error.into_inner(),
+    })
+}
+
+impl From<Rail> for RailRecord {
+    fn from(base: Rail) -> RailRecord {
+        RailRecord {
+            base,
+            options: RailOptions::default(),
+        }
+    }
+}
+
+impl Record for RailRecord {
+    const KIND: &'static str = Rail::KIND;
+
+    fn id(&self) -> &str {
+        &self.base.id
+    }
+
+    fn tidy(&mut self) -> Result<(), String> {
+        self.base.tidy()
     }
 }
 

@@ -1,7 +1,10 @@
 //! Writes CII, with elements in schema order.
 
 use crate::{
-    Address, Adjustment, Currency, Date, Document, Line, Party, Period, Tax, TaxTotal, syntax, xml,
+    Address, Adjustment, Currency, Date, Document, Line, Party, Period, Profile, Supplement, Tax,
+    TaxTotal,
+    syntax::{self, Output},
+    xml,
 };
 use holdfast_xml::Writer;
 
@@ -27,11 +30,26 @@ const NAMESPACES: [(&str, &str); 4] = [
 /// Writes a document as CII D16B conforming to EN 16931, and therefore to the Factur-X profile of that name. A draft
 /// gets the number `DRAFT`.
 pub fn write(document: &Document) -> String {
+    write_with(document, &Supplement::default(), Profile::En16931)
+}
+
+/// Writes a document like [`write`], in a profile. Does not check that it has the fields which the profile requires.
+pub fn write_with(document: &Document, supplement: &Supplement, profile: Profile) -> String {
+    let output = Output {
+        supplement,
+        profile,
+    };
     xml::document("rsm:CrossIndustryInvoice", &NAMESPACES, |xml| {
-        xml.text(
-            "rsm:ExchangedDocumentContext/ram:GuidelineSpecifiedDocumentContextParameter/ram:ID",
-            syntax::SPECIFICATION,
-        );
+        xml.group("rsm:ExchangedDocumentContext", |xml| {
+            xml.optional(
+                "ram:BusinessProcessSpecifiedDocumentContextParameter/ram:ID",
+                profile.process(),
+            );
+            xml.text(
+                "ram:GuidelineSpecifiedDocumentContextParameter/ram:ID",
+                profile.specification(),
+            );
+        });
         xml.group("rsm:ExchangedDocument", |xml| {
             xml.text("ram:ID", syntax::number(document));
             xml.text("ram:TypeCode", syntax::type_code(document.kind));
@@ -51,13 +69,13 @@ pub fn write(document: &Document) -> String {
                 });
             }
             xml.group("ram:ApplicableHeaderTradeAgreement", |xml| {
-                agreement(xml, document)
+                agreement(xml, document, output)
             });
             xml.element("ram:ApplicableHeaderTradeDelivery", &[], |xml| {
                 delivery(xml, document)
             });
             xml.group("ram:ApplicableHeaderTradeSettlement", |xml| {
-                settlement(xml, document)
+                settlement(xml, document, output)
             });
         });
     })
@@ -136,11 +154,12 @@ fn adjustment(xml: &mut Writer, document: &Document, adjustment: &Adjustment) {
     });
 }
 
-fn agreement(xml: &mut Writer, document: &Document) {
+fn agreement(xml: &mut Writer, document: &Document, output: Output) {
+    let [from, to] = output.endpoints(document);
     let (seller, buyer) = syntax::parties(document);
     xml.optional("ram:BuyerReference", document.buyer_reference.as_ref());
-    xml.group("ram:SellerTradeParty", |xml| party(xml, &seller));
-    xml.group("ram:BuyerTradeParty", |xml| party(xml, &buyer));
+    xml.group("ram:SellerTradeParty", |xml| party(xml, &seller, from));
+    xml.group("ram:BuyerTradeParty", |xml| party(xml, &buyer, to));
     let order = document.order_reference.as_ref();
     xml.optional(
         "ram:BuyerOrderReferencedDocument/ram:IssuerAssignedID",
@@ -148,7 +167,7 @@ fn agreement(xml: &mut Writer, document: &Document) {
     );
 }
 
-fn party(xml: &mut Writer, party: &Party) {
+fn party(xml: &mut Writer, party: &Party, endpoint: Option<(&str, &str)>) {
     xml.optional("ram:ID", party.id.as_ref());
     xml.text("ram:Name", &party.name);
     xml.optional("ram:Description", party.legal.as_ref());
@@ -164,22 +183,20 @@ fn party(xml: &mut Writer, party: &Party) {
         xml.optional("ram:EmailURIUniversalCommunication/ram:URIID", email);
     });
     address(xml, "ram:PostalTradeAddress", &party.address);
-    let identifiers = [
-        (
+    if let Some((scheme, id)) = endpoint {
+        xml.text_with(
             "ram:URIUniversalCommunication/ram:URIID",
-            "EM",
-            &party.email,
-        ),
-        ("ram:SpecifiedTaxRegistration/ram:ID", "VA", &party.vat_id),
-        (
-            "ram:SpecifiedTaxRegistration/ram:ID",
-            "FC",
-            &party.tax_number,
-        ),
-    ];
-    for (path, scheme, id) in identifiers {
+            &[("schemeID", scheme)],
+            id,
+        );
+    }
+    for (scheme, id) in [("VA", &party.vat_id), ("FC", &party.tax_number)] {
         let Some(id) = id else { continue };
-        xml.text_with(path, &[("schemeID", scheme)], id);
+        xml.text_with(
+            "ram:SpecifiedTaxRegistration/ram:ID",
+            &[("schemeID", scheme)],
+            id,
+        );
     }
 }
 
@@ -204,16 +221,25 @@ fn delivery(xml: &mut Writer, document: &Document) {
     date(xml, path, document.delivery_date);
 }
 
-fn settlement(xml: &mut Writer, document: &Document) {
+fn settlement(xml: &mut Writer, document: &Document, output: Output) {
     let payment = &document.payment;
     xml.optional("ram:PaymentReference", payment.reference.as_ref());
+    let converted = output.supplement.converted_tax(document);
+    xml.optional(
+        "ram:TaxCurrencyCode",
+        converted.map(|(currency, _)| currency),
+    );
     xml.text("ram:InvoiceCurrencyCode", document.currency);
-    if let Some(code) = syntax::transfer_code(document) {
+    if let Some(code) = output.payment_means(document) {
         xml.group("ram:SpecifiedTradeSettlementPaymentMeans", |xml| {
             xml.text("ram:TypeCode", code);
+            if code == syntax::ANY_MEANS {
+                return;
+            }
             xml.group("ram:PayeePartyCreditorFinancialAccount", |xml| {
                 xml.optional("ram:IBANID", payment.iban.as_ref());
                 xml.optional("ram:AccountName", payment.account_name.as_ref());
+                xml.optional("ram:ProprietaryID", output.local_account(document));
             });
             let bic = payment.bic.as_ref();
             xml.optional(
@@ -223,7 +249,7 @@ fn settlement(xml: &mut Writer, document: &Document) {
         });
     }
     for one in &document.taxes {
-        tax_total(xml, document.currency, one);
+        tax_total(xml, document.currency, one, output);
     }
     period(xml, document.period);
     for one in &document.adjustments {
@@ -237,7 +263,7 @@ fn settlement(xml: &mut Writer, document: &Document) {
             document.due_date,
         );
     });
-    totals(xml, document);
+    totals(xml, document, converted);
     if let Some(preceding) = &document.preceding {
         xml.group("ram:InvoiceReferencedDocument", |xml| {
             xml.text("ram:IssuerAssignedID", &preceding.number);
@@ -247,7 +273,7 @@ fn settlement(xml: &mut Writer, document: &Document) {
     }
 }
 
-fn tax_total(xml: &mut Writer, currency: Currency, total: &TaxTotal) {
+fn tax_total(xml: &mut Writer, currency: Currency, total: &TaxTotal, output: Output) {
     let (reason, code) = syntax::exemption(&total.tax);
     xml.group("ram:ApplicableTradeTax", |xml| {
         amount(xml, "ram:CalculatedAmount", currency, total.amount);
@@ -256,11 +282,14 @@ fn tax_total(xml: &mut Writer, currency: Currency, total: &TaxTotal) {
         amount(xml, "ram:BasisAmount", currency, total.taxable);
         xml.text("ram:CategoryCode", total.tax.category.code());
         xml.optional("ram:ExemptionReasonCode", code);
-        xml.optional("ram:RateApplicablePercent", syntax::rate(&total.tax));
+        xml.optional(
+            "ram:RateApplicablePercent",
+            output.breakdown_rate(&total.tax),
+        );
     });
 }
 
-fn totals(xml: &mut Writer, document: &Document) {
+fn totals(xml: &mut Writer, document: &Document, converted_tax: Option<(Currency, i64)>) {
     let (currency, totals) = (document.currency, document.totals);
     let (discounts, charges) = syntax::adjustment_totals(document);
     let [prepaid, rounding] = [totals.prepaid, totals.rounding].map(syntax::unless_zero);
@@ -271,12 +300,14 @@ fn totals(xml: &mut Writer, document: &Document) {
             amount(xml, "ram:ChargeTotalAmount", currency, charges);
             amount(xml, "ram:AllowanceTotalAmount", currency, discounts);
             amount(xml, "ram:TaxBasisTotalAmount", currency, totals.net);
-            let tax = syntax::amount(currency, totals.tax);
-            xml.text_with(
-                "ram:TaxTotalAmount",
-                &[("currencyID", currency.code())],
-                tax,
-            );
+            for (currency, tax) in [(currency, totals.tax)].into_iter().chain(converted_tax) {
+                let attributes = [("currencyID", currency.code())];
+                xml.text_with(
+                    "ram:TaxTotalAmount",
+                    &attributes,
+                    syntax::amount(currency, tax),
+                );
+            }
             amount(xml, "ram:RoundingAmount", currency, rounding);
             amount(xml, "ram:GrandTotalAmount", currency, totals.total);
             amount(xml, "ram:TotalPrepaidAmount", currency, prepaid);

@@ -1,11 +1,14 @@
 //! Writes UBL, with elements in schema order.
 
-use crate::{Address, Adjustment, Currency, Document, Kind, Line, Party, Period, Tax, syntax, xml};
+use crate::{
+    Address, Adjustment, Currency, Document, Kind, Line, Number, Party, Period, Profile,
+    Supplement, Tax,
+    syntax::{self, ANY_MEANS, Output},
+    xml,
+};
 use holdfast_xml::Writer;
 
 const NAMESPACE: &str = "urn:oasis:names:specification:ubl:schema:xsd";
-/// The UNTDID 4461 code for an unspecified payment means.
-const ANY_MEANS: &str = "1";
 
 /// The element names that differ between an invoice and a credit note.
 struct Names {
@@ -34,6 +37,15 @@ fn names(kind: Kind) -> Names {
 
 /// Writes a document as a UBL 2.1 Invoice or CreditNote conforming to EN 16931. A draft gets the number `DRAFT`.
 pub fn write(document: &Document) -> String {
+    write_with(document, &Supplement::default(), Profile::En16931)
+}
+
+/// Writes a document like [`write`], in a profile. Does not check that it has the fields which the profile requires.
+pub fn write_with(document: &Document, supplement: &Supplement, profile: Profile) -> String {
+    let output = Output {
+        supplement,
+        profile,
+    };
     let names = names(document.kind);
     let [own, aggregate, basic] = [
         names.root,
@@ -47,21 +59,22 @@ pub fn write(document: &Document) -> String {
         ("xmlns:cbc", &*basic),
     ];
     xml::document(names.root, &namespaces, |xml| {
-        header(xml, document);
+        header(xml, document, output);
         let (seller, buyer) = syntax::parties(document);
-        party(xml, "cac:AccountingSupplierParty/cac:Party", &seller);
-        party(xml, "cac:AccountingCustomerParty/cac:Party", &buyer);
+        let [from, to] = output.endpoints(document);
+        party(xml, "cac:AccountingSupplierParty/cac:Party", &seller, from);
+        party(xml, "cac:AccountingCustomerParty/cac:Party", &buyer, to);
         xml.group("cac:Delivery", |xml| {
             xml.optional("cbc:ActualDeliveryDate", document.delivery_date);
             if let Some(place) = &document.delivery_address {
                 address(xml, "cac:DeliveryLocation/cac:Address", place);
             }
         });
-        payment(xml, document);
+        payment(xml, document, output);
         for one in &document.adjustments {
             adjustment(xml, document, one);
         }
-        taxes(xml, document);
+        taxes(xml, document, output);
         totals(xml, document);
         for (number, one) in (1..).zip(&document.lines) {
             xml.group(names.line, |xml| line(xml, document, number, one));
@@ -69,8 +82,9 @@ pub fn write(document: &Document) -> String {
     })
 }
 
-fn header(xml: &mut Writer, document: &Document) {
-    xml.text("cbc:CustomizationID", syntax::SPECIFICATION);
+fn header(xml: &mut Writer, document: &Document, output: Output) {
+    xml.text("cbc:CustomizationID", output.profile.specification());
+    xml.optional("cbc:ProfileID", output.profile.process());
     xml.text("cbc:ID", syntax::number(document));
     xml.text("cbc:IssueDate", document.issue_date);
     if document.kind == Kind::Invoice {
@@ -78,13 +92,25 @@ fn header(xml: &mut Writer, document: &Document) {
     }
     let type_code = syntax::type_code(document.kind);
     xml.text(names(document.kind).type_code, type_code);
-    for note in &document.notes {
+    // PEPPOL-EN16931-R002
+    let joined = [document.notes.join("\n")];
+    let notes = if output.profile == Profile::Peppol {
+        &joined[..]
+    } else {
+        &document.notes
+    };
+    for note in notes {
         // The text between the first two `#` is interpreted as a subject code (BR-CL-08). AAI is "general information".
         let may_be_mistaken = note.matches('#').count() >= 2;
         let subject = if may_be_mistaken { "#AAI#" } else { "" };
         xml.text("cbc:Note", format_args!("{subject}{note}"));
     }
     xml.text("cbc:DocumentCurrencyCode", document.currency);
+    let converted = output.supplement.converted_tax(document);
+    xml.optional(
+        "cbc:TaxCurrencyCode",
+        converted.map(|(currency, _)| currency),
+    );
     xml.optional("cbc:BuyerReference", document.buyer_reference.as_ref());
     period(xml, document.period);
     let order = document.order_reference.as_ref();
@@ -104,10 +130,10 @@ fn period(xml: &mut Writer, period: Option<Period>) {
     });
 }
 
-fn party(xml: &mut Writer, path: &str, party: &Party) {
+fn party(xml: &mut Writer, path: &str, party: &Party, endpoint: Option<(&str, &str)>) {
     xml.group(path, |xml| {
-        if let Some(email) = &party.email {
-            xml.text_with("cbc:EndpointID", &[("schemeID", "EM")], email);
+        if let Some((scheme, id)) = endpoint {
+            xml.text_with("cbc:EndpointID", &[("schemeID", scheme)], id);
         }
         xml.optional("cac:PartyIdentification/cbc:ID", party.id.as_ref());
         address(xml, "cac:PostalAddress", &party.address);
@@ -144,23 +170,34 @@ fn address(xml: &mut Writer, path: &str, address: &Address) {
     });
 }
 
-fn payment(xml: &mut Writer, document: &Document) {
+fn payment(xml: &mut Writer, document: &Document, output: Output) {
     let payment = &document.payment;
     // A credit note has no DueDate of its own.
     let due_date = document.due_date;
     let due_date = due_date.filter(|_| document.kind == Kind::CreditNote);
-    let transfer = syntax::transfer_code(document);
+    let transfer = output.payment_means(document);
     if transfer.is_some() || due_date.is_some() || payment.reference.is_some() {
         xml.group("cac:PaymentMeans", |xml| {
             xml.text("cbc:PaymentMeansCode", transfer.unwrap_or(ANY_MEANS));
             xml.optional("cbc:PaymentDueDate", due_date);
             xml.optional("cbc:PaymentID", payment.reference.as_ref());
-            let Some(iban) = &payment.iban else { return };
+            let local = output.local_account(document);
+            let Some(account) = payment.iban.as_ref().or(local) else {
+                return;
+            };
+            let supplement = output.supplement;
+            let codes = [
+                &supplement.routing_number,
+                &supplement.sort_code,
+                &supplement.bank_code,
+            ];
+            let bank = local
+                .and(codes.into_iter().flatten().next())
+                .or(payment.bic.as_ref());
             xml.group("cac:PayeeFinancialAccount", |xml| {
-                xml.text("cbc:ID", iban);
+                xml.text("cbc:ID", account);
                 xml.optional("cbc:Name", payment.account_name.as_ref());
-                let bic = payment.bic.as_ref();
-                xml.optional("cac:FinancialInstitutionBranch/cbc:ID", bic);
+                xml.optional("cac:FinancialInstitutionBranch/cbc:ID", bank);
             });
         });
     }
@@ -183,23 +220,29 @@ fn adjustment(xml: &mut Writer, document: &Document, adjustment: &Adjustment) {
         amount(xml, "cbc:Amount", document.currency, adjustment.amount);
         amount(xml, "cbc:BaseAmount", document.currency, adjustment.base);
         if let Some(tax) = &adjustment.tax {
-            category(xml, "cac:TaxCategory", tax, (None, None));
+            category(xml, "cac:TaxCategory", tax, syntax::rate(tax), (None, None));
         }
     });
 }
 
-fn category(xml: &mut Writer, name: &str, tax: &Tax, exemption: (Option<&str>, Option<&str>)) {
+fn category(
+    xml: &mut Writer,
+    name: &str,
+    tax: &Tax,
+    rate: Option<Number>,
+    exemption: (Option<&str>, Option<&str>),
+) {
     let (reason, code) = exemption;
     xml.group(name, |xml| {
         xml.text("cbc:ID", tax.category.code());
-        xml.optional("cbc:Percent", syntax::rate(tax));
+        xml.optional("cbc:Percent", rate);
         xml.optional("cbc:TaxExemptionReasonCode", code);
         xml.optional("cbc:TaxExemptionReason", reason);
         xml.text("cac:TaxScheme/cbc:ID", "VAT");
     });
 }
 
-fn taxes(xml: &mut Writer, document: &Document) {
+fn taxes(xml: &mut Writer, document: &Document, output: Output) {
     let currency = document.currency;
     xml.group("cac:TaxTotal", |xml| {
         amount(xml, "cbc:TaxAmount", currency, document.totals.tax);
@@ -208,10 +251,14 @@ fn taxes(xml: &mut Writer, document: &Document) {
                 amount(xml, "cbc:TaxableAmount", currency, one.taxable);
                 amount(xml, "cbc:TaxAmount", currency, one.amount);
                 let exemption = syntax::exemption(&one.tax);
-                category(xml, "cac:TaxCategory", &one.tax, exemption);
+                let rate = output.breakdown_rate(&one.tax);
+                category(xml, "cac:TaxCategory", &one.tax, rate, exemption);
             });
         }
     });
+    if let Some((currency, tax)) = output.supplement.converted_tax(document) {
+        amount(xml, "cac:TaxTotal/cbc:TaxAmount", currency, tax);
+    }
 }
 
 fn totals(xml: &mut Writer, document: &Document) {
@@ -252,7 +299,13 @@ fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line) {
         xml.text("cbc:Name", &line.name);
         let product = line.product.as_ref();
         xml.optional("cac:SellersItemIdentification/cbc:ID", product);
-        category(xml, "cac:ClassifiedTaxCategory", &line.tax, (None, None));
+        category(
+            xml,
+            "cac:ClassifiedTaxCategory",
+            &line.tax,
+            syntax::rate(&line.tax),
+            (None, None),
+        );
     });
     let attributes = [("currencyID", currency.code())];
     xml.text_with("cac:Price/cbc:PriceAmount", &attributes, line.price);

@@ -6,6 +6,8 @@ mod invoice;
 mod participant;
 mod peppol;
 
+pub use participant::check_participant_id;
+
 use crate::{
     Syntax, check_standard,
     checker::{Checker, RuleId, XSD},

@@ -7,6 +7,24 @@ const EXCLUDED_SCHEMES: [&str; 12] = [
     "0219", "0220", "0242", "0244", "0245", "0246", "0248", "AN", "AQ", "AS", "AU", "EM",
 ];
 
+/// Checks a Peppol participant id, such as `9930:DE123456789`.
+///
+/// # Errors
+/// A message that names the violated rule.
+pub fn check_participant_id(id: &str) -> Result<(), String> {
+    let parts = id.split_once(':');
+    let parts = parts.filter(|(scheme, value)| is_scheme(scheme) && !value.trim().is_empty());
+    let (scheme, value) = parts.ok_or_else(|| {
+        format!("PEPPOL-EN16931-CL008: `{id}` must be a scheme and an id, such as 9930:DE123456789")
+    })?;
+    match violated_rule(scheme, value) {
+        Some(rule) => Err(format!(
+            "{rule}: `{value}` is not a valid id in the scheme {scheme}"
+        )),
+        None => Ok(()),
+    }
+}
+
 pub(super) fn is_scheme(scheme: &str) -> bool {
     ADDRESS_SCHEMES.contains(Syntax::Ubl, scheme) && !EXCLUDED_SCHEMES.contains(&scheme)
 }

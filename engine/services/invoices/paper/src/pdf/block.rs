@@ -9,8 +9,6 @@ use qrcodegen::QrCode;
 
 /// A millimetre.
 pub(super) const MM: f32 = 72.0 / 25.4;
-pub(super) const PAGE_WIDTH: f32 = 210.0 * MM;
-pub(super) const PAGE_HEIGHT: f32 = 297.0 * MM;
 
 /// Red, green and blue.
 pub(super) type Colour = [u8; 3];
@@ -41,7 +39,7 @@ impl Style {
     }
 
     pub fn width(self, text: &str, fonts: &Fonts) -> f32 {
-        fonts.face(self.weight).shape(text).width() * self.size
+        fonts.shape(self.weight, text).width() * self.size
     }
 }
 
@@ -133,7 +131,7 @@ impl<'a> Block<'a> {
 
     /// Lays out a single line without wrapping.
     pub fn line(text: &str, style: Style, column: Column, fonts: &Fonts) -> Block<'a> {
-        let run = fonts.face(style.weight).shape(text);
+        let run = fonts.shape(style.weight, text);
         let width = run.width() * style.size;
         let left = match column.align {
             Align::Left => column.left,

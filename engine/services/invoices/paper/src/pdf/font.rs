@@ -2,6 +2,7 @@
 //!
 //! Latin, Greek and Cyrillic need no shaping engine: composed characters and the font's kerning pairs are enough.
 
+use super::fallback::{self, Shaper, is_joiner};
 use krilla::text::{Font, GlyphId, KrillaGlyph};
 use skrifa::{
     FontRef, MetadataProvider,
@@ -13,7 +14,12 @@ use skrifa::{
         tables::gpos::{PairPos, PositionSubtables},
     },
 };
-use std::cmp::Ordering;
+use std::{
+    cell::{OnceCell, RefCell},
+    cmp::Ordering,
+    collections::BTreeSet,
+    sync::Arc,
+};
 use unicode_normalization::UnicodeNormalization;
 
 /// The weight of a font.
@@ -23,45 +29,86 @@ pub(super) enum Weight {
     Bold,
 }
 
-/// Noto Sans in both weights. Construction reads only the fonts' table directories.
+/// Noto Sans in both weights, and the fallback fonts. Construction reads only the fonts' table directories.
 pub(super) struct Fonts {
     regular: Face,
     bold: Face,
+    fallbacks: Vec<Arc<Shaper>>,
+    /// The characters so far that no font has.
+    pub missing: RefCell<BTreeSet<char>>,
 }
 
 impl Fonts {
-    pub fn new() -> Fonts {
+    pub fn new(fallbacks: &[Arc<Shaper>]) -> Fonts {
         let face = |data| Face::new(data).expect("the built-in font is valid");
         Fonts {
             regular: face(notosans::REGULAR_TTF),
             bold: face(notosans::BOLD_TTF),
+            fallbacks: fallbacks.to_vec(),
+            missing: RefCell::default(),
         }
     }
 
-    pub fn face(&self, weight: Weight) -> &Face {
-        match weight {
+    /// Converts a line to glyphs. A character that no font has becomes U+FFFD, since PDF/A forbids the
+    /// missing-character glyph.
+    pub fn shape(&self, weight: Weight, line: &str) -> Run {
+        let face = match weight {
             Weight::Regular => &self.regular,
             Weight::Bold => &self.bold,
+        };
+        let mut needs_fallback = false;
+        let available = |letter: char| {
+            if is_joiner(letter) || face.characters.map(letter).is_some() {
+                letter
+            } else if self.fallbacks.iter().any(|font| font.has(letter)) {
+                needs_fallback = true;
+                letter
+            } else {
+                self.missing.borrow_mut().insert(letter);
+                char::REPLACEMENT_CHARACTER
+            }
+        };
+        let line: String = line.nfc().filter_map(printed).map(available).collect();
+        if !needs_fallback {
+            return Run(vec![face.shape(&line)]);
         }
+
+        let fallbacks = self.fallbacks.iter().map(|font| &**font);
+        let fonts = Vec::from_iter([face.shaper()].into_iter().chain(fallbacks));
+        Run(fallback::shape(&line, &fonts))
     }
 }
 
-/// A font with its tables. All lengths are in ems.
-pub(super) struct Face {
-    pub font: Font,
+/// A built-in font with its tables. All lengths are in ems.
+struct Face {
+    data: &'static [u8],
+    font: Font,
     characters: Charmap<'static>,
     metrics: GlyphMetrics<'static>,
     kerning: Vec<PairPos<'static>>,
+    shaper: OnceCell<Shaper>,
 }
 
-/// The glyphs of a line and their source text.
+/// The glyphs of a line, from left to right.
 #[derive(Clone)]
-pub(super) struct Run {
+pub(super) struct Run(pub Vec<Segment>);
+
+/// Glyphs of one font, and their source text.
+#[derive(Clone)]
+pub(super) struct Segment {
+    pub font: Font,
     pub text: String,
     pub glyphs: Vec<KrillaGlyph>,
 }
 
 impl Run {
+    /// Returns the width in ems.
+    pub fn width(&self) -> f32 {
+        self.0.iter().map(Segment::width).sum()
+    }
+}
+
+impl Segment {
     /// Returns the width in ems.
     pub fn width(&self) -> f32 {
         self.glyphs.iter().map(|glyph| glyph.x_advance).sum()
@@ -78,6 +125,8 @@ impl Face {
             }
         }
         Some(Face {
+            data,
+            shaper: OnceCell::new(),
             font: Font::new(data.into(), 0)?,
             characters: tables.charmap(),
             metrics: tables.glyph_metrics(Size::unscaled(), LocationRef::default()),
@@ -85,16 +134,19 @@ impl Face {
         })
     }
 
-    /// Converts a line to glyphs. A character that the font lacks becomes U+FFFD, since PDF/A forbids the
-    /// missing-character glyph.
-    pub fn shape(&self, line: &str) -> Run {
+    fn shaper(&self) -> &Shaper {
+        let new = || Shaper::new(Arc::new(self.data), self.font.clone());
+        self.shaper
+            .get_or_init(|| new().expect("the built-in font is valid"))
+    }
+
+    fn shape(&self, line: &str) -> Segment {
         let em = self.font.units_per_em();
         let mut text = String::with_capacity(line.len());
         let mut glyphs: Vec<KrillaGlyph> = Vec::with_capacity(line.len());
         let mut previous = None;
-        for c in line.nfc().filter_map(printed) {
-            let known = |c| Some((c, self.characters.map(c)?));
-            let Some((c, glyph)) = known(c).or_else(|| known(char::REPLACEMENT_CHARACTER)) else {
+        for c in line.chars().filter(|c| !is_joiner(*c)) {
+            let Some(glyph) = self.characters.map(c) else {
                 continue;
             };
             // Spaces are not kerned, so a line's width is the sum of the widths of its words and spaces.
@@ -121,7 +173,11 @@ impl Face {
                 None,
             ));
         }
-        Run { text, glyphs }
+        Segment {
+            font: self.font.clone(),
+            text,
+            glyphs,
+        }
     }
 }
 
@@ -130,9 +186,12 @@ fn printed(c: char) -> Option<char> {
     match c {
         '\u{a0}' => Some(' '),
         '\u{2010}' | '\u{2011}' => Some('-'),
-        '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}'..='\u{206f}' | '\u{fe00}'..='\u{fe0f}' => {
-            None
-        }
+        '\u{ad}'
+        | '\u{200b}'
+        | '\u{200e}'
+        | '\u{200f}'
+        | '\u{2060}'..='\u{206f}'
+        | '\u{fe00}'..='\u{fe0f}' => None,
         _ => Some(c),
     }
 }

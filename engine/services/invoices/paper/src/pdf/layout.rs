@@ -1,8 +1,8 @@
-//! Page layout. Margins and the address follow DIN 5008, form B.
+//! Page layout. On A4, margins and the address follow DIN 5008, form B.
 
 use super::{
     Image,
-    block::{Block, Colour, Column, Ink, MM, PAGE_HEIGHT, PAGE_WIDTH, Style},
+    block::{Block, Colour, Column, Ink, MM, Style},
     flow::Flow,
     font::{
         Fonts,
@@ -14,6 +14,7 @@ use crate::{
     words::fill,
     wrap::wrap,
 };
+use holdfast_invoice::Paper;
 use qrcodegen::QrCode;
 
 const INK: Colour = [0x1a, 0x1f, 0x2b];
@@ -47,7 +48,6 @@ const TITLE_TOP: f32 = 21.0 * MM;
 const LOGO_WIDTH: f32 = 55.0 * MM;
 const LOGO_HEIGHT: f32 = 16.0 * MM;
 const FACTS_TOP: f32 = 50.0 * MM;
-const ADDRESS_TOP: f32 = 63.0 * MM;
 const BODY_TOP: f32 = 99.0 * MM;
 /// Countries whose envelopes have the window on the right.
 const WINDOW_ON_THE_RIGHT: [&str; 2] = ["CH", "FR"];
@@ -56,9 +56,32 @@ const WINDOW_ON_THE_RIGHT: [&str; 2] = ["CH", "FR"];
 const WIDEST_FIGURES: f32 = 108.0 * MM;
 const CODE_SIZE: f32 = 25.0 * MM;
 
-const FOOTER_BOTTOM: f32 = PAGE_HEIGHT - 15.0 * MM;
+const BOTTOM_MARGIN: f32 = 15.0 * MM;
 /// A taller footer is printed once, at the end, and not on every page.
 const TALLEST_FOOTER: f32 = 45.0 * MM;
+
+/// The lengths that depend on the paper.
+#[derive(Clone, Copy)]
+pub(super) struct PageSize {
+    pub width: f32,
+    pub height: f32,
+    /// The top of the address, which shows in the window of the usual envelope.
+    address_top: f32,
+}
+
+impl PageSize {
+    pub fn of(paper: Paper) -> PageSize {
+        let [width, height, address_top] = match paper {
+            Paper::Letter => [612.0, 792.0, 54.0 * MM],
+            _ => [210.0 * MM, 297.0 * MM, 63.0 * MM],
+        };
+        PageSize {
+            width,
+            height,
+            address_top,
+        }
+    }
+}
 
 /// The inputs to page layout.
 pub(super) struct Layout<'a> {
@@ -68,6 +91,7 @@ pub(super) struct Layout<'a> {
     pub code: Option<&'a QrCode>,
     /// The country in which the letter is posted.
     pub country: &'a str,
+    pub page: PageSize,
 }
 
 /// The columns of the line item table.
@@ -85,7 +109,8 @@ impl<'a> Layout<'a> {
             footer if footer.height <= TALLEST_FOOTER => (footer, Block::default()),
             imprint => (Block::default(), imprint),
         };
-        let footer_top = FOOTER_BOTTOM - footer.height;
+        let footer_bottom = self.page.height - BOTTOM_MARGIN;
+        let footer_top = footer_bottom - footer.height;
         let mut flow = Flow::new(footer_top - 4.0 * MM);
         flow.push(self.letterhead());
         flow.push(self.lead());
@@ -108,7 +133,7 @@ impl<'a> Layout<'a> {
         let finish = |(body, number)| {
             let mut page = Block::row([self.watermark(), body]);
             page.place(footer_top, footer.clone());
-            page.place(FOOTER_BOTTOM + 1.5 * MM, self.folio(number, count));
+            page.place(footer_bottom + 1.5 * MM, self.folio(number, count));
             page
         };
         bodies.into_iter().zip(1..).map(finish).collect()
@@ -178,9 +203,9 @@ impl<'a> Layout<'a> {
         let overflow = (head.height + GUTTER - FACTS_TOP).max(0.0);
         let sender = self.excerpt(&self.sheet.seller.join("\u{a0}· "), 3, window);
         let sender = sender.padded(0.0, 1.5 * MM);
-        head.place(overflow + ADDRESS_TOP - sender.height, sender);
+        head.place(overflow + self.page.address_top - sender.height, sender);
         head.place(
-            overflow + ADDRESS_TOP,
+            overflow + self.page.address_top,
             self.paragraphs(&self.sheet.buyer, ADDRESS, window),
         );
         head.place(overflow + FACTS_TOP, self.facts(&self.sheet.facts, facts));
@@ -379,14 +404,14 @@ impl<'a> Layout<'a> {
         let Some(stamp) = self.sheet.stamp else {
             return Block::default();
         };
-        let run = self
-            .fonts
-            .face(WATERMARK.weight)
-            .shape(&stamp.to_uppercase());
+        let run = self.fonts.shape(WATERMARK.weight, &stamp.to_uppercase());
         let width = run.width() * WATERMARK.size;
-        let column = Column::new((PAGE_WIDTH - width) / 2.0, (PAGE_WIDTH + width) / 2.0);
+        let column = Column::new(
+            (self.page.width - width) / 2.0,
+            (self.page.width + width) / 2.0,
+        );
         let word = Block::of(Ink::Watermark(run, WATERMARK), column, WATERMARK.leading);
-        word.padded((PAGE_HEIGHT - WATERMARK.leading) / 2.0, 0.0)
+        word.padded((self.page.height - WATERMARK.leading) / 2.0, 0.0)
     }
 }
 

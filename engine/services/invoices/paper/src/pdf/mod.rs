@@ -5,6 +5,7 @@
 
 mod attachment;
 mod block;
+mod fallback;
 mod flow;
 mod font;
 mod girocode;
@@ -14,19 +15,21 @@ mod paint;
 mod xmp;
 
 pub(crate) use attachment::attachment;
+pub(crate) use fallback::Shaper;
 pub(crate) use krilla::image::Image;
 pub(crate) use logo::decode_logo;
 
-use crate::{Extras, PaperError, sheet::Sheet, wrap::one_line};
+use crate::{Extras, PaperError, Pdf, sheet::Sheet, wrap::one_line};
 use font::Fonts;
-use holdfast_invoice::{Date, Document};
+use holdfast_invoice::{Date, Document, Paper, Supplement};
 use krilla::{
     SerializeSettings,
     configure::{Archival, ConfigurationBuilder},
     embed::{AssociationKind, EmbeddedFile, MimeType},
     metadata::{DateTime, Metadata},
 };
-use layout::Layout;
+use layout::{Layout, PageSize};
+use std::sync::Arc;
 
 /// The attachment name required by Factur-X.
 const FILE_NAME: &str = "factur-x.xml";
@@ -35,14 +38,17 @@ const LONGEST_PROPERTY: usize = 250;
 
 pub(crate) fn write(
     document: &Document,
+    supplement: &Supplement,
     extras: &Extras<'_>,
     logo: Option<&Image>,
-) -> Result<Vec<u8>, PaperError> {
-    let mut sheet = Sheet::new(document);
+    fallbacks: &[Arc<Shaper>],
+) -> Result<Pdf, PaperError> {
+    let mut sheet = Sheet::new(document, supplement);
     if extras.is_void {
         sheet.mark_void();
     }
-    let fonts = Fonts::new();
+    let fonts = Fonts::new(fallbacks);
+    let country = &document.seller.address.country;
     let is_payable = sheet.stamp.is_none() && !sheet.account.is_empty();
     let open = extras.open.unwrap_or(document.totals.payable);
     let code = is_payable.then(|| girocode::code(document, open)).flatten();
@@ -51,11 +57,12 @@ pub(crate) fn write(
         fonts: &fonts,
         logo,
         code: code.as_ref(),
-        country: &document.seller.address.country,
+        country,
+        page: PageSize::of(supplement.paper.unwrap_or(Paper::of(country))),
     };
     let mut pdf = archival_document();
     for page in layout.pages() {
-        paint::page(&mut pdf, &page, &fonts);
+        paint::page(&mut pdf, &page, layout.page);
     }
     let date = midday(document.issue_date);
     let property = |text: &str| one_line(text).chars().take(LONGEST_PROPERTY).collect();
@@ -73,11 +80,13 @@ pub(crate) fn write(
     let bytes = pdf
         .finish()
         .map_err(|error| PaperError::Write(error.to_string()))?;
-    match extras.cii {
+    let bytes = match extras.cii {
         Some(_) => xmp::declare_factur_x(&bytes)
-            .ok_or_else(|| PaperError::Write("its XMP metadata was not found".to_owned())),
-        None => Ok(bytes),
-    }
+            .ok_or_else(|| PaperError::Write("its XMP metadata was not found".to_owned()))?,
+        None => bytes,
+    };
+    let missing = fonts.missing.take();
+    Ok(Pdf { bytes, missing })
 }
 
 /// Returns an empty document that krilla validates as PDF/A-3u.

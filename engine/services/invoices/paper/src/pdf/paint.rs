@@ -1,8 +1,9 @@
 //! Draws finished pages with krilla.
 
 use super::{
-    block::{Block, Colour, Ink, Mark, PAGE_HEIGHT, PAGE_WIDTH, Style},
-    font::{Fonts, Run},
+    block::{Block, Colour, Ink, Mark, Style},
+    font::Run,
+    layout::PageSize,
 };
 use krilla::{
     color::rgb,
@@ -17,9 +18,9 @@ const BLACK: Colour = [0, 0, 0];
 const WATERMARK_DEGREES: f32 = -35.0;
 
 /// Adds a page with this content to the document.
-pub(super) fn page(pdf: &mut krilla::Document, content: &Block<'_>, fonts: &Fonts) {
-    let a4 = PageSettings::from_wh(PAGE_WIDTH, PAGE_HEIGHT).expect("the size is positive");
-    let mut page = pdf.start_page_with(a4);
+pub(super) fn page(pdf: &mut krilla::Document, content: &Block<'_>, size: PageSize) {
+    let settings = PageSettings::from_wh(size.width, size.height).expect("the size is positive");
+    let mut page = pdf.start_page_with(settings);
     let mut surface = page.surface();
     for mark in &content.marks {
         let Mark {
@@ -30,12 +31,12 @@ pub(super) fn page(pdf: &mut krilla::Document, content: &Block<'_>, fonts: &Font
             ..
         } = *mark;
         match &mark.ink {
-            Ink::Text(run, style) => text(&mut surface, mark, run, *style, fonts),
+            Ink::Text(run, style) => text(&mut surface, mark, run, *style),
             Ink::Watermark(run, style) => {
                 let turn =
                     Transform::from_rotate_at(WATERMARK_DEGREES, x + width / 2.0, y + height / 2.0);
                 surface.push_transform(&turn);
-                text(&mut surface, mark, run, *style, fonts);
+                text(&mut surface, mark, run, *style);
                 surface.pop();
             }
             Ink::Fill(colour) => fill(&mut surface, *colour, Rect::from_xywh(x, y, width, height)),
@@ -63,16 +64,24 @@ fn set_colour(surface: &mut Surface<'_>, [red, green, blue]: Colour) {
     }));
 }
 
-fn text(surface: &mut Surface<'_>, mark: &Mark<'_>, run: &Run, style: Style, fonts: &Fonts) {
-    if run.glyphs.is_empty() {
-        return;
-    }
-    set_colour(surface, style.colour);
-    let start = Point::from_xy(mark.x, mark.y + style.baseline());
-    let font = fonts.face(style.weight).font.clone();
+fn text(surface: &mut Surface<'_>, mark: &Mark<'_>, run: &Run, style: Style) {
     // Drawing a watermark as outlines keeps it out of the selectable text.
     let is_outlined = matches!(mark.ink, Ink::Watermark(..));
-    surface.draw_glyphs(start, &run.glyphs, font, &run.text, style.size, is_outlined);
+    let mut x = mark.x;
+    for segment in run.0.iter().filter(|segment| !segment.glyphs.is_empty()) {
+        set_colour(surface, style.colour);
+        let start = Point::from_xy(x, mark.y + style.baseline());
+        let font = segment.font.clone();
+        surface.draw_glyphs(
+            start,
+            &segment.glyphs,
+            font,
+            &segment.text,
+            style.size,
+            is_outlined,
+        );
+        x += segment.width() * style.size;
+    }
 }
 
 /// Fills rectangles as one path, so that no seams show between them.
