@@ -126,6 +126,7 @@ const ALL: &[&dyn Scenario] = &[
     &ledger::Ledger,
     &invoices::Invoices,
     &payouts::Payouts,
+    &invoices::Business,
     #[cfg(feature = "search")]
     &search::FullText,
     #[cfg(feature = "columns")]

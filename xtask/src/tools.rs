@@ -58,6 +58,11 @@ pub const TOOLS: [Tool; 13] = [
         needed_for: "checking the QR code of PDF invoices",
     },
     Tool {
+        program: "/usr/share/fonts/truetype/dejavu/DejaVuSans.ttf",
+        package: "fonts-dejavu-core",
+        needed_for: "printing Arabic and Hebrew in PDF invoices",
+    },
+    Tool {
         program: "javac",
         package: "default-jdk-headless",
         needed_for: "running Lucene",

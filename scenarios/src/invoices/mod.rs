@@ -6,11 +6,14 @@
 //! become overdue and subscriptions renew.
 
 mod api;
+mod business;
 mod check;
 mod einvoice;
 mod model;
 mod outside;
 mod user;
+
+pub(crate) use business::Business;
 
 use crate::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,

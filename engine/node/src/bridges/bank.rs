@@ -109,6 +109,8 @@ impl Books for Ledger {
             let mut positions = Vec::new();
             #[cfg(feature = "payouts")]
             positions.extend(holdfast_payouts::positions(&self.backend).await?);
+            #[cfg(feature = "invoices")]
+            positions.extend(holdfast_invoices::api::positions(&self.backend).await?);
             Ok(positions)
         })
     }

@@ -30,6 +30,17 @@ pub enum State {
 }
 
 impl State {
+    /// Returns the name that the API uses.
+    pub fn name(self) -> &'static str {
+        [
+            "unmatched",
+            "contradictory",
+            "possible-duplicate",
+            "matched",
+            "discarded",
+        ][self as usize]
+    }
+
     /// Returns whether a line in this state is in the review queue.
     pub fn is_open(self) -> bool {
         !matches!(self, State::Matched | State::Discarded)
@@ -106,6 +117,11 @@ impl Row {
     /// Returns the booking.
     pub fn line(&self) -> &Line {
         &self.reports[0].line
+    }
+
+    /// Returns whether the line is part of its account's balance.
+    pub fn is_booked(&self) -> bool {
+        self.booked.is_some()
     }
 
     /// Returns whether no statement has confirmed the line yet.

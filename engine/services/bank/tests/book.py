@@ -120,7 +120,7 @@ class Matching(Case):
         self.engine("invoices", "set-series", "invoice", "--pattern", "{year}-{0000}", "--first", 115)
         number = self.issue("a", 900)
         self.issue("b", 238, "bert")
-        lines = [entry(900, "Finanzamt", f"Refund of {day()[:4]}-01-15"), entry(60, "Stranger", number), entry(900, "Bert Holzbau AG", number)]
+        lines = [entry(900, "Finanzamt", f"Refund of {day()[:4]}-01-15"), entry(60, "Third Party", number), entry(900, "Bert Holzbau AG", number)]
         self.assertEqual(self.load(camt(0, *lines))["open"], 3)
         self.assertEqual(self.open_amounts("a", "b"), [900, 238])
 

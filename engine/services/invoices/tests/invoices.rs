@@ -1,7 +1,9 @@
 //! Invoices, used through the binary and judged by the tools of others. The Python scripts beside this file have the cases.
 
-use holdfast_fixtures::{Scripts, public};
-use std::path::PathBuf;
+use holdfast_fixtures::{Scripts, public, skip};
+use std::path::{Path, PathBuf};
+
+const FONT: &str = "/usr/share/fonts/truetype/dejavu/DejaVuSans.ttf";
 
 const SCRIPTS: Scripts = Scripts {
     package: env!("CARGO_MANIFEST_DIR"),
@@ -41,10 +43,26 @@ fn documents_pass_the_official_rules() {
 }
 
 #[test]
-fn files_are_validated_against_the_profile_that_they_claim() {
+fn profiles_agree_with_the_official_rules() {
     if let Some(data) = public("cius").and(public("xrechnung")) {
         let data = data.parent().map(PathBuf::from);
-        SCRIPTS.run("documents.Profiles", &["HOLDFAST_SAXON"], &[], data);
+        for cases in ["documents.Profiles", "abroad.Official"] {
+            SCRIPTS.run(cases, &["HOLDFAST_SAXON"], &[], data.clone());
+        }
+    }
+}
+
+#[test]
+fn xrechnung_and_peppol_are_written() {
+    SCRIPTS.run("abroad.Profiles", &[], &[], None);
+}
+
+#[test]
+fn sellers_outside_the_euro_area_can_bill() {
+    if Path::new(FONT).exists() {
+        SCRIPTS.run("abroad.Abroad", &[], &["pdftotext"], None);
+    } else {
+        skip("invoices, abroad.Abroad: DejaVu Sans is missing");
     }
 }
 

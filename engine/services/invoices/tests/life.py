@@ -157,7 +157,7 @@ class Life(Case):
         self.say("pay", "INV-0007", "--amount", 100)
         today = day(0)
         (self.folder / "bank.csv").write_text(f"""Date,Amount,Payer,Description
-{today},60.00,Somebody,part of inv 0001
+{today},60.00,Café des Arts,part of inv 0001
 {today},500.00,Somebody,INV-0002 and INV-0003
 {today},400.00,CAFE DES ARTS S.A.R.L.,thanks
 {today},500.00,Café des Arts SARL,one of two

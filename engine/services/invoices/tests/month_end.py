@@ -55,5 +55,8 @@ class MonthEnd(Case):
         self.engine("payouts", "set-account", "main", "--name", "Shop", "--iban", "DE89370400440532013000", "--bic", "COBADEFFXXX")
         self.engine("payouts", "set-rail", "sepa")
         self.engine("payouts", "create", "--amount", "12.34", "--name", "Bert", "--iban", "DE02120300000000202051")
-        for table, column, expected in [("invoices", "open", "99.5"), ("invoice_payments", "amount", "19.5"), ("payouts", "amount", "12.34")]:
+        (self.folder / "bank.csv").write_text(f"Date,Amount,Description\n{day(0)},-7.25,Fee\n")
+        self.say("statement", "bank.csv")
+        self.assertRegex(self.engine("bank", "reconcile").stdout, "assets:receivable:EUR +99.50 EUR +agrees with open invoices")
+        for table, column, expected in [("bank_lines", "amount", "-7.25"), ("invoices", "open", "99.5"), ("invoice_payments", "amount", "19.5"), ("payouts", "amount", "12.34")]:
             self.assertIn(expected, self.engine("sql", f"select sum({column}) from holdfast.{table}").stdout)

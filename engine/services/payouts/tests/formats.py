@@ -33,24 +33,6 @@ class Formats(Case):
         self.assertEqual(kinds, ["camt.056"] * 2 + ["pacs.008"] * 2 + ["pain.001"] * 3)
         self.check("iso20022/check-xsd.py", files)
 
-    def test_version_3_and_structured_references(self):
-        if not (DATA / "iso20022/xsd/pain.001.001.03.xsd").exists():
-            self.skipTest("the schema of pain.001.001.03 is absent")
-        self.open_bank(rails=["sepa"])
-        self.refuses("pain_version", "set-rail", "sepa", "--pain-version", "4")
-        self.say("set-rail", "sepa", "--pain-version", "3")
-        self.say("set-rail", "urgent", "--scheme", "wire", "--format", "pain.001", "--pain-version", "3")
-        swiss = {"rail": "urgent", "iban": "CH4431999123000889012", "bic": "POFICHBEXXX", **TOWN}
-        self.ask("POST", "", {"amount": "1.00", "name": "Alp AG", "reference": "Invoice 7", **swiss}, 400)
-        self.pay("a", "1.00", reference="21 00000 00003 13947 14300 09017", **swiss)
-        self.pay("b", "2.00", rail="sepa", iban="BE68539007547034", reference="+++120/3456/78902+++", street="Weg 1", **TOWN)
-        self.pay("c", "3.00", rail="sepa", iban="BE68539007547034", reference="+++120/3456/78903+++")
-        files = self.send()
-        self.check("iso20022/check-xsd.py", files)
-        self.assertTrue(all(b"pain.001.001.03" in file for file in files))
-        for part in ["<Prtry>QRR</Prtry></CdOrPrtry></Tp><Ref>210000000003139471430009017<", "<Issr>BBA</Issr></Tp><Ref>120345678902<", "<Ustrd>+++120/3456/78903"]:
-            self.assertIn(part.encode(), b"".join(files))
-
     def test_balanced_ach_files_debit_each_batch(self):
         self.open_bank(account=DOLLARS, rails=["ach"])
         self.say("set-rail", "ach", "--balanced", "true")
@@ -122,3 +104,23 @@ class Formats(Case):
         (account,) = self.ask("GET", "/reconciliation")["items"]
         self.assertEqual([account[name] for name in ["books", "bank", "in_transit"]], [expected["closing_balance"]] * 2 + ["0.00"])
         self.assertEqual((len(self.ask("GET", "/lines")["items"]), self.say("check")), (day.name == "batch-booking", "nothing is stuck\n"))
+
+
+class Version3(Case):
+    check = Formats.check
+
+    def test_version_3_and_structured_references(self):
+        self.open_bank(rails=["sepa"])
+        self.refuses("pain_version", "set-rail", "sepa", "--pain-version", "4")
+        self.say("set-rail", "sepa", "--pain-version", "3")
+        self.say("set-rail", "urgent", "--scheme", "wire", "--format", "pain.001", "--pain-version", "3")
+        swiss = {"rail": "urgent", "iban": "CH4431999123000889012", "bic": "POFICHBEXXX", **TOWN}
+        self.ask("POST", "", {"amount": "1.00", "name": "Alp AG", "reference": "Invoice 7", **swiss}, 400)
+        self.pay("a", "1.00", reference="21 00000 00003 13947 14300 09017", **swiss)
+        self.pay("b", "2.00", rail="sepa", iban="BE68539007547034", reference="+++120/3456/78902+++", street="Weg 1", **TOWN)
+        self.pay("c", "3.00", rail="sepa", iban="BE68539007547034", reference="+++120/3456/78903+++")
+        files = self.send()
+        self.check("iso20022/check-xsd.py", files)
+        self.assertTrue(all(b"pain.001.001.03" in file for file in files))
+        for part in ["<Prtry>QRR</Prtry></CdOrPrtry></Tp><Ref>210000000003139471430009017<", "<Issr>BBA</Issr></Tp><Ref>120345678902<", "<Ustrd>+++120/3456/78903"]:
+            self.assertIn(part.encode(), b"".join(files))

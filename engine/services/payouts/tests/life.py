@@ -118,7 +118,7 @@ class Life(Case):
         self.refuses("differ", "reconcile")
         self.hear(days[1])
         self.assertIn("the books agree", self.say("reconcile"))
-        unnamed, interest, twice = self.ask("GET", "/lines")["items"]
+        unnamed, twice, interest = sorted(self.ask("GET", "/lines")["items"], key=lambda line: float(line["amount"]))
         self.assertEqual((unnamed["candidates"][0]["id"], twice["why"]), ("C-A1", "A-A1 was debited before"))
         self.refuses("does not match", "assign", interest["id"], "--to", "c")
         self.say("assign", unnamed["id"], "--to", "c")

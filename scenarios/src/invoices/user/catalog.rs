@@ -6,6 +6,7 @@ use super::{
 };
 use crate::invoices::{
     SECOND,
+    api::call,
     check::{Check, agree, compare},
     model::{calendar::date, text},
     outside::{SENDER, WEB},
@@ -106,6 +107,13 @@ impl User {
             }
         }
         self.set("seller", "", &seller).await?;
+        // The model has the rules of data version 20. This request waits for the end of a rolling upgrade.
+        let policy = call(
+            Method::PUT,
+            "/billing/credit-policy",
+            &json!({"mode": "manual"}),
+        );
+        self.api.expect(&policy).await?;
         // Another workload may rename the seller.
         self.model
             .records

@@ -1,4 +1,4 @@
-//! Exposes invoices and payouts as tables. The first column of each is the sequence number by which it is paged.
+//! Exposes bank lines, invoices and payouts as tables. The first column of each is the sequence number by which it is paged.
 
 use super::{Column, Row, number, of_tables, table};
 use holdfast_api::{Scope, launch::StartContext};
@@ -39,6 +39,7 @@ fn paged<T: Send + 'static>(
 
 pub(super) fn tables(context: &StartContext) -> Vec<OwnTable> {
     vec![
+        bank::lines(context),
         #[cfg(feature = "invoices")]
         invoices::invoices(context),
         #[cfg(feature = "invoices")]
@@ -46,6 +47,58 @@ pub(super) fn tables(context: &StartContext) -> Vec<OwnTable> {
         #[cfg(feature = "payouts")]
         payouts::payouts(context),
     ]
+}
+
+mod bank {
+    use super::{
+        Column, MONEY, OwnTable, Reader, Scope, SqlError, StartContext, Type, day, money, number,
+        paged,
+    };
+    use holdfast_bank::{Account, Filter, Row};
+
+    const PAGE_SIZE: usize = 500;
+
+    const LINES: &[Column<(Row, Account)>] = &[
+        ("sequence", Type::Int64, |(row, _)| number(row.place)),
+        ("id", Type::Text, |(row, _)| row.id.as_str().into()),
+        ("account", Type::Text, |(_, account)| {
+            account.id.as_str().into()
+        }),
+        ("date", Type::Date, |(row, _)| day(row.line().date)),
+        ("currency", Type::Text, |(_, account)| {
+            account.currency.code().into()
+        }),
+        ("amount", MONEY, |(row, account)| {
+            money(row.line().amount, account.currency)
+        }),
+        ("name", Type::Text, |(row, _)| {
+            row.line().name.clone().into()
+        }),
+        ("other_account", Type::Text, |(row, _)| {
+            row.line().account.clone().into()
+        }),
+        ("text", Type::Text, |(row, _)| {
+            row.line().text.as_str().into()
+        }),
+        ("state", Type::Text, |(row, _)| row.state.name().into()),
+        ("is_booked", Type::Bool, |(row, _)| row.is_booked().into()),
+        ("matched", Type::Text, |(row, _)| {
+            row.matched
+                .as_ref()
+                .map(|matched| matched.description.clone())
+                .into()
+        }),
+    ];
+
+    fn read(tables: Reader<'_>, after: i64) -> Result<Vec<(Row, Account)>, SqlError> {
+        let rows = holdfast_bank::lines(tables, Filter::All, after, PAGE_SIZE)?.into_iter();
+        rows.map(|row| row.account(tables).map(|account| (row, account)))
+            .collect()
+    }
+
+    pub(super) fn lines(context: &StartContext) -> OwnTable {
+        paged(context, "bank_lines", Scope::new("bank:read"), LINES, read)
+    }
 }
 
 #[cfg(feature = "invoices")]

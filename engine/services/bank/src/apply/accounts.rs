@@ -15,16 +15,24 @@ use holdfast_tables::{
 };
 use std::{cmp::Ordering, collections::BTreeMap};
 
-/// Returns whether the statement with the balance `first` precedes the one with `second`. Unnumbered statements of one
-/// day are ordered by whether one's closing balance is the other's opening balance.
-fn precedes(first: Balance, second: Balance, link: Option<Balance>, other: Balance) -> bool {
+/// Orders the balances of two statements. Unnumbered statements of one day are equal.
+fn order(first: Balance, second: Balance) -> Ordering {
     let sequences = first.sequence.zip(second.sequence);
     let by_sequence = sequences.map_or(Ordering::Equal, |(first, second)| first.cmp(&second));
-    match first.date.cmp(&second.date).then(by_sequence) {
-        Ordering::Equal => {
-            first.amount != second.amount && link.is_some_and(|link| link.amount == other.amount)
-        }
-        order => order.is_lt(),
+    first.date.cmp(&second.date).then(by_sequence)
+}
+
+/// Returns the candidates for the first or the last balance. `wanted` is the order in which `new` replaces `known`.
+fn candidates(
+    known: Option<Balance>,
+    new: Option<Balance>,
+    wanted: Ordering,
+) -> Vec<Option<Balance>> {
+    match known.zip(new).map(|(known, new)| order(new, known)) {
+        None => vec![known.or(new)],
+        Some(Ordering::Equal) => vec![known, new],
+        Some(order) if order == wanted => vec![new],
+        Some(_) => vec![known],
     }
 }
 
@@ -165,21 +173,37 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Keeps the earliest opening balance and the latest closing balance. Returns whether either has changed.
+    ///
+    /// Among the unnumbered statements of one day, it prefers the balances that the lines explain, and then those of
+    /// statements that continue each other.
     pub(super) fn take_balances(
+        &self,
         account: &mut Account,
         [opening, closing]: [Option<Balance>; 2],
-    ) -> bool {
+    ) -> Result<bool, SqlError> {
         let known = account.totals;
-        let is_earlier = |new: &Balance| {
-            (known.opening).is_none_or(|first| precedes(*new, first, closing, first))
-        };
-        let is_later =
-            |new: &Balance| (known.closing).is_none_or(|last| precedes(last, *new, opening, last));
-        let (opening, closing) = (opening.filter(is_earlier), closing.filter(is_later));
+        let amount = |balance: Option<Balance>| balance.map(|balance| balance.amount);
+        let is_next = amount(opening) == amount(known.closing);
+        let is_previous = !is_next && amount(closing) == amount(known.opening);
+        let mut choices = Vec::new();
+        for first in candidates(known.opening, opening, Ordering::Less) {
+            let lasts = candidates(known.closing, closing, Ordering::Greater);
+            choices.extend(lasts.into_iter().map(|last| (first, last)));
+        }
 
-        account.totals.opening = opening.or(known.opening);
-        account.totals.closing = closing.or(known.closing);
-        opening.or(closing).is_some()
+        let mut best = (u8::MAX, choices[0]);
+        for &choice @ (first, last) in choices.iter().filter(|_| choices.len() > 1) {
+            (account.totals.opening, account.totals.closing) = choice;
+            let has_gap = account.covered_totals(self.tables())?.gap() != 0;
+            let rank = 4 * u8::from(has_gap)
+                + u8::from((first != known.opening) != is_previous)
+                + u8::from((last != known.closing) != is_next);
+            if rank < best.0 {
+                best = (rank, choice);
+            }
+        }
+        (account.totals.opening, account.totals.closing) = best.1;
+        Ok(best.1 != (known.opening, known.closing))
     }
 
     /// Books the balance that the account had before its first line, against equity.

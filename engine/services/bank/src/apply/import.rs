@@ -79,7 +79,7 @@ impl ApplyContext<'_, '_> {
         let mut results = self.store(&mut account, file, incoming)?;
         for balances in balances.iter().filter(|_| !is_restricted) {
             results.push(Imported {
-                is_changed: Self::take_balances(&mut account, *balances),
+                is_changed: self.take_balances(&mut account, *balances)?,
                 ..Imported::CHANGE
             });
         }

@@ -39,9 +39,7 @@ pub use invoices::{
 };
 pub use lists::{Events, List, ListInvoices, OpenTask, Tasks, TasksRequest};
 pub use proof::{Proof, Prove, ProvenEntry};
-pub use receivables::{
-    AgedAmounts, Receivables, ReceivablesReport, ReceivablesRequest, open_totals,
-};
+pub use receivables::{AgedAmounts, Receivables, ReceivablesReport, ReceivablesRequest, positions};
 pub use stripe_payments::{
     AssignStripePayment, DismissStripePayments, StripeAssignRequest, StripeDismissRequest,
     StripeDismissal, StripePayment, StripePayments, StripePaymentsRequest,

@@ -4,21 +4,29 @@ use super::{
     OF_READS, READS,
     report::{Source, decimal, scan, table},
 };
-use crate::{course::Bearing, store, types::Summary};
+use crate::{
+    apply::{Account, account},
+    course::Bearing,
+    store,
+    types::Summary,
+};
 use holdfast_api::{
     Answer, Backend, Consistency, HandlerResult, Problem, RequestContext, operations,
     table::Operation,
 };
+use holdfast_bank::Position;
 use holdfast_invoice::{Currency, Date};
 use holdfast_tables::{Reader, SqlError, params};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 /// The number of customers after which a report is continued by another request.
 const MAX_CUSTOMERS: usize = 20_000;
 /// The number of invoices decoded per read.
 const BATCH: usize = 1_000;
+const BOOKING_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A request for the receivables by age.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -287,30 +295,54 @@ fn show_report(report: &ReceivablesReport) -> String {
     )
 }
 
-/// Returns the open amount of all invoices in minor units, ordered by currency. Currencies without one are omitted.
+/// Returns the receivables that the invoices imply, for the bank book's reconciliation.
 ///
 /// # Errors
 /// The tables cannot be read.
 #[doc(hidden)]
-pub async fn open_totals(
-    backend: &Backend,
-    consistency: Consistency,
-) -> Result<Vec<(Currency, i128)>, Problem> {
+pub async fn positions(backend: &Backend) -> Result<Vec<Position>, Problem> {
     let read = |tables: Reader<'_>, first: i64, last: i64| {
-        let sql = "SELECT summary -> 'currency', open FROM invoices INDEXED BY invoices_unpaid
-                   WHERE open > 0 AND place BETWEEN ?1 AND ?2";
+        let sql = "SELECT summary -> 'currency', sum(open) FROM invoices WHERE place BETWEEN ?1 AND ?2 GROUP BY 1";
         tables.all(sql, [first, last], |row| {
             Ok((store::body(row)?, row.get(1)?))
         })
     };
 
-    let mut totals = BTreeMap::new();
+    let mut positions = BTreeMap::new();
     let visit = |(currency, open): (Currency, i64)| {
-        totals
-            .entry(currency.code())
-            .or_insert((currency, 0_i128))
-            .1 += i128::from(open);
+        let position = positions.entry(currency.code()).or_insert(Position {
+            account: account(Account::Receivable, currency),
+            source: "open invoices",
+            currency,
+            amount: 0,
+        });
+        position.amount = position.amount.saturating_add(open);
     };
-    scan(backend, consistency, Source::Invoices, read, visit).await?;
-    Ok(totals.into_values().collect())
+    wait_until_booked(backend).await?;
+    scan(backend, Consistency::Stale, Source::Invoices, read, visit).await?;
+    Ok(positions.into_values().collect())
+}
+
+/// Waits until the ledger has all entries. A timeout is not an error: the balances then differ.
+async fn wait_until_booked(backend: &Backend) -> Result<(), Problem> {
+    let is_pending = |tables: Reader<'_>| {
+        let sql = "SELECT 1 FROM invoices_tasks INDEXED BY invoices_tasks_left
+                   WHERE state <> 'done' AND state = 'running' AND body -> '$.work.entry' IS NOT NULL";
+        tables.first(sql, [], |_| Ok(()))
+    };
+    let wait = async {
+        while backend
+            .read_tables(Consistency::Linearizable, is_pending)
+            .await?
+            .is_some()
+        {
+            backend.host.sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    };
+    backend
+        .host
+        .timeout(BOOKING_TIMEOUT, wait)
+        .await
+        .unwrap_or(Ok(()))
 }

@@ -2,7 +2,7 @@
 
 use super::{
     AccountName, Number, OF_CHANGES, OF_READS, READS, Signed, WRITES, account_name,
-    booking::refused_words, create, first_code, first_ledger, limits, moment, read, refused,
+    booking::refused_words, create, first_code, first_ledger, limits, moment, money, read, refused,
     tables,
 };
 use crate::{
@@ -483,7 +483,14 @@ async fn accounts(
 fn show_accounts(reply: &AccountsReply) -> String {
     let row = |one: &AccountReply| {
         let name = one.name.clone().unwrap_or_else(|| one.id.to_string());
-        format!("{name}\t{}\t{}\n", one.balance, one.ledger)
+        let currency = money::currency(one.ledger);
+        let decimal = currency.map(|_| format!("\t{}", money::format(currency, &one.balance)));
+        format!(
+            "{name}\t{}\t{}{}\n",
+            one.balance,
+            one.ledger,
+            decimal.unwrap_or_default()
+        )
     };
     reply.accounts.iter().map(row).collect()
 }

@@ -2,6 +2,7 @@
 
 use super::{
     booking::{date, shown},
+    money::{self, currency},
     sums::sums,
     tables,
     transactions::{PostingReply, TransactionReply},
@@ -9,7 +10,6 @@ use super::{
 use crate::journal::{Class, chart};
 use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_ledger::Account;
-use iso_currency::Currency;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -238,18 +238,12 @@ impl Export {
     }
 
     fn amount(&self, ledger: u32, amount: u128, is_negative: bool) -> String {
-        let places = currency(ledger).and_then(|currency| currency.exponent());
-        let places = usize::from(places.unwrap_or(0));
-        let digits = format!("{amount:0>width$}", width = places + 1);
-        let (whole, rest) = digits.split_at(digits.len() - places);
         let sign = if is_negative && amount > 0 { "-" } else { "" };
-        let mark = if places > 0 { "." } else { "" };
-        format!("{sign}{whole}{mark}{rest} {}", self.unit(ledger))
+        match currency(ledger) {
+            None => format!("{sign}{amount} {}", self.unit(ledger)),
+            currency => format!("{sign}{}", money::format(currency, amount)),
+        }
     }
-}
-
-fn currency(ledger: u32) -> Option<Currency> {
-    Currency::from_numeric(u16::try_from(ledger).ok()?)
 }
 
 fn quoted(text: &str) -> String {

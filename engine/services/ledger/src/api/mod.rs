@@ -8,6 +8,7 @@ mod changes;
 mod export;
 mod journal;
 mod limits;
+mod money;
 mod number;
 mod reports;
 mod reservations;
@@ -30,17 +31,18 @@ pub use journal::{
     ExportJournal, ExportReply, ExportRequest, Journal, JournalReply, JournalRequest,
 };
 pub use limits::{Limit, LimitRequest};
+pub use money::{Amount, WithCurrency};
 pub use number::{Number, Signed};
 pub use reports::{
-    BalanceSheet, BalanceSheetReply, Close, CloseReply, CloseRequest, Income, IncomeReply,
-    IncomeRequest, ReportRequest, Section, SectionLine, TrialBalance, TrialBalanceLine,
-    TrialBalanceReply,
+    BalanceSheet, BalanceSheetReply, BalanceSheetReport, Close, CloseReply, CloseRequest, Income,
+    IncomeReply, IncomeReport, IncomeRequest, ReportRequest, Section, SectionLine, TrialBalance,
+    TrialBalanceLine, TrialBalanceReply, TrialBalanceReport,
 };
 pub use reservations::{Reservations, ReservationsReply};
-pub use statement::{Statement, StatementEntry, StatementReply, StatementRequest};
+pub use statement::{Statement, StatementEntry, StatementReply, StatementReport, StatementRequest};
 pub use transactions::{
-    Book, BookRequest, GetTransaction, PostingReply, Reverse, ReverseRequest, TransactionReply,
-    TransactionRequest,
+    Book, BookAmounts, BookAmountsRequest, BookRequest, GetTransaction, PostingReply, Reverse,
+    ReverseRequest, TransactionReply, TransactionRequest,
 };
 pub use transfers::{
     GetTransfer, ReservationState, TransferKind, Transferred, Transfers, TransfersReply,
@@ -69,15 +71,15 @@ const DEFINITION: Service = Service {
         GetAccount, Open;
         Limit;
         Reservations;
-        Statement;
+        StatementReport;
         Changes, Transfers;
         GetTransfer, Write;
-        GetTransaction, Book;
+        GetTransaction, BookAmounts;
         Reverse;
         Journal;
-        TrialBalance;
-        BalanceSheet;
-        Income;
+        TrialBalanceReport;
+        BalanceSheetReport;
+        IncomeReport;
         Close;
         ExportJournal;
     ),

@@ -5,7 +5,9 @@ use super::{
     account_name::id,
     accounts::{balance, unknown},
     booking::{self, Side, date, number_of, parts, refused_cause, refused_words, shown, sum},
-    day, first_code, read,
+    day, first_code,
+    money::{self, WithCurrency},
+    read,
     sums::{Sums, sums},
     tables,
 };
@@ -19,6 +21,7 @@ use holdfast_api::{
 };
 use holdfast_ledger::{Transfer, TransferStatus};
 use http::Method;
+use iso_currency::Currency;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -46,6 +49,7 @@ struct Line {
 /// The accounts of a ledger at a date.
 struct Books {
     lines: Vec<Line>,
+    ledger: Option<u32>,
     closed_until: Option<u32>,
 }
 
@@ -95,6 +99,7 @@ async fn books(
     lines.sort_by(|one, other| (one.class, &one.name).cmp(&(other.class, &other.name)));
     Ok(Books {
         lines,
+        ledger: ledger.or(ledgers.first().copied()),
         closed_until,
     })
 }
@@ -200,7 +205,7 @@ fn table<const N: usize>(rows: &[[String; N]]) -> String {
 
 operations! {
     /// Reads the trial balance.
-    TrialBalance: ReportRequest => TrialBalanceReply, at "/v1/ledger/trial-balance", by trial_balance,
+    TrialBalanceReport: ReportRequest => WithCurrency<TrialBalanceReply>, at "/v1/ledger/trial-balance", by trial_balance,
         Operation::read::<Self>(
             "ledgerTrialBalance",
             READS,
@@ -212,7 +217,7 @@ operations! {
         show: show_trial_balance;
 
     /// Reads the balance sheet.
-    BalanceSheet: ReportRequest => BalanceSheetReply, at "/v1/ledger/balance-sheet", by balance_sheet,
+    BalanceSheetReport: ReportRequest => WithCurrency<BalanceSheetReply>, at "/v1/ledger/balance-sheet", by balance_sheet,
         Operation::read::<Self>(
             "ledgerBalanceSheet",
             READS,
@@ -224,7 +229,7 @@ operations! {
         show: show_balance_sheet;
 
     /// Reads the income statement.
-    Income: IncomeRequest => IncomeReply, at "/v1/ledger/income-statement", by income,
+    IncomeReport: IncomeRequest => WithCurrency<IncomeReply>, at "/v1/ledger/income-statement", by income,
         Operation::read::<Self>(
             "ledgerIncomeStatement",
             READS,
@@ -234,6 +239,18 @@ operations! {
         .refusing(OF_READS)
         .verb("income-statement", &[]),
         show: show_income;
+
+    /// [`TrialBalanceReport`] without the currency.
+    TrialBalance: ReportRequest => TrialBalanceReply, at TrialBalanceReport::PATH,
+        by |context, request| money::without_currency(trial_balance(context, request)), TrialBalanceReport::OPERATION;
+
+    /// [`BalanceSheetReport`] without the currency.
+    BalanceSheet: ReportRequest => BalanceSheetReply, at BalanceSheetReport::PATH,
+        by |context, request| money::without_currency(balance_sheet(context, request)), BalanceSheetReport::OPERATION;
+
+    /// [`IncomeReport`] without the currency.
+    Income: IncomeRequest => IncomeReply, at IncomeReport::PATH,
+        by |context, request| money::without_currency(income(context, request)), IncomeReport::OPERATION;
 
     /// Closes the books through a date.
     Close: CloseRequest => CloseReply, at "/v1/ledger/periods/{date}", by close,
@@ -253,7 +270,7 @@ operations! {
 async fn trial_balance(
     asked: RequestContext<'_>,
     request: ReportRequest,
-) -> HandlerResult<TrialBalanceReply> {
+) -> HandlerResult<WithCurrency<TrialBalanceReply>> {
     let until = day("date", request.date.as_deref())?;
     let books = books(&asked, request.ledger, until, true).await?;
     let lines = books
@@ -271,19 +288,21 @@ async fn trial_balance(
         let amounts = accounts.iter().map(|line| side(line).0);
         Number(amounts.fold(0, u128::saturating_add))
     };
-    Ok(Answer::from(TrialBalanceReply {
+    let reply = TrialBalanceReply {
         debit: sum(|line| line.debit),
         credit: sum(|line| line.credit),
         accounts,
         closed_until: books.closed_until.map(date),
-    }))
+    };
+    Ok(Answer::from(WithCurrency::new(reply, books.ledger)))
 }
 
-fn show_trial_balance(reply: &TrialBalanceReply) -> String {
+fn show_trial_balance(reply: &WithCurrency<TrialBalanceReply>) -> String {
+    let (currency, reply) = (reply.unit(), &reply.report);
     let mut rows = vec![["account", "debit", "credit"].map(str::to_owned)];
     let amount = |number: Number| match number.is_zero() {
         true => String::new(),
-        false => number.to_string(),
+        false => money::format(currency, number),
     };
     rows.extend(reply.accounts.iter().map(|line| {
         [
@@ -294,8 +313,8 @@ fn show_trial_balance(reply: &TrialBalanceReply) -> String {
     }));
     rows.push([
         "total".to_owned(),
-        reply.debit.to_string(),
-        reply.credit.to_string(),
+        money::format(currency, reply.debit),
+        money::format(currency, reply.credit),
     ]);
     table(&rows)
 }
@@ -336,11 +355,19 @@ impl Section {
         }
     }
 
-    fn rows(&self, title: &str) -> Vec<[String; 2]> {
+    fn rows(&self, title: &str, currency: Option<Currency>) -> Vec<[String; 2]> {
         let mut rows = vec![[title.to_owned(), String::new()]];
         let lines = self.accounts.iter();
-        rows.extend(lines.map(|line| [format!("  {}", line.account), line.amount.clone()]));
-        rows.push([format!("total {title}"), self.total.clone()]);
+        rows.extend(lines.map(|line| {
+            [
+                format!("  {}", line.account),
+                money::format(currency, &line.amount),
+            ]
+        }));
+        rows.push([
+            format!("total {title}"),
+            money::format(currency, &self.total),
+        ]);
         rows
     }
 }
@@ -373,27 +400,32 @@ pub struct BalanceSheetReply {
 async fn balance_sheet(
     asked: RequestContext<'_>,
     request: ReportRequest,
-) -> HandlerResult<BalanceSheetReply> {
+) -> HandlerResult<WithCurrency<BalanceSheetReply>> {
     let until = day("date", request.date.as_deref())?;
-    let Books { lines, .. } = books(&asked, request.ledger, until, true).await?;
+    let Books { lines, ledger, .. } = books(&asked, request.ledger, until, true).await?;
     let is_earned = |line: &&Line| matches!(line.class, Some(Class::Income | Class::Expense));
     let (debits, credits) = totals(lines.iter().filter(is_earned));
-    Ok(Answer::from(BalanceSheetReply {
+    let reply = BalanceSheetReply {
         assets: Section::of(&lines, Some(Class::Asset)),
         liabilities: Section::of(&lines, Some(Class::Liability)),
         equity: Section::of(&lines, Some(Class::Equity)),
         earnings: balance(None, debits, credits),
         others: Section::of(&lines, None),
-    }))
+    };
+    Ok(Answer::from(WithCurrency::new(reply, ledger)))
 }
 
-fn show_balance_sheet(reply: &BalanceSheetReply) -> String {
-    let mut rows = reply.assets.rows("assets");
-    rows.extend(reply.liabilities.rows("liabilities"));
-    rows.extend(reply.equity.rows("equity"));
-    rows.push(["earnings".to_owned(), reply.earnings.clone()]);
+fn show_balance_sheet(reply: &WithCurrency<BalanceSheetReply>) -> String {
+    let (currency, reply) = (reply.unit(), &reply.report);
+    let mut rows = reply.assets.rows("assets", currency);
+    rows.extend(reply.liabilities.rows("liabilities", currency));
+    rows.extend(reply.equity.rows("equity", currency));
+    rows.push([
+        "earnings".to_owned(),
+        money::format(currency, &reply.earnings),
+    ]);
     if !reply.others.accounts.is_empty() {
-        rows.extend(reply.others.rows("accounts without a type"));
+        rows.extend(reply.others.rows("accounts without a type", currency));
     }
     table(&rows)
 }
@@ -426,13 +458,18 @@ pub struct IncomeReply {
     pub others: Section,
 }
 
-async fn income(asked: RequestContext<'_>, request: IncomeRequest) -> HandlerResult<IncomeReply> {
+async fn income(
+    asked: RequestContext<'_>,
+    request: IncomeRequest,
+) -> HandlerResult<WithCurrency<IncomeReply>> {
     let from = day("from", request.from.as_deref())?;
     let until = day("until", request.until.as_deref())?;
     if from.zip(until).is_some_and(|(from, until)| from > until) {
         return Err(Problem::bad_request("`from` must not be after `until`"));
     }
-    let Books { mut lines, .. } = books(&asked, request.ledger, until, false).await?;
+    let Books {
+        mut lines, ledger, ..
+    } = books(&asked, request.ledger, until, false).await?;
     // Nothing can be booked before day 0.
     if let Some(before) = from.and_then(|from| from.checked_sub(1)) {
         let before = books(&asked, request.ledger, Some(before), false)
@@ -450,20 +487,22 @@ async fn income(asked: RequestContext<'_>, request: IncomeRequest) -> HandlerRes
     let (income, expenses) = (Some(Class::Income), Some(Class::Expense));
     let is_earned = |line: &&Line| line.class == income || line.class == expenses;
     let (debits, credits) = totals(lines.iter().filter(is_earned));
-    Ok(Answer::from(IncomeReply {
+    let reply = IncomeReply {
         income: Section::of(&lines, income),
         expenses: Section::of(&lines, expenses),
         net: balance(None, debits, credits),
         others: Section::of(&lines, None),
-    }))
+    };
+    Ok(Answer::from(WithCurrency::new(reply, ledger)))
 }
 
-fn show_income(reply: &IncomeReply) -> String {
-    let mut rows = reply.income.rows("income");
-    rows.extend(reply.expenses.rows("expenses"));
-    rows.push(["net income".to_owned(), reply.net.clone()]);
+fn show_income(reply: &WithCurrency<IncomeReply>) -> String {
+    let (currency, reply) = (reply.unit(), &reply.report);
+    let mut rows = reply.income.rows("income", currency);
+    rows.extend(reply.expenses.rows("expenses", currency));
+    rows.push(["net income".to_owned(), money::format(currency, &reply.net)]);
     if !reply.others.accounts.is_empty() {
-        rows.extend(reply.others.rows("accounts without a type"));
+        rows.extend(reply.others.rows("accounts without a type", currency));
     }
     table(&rows)
 }

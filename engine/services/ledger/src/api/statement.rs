@@ -5,7 +5,9 @@ use super::{
     account_name::id,
     accounts::{balance, unknown, upper_bound},
     booking::Words,
-    moment, read,
+    moment,
+    money::{self, WithCurrency},
+    read,
     transfers::{PAGE, TransferKind, kind},
 };
 use holdfast_api::{
@@ -112,7 +114,7 @@ impl Position for EntryPosition {
 
 operations! {
     /// Lists an account's transfers with the running balance.
-    Statement: StatementRequest => StatementReply, at "/v1/ledger/accounts/{id}/statement", by statement,
+    StatementReport: StatementRequest => WithCurrency<StatementReply>, at "/v1/ledger/accounts/{id}/statement", by statement,
         Operation::read::<Self>(
             "ledgerStatement",
             READS,
@@ -122,12 +124,16 @@ operations! {
         .refusing(OF_READS)
         .verb("statement", &[]),
         show: show_statement;
+
+    /// [`StatementReport`] without the currency.
+    Statement: StatementRequest => StatementReply, at StatementReport::PATH,
+        by |context, request| money::without_currency(statement(context, request)), StatementReport::OPERATION;
 }
 
 async fn statement(
     asked: RequestContext<'_>,
     request: StatementRequest,
-) -> HandlerResult<StatementReply> {
+) -> HandlerResult<WithCurrency<StatementReply>> {
     let PageRequest { limit, from } = request.page(PAGE)?;
     let after = from.map_or(0, |EntryPosition(last)| last + 1);
     let since = moment("from", request.from.as_deref())?.unwrap_or(0);
@@ -142,10 +148,10 @@ async fn statement(
         ..AccountFilter::default()
     };
     let found = read(&asked, request.consistency, move |ledger| {
-        let is_known = !ledger.lookup_accounts(&[id]).is_empty();
-        is_known.then(|| ledger.get_account_events(&filter))
+        let account = ledger.lookup_accounts(&[id]).pop()?;
+        Some((account.ledger, ledger.get_account_events(&filter)))
     });
-    let mut found = found.await?.ok_or_else(|| unknown(&request.id))?;
+    let (ledger, mut found) = found.await?.ok_or_else(|| unknown(&request.id))?;
     let next = cut(&mut found, limit, |event| EntryPosition(event.timestamp));
     let words = Words::of(&asked, request.consistency, &found).await?;
     let entries = found.iter();
@@ -154,10 +160,11 @@ async fn statement(
         entries: entries.collect(),
         next: next.clone(),
     };
-    Ok(Answer::from(reply).then(next))
+    Ok(Answer::from(WithCurrency::new(reply, Some(ledger))).then(next))
 }
 
-fn show_statement(reply: &StatementReply) -> String {
+fn show_statement(reply: &WithCurrency<StatementReply>) -> String {
+    let (currency, reply) = (reply.unit(), &reply.report);
     let row = |one: &StatementEntry| {
         let kind = match one.kind {
             TransferKind::Final => String::new(),
@@ -177,7 +184,16 @@ fn show_statement(reply: &StatementReply) -> String {
             balance,
             ..
         } = one;
-        format!("{created_at}\t{id}\t{other}\t{change}\t{balance}\t{kind}\n")
+        let mut row = format!("{created_at}\t{id}\t{other}\t{change}\t{balance}\t{kind}");
+        if currency.is_some() {
+            let [change, balance] = [change, balance].map(|amount| money::format(currency, amount));
+            let text = one.description.as_deref().unwrap_or_default();
+            row += &format!(
+                "\t{change}\t{balance}\t{}",
+                text.replace(char::is_control, " ")
+            );
+        }
+        row + "\n"
     };
     reply.entries.iter().map(row).collect()
 }

@@ -8,7 +8,9 @@ use super::{
         self, MAX_PARTS, Side, Words, date, moves, number_of, parts, refused_cause, shown, sum,
         transaction_of,
     },
-    day, first_code, ledger, read, tables,
+    day, first_code, ledger,
+    money::{self, Amount},
+    read, tables,
     transfers::event_of,
 };
 use crate::{
@@ -60,6 +62,76 @@ pub struct BookRequest {
     /// A client-defined reason code.
     #[serde(default = "first_code")]
     pub code: u16,
+}
+
+/// A transaction to book. An amount is an integer in minor units, or a decimal such as "119.00" or "119 EUR".
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "BookRequest")]
+#[non_exhaustive]
+pub struct BookAmountsRequest {
+    /// The transaction id: any unique string, such as an invoice number. A transaction that is resent with the same id
+    /// is booked only once.
+    pub id: String,
+    /// The accounts to debit, each with its amount.
+    pub debit: BTreeMap<String, Amount>,
+    /// The accounts to credit, each with its amount. Total credits must equal total debits.
+    pub credit: BTreeMap<String, Amount>,
+    /// The description.
+    #[serde(default)]
+    pub description: String,
+    /// The accounting date, such as 2027-01-31. Defaults to the date of booking.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub date: Option<String>,
+    /// Key-value metadata, such as a customer or an order.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub notes: BTreeMap<String, String>,
+    /// A client-defined reason code.
+    #[serde(default = "first_code")]
+    pub code: u16,
+}
+
+impl BookAmountsRequest {
+    /// Converts the amounts to minor units. Rejects a mix of integers and decimals, where 19 probably means 19.00.
+    fn in_minor_units(self, ids: &Ids) -> Result<BookRequest, Problem> {
+        let mut amounts = self.debit.values().chain(self.credit.values());
+        let has_decimals = amounts.any(|amount| matches!(amount, Amount::Major(_)));
+        let convert = |side: &str, amounts: BTreeMap<String, Amount>| {
+            let posting = |(name, amount): (String, Amount)| {
+                let invalid =
+                    |why: &str| Problem::bad_request(format!("`{side}`, `{name}`: {why}"));
+                let minor = match amount {
+                    Amount::Minor(_) if has_decimals => {
+                        return Err(invalid(
+                            "other amounts are decimals, so this one needs a decimal point or a currency",
+                        ));
+                    }
+                    Amount::Minor(minor) => minor,
+                    Amount::Major(_) => {
+                        let account = AccountName::parse(&name).map_err(invalid)?;
+                        let ledger = ids
+                            .ledger(ids.get(&account))
+                            .ok_or_else(|| unknown(&account))?;
+                        amount.minor(ledger).map_err(|why| invalid(&why))?
+                    }
+                };
+                Ok((name, minor))
+            };
+            amounts
+                .into_iter()
+                .map(posting)
+                .collect::<Result<_, Problem>>()
+        };
+        Ok(BookRequest {
+            debit: convert("debit", self.debit)?,
+            credit: convert("credit", self.credit)?,
+            id: self.id,
+            description: self.description,
+            date: self.date,
+            notes: self.notes,
+            code: self.code,
+        })
+    }
 }
 
 impl BookRequest {
@@ -265,7 +337,9 @@ impl TransactionReply {
                 true => ("debit", one.debit),
                 false => ("credit", one.credit),
             };
-            let (account, balance) = (&one.account, &one.balance);
+            let currency = money::currency(one.ledger);
+            let amount = money::format(currency, amount);
+            let (account, balance) = (&one.account, money::format(currency, &one.balance));
             writeln!(
                 text,
                 "    {account:width$}  {side:6} {amount:>12}  balance {balance}"
@@ -375,7 +449,7 @@ async fn transaction(
 
 operations! {
     /// Books a transaction.
-    Book: BookRequest => TransactionReply, at "/v1/ledger/transactions/{id}", by book,
+    BookAmounts: BookAmountsRequest => TransactionReply, at "/v1/ledger/transactions/{id}", by book_amounts,
         Operation::change::<Self>(
             Method::PUT,
             "ledgerBook",
@@ -388,6 +462,9 @@ operations! {
         .with_body::<Self>("The transaction.")
         .verb("book", &[("notes", "note")]),
         show: |reply| reply.text();
+
+    /// [`BookAmounts`] with amounts in minor units.
+    Book: BookRequest => TransactionReply, at BookAmounts::PATH, by book, BookAmounts::OPERATION;
 
     /// Reads a transaction.
     GetTransaction: TransactionRequest => TransactionReply, at Book::PATH, by get_transaction,
@@ -419,7 +496,29 @@ operations! {
 async fn book(asked: RequestContext<'_>, request: BookRequest) -> HandlerResult<TransactionReply> {
     let accounts: Vec<AccountName> = request.accounts().collect();
     let ids = Ids::resolve(&asked, accounts.iter()).await?;
-    let (description, transfers) = request.prepare(&ids)?;
+    book_resolved(asked, request, &ids).await
+}
+
+async fn book_amounts(
+    context: RequestContext<'_>,
+    request: BookAmountsRequest,
+) -> HandlerResult<TransactionReply> {
+    let names = request
+        .debit
+        .keys()
+        .chain(request.credit.keys())
+        .take(MAX_PARTS);
+    let accounts = Vec::from_iter(names.filter_map(|name| AccountName::parse(name).ok()));
+    let ids = Ids::resolve(&context, accounts.iter()).await?;
+    book_resolved(context, request.in_minor_units(&ids)?, &ids).await
+}
+
+async fn book_resolved(
+    asked: RequestContext<'_>,
+    request: BookRequest,
+    ids: &Ids,
+) -> HandlerResult<TransactionReply> {
+    let (description, transfers) = request.prepare(ids)?;
     if let Err(cause) = booking::book(&asked, description, transfers).await? {
         return Err(refused_cause(&asked, &format!("`{}`", request.id), &cause).await);
     }

@@ -50,15 +50,15 @@ impl Shop {
             "book",
             "invoice 17",
             "--debit",
-            "assets:bank=11900",
+            "assets:bank=119.00",
             "--credit",
-            "income:sales=10000",
+            "income:sales=100 EUR",
         ];
         let sale = [
             &sale[..],
             &[
                 "--credit",
-                "liabilities:vat=1900",
+                "liabilities:vat=19.0",
                 "--note",
                 "to=Ms \"M\"; 1=1",
             ],
@@ -66,7 +66,7 @@ impl Shop {
         .concat();
         let told = self.says(&sale);
         assert!(
-            told.contains("assets:bank      debit         11900  balance 11900"),
+            told.contains("assets:bank      debit    119.00 EUR  balance 119.00 EUR"),
             "{told}"
         );
         assert_eq!(
@@ -119,6 +119,20 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
         "income:sales=1",
     ];
     shop.refuses(&unequal, "debits (2) and credits (1)");
+    for (debit, credit, error) in [
+        ("1.005", "1.005", "at most 2 decimals"),
+        ("1.00 USD", "1.00", "an amount in EUR"),
+        ("1.00", "100", "needs a decimal point"),
+    ] {
+        let (debit, credit) = (
+            format!("assets:bank={debit}"),
+            format!("income:sales={credit}"),
+        );
+        shop.refuses(
+            &["book", "x", "--debit", &debit, "--credit", &credit],
+            error,
+        );
+    }
     let twice = [
         "book",
         "x",
@@ -142,12 +156,12 @@ fn a_bookkeeper_finds_what_bookkeepers_look_for() {
     shop.refuses(&unknown, "no account `assets:till`");
     assert_eq!(
         shop.says(&["trial-balance"]),
-        "account          debit  credit\n\
-         assets:bank       6900\n\
-         liabilities:vat           1900\n\
-         income:sales             10000\n\
-         expenses:rent     5000\n\
-         total            11900   11900\n"
+        "account               debit      credit\n\
+         assets:bank       69.00 EUR\n\
+         liabilities:vat               19.00 EUR\n\
+         income:sales                 100.00 EUR\n\
+         expenses:rent     50.00 EUR\n\
+         total            119.00 EUR  119.00 EUR\n"
     );
     // By its date the rent belongs to January, though it was booked today.
     let january = [
