@@ -79,17 +79,17 @@ class Abroad(Case):
         self.issue(line(200, tax="8.875"), line(5, tax="exempt"), id="a")
         text = self.printed("a", "pdftotext", "-layout", "a.pdf", "-")
         self.assertNotIn("VAT", text)
-        self.assertRegex(text, r"(?s)Sales tax 8.875% on \S*200.00 +\S*17.75.*Routing number +121042882.*Account number +4400")
+        self.assertRegex(text, r"(?s)Sales tax 8.875% on 200.00 USD +17.75.*Routing number +121042882.*Account number +4400")
         self.assertIn("(letter)", self.printed("a", "pdfinfo", "a.pdf"))
         self.refuses("has no e-invoice", "export", "a")
 
     def test_stacked_taxes_are_rounded_and_booked_separately(self):
         self.move_to("CA", "CAD")
         self.say("set-rate", "quebec", "--part", "GST=5", "--part", "QST=9.975")
-        self.refuses("sum of the rate's `parts`", "set-rate", "quebec", "--percent", "15")
+        self.refuses("sum of the rate's", "set-rate", "quebec", "--percent", "15")
         # 14.975 % of 10.10 would be 1.51.
         self.assertEqual(self.issue(line("10.10"), id="a", tax="quebec")["total"], 1010 + 51 + 101)
-        self.assertRegex(self.say("export", "a", "--format", "text"), r"GST 5% on .* \S*0.51\n +QST 9.975% on .* \S*1.01\n")
+        self.assertRegex(self.say("export", "a", "--format", "text"), r"GST 5% on .* 0.51 CAD\n +QST 9.975% on .* 1.01 CAD\n")
         taxes = lambda: {name: cents for name, cents in self.balances().items() if name.startswith("liabilities")}
         self.assertEqual(taxes(), {"liabilities:tax:CAD:5:GST": -51, "liabilities:tax:CAD:9.975:QST": -101})
         self.ask("POST", "", {"customer": "arts", "lines": [line(1, tax="quebec"), line(1, tax="14.975")]}, 400)

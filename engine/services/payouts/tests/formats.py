@@ -35,7 +35,7 @@ class Formats(Case):
 
     def test_balanced_ach_files_debit_each_batch(self):
         self.open_bank(account=DOLLARS, rails=["ach"])
-        self.say("set-rail", "ach", "--balanced", "true")
+        self.say("set-rail", "ach", "--balanced")
         traces = []
         for run in "xy":
             for id, amount, company in [("a", "10.00", False), ("b", "5.50", True), ("c", "0.25", False)]:
@@ -111,7 +111,7 @@ class Version3(Case):
 
     def test_version_3_and_structured_references(self):
         self.open_bank(rails=["sepa"])
-        self.refuses("pain_version", "set-rail", "sepa", "--pain-version", "4")
+        self.refuses("must be 9, or 3", "set-rail", "sepa", "--pain-version", "4")
         self.say("set-rail", "sepa", "--pain-version", "3")
         self.say("set-rail", "urgent", "--scheme", "wire", "--format", "pain.001", "--pain-version", "3")
         swiss = {"rail": "urgent", "iban": "CH4431999123000889012", "bic": "POFICHBEXXX", **TOWN}

@@ -15,8 +15,8 @@ use crate::{
     },
 };
 use bytes::Bytes;
-use holdfast_client::{Call, Effect};
 use holdfast_host::Host;
+use holdfast_node::client::{Call, Effect};
 use holdfast_sim::{
     clock::WORLD_BEGINS,
     draw::{Domain, Draws},

@@ -159,6 +159,38 @@ impl<'a> Output<'a> {
         })
     }
 
+    /// Returns whether amounts are rounded more coarsely than the profile tolerates in products (PEPPOL-EN16931-R040,
+    /// R120).
+    fn is_coarse(self, document: &Document) -> bool {
+        self.profile != Profile::En16931 && document.currency.exponent() < 2
+    }
+
+    /// Returns a line's price, and the quantity that it is for unless that is 1.
+    pub fn price(self, document: &Document, line: &Line) -> (Number, Option<Number>) {
+        let adjustments = line.adjustments.iter().map(|one| one.sign() * one.amount);
+        let base = document
+            .currency
+            .major(line.amount - adjustments.sum::<i64>());
+        if self.is_coarse(document) && line.quantity.0.checked_mul(line.price.0) != Some(base.0) {
+            (Number(base.0.abs()), Some(Number(line.quantity.0.abs())))
+        } else {
+            (line.price, None)
+        }
+    }
+
+    /// Returns the percentage and the base of a discount or a charge, if they may be stated.
+    pub fn percentage(
+        self,
+        document: &Document,
+        adjustment: &Adjustment,
+    ) -> (Option<Number>, Option<i64>) {
+        if self.is_coarse(document) {
+            (None, None)
+        } else {
+            (adjustment.percent, adjustment.base)
+        }
+    }
+
     /// Returns the rate in the VAT breakdown. The German rules require it in every category (BR-DE-14).
     pub fn breakdown_rate(self, tax: &Tax) -> Option<Number> {
         rate(tax).or((self.profile != Profile::En16931).then_some(Number::ZERO))

@@ -65,7 +65,7 @@ pub fn write_with(document: &Document, supplement: &Supplement, profile: Profile
         xml.group("rsm:SupplyChainTradeTransaction", |xml| {
             for (number, one) in (1..).zip(&document.lines) {
                 xml.group("ram:IncludedSupplyChainTradeLineItem", |xml| {
-                    line(xml, document, number, one);
+                    line(xml, document, number, one, output);
                 });
             }
             xml.group("ram:ApplicableHeaderTradeAgreement", |xml| {
@@ -101,16 +101,20 @@ fn amount(xml: &mut Writer, path: &str, currency: Currency, amount: impl Into<Op
     xml.optional(path, number);
 }
 
-fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line) {
+fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line, output: Output) {
+    let (price, base_quantity) = output.price(document, line);
     xml.text("ram:AssociatedDocumentLineDocument/ram:LineID", number);
     xml.group("ram:SpecifiedTradeProduct", |xml| {
         xml.optional("ram:SellerAssignedID", line.product.as_ref());
         xml.text("ram:Name", &line.name);
         xml.optional("ram:Description", line.description.as_ref());
     });
-    xml.text(
-        "ram:SpecifiedLineTradeAgreement/ram:NetPriceProductTradePrice/ram:ChargeAmount",
-        line.price,
+    xml.group(
+        "ram:SpecifiedLineTradeAgreement/ram:NetPriceProductTradePrice",
+        |xml| {
+            xml.text("ram:ChargeAmount", price);
+            xml.optional("ram:BasisQuantity", base_quantity);
+        },
     );
     xml.text_with(
         "ram:SpecifiedLineTradeDelivery/ram:BilledQuantity",
@@ -121,7 +125,7 @@ fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line) {
         category(xml, "ram:ApplicableTradeTax", &line.tax);
         period(xml, line.period);
         for one in &line.adjustments {
-            adjustment(xml, document, one);
+            adjustment(xml, document, one, output);
         }
         let path = "ram:SpecifiedTradeSettlementLineMonetarySummation/ram:LineTotalAmount";
         amount(xml, path, document.currency, line.amount);
@@ -136,11 +140,12 @@ fn category(xml: &mut Writer, name: &str, tax: &Tax) {
     });
 }
 
-fn adjustment(xml: &mut Writer, document: &Document, adjustment: &Adjustment) {
+fn adjustment(xml: &mut Writer, document: &Document, adjustment: &Adjustment, output: Output) {
+    let (percent, base) = output.percentage(document, adjustment);
     xml.group("ram:SpecifiedTradeAllowanceCharge", |xml| {
         xml.text("ram:ChargeIndicator/udt:Indicator", adjustment.is_charge);
-        xml.optional("ram:CalculationPercent", adjustment.percent);
-        amount(xml, "ram:BasisAmount", document.currency, adjustment.base);
+        xml.optional("ram:CalculationPercent", percent);
+        amount(xml, "ram:BasisAmount", document.currency, base);
         amount(
             xml,
             "ram:ActualAmount",
@@ -253,7 +258,7 @@ fn settlement(xml: &mut Writer, document: &Document, output: Output) {
     }
     period(xml, document.period);
     for one in &document.adjustments {
-        adjustment(xml, document, one);
+        adjustment(xml, document, one, output);
     }
     xml.group("ram:SpecifiedTradePaymentTerms", |xml| {
         xml.optional("ram:Description", payment.terms.as_ref());

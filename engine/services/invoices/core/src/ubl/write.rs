@@ -72,12 +72,12 @@ pub fn write_with(document: &Document, supplement: &Supplement, profile: Profile
         });
         payment(xml, document, output);
         for one in &document.adjustments {
-            adjustment(xml, document, one);
+            adjustment(xml, document, one, output);
         }
         taxes(xml, document, output);
         totals(xml, document);
         for (number, one) in (1..).zip(&document.lines) {
-            xml.group(names.line, |xml| line(xml, document, number, one));
+            xml.group(names.line, |xml| line(xml, document, number, one, output));
         }
     })
 }
@@ -211,14 +211,15 @@ fn amount(xml: &mut Writer, name: &str, currency: Currency, amount: impl Into<Op
     }
 }
 
-fn adjustment(xml: &mut Writer, document: &Document, adjustment: &Adjustment) {
+fn adjustment(xml: &mut Writer, document: &Document, adjustment: &Adjustment, output: Output) {
+    let (percent, base) = output.percentage(document, adjustment);
     xml.group("cac:AllowanceCharge", |xml| {
         xml.text("cbc:ChargeIndicator", adjustment.is_charge);
         let reason = syntax::reason(adjustment, document.language);
         xml.text("cbc:AllowanceChargeReason", reason);
-        xml.optional("cbc:MultiplierFactorNumeric", adjustment.percent);
+        xml.optional("cbc:MultiplierFactorNumeric", percent);
         amount(xml, "cbc:Amount", document.currency, adjustment.amount);
-        amount(xml, "cbc:BaseAmount", document.currency, adjustment.base);
+        amount(xml, "cbc:BaseAmount", document.currency, base);
         if let Some(tax) = &adjustment.tax {
             category(xml, "cac:TaxCategory", tax, syntax::rate(tax), (None, None));
         }
@@ -284,7 +285,8 @@ fn totals(xml: &mut Writer, document: &Document) {
     });
 }
 
-fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line) {
+fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line, output: Output) {
+    let (price, base_quantity) = output.price(document, line);
     let currency = document.currency;
     xml.text("cbc:ID", number);
     let unit = [("unitCode", syntax::unit(line))];
@@ -292,7 +294,7 @@ fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line) {
     amount(xml, "cbc:LineExtensionAmount", currency, line.amount);
     period(xml, line.period);
     for one in &line.adjustments {
-        adjustment(xml, document, one);
+        adjustment(xml, document, one, output);
     }
     xml.group("cac:Item", |xml| {
         xml.optional("cbc:Description", line.description.as_ref());
@@ -308,5 +310,8 @@ fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line) {
         );
     });
     let attributes = [("currencyID", currency.code())];
-    xml.text_with("cac:Price/cbc:PriceAmount", &attributes, line.price);
+    xml.group("cac:Price", |xml| {
+        xml.text_with("cbc:PriceAmount", &attributes, price);
+        xml.optional("cbc:BaseQuantity", base_quantity);
+    });
 }
