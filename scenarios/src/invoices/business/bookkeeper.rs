@@ -355,7 +355,13 @@ impl Bookkeeper {
     }
 
     async fn check_balances(&mut self) -> Check {
-        for day in self.days.clone() {
+        // The books start with the account's first line.
+        let first = self
+            .account
+            .0
+            .first()
+            .map_or(*self.days.end(), |transfer| transfer.day);
+        for day in first..=*self.days.end() {
             let report = self
                 .get(&format!(
                     "/ledger/trial-balance?ledger=978&date={}",
