@@ -1,4 +1,4 @@
-"""Our validator beside the official rules in Saxon; a thousand PDFs; lists of a million invoices on one node.
+"""Our validator beside the official rules in Saxon; a thousand PDFs; lists of a million invoices on one node; matching bank lines.
 
 With an argument, it makes so many invoices instead.
 """
@@ -81,7 +81,7 @@ class Node:
     def cpu_seconds(self):
         return sum(map(int, Path(f"/proc/{self.process.pid}/stat").read_text().split()[13:15])) / os.sysconf("SC_CLK_TCK")
 
-    def issue(self, numbers, lines):
+    def issue(self, numbers, lines, prices=997):
         """Makes final invoices, with a request under way on each of many connections."""
         numbers, waiting = iter(numbers), selectors.DefaultSelector()
 
@@ -89,7 +89,7 @@ class Node:
             if (number := next(numbers, None)) is None:
                 waiting.unregister(connection)
                 return connection.close()
-            items = [{"name": f"Consulting, part {n}", "quantity": n + 1, "unit": "hour", "price": 50 + number % 997} for n in range(lines)]
+            items = [{"name": f"Consulting, part {n}", "quantity": n + 1, "unit": "hour", "price": 50 + number % prices} for n in range(lines)]
             body = json.dumps({"id": f"order-{number}", "customer": f"c{number % CUSTOMERS}", "lines": items, "finalize": True}).encode()
             connection.sendall(b"POST /v1/invoices HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
 
@@ -140,7 +140,21 @@ def million(node, folder):
     return rows + [row("the node's memory", int(peak.split()[1]) * 1024 / 1e6, "MB"), row("its disk", disk / 1e6, "MB")]
 
 
-def at_a_node(folder):
+def matching(node, _):
+    """All invoices have one price. Nine of ten lines name theirs, and the others fit all of their customer's."""
+    count = min(INVOICES, 100_000)
+    node.issue(range(count), 1, prices=1)
+    node.wait_for_the_ledger()
+    paid = [json.loads(node.ask("GET", f"/order-{number}")) for number in range(0, count, 10)]
+    lines = [f"{one['issue_date']},59.50,{one['customer_name']},{one['number'] if index % 10 else f'Fee {index}'}\n" for index, one in enumerate(paid)]
+    before = node.cpu_seconds()
+    node.ask("POST", "/statements", ("Date,Amount,Name,Description\n" + "".join(lines)).encode())
+    seconds = node.cpu_seconds() - before
+    assert all(json.loads(node.ask("GET", f"/{one['id']}"))["open"] == 0 for one in paid[1::10])
+    return [row(f"matching {len(lines)} bank lines against {count} open invoices of one price", seconds, "CPU s", "includes booking in the meantime")]
+
+
+def at_a_node(folder, measure):
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     command = [ENGINE, "serve", "--data", folder, "--listen", f"127.0.0.1:{port}", "--peer-listen", "127.0.0.1:0", "--set", "ledger.enabled=true"]
@@ -152,10 +166,11 @@ def at_a_node(folder):
             node.ask("PUT", "/logo", logo())
             for number in range(CUSTOMERS):
                 node.ask("PATCH", f"/customers/c{number}", {"name": f"Customer {number} GmbH", **address})
-            return pdfs(node) + million(node, folder)
+            return measure(node, folder)
         finally:
             process.kill()
 
 
 with tempfile.TemporaryDirectory() as scratch:
-    print(json.dumps(validation() + at_a_node(Path(scratch) / "node")))
+    rows = validation() + at_a_node(Path(scratch) / "node", lambda node, folder: pdfs(node) + million(node, folder))
+    print(json.dumps(rows + at_a_node(Path(scratch) / "bank", matching)))

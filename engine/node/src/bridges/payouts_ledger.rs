@@ -11,7 +11,7 @@ use holdfast_ledger_service::{
     Change, LedgerHandle, LedgerSection,
     api::{
         AccountName, AccountRequest, BalanceRule, GetAccount, Number, Open, OpenRequest,
-        account_ids,
+        account_ids, describe_transfers,
     },
 };
 use holdfast_money::Currency;
@@ -159,6 +159,10 @@ impl Books for Ledger {
                 .map(|result| rejection(result.status))
                 .collect())
         })
+    }
+
+    fn describe(&self, descriptions: Vec<(u128, String)>) -> BoxFuture<'_, Result<(), Problem>> {
+        Box::pin(async move { describe_transfers(&self.context::<Open>(), descriptions).await })
     }
 
     fn has(&self, id: u128) -> BoxFuture<'_, Result<bool, Problem>> {

@@ -124,6 +124,7 @@ class Life(Case):
         self.say("assign", unnamed["id"], "--to", "c")
         self.say("assign", interest["id"], "--ledger-account", "income:interest")
         self.assertEqual([self.status(id) for id in "abc"], ["settled"] * 3)
+        self.until(lambda: ": Invoice aa" in self.engine("ledger", "journal").stdout)
         expected = {"assets:bank:main": 19712, "assets:suspense:main": 10000, "expenses:bank-fees:EUR": 300, "income:interest": -12, "liabilities:payouts:EUR": 60000}
         self.assertEqual(self.balances(), {**expected, "equity:opening-balances:EUR": -90000})
 

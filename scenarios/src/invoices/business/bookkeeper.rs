@@ -141,7 +141,26 @@ impl Bookkeeper {
         } else {
             call.json(&body)
         };
-        self.api.expect(&self.api.with_key(call)).await
+        let call = self.api.with_key(call);
+        let mut backoff = Backoff::default();
+        loop {
+            match self.api.send(&call).await? {
+                Ok(body) => return Ok(body),
+                // Payouts reject a node whose clock is ahead of the leader's.
+                Err(problem) if problem.detail.contains("this node's clock reads") => {
+                    self.api.switch_node()
+                }
+                Err(problem) => {
+                    return Err(Violation(
+                        "rejection",
+                        format!("{path}: expected success, got {problem}"),
+                    ));
+                }
+            }
+            backoff
+                .wait(&self.world, || format!("a node that accepts {path}"))
+                .await?;
+        }
     }
 
     async fn get(&mut self, path: &str) -> Check<Value> {

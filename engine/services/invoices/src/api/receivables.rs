@@ -25,7 +25,8 @@ use std::{collections::BTreeMap, time::Duration};
 const MAX_CUSTOMERS: usize = 20_000;
 /// The number of invoices decoded per read.
 const BATCH: usize = 1_000;
-const BOOKING_TIMEOUT: Duration = Duration::from_secs(3);
+/// Longer than the lease that a crashed leader may hold on an entry.
+const BOOKING_TIMEOUT: Duration = Duration::from_secs(6);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A request for the receivables by age.

@@ -19,6 +19,19 @@ pub(super) fn number_of(transaction: &str) -> u128 {
     xxh3_128(format!("transaction {transaction}").as_bytes()).max(1)
 }
 
+/// Returns the number under which the description of a standalone transfer is stored.
+pub(super) fn number_of_transfer(transfer: u128) -> u128 {
+    xxh3_128(&[&b"transfer "[..], &transfer.to_le_bytes()].concat()).max(1)
+}
+
+/// Returns the number under which a transfer's description is stored, if it has one.
+fn description_of(transfer: &Transfer) -> u128 {
+    transaction_of(transfer).unwrap_or_else(|| match transfer.pending_id {
+        0 => number_of_transfer(transfer.id),
+        reservation => number_of_transfer(reservation),
+    })
+}
+
 /// Derives a transfer's id from its index in the transaction.
 fn part_id(transaction: u128, part: u32) -> u128 {
     let bytes = [&transaction.to_le_bytes()[..], &part.to_le_bytes()].concat();
@@ -342,7 +355,7 @@ impl Words {
         let accounts = transfers().flat_map(|one| [one.debit_account_id, one.credit_account_id]);
         let accounts: BTreeSet<u128> = accounts.collect();
         let transactions: BTreeSet<u128> = transfers()
-            .filter_map(|transfer| transaction_of(&transfer))
+            .map(|transfer| description_of(&transfer))
             .collect();
         tables(asked, consistency, move |reader| {
             Ok(Words {
@@ -361,6 +374,11 @@ impl Words {
     /// Returns the description of the transaction that a transfer belongs to.
     pub fn transaction(&self, transfer: &Transfer) -> Option<&Description> {
         self.transactions.get(&transaction_of(transfer)?)
+    }
+
+    /// Returns the description of a transfer: that of its transaction, its reservation, or its own.
+    pub fn description(&self, transfer: &Transfer) -> Option<&Description> {
+        self.transactions.get(&description_of(transfer))
     }
 
     /// Returns the balance of one of an event's accounts right after the event.

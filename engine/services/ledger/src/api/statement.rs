@@ -93,7 +93,7 @@ impl StatementEntry {
             other_account_id: Number(other),
             other_account: words.name(other),
             transaction: words.transaction(transfer).map(|told| told.name.clone()),
-            description: words.transaction(transfer).map(|told| told.text.clone()),
+            description: words.description(transfer).map(|told| told.text.clone()),
             change: match kind(transfer) {
                 TransferKind::Pending | TransferKind::Void => "0".to_owned(),
                 _ => balance(class, debits, credits),

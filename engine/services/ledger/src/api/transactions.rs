@@ -314,7 +314,10 @@ impl TransactionReply {
         TransactionReply {
             id: told.map_or_else(|| first.transfer.id.to_string(), |told| told.name.clone()),
             date: date(told_day.unwrap_or((first.timestamp / DAY) as u32)),
-            description: told.map(|told| told.text.clone()).unwrap_or_default(),
+            description: words
+                .description(&first.transfer)
+                .map(|told| told.text.clone())
+                .unwrap_or_default(),
             notes: told.map(|told| told.notes.clone()).unwrap_or_default(),
             postings: debits.chain(credits).collect(),
             booked_at: Exact(first.timestamp).to_string(),

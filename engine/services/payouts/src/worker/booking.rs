@@ -4,12 +4,14 @@ use super::{Books, Movement, Phase, WorkerContext, again_if, words};
 use crate::{
     command::Order,
     course::Course,
+    ids::SPAN,
     proposer::read,
     store::{self, Book, Entry, Step},
 };
 use holdfast_api::{Consistency, Problem};
 use holdfast_host::BoxFuture;
 use holdfast_replica::tasks::{Task, TaskResult};
+use holdfast_tables::{Reader, SqlError};
 use std::collections::BTreeSet;
 
 const SUBJECT: &str = "booking in the ledger";
@@ -50,11 +52,19 @@ impl Booking<'_> {
         if !self.is_reviewed {
             self.review().await?;
         }
-        let (after, entries) = read(&self.context.backend, Consistency::Stale, |tables| {
-            let after = Course::read(tables)?.booked;
-            Ok((after, store::entries(tables, after, AT_ONCE)?))
-        })
-        .await?;
+        let (after, entries, descriptions) =
+            read(&self.context.backend, Consistency::Stale, |tables| {
+                let after = Course::read(tables)?.booked;
+                let entries = store::entries(tables, after, AT_ONCE)?;
+                let mut descriptions = Vec::new();
+                for entry in entries.iter().filter(|entry| !entry.is_refused) {
+                    let text = describe(tables, entry)?;
+                    descriptions
+                        .extend(text.map(|text| (entry.step.transfer(&entry.subject), text)));
+                }
+                Ok((after, entries, descriptions))
+            })
+            .await?;
         let Some(through) = entries.last().map(|entry| entry.sequence) else {
             return Ok(false);
         };
@@ -76,6 +86,7 @@ impl Booking<'_> {
                 }
             }
         }
+        self.books.describe(descriptions).await?;
         let statuses = self.books.book(&movements).await?;
         let refused = sequences
             .into_iter()
@@ -133,4 +144,41 @@ fn movement(entry: Entry) -> Movement {
         amount: entry.amount.unsigned_abs(),
         currency: entry.currency,
     }
+}
+
+/// Returns the description of an attempt's entry, such as `Payout bill-7 to Bert Holzbau AG: Timber`.
+fn describe(tables: Reader<'_>, entry: &Entry) -> Result<Option<String>, SqlError> {
+    let Some(attempt) = entry.attempt else {
+        return Ok(None);
+    };
+    let purpose = match entry.step {
+        Step::Reserve => "Payout",
+        Step::Fee => "Fee for payout",
+        Step::FeeBack => "Refund of the fee for payout",
+        Step::Return => "Return of payout",
+        Step::Withdrawal => "Withdrawal of payout",
+        Step::Late => "Late debit of payout",
+        // The ledger shows a reservation's description for the transfer that posts or voids it.
+        Step::Post | Step::Void => return Ok(None),
+        Step::Line | Step::Assignment | Step::Charge | Step::Opening => return Ok(None),
+    };
+
+    let ordered = store::ordered(tables, attempt / SPAN)?;
+    let id = ordered.spec.id.as_deref().unwrap_or(&entry.subject);
+    let mut text = format!("{purpose} {id}");
+    let mut name = ordered.spec.payee.name.clone();
+    // Only a later attempt can have another payee than the order.
+    if attempt % SPAN > 1 {
+        text += &format!(" (attempt {})", attempt % SPAN);
+        if let Some(attempt) = store::attempt(tables, attempt)? {
+            name.clone_from(&attempt.payee(&ordered).name);
+        }
+    }
+    if let Some(name) = name {
+        text += &format!(" to {name}");
+    }
+    if let Some(reference) = &ordered.spec.reference {
+        text += &format!(": {reference}");
+    }
+    Ok(Some(text))
 }

@@ -68,6 +68,11 @@ pub trait Books: Send + Sync + 'static {
 
     /// Returns the reason why `name` is not a valid account name, if any.
     fn fault_of(&self, name: &str) -> Option<&'static str>;
+
+    /// Records the descriptions of transfers, by transfer id. A transfer keeps its first description.
+    fn describe(&self, _descriptions: Vec<(u128, String)>) -> BoxFuture<'_, Result<(), Problem>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 }
 
 /// The state of a reservation in the ledger.
