@@ -16,7 +16,7 @@ pub struct Tool {
 }
 
 /// All system programs that tests use.
-pub const TOOLS: [Tool; 13] = [
+pub const TOOLS: [Tool; 14] = [
     Tool {
         program: "age",
         package: "age",

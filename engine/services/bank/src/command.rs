@@ -107,7 +107,7 @@ pub(crate) struct RunningBalances {
     pub end: i64,
 }
 
-/// What an operator assigns a line to.
+/// The target of a manual match.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Target {

@@ -217,7 +217,7 @@ impl Features {
     }
 }
 
-/// What the ids of two reports say.
+/// The comparison of two reports' ids.
 #[derive(Clone, Copy)]
 struct Evidence {
     /// Whether the bank's references are equal, if both have one.

@@ -140,7 +140,7 @@ pub enum Verdict {
     Unrelated,
 }
 
-/// What a line has paid for.
+/// The items and postings of a matched line.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Match {
     /// The invoices or payouts, each with its share of the line's amount.

@@ -64,7 +64,7 @@ pub struct BankComparison {
     pub expected: Number,
 }
 
-/// What the tables say about an account.
+/// The balances of an account according to the tables.
 struct Summary {
     account: Account,
     totals: Totals,

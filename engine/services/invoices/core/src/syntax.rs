@@ -120,7 +120,7 @@ pub(crate) fn read_lines(element: Element, paths: &[&str]) -> Option<String> {
     (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
-/// What a writer needs besides the document.
+/// A writer's inputs besides the document.
 #[derive(Clone, Copy)]
 pub(crate) struct Output<'a> {
     pub supplement: &'a Supplement,

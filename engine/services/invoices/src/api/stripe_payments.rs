@@ -45,7 +45,7 @@ pub struct StripePayment {
     pub fees: Vec<String>,
     /// Whether all fees have been read from Stripe.
     pub has_all_fees: bool,
-    /// What an operator must resolve, and how.
+    /// The problem that an operator must resolve, with its remedy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
 }

@@ -93,7 +93,7 @@ operations! {
         show: show_report;
 }
 
-/// What one document adds to a period.
+/// One document's contribution to a period.
 struct Contribution {
     currency: Currency,
     country: String,

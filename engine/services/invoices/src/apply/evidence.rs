@@ -24,7 +24,7 @@ use std::cmp::Reverse;
 /// The maximum number of customers with one name or IBAN, and of their invoices with one amount, that are compared.
 const MAX_COMPARED: usize = 50;
 
-/// What to do with a line.
+/// The decision about a line.
 pub(super) enum Decision {
     Pay(Vec<Placed>),
     Review(Review),
