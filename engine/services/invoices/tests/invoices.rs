@@ -1,7 +1,7 @@
 //! Invoices, used through the binary and judged by the tools of others. The Python scripts beside this file have the cases.
 
-use holdfast_fixtures::{Scripts, public, skip};
-use std::path::{Path, PathBuf};
+use holdfast_fixtures::{Scripts, public};
+use std::path::PathBuf;
 
 const FONT: &str = "/usr/share/fonts/truetype/dejavu/DejaVuSans.ttf";
 
@@ -59,11 +59,7 @@ fn xrechnung_and_peppol_are_written() {
 
 #[test]
 fn sellers_outside_the_euro_area_can_bill() {
-    if Path::new(FONT).exists() {
-        SCRIPTS.run("abroad.Abroad", &[], &["pdftotext"], None);
-    } else {
-        skip("invoices, abroad.Abroad: DejaVu Sans is missing");
-    }
+    SCRIPTS.run("abroad.Abroad", &[], &["pdftotext", FONT], None);
 }
 
 #[test]

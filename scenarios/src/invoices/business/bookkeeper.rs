@@ -1,6 +1,9 @@
 //! The company's bookkeeper, who bills, pays, imports statements and audits the books.
 
-use super::bank::{Account, Format, IBAN, Transfer};
+use super::{
+    bank::{Account, Format, IBAN, Transfer},
+    cards::{self, Stripe},
+};
 use crate::{
     cluster,
     invoices::{
@@ -55,6 +58,7 @@ pub struct Bookkeeper {
     api: Api,
     draws: Draws,
     account: Account,
+    stripe: Stripe,
     invoices: Vec<Invoice>,
     /// The days so far. They are in the past, so that the clocks need not move.
     days: RangeInclusive<Day>,
@@ -68,6 +72,15 @@ fn amount(value: &Value) -> i64 {
     fixed(value, 2).unwrap_or_default()
 }
 
+/// Returns the debit of an account in a trial balance, in cents.
+fn debit_balance(report: &Value, name: &str) -> Option<i64> {
+    let mut accounts = items(&report["accounts"]).iter();
+    fixed(
+        &accounts.find(|account| account["account"] == name)?["debit"],
+        0,
+    )
+}
+
 impl Bookkeeper {
     pub fn new(world: &World, host: &Host) -> Bookkeeper {
         let first = (WORLD_BEGINS.as_nanos() / super::SECOND / 86_400) as i64 - 20;
@@ -76,6 +89,7 @@ impl Bookkeeper {
             api: Api::new(world, host),
             draws: Draws::new(world.plan().seed, Domain::Workload, SWARM),
             account: Account::default(),
+            stripe: Stripe::default(),
             invoices: Vec::new(),
             days: first..=first - 1,
             missing: BTreeSet::new(),
@@ -97,6 +111,13 @@ impl Bookkeeper {
             )
             .await?;
         }
+        let path = format!("/invoices/customers/{}", cards::CUSTOMER);
+        self.write(
+            Method::PATCH,
+            &path,
+            json!({"name": "Card Holder", "country": "DE"}),
+        )
+        .await?;
         let account = json!({"name": "Seller", "iban": IBAN});
         self.write(Method::PATCH, "/payouts/accounts/main", account)
             .await?;
@@ -182,6 +203,11 @@ impl Bookkeeper {
         for _ in 0..self.draws.range(0, 5) {
             self.receive(day);
         }
+        if self.draws.chance(0.4) {
+            self.sell_by_card(day).await?;
+        }
+        let events = self.draws.range(0, 5);
+        self.deliver_events(events).await?;
 
         for _ in 0..self.draws.range(0, 4) {
             let age = self.draws.magnitude(1, 5) as i64 - 1;
@@ -211,6 +237,32 @@ impl Bookkeeper {
             total,
             is_paid: false,
         });
+        Ok(())
+    }
+
+    async fn sell_by_card(&mut self, day: Day) -> Check {
+        let id = format!("card-{day}");
+        let lines = json!([{"name": "Lamp", "price": "40.00"}]);
+        let draft = json!({"id": id, "customer": cards::CUSTOMER, "lines": lines, "prices_include_tax": true, "finalize": true});
+        self.write(Method::POST, "/invoices", draft).await?;
+        self.stripe.charge(&id, 4_000, &mut self.draws);
+        Ok(())
+    }
+
+    /// Delivers up to `limit` of Stripe's events.
+    async fn deliver_events(&mut self, limit: u64) -> Check {
+        for _ in 0..limit {
+            let Some(event) = self.stripe.next_event(&mut self.draws) else {
+                break;
+            };
+            let response = self.api.send_event(&event, cards::SECRET, 0).await?;
+            response.map_err(|problem| {
+                Violation(
+                    "rejection",
+                    format!("{event}: expected success, got {problem}"),
+                )
+            })?;
+        }
         Ok(())
     }
 
@@ -352,6 +404,7 @@ impl Bookkeeper {
         while let Some(&day) = self.missing.last() {
             self.import(Format::Statement, day..=day).await?;
         }
+        self.deliver_events(u64::MAX).await?;
         self.api.drain().await?;
         self.review().await?;
 
@@ -370,6 +423,7 @@ impl Bookkeeper {
                 .await?;
         }
         self.check_balances().await?;
+        self.check_stripe().await?;
         self.check_payers().await
     }
 
@@ -387,9 +441,7 @@ impl Bookkeeper {
                     date(day)
                 ))
                 .await?;
-            let mut accounts = items(&report["accounts"]).iter();
-            let account = accounts.find(|account| account["account"] == "assets:bank:main");
-            let booked = account.and_then(|account| fixed(&account["debit"], 0));
+            let booked = debit_balance(&report, "assets:bank:main");
             let expected = self.account.balance(day);
             ensure(booked == Some(expected), "ledger-equals-bank", || {
                 format!(
@@ -401,9 +453,32 @@ impl Bookkeeper {
         Ok(())
     }
 
+    /// Waits until the ledger has Stripe's balance and fees.
+    async fn check_stripe(&mut self) -> Check {
+        let Stripe { received, fees, .. } = self.stripe;
+        let expected = [
+            ("assets:stripe:EUR", received - fees),
+            ("expenses:stripe-fees:EUR", fees),
+        ];
+        let mut backoff = Backoff::default();
+        loop {
+            let report = self.get("/ledger/trial-balance?ledger=978").await?;
+            let booked =
+                expected.map(|(name, _)| (name, debit_balance(&report, name).unwrap_or(0)));
+            if booked == expected {
+                return Ok(());
+            }
+            backoff
+                .wait(&self.world, || {
+                    format!("the balances {expected:?}, not {booked:?}")
+                })
+                .await?;
+        }
+    }
+
     /// Checks that each matched line is from the invoice's customer, and that the invoices have no other money.
     async fn check_payers(&mut self) -> Check {
-        let mut matched = 0;
+        let mut matched = self.stripe.received;
         for line in self.lines("matched").await? {
             let numbers = items(&line["matched"]);
             let mut invoices = self
@@ -430,7 +505,7 @@ impl Bookkeeper {
             .map(|invoice| cents(invoice, "paid") - cents(invoice, "refunded"))
             .sum();
         ensure(paid == matched, "own-money", || {
-            format!("invoices have {paid} cents, and their lines {matched}")
+            format!("invoices have {paid} cents, but their lines and card payments {matched}")
         })
     }
 }

@@ -1,10 +1,11 @@
 //! `business`: invoices, payouts, the bank book and the ledger of one company, against a bank that knows the truth.
 //!
 //! The bank's statements are late, overlapping, truncated and in several formats. Its transfers are ambiguous,
-//! misdirected or reversed. The business continues after the faults, and after a restore if the plan has one.
+//! misdirected or reversed. Card payments are refunded and disputed. The business continues after the faults, and after a restore if the plan has one.
 
 mod bank;
 mod bookkeeper;
+mod cards;
 
 use super::{SECOND, check::Violation};
 use crate::{
@@ -12,7 +13,7 @@ use crate::{
     record::own_bug, zoo::zoo,
 };
 use bookkeeper::Bookkeeper;
-use holdfast_invoices::Mutant;
+use holdfast_invoices::{Mutant, Secret};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{full::World, plan::FaultPlan};
 
@@ -81,6 +82,7 @@ async fn simulate(world: World, run: Run) -> u64 {
     cluster::start(&world, planted, |_, config| {
         config.ledger.enabled = true;
         config.invoices.enabled = true;
+        config.invoices.stripe_webhook_secret = Some(Secret(cards::SECRET.to_owned()));
         config.payouts.enabled = true;
     });
     work(&world)

@@ -84,7 +84,7 @@ impl User {
                     - offset(draws, &[0, 0, 1]);
                 transfer.amount = transfer.amount.max(1);
             }
-            // A stranger or another customer pays.
+            // A third party or another customer pays.
             (11, _) => {
                 transfer.payer = (*draws.pick(&["Parent Company", "Kreis Druck"])).to_owned()
             }
