@@ -37,6 +37,8 @@ def validation():
     saxon, stylesheet = PySaxonProcessor(license=False), runpy.run_path(RULES / "check-invoice.py")["stylesheet"]
     compile = lambda syntax: saxon.new_xslt30_processor().compile_stylesheet(stylesheet_text=stylesheet(RULES / f"rules/{syntax}.sch"))
     rules, files = {syntax: compile(syntax) for syntax in ["ubl", "cii"]}, sorted(RULES.glob("examples/*/*"))
+    # This example claims Peppol BIS and violates it.
+    files.remove(RULES / "examples/ubl/issue116.xml")
 
     def official():
         for file in files:

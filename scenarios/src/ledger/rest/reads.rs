@@ -261,7 +261,7 @@ impl RestClient {
         let expected = if omits_ledger && has_two_ledgers {
             Err(BadRequest)
         } else {
-            Ok(expected)
+            Ok(with_currency(expected, ledger))
         };
         self.world.mark("report-checked");
         self.http
@@ -298,7 +298,10 @@ impl RestClient {
             json!({"ledger": CURRENCY, "date": date(day)}),
         );
         self.check(&request, |books| {
-            Ok(books.trial_balance(CURRENCY, Some(day)))
+            Ok(with_currency(
+                books.trial_balance(CURRENCY, Some(day)),
+                CURRENCY,
+            ))
         })
         .await
     }
@@ -340,4 +343,13 @@ impl Books {
             ..account
         }
     }
+}
+
+/// Adds the currency to a report, if its ledger has one.
+fn with_currency(mut report: Value, ledger: u32) -> Value {
+    if ledger == CURRENCY {
+        report["currency"] = json!("BHD");
+        report["decimals"] = json!(3);
+    }
+    report
 }
