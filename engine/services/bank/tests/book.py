@@ -10,7 +10,7 @@ ADDRESS = {"street": "Marktweg 2", "postcode": "04109", "city": "Leipzig", "coun
 
 
 def day(offset=0):
-    return str(datetime.datetime.now(datetime.timezone.utc).date() + datetime.timedelta(offset))
+    return str(datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(offset))
 
 
 def signed(euros):
@@ -19,16 +19,23 @@ def signed(euros):
 
 def entry(euros, name, text, on=0, end="NOTPROVIDED", reversal=False):
     role = "Dbtr" if (euros > 0) != reversal else "Cdtr"
-    details = f"<Refs><EndToEndId>{end}</EndToEndId></Refs><RltdPties><{role}><Nm>{name}</Nm></{role}></RltdPties><RmtInf><Ustrd>{text}</Ustrd></RmtInf>"
-    head = f"{signed(euros)}<RvslInd>{str(reversal).lower()}</RvslInd><Sts>BOOK</Sts><BookgDt><Dt>{day(on)}</Dt></BookgDt>"
+    details = f"<Refs><EndToEndId>{end}</EndToEndId></Refs>"
+    details += f"<RltdPties><{role}><Nm>{name}</Nm></{role}></RltdPties><RmtInf><Ustrd>{text}</Ustrd></RmtInf>"
+    head = (
+        f"{signed(euros)}<RvslInd>{str(reversal).lower()}</RvslInd><Sts>BOOK</Sts><BookgDt><Dt>{day(on)}</Dt></BookgDt>"
+    )
     return euros, f"<Ntry>{head}<NtryDtls><TxDtls>{details}</TxDtls></NtryDtls></Ntry>"
 
 
 def camt(opening, *entries, on=0, account=OURS):
     balances = [("OPBD", opening), ("CLBD", opening + sum(euros for euros, _ in entries))]
-    body = "".join(f"<Bal><Tp><CdOrPrtry><Cd>{code}</Cd></CdOrPrtry></Tp>{signed(euros)}<Dt><Dt>{day(on)}</Dt></Dt></Bal>" for code, euros in balances)
+    body = "".join(
+        f"<Bal><Tp><CdOrPrtry><Cd>{code}</Cd></CdOrPrtry></Tp>{signed(euros)}<Dt><Dt>{day(on)}</Dt></Dt></Bal>"
+        for code, euros in balances
+    )
     body += "".join(xml for _, xml in entries)
-    return f"<Document><BkToCstmrStmt><Stmt><Acct><Id><IBAN>{account}</IBAN></Id></Acct>{body}</Stmt></BkToCstmrStmt></Document>".encode()
+    statement = f"<Stmt><Acct><Id><IBAN>{account}</IBAN></Id></Acct>{body}</Stmt>"
+    return f"<Document><BkToCstmrStmt>{statement}</BkToCstmrStmt></Document>".encode()
 
 
 class Case(NodeCase):
@@ -37,7 +44,12 @@ class Case(NodeCase):
     def setUp(self):
         super().setUp()
         self.serve("ledger.enabled=true")
-        self.other("invoices", "PATCH", "/seller", {"name": "Nordlicht GmbH", "vat_id": "DE123456789", "iban": OURS, "tax": 19, **ADDRESS})
+        self.other(
+            "invoices",
+            "PATCH",
+            "/seller",
+            {"name": "Nordlicht GmbH", "vat_id": "DE123456789", "iban": OURS, "tax": 19, **ADDRESS},
+        )
         for id, name, iban in [("anna", "Anna Druck KG", ANNA), ("bert", "Bert Holzbau AG", BERT)]:
             self.other("invoices", "PATCH", f"/customers/{id}", {"name": name, "iban": iban, **ADDRESS})
 
@@ -49,7 +61,13 @@ class Case(NodeCase):
             self.service = "bank"
 
     def issue(self, id, euros, customer="anna"):
-        draft = {"id": id, "customer": customer, "lines": [{"name": "Work", "price": euros}], "prices_include_tax": True, "finalize": True}
+        draft = {
+            "id": id,
+            "customer": customer,
+            "lines": [{"name": "Work", "price": euros}],
+            "prices_include_tax": True,
+            "finalize": True,
+        }
         return self.other("invoices", "POST", "", draft)["number"]
 
     def open_amounts(self, *ids):
@@ -64,13 +82,18 @@ class Case(NodeCase):
     def bank_balances(self):
         """Waits until the books agree, and returns the balances of the bank's ledger accounts in euros."""
         self.until(lambda: self.ask("GET", "/reconciliation")["agrees"])
-        return {name: cents // 100 for name, cents in self.accounts().items() if name.startswith(("assets:bank", "assets:suspense"))}
+        return {
+            name: cents // 100
+            for name, cents in self.accounts().items()
+            if name.startswith(("assets:bank", "assets:suspense"))
+        }
 
 
 class Importing(Case):
     def test_overlapping_files_of_any_format_book_each_line_once_on_its_date(self):
         power, phone = entry(-100, "Stadtwerk", "Power", on=-2), entry(-40, "Netz AG", "Phone", on=-1)
-        table = f"Date,Name,Amount,Description\n{day(-1)},Netz AG,-40.00,Phone\n{day(-2)},Stadtwerk,-100.00,Power\n".encode()
+        rows = f"{day(-1)},Netz AG,-40.00,Phone\n{day(-2)},Stadtwerk,-100.00,Power\n"
+        table = f"Date,Name,Amount,Description\n{rows}".encode()
         files = [camt(900, phone, on=-1), table, camt(1000, power, on=-2), camt(1000, power, phone, on=-1), table]
         self.assertEqual([self.load(file)["new"] for file in files], [1, 1, 0, 0, 0])
         self.assertEqual(self.bank_balances(), {"assets:bank:EUR": 860, "assets:suspense:EUR": 140})
@@ -81,7 +104,9 @@ class Importing(Case):
 
     def test_equal_payments_in_consecutive_statements_are_two(self):
         fee = entry(29, "Anna Druck KG", "Fee")
-        self.assertEqual([self.load(file)["new"] for file in [camt(0, fee), camt(29, fee), camt(0, fee, fee, fee)]], [1, 1, 1])
+        self.assertEqual(
+            [self.load(file)["new"] for file in [camt(0, fee), camt(29, fee), camt(0, fee, fee, fee)]], [1, 1, 1]
+        )
         self.assertEqual(self.bank_balances()["assets:bank:EUR"], 87)
 
     def test_a_possible_duplicate_waits_unbooked(self):
@@ -120,7 +145,11 @@ class Matching(Case):
         self.engine("invoices", "set-series", "invoice", "--pattern", "{year}-{0000}", "--first", 115)
         number = self.issue("a", 900)
         self.issue("b", 238, "bert")
-        lines = [entry(900, "Finanzamt", f"Refund of {day()[:4]}-01-15"), entry(60, "Third Party", number), entry(900, "Bert Holzbau AG", number)]
+        lines = [
+            entry(900, "Finanzamt", f"Refund of {day()[:4]}-01-15"),
+            entry(60, "Third Party", number),
+            entry(900, "Bert Holzbau AG", number),
+        ]
         self.assertEqual(self.load(camt(0, *lines))["open"], 3)
         self.assertEqual(self.open_amounts("a", "b"), [900, 238])
 

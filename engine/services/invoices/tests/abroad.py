@@ -14,8 +14,29 @@ class Profiles(Case):
     def export_all(self):
         """Exports all kinds of invoices to a French and to a German buyer, in each profile."""
         self.open_shop()
-        self.say("set-seller", "--contact", "Accounts", "--phone", "+49 40 123456", "--peppol-id", "9930:DE123456789", "--note", "Thanks", "--tax-currency", "EUR")
-        self.say("set-customer", "arts", "--vat-id", "FR40303265045", "--peppol-id", "9957:FR40303265045", "--buyer-reference", "R-1")
+        self.say(
+            "set-seller",
+            "--contact",
+            "Accounts",
+            "--phone",
+            "+49 40 123456",
+            "--peppol-id",
+            "9930:DE123456789",
+            "--note",
+            "Thanks",
+            "--tax-currency",
+            "EUR",
+        )
+        self.say(
+            "set-customer",
+            "arts",
+            "--vat-id",
+            "FR40303265045",
+            "--peppol-id",
+            "9957:FR40303265045",
+            "--buyer-reference",
+            "R-1",
+        )
         self.say("set-rate", "medical", "--category", "exempt", "--reason", "Medical care")
         for currency in ["CHF", "JPY"]:
             self.say("set-exchange-rate", f"{currency}-EUR-{day(0)}", "--rate", "1.05")
@@ -24,7 +45,10 @@ class Profiles(Case):
             self.say("set-customer", "arts", "--country", country)
             drafts = {id: draft for id, draft in DRAFTS.items() if (id, country) != ("intra-community", "DE")}
             ids += [self.issue(id=f"{country}-{id}", note="Fragile", **draft)["id"] for id, draft in drafts.items()]
-            ids += [self.ask("POST", f"/{country}-{id}/credit-notes", {"id": f"{country}-credit-{id}"})["id"] for id in ["discounts", "prepaid"]]
+            ids += [
+                self.ask("POST", f"/{country}-{id}/credit-notes", {"id": f"{country}-credit-{id}"})["id"]
+                for id in ["discounts", "prepaid"]
+            ]
         for id in ids:
             for format in ["xrechnung", "xrechnung-cii", "peppol"]:
                 (self.folder / f"{id}.{format}.xml").write_bytes(self.ask("GET", f"/{id}/file?format={format}"))
@@ -44,7 +68,11 @@ class Profiles(Case):
         self.say("set-customer", "arts", "--e-invoice", "xrechnung")
         self.issue(line(1), id="a", finalize=False)
         self.refuses("BR-DE-15", "export", "old", "--format", "xrechnung")
-        for rule, fix in [("BR-DE-15", ["set-customer", "arts", "--buyer-reference", "991-1"]), ("BR-DE-5", ["set-seller", "--contact", "A"]), ("BR-DE-6", ["set-seller", "--phone", "123"])]:
+        for rule, fix in [
+            ("BR-DE-15", ["set-customer", "arts", "--buyer-reference", "991-1"]),
+            ("BR-DE-5", ["set-seller", "--contact", "A"]),
+            ("BR-DE-6", ["set-seller", "--phone", "123"]),
+        ]:
             self.refuses(rule, "finalize", "a")
             self.say(*fix)
         self.say("finalize", "a")
@@ -57,7 +85,9 @@ class Official(Case):
     def test_the_official_rules_accept_all_kinds_of_invoices(self):
         files = self.export_all()
         for script in ["cius/check.py", "en16931/check-invoice.py"]:
-            result = subprocess.run([f"{os.environ['HOLDFAST_SAXON']}/bin/python3", DATA / script, *files], capture_output=True, text=True)
+            result = subprocess.run(
+                [f"{os.environ['HOLDFAST_SAXON']}/bin/python3", DATA / script, *files], capture_output=True, text=True
+            )
             self.assertEqual([row for row in result.stdout.splitlines() if "fatal" in row], [])
             self.assertEqual(result.returncode, 0, result.stderr)
 
@@ -65,7 +95,19 @@ class Official(Case):
 class Abroad(Case):
     def move_to(self, country, currency, *settings):
         self.open_shop(*settings)
-        self.say("set-seller", "--country", country, "--currency", currency, "--vat-id", "", "--iban", "", "--registration", "")
+        self.say(
+            "set-seller",
+            "--country",
+            country,
+            "--currency",
+            currency,
+            "--vat-id",
+            "",
+            "--iban",
+            "",
+            "--registration",
+            "",
+        )
         self.say("set-customer", "arts", "--country", country)
 
     def printed(self, id, *command):
@@ -79,7 +121,9 @@ class Abroad(Case):
         self.issue(line(200, tax="8.875"), line(5, tax="exempt"), id="a")
         text = self.printed("a", "pdftotext", "-layout", "a.pdf", "-")
         self.assertNotIn("VAT", text)
-        self.assertRegex(text, r"(?s)Sales tax 8.875% on 200.00 USD +17.75.*Routing number +121042882.*Account number +4400")
+        self.assertRegex(
+            text, r"(?s)Sales tax 8.875% on 200.00 USD +17.75.*Routing number +121042882.*Account number +4400"
+        )
         self.assertIn("(letter)", self.printed("a", "pdfinfo", "a.pdf"))
         self.refuses("has no e-invoice", "export", "a")
 
@@ -89,8 +133,13 @@ class Abroad(Case):
         self.refuses("sum of the rate's", "set-rate", "quebec", "--percent", "15")
         # 14.975 % of 10.10 would be 1.51.
         self.assertEqual(self.issue(line("10.10"), id="a", tax="quebec")["total"], 1010 + 51 + 101)
-        self.assertRegex(self.say("export", "a", "--format", "text"), r"GST 5% on .* 0.51 CAD\n +QST 9.975% on .* 1.01 CAD\n")
-        taxes = lambda: {name: cents for name, cents in self.balances().items() if name.startswith("liabilities")}
+        self.assertRegex(
+            self.say("export", "a", "--format", "text"), r"GST 5% on .* 0.51 CAD\n +QST 9.975% on .* 1.01 CAD\n"
+        )
+
+        def taxes():
+            return {name: cents for name, cents in self.balances().items() if name.startswith("liabilities")}
+
         self.assertEqual(taxes(), {"liabilities:tax:CAD:5:GST": -51, "liabilities:tax:CAD:9.975:QST": -101})
         self.ask("POST", "", {"customer": "arts", "lines": [line(1, tax="quebec"), line(1, tax="14.975")]}, 400)
         self.say("credit", "a", "--line", '{"line": 1}')
@@ -102,7 +151,10 @@ class Abroad(Case):
             self.say("set-rate", country.lower(), "--percent", "20")
             self.say("set-customer", "arts", "--country", country)
             self.issue(line(100), tax=country)
-        self.assertEqual({name for name in self.balances() if "vat" in name}, {f"liabilities:vat:EUR:20{end}" for end in ["", ":at", ":fr"]})
+        self.assertEqual(
+            {name for name in self.balances() if "vat" in name},
+            {f"liabilities:vat:EUR:20{end}" for end in ["", ":at", ":fr"]},
+        )
 
     def test_vat_is_stated_in_the_tax_currency(self):
         self.open_shop()

@@ -34,9 +34,13 @@ class Batches(Case):
         self.issue(line(100), id="first", issue_date="2025-02-01")
         self.proof("first")
         postings = json.loads(self.ledger("transaction", "invoice:first:1", "--json"))["postings"]
-        sides = [f"--{side}={one['account']}={one[side]}" for one in postings for side in ["debit", "credit"] if side in one]
+        sides = [
+            f"--{side}={one['account']}={one[side]}" for one in postings for side in ["debit", "credit"] if side in one
+        ]
         for id in ["reworded", "different"]:
-            self.ledger("book", f"invoice:{id}:1", *sides, "--code", 380, "--description", "By hand", "--date", "2025-03-01")
+            self.ledger(
+                "book", f"invoice:{id}:1", *sides, "--code", 380, "--description", "By hand", "--date", "2025-03-01"
+            )
         self.ledger("close", "2025-12-31")
 
         self.serve()
@@ -52,5 +56,8 @@ class Batches(Case):
         self.assertEqual([one["task"]["id"] for one in waiting], ["invoice:different:1"])
         self.assertIn("its id has been used with another `amount`", waiting[0]["task"]["reason"])
         journal = {one["id"]: one for one in map(json.loads, self.ledger("journal", "--json").splitlines())}
-        self.assertEqual(sorted(journal), [f"invoice:{id}" for id in ["closed:1:late", "different:1", "first:1", "plain:1", "reworded:1"]])
+        self.assertEqual(
+            sorted(journal),
+            [f"invoice:{id}" for id in ["closed:1:late", "different:1", "first:1", "plain:1", "reworded:1"]],
+        )
         self.assertEqual(journal["invoice:reworded:1"]["description"], "By hand")

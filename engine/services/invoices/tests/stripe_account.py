@@ -54,7 +54,9 @@ class Account(Case):
         signature = hmac.new(b"whsec_1", b"%d." % now + body, "sha256").hexdigest()
         headers = {"Stripe-Signature": f"t={now},v1={signature}", "Content-Type": "application/json"}
         try:
-            response = urllib.request.urlopen(urllib.request.Request(f"http://{self.address}/stripe/events", body, headers))
+            response = urllib.request.urlopen(
+                urllib.request.Request(f"http://{self.address}/stripe/events", body, headers)
+            )
         except urllib.error.HTTPError as error:
             response = error
         with response:
@@ -79,7 +81,9 @@ class Account(Case):
                 event("refund.failed", 4, id="re_1", amount=1000, status="failed", **of),
                 event("charge.refunded", 5, **charge, amount_refunded=700),
                 event("charge.dispute.funds_withdrawn", 6, **dispute, balance_transactions=[withdrawn]),
-                event("charge.dispute.closed", 7, **dispute, status="won", balance_transactions=[withdrawn, reinstated]),
+                event(
+                    "charge.dispute.closed", 7, **dispute, status="won", balance_transactions=[withdrawn, reinstated]
+                ),
                 event("charge.dispute.created", 8, id="dp_2", amount=9, status="warning_needs_response", **of),
             ]
             random.Random(seed).shuffle(events)
@@ -91,7 +95,9 @@ class Account(Case):
 
     def test_fees_are_looked_up_and_conversions_booked(self):
         self.stripe.objects.update(
-            pi_1={"latest_charge": "ch_1"}, ch_1={"balance_transaction": "txn_1"}, txn_1=transaction("txn_1", 13000, 400, "usd")
+            pi_1={"latest_charge": "ch_1"},
+            ch_1={"balance_transaction": "txn_1"},
+            txn_1=transaction("txn_1", 13000, 400, "usd"),
         )
         self.issue(line(100), id="a")
         self.assertEqual(self.send({**succeeded("pi_1", "a"), "livemode": True}), 400)
