@@ -9,7 +9,9 @@
 
 mod group;
 
-pub use group::{ClusterHandle, GroupSpec, OpenMachine, StateKind, tables_opener};
+pub use group::{
+    ClusterHandle, GroupSpec, LocalReplica, OpenMachine, ReplicaStarter, StateKind, tables_opener,
+};
 
 use crate::{
     Acceptor, AllowedHosts, Backend, Dispatcher, HttpLimits, Origins, Parts, Planted, RequestIds,

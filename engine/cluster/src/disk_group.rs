@@ -4,15 +4,16 @@ use crate::{
     disk_start::DiskStart,
     group_bootstrap::GroupBootstrap,
     groups::{StartCondition, Starter},
+    repair::POLL_INTERVAL,
     replica::cluster_version,
 };
 use holdfast_api::{
     DiskGroup, LateGroup,
-    launch::{ClusterHandle, GroupSpec, OpenMachine, StateKind},
+    launch::{ClusterHandle, GroupSpec, OpenMachine, ReplicaStarter, StateKind},
 };
 use holdfast_host::BoxFuture;
-use holdfast_replica::{Cluster, DiskHandle, Settings};
-use std::{path::PathBuf, sync::Arc};
+use holdfast_replica::{Cluster, DiskHandle, ReplicaHandle, Settings};
+use std::{future::pending, path::PathBuf, sync::Arc};
 use tokio::sync::watch;
 
 /// Number of entries kept in the log after a snapshot. Each can be a megabyte, and all are held in memory.
@@ -47,14 +48,19 @@ impl ClusterHandle for Starter {
         &self,
         spec: &'static GroupSpec,
         open: OpenMachine,
-    ) -> (LateGroup, BoxFuture<'static, Option<DiskHandle>>) {
+    ) -> (LateGroup, Box<dyn ReplicaStarter>) {
         let condition = spec
             .lazy_since
             .map_or(StartCondition::Always, |_| StartCondition::OnceCreated);
         self.groups.require(spec.name, condition);
 
+        let mut starter = self.clone();
+        if spec.kind == StateKind::Tables {
+            shorten_log(&mut starter.settings);
+        }
+        starter.settings.keep_entries = starter.settings.keep_entries.min(KEPT_ENTRIES);
         let bootstrap = GroupBootstrap {
-            starter: self.clone(),
+            starter,
             name: spec.name,
             since: spec.lazy_since.unwrap_or_default(),
         };
@@ -68,17 +74,56 @@ impl ClusterHandle for Starter {
             open,
             handle_sender,
         };
-        let started = async move {
-            if condition == StartCondition::OnceCreated && !bootstrap.wait_until_created().await {
+        let replica = ServiceReplica {
+            bootstrap,
+            start,
+            running: None,
+        };
+        (group, Box::new(replica))
+    }
+}
+
+/// This node's replica of a service's group.
+struct ServiceReplica {
+    bootstrap: GroupBootstrap,
+    start: DiskStart,
+    /// The running replica, and the reason to restart it once there is one.
+    running: Option<(ReplicaHandle<()>, watch::Receiver<String>)>,
+}
+
+impl ReplicaStarter for ServiceReplica {
+    fn start(&mut self) -> BoxFuture<'_, Option<DiskHandle>> {
+        Box::pin(async {
+            let spec = self.start.spec;
+            if spec.lazy_since.is_some() && !self.bootstrap.wait_until_created().await {
                 return None;
             }
-            let mut starter = bootstrap.starter;
-            if spec.kind == StateKind::Tables {
-                shorten_log(&mut starter.settings);
-            }
-            starter.settings.keep_entries = starter.settings.keep_entries.min(KEPT_ENTRIES);
-            start.run(starter).await
-        };
-        (group, Box::pin(started))
+
+            let starter = self.bootstrap.starter.clone();
+            let restart = starter.groups.subscribe_to_restart(spec.name);
+            let replica = self.start.run(starter).await?;
+            let disk = replica.disk();
+            self.running = Some((replica, restart));
+            Some(disk)
+        })
+    }
+
+    fn stop_for_restart(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            let Some((replica, restart)) = &mut self.running else {
+                return pending().await;
+            };
+            let (starter, name) = (&self.bootstrap.starter, self.start.spec.name);
+            restart.changed().await.expect("`Groups` holds the sender");
+            let reason = restart.borrow().clone();
+            tracing::warn!(group = name, reason, "restarting the replica");
+
+            // Requests wait for the next start.
+            self.start.handle_sender.send_replace(None);
+            replica.shutdown().await;
+            starter.groups.remove(name);
+            // A failure that recurs at once must not cause a tight loop.
+            starter.host.sleep(POLL_INTERVAL).await;
+        })
     }
 }

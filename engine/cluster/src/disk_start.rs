@@ -21,7 +21,7 @@ const FETCHED: &str = "fetched.tmp";
 const REBUILD_ADVICE: &str =
     "Start this node with an empty data directory: the other members will replicate the data to it";
 
-/// A group that is about to start.
+/// The inputs to each start of a group's replica.
 pub(crate) struct DiskStart {
     pub spec: &'static GroupSpec,
     pub open: OpenMachine,
@@ -47,7 +47,7 @@ impl From<io::Error> for Obstacle {
 
 impl DiskStart {
     /// Starts the replica. If the group cannot be used, reports the reason and returns `None`.
-    pub async fn run(self, mut starter: Starter) -> Option<DiskHandle> {
+    pub async fn run(&self, mut starter: Starter) -> Option<ReplicaHandle<()>> {
         let GroupSpec { name, title, .. } = *self.spec;
         let mut attempt = self.start(&mut starter).await;
         while let Err(Obstacle::Corrupt(reason)) = &attempt {
@@ -77,15 +77,17 @@ impl DiskStart {
             true => format!(". {}", self.remedy(&starter)),
             false => String::new(),
         };
-        let (mut failed, handle_sender) = (replica.failed(), self.handle_sender);
+        let (watched, handle_sender) = (replica.clone(), self.handle_sender.clone());
         starter.host.spawn("disk-group-failure", async move {
-            if let Ok(why) = failed.wait_for(Option::is_some).await {
+            if let Ok(why) = watched.failed().wait_for(Option::is_some).await
+                && !watched.starts_again()
+            {
                 let why = why.as_deref().unwrap_or_default();
                 let message = format!("{title} cannot be used: {why}{advice}");
                 handle_sender.send_replace(Some(Err(message)));
             }
         });
-        Some(replica.disk())
+        Some(replica)
     }
 
     fn directory(&self, starter: &Starter) -> PathBuf {

@@ -37,6 +37,8 @@ pub struct Groups {
     failed: watch::Sender<Option<String>>,
     /// Whether a restart resolves the failure.
     starts_again: Arc<AtomicBool>,
+    /// Requests to restart a single replica, each with its reason, by group name.
+    restarts: Arc<Mutex<BTreeMap<String, watch::Sender<String>>>>,
     /// Corruption that does not stop the node, by group name.
     corruptions: Arc<Mutex<BTreeMap<String, String>>>,
     /// The groups that the node should run, whether or not they have started.
@@ -56,6 +58,7 @@ impl Default for Groups {
             by_name: Arc::default(),
             failed: watch::Sender::new(None),
             starts_again: Arc::default(),
+            restarts: Arc::default(),
             corruptions: Arc::default(),
             required: Arc::default(),
         }
@@ -288,6 +291,7 @@ impl Groups {
 
     /// Records that a group has failed permanently.
     pub(crate) fn fail(&self, name: &str, why: &str) {
+        self.starts_again.store(false, Ordering::Relaxed);
         self.failed
             .send_replace(Some(format!("group `{name}`: {why}")));
     }
@@ -296,6 +300,30 @@ impl Groups {
     pub(crate) fn restart_node(&self, reason: String) {
         self.starts_again.store(true, Ordering::Relaxed);
         self.failed.send_replace(Some(reason));
+    }
+
+    /// Returns a receiver of the requests to restart a group's replica. It replaces the previous one.
+    pub(crate) fn subscribe_to_restart(&self, name: &str) -> watch::Receiver<String> {
+        let (sender, receiver) = watch::channel(String::new());
+        let mut restarts = self.restarts.lock().expect("no panic under this lock");
+        restarts.insert(name.to_owned(), sender);
+        receiver
+    }
+
+    /// Restarts a group's replica. Without a subscriber, as for a group of an embedding program, the node restarts.
+    pub(crate) fn restart(&self, name: &str, reason: &str) {
+        let restarts = self.restarts.lock().expect("no panic under this lock");
+        let sent = restarts
+            .get(name)
+            .map(|sender| sender.send(reason.to_owned()));
+        if !matches!(sent, Some(Ok(()))) {
+            self.restart_node(format!("group `{name}`: {reason}"));
+        }
+    }
+
+    /// Removes a replica that has stopped.
+    pub(crate) fn remove(&self, name: &str) {
+        self.lock().remove(name);
     }
 
     /// Records corruption in a group's data that does not stop the node.
@@ -315,7 +343,7 @@ impl Groups {
 
     /// Continues without a group whose data cannot be used.
     pub(crate) fn abandon(&self, name: &str, why: &str) {
-        self.lock().remove(name);
+        self.remove(name);
         self.record_corruption(name, why);
     }
 
@@ -338,24 +366,20 @@ impl Groups {
         let own = host.clone();
         host.spawn("group-failure", async move {
             if let Ok(why) = failed.wait_for(Option::is_some).await {
+                let why = why.as_deref().unwrap_or_default();
                 let is_alone = group.disk().standing().borrow().is_alone;
                 if own.is_stopped(&name) || group.is_contradicted() {
-                    return groups.abandon(&name, why.as_deref().unwrap_or_default());
-                }
-                if is_alone && group.corruption().is_some() && !group.starts_again() {
-                    let why = why.as_deref().unwrap_or_default();
-                    return groups
-                        .abandon(&name, &format!("it has stopped: {why}. {RESTORE_ADVICE}"));
-                }
-                if tolerates_failure && !group.starts_again() {
+                    groups.abandon(&name, why);
+                } else if group.starts_again() {
+                    groups.restart(&name, why);
+                } else if is_alone && group.corruption().is_some() {
+                    groups.abandon(&name, &format!("it has stopped: {why}. {RESTORE_ADVICE}"));
+                } else if tolerates_failure {
                     let known = groups.corruptions().remove(&name).unwrap_or_default();
-                    let why = why.as_deref().unwrap_or_default();
-                    return groups.abandon(&name, &format!("it has stopped: {why}; {known}"));
+                    groups.abandon(&name, &format!("it has stopped: {why}; {known}"));
+                } else {
+                    groups.fail(&name, why);
                 }
-                groups
-                    .starts_again
-                    .store(group.starts_again(), Ordering::Relaxed);
-                groups.fail(&name, why.as_deref().unwrap_or_default());
             }
         });
     }

@@ -194,7 +194,7 @@ pub(crate) fn time_since_faults(world: &World) -> Duration {
     world.now().saturating_sub(since)
 }
 
-/// Waits until the scrub has had time to find all injected corruption. A repair restarts its node, which loses what the
+/// Waits until the scrub has had time to find all injected corruption. A repair may restart its node, which loses what the
 /// node had only in memory.
 #[cfg(feature = "columns")]
 pub(crate) async fn await_repairs(world: &World) {

@@ -175,10 +175,25 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
             }
         };
         match exit {
-            First::One(_) if running.starts_again() => running.shutdown(Duration::ZERO).await,
+            First::One(reason) if running.starts_again() => {
+                check_containment(&world, node, &reason);
+                running.shutdown(Duration::ZERO).await;
+            }
             First::One(reason) if process.expects_failure(&reason) => return,
             exit => return life.end(running, exit, DRAIN).await,
         }
+    }
+}
+
+/// Checks that a node does not restart for a service's group, which would interrupt its other services.
+fn check_containment(world: &World, node: u32, reason: &str) {
+    let is_cause = |name: &&str| reason.starts_with(&format!("group `{name}`"));
+    if ["columns", "crawl", "ledger", "models", "search"]
+        .iter()
+        .any(is_cause)
+    {
+        let message = format!("the whole node restarted for one service's {reason}");
+        world.fail("recovery", message, Some(node));
     }
 }
 

@@ -2,11 +2,12 @@
 
 use super::StartContext;
 use crate::LateGroup;
-use holdfast_host::{BoxFuture, Disk, Host};
+use holdfast_host::{BoxFuture, Disk, Host, race::first};
 use holdfast_replica::{Cluster, DiskHandle, DiskMachine};
 use holdfast_segments::SegmentsError;
-use holdfast_tables::{DatabaseError, Services, Tables, TablesHandle, TablesOptions};
+use holdfast_tables::{DatabaseError, Services, Tables, TablesOptions};
 use std::{
+    future::pending,
     io,
     path::PathBuf,
     sync::{Arc, Mutex},
@@ -55,13 +56,58 @@ pub trait ClusterHandle: Send + Sync {
     /// Returns the directory of a group.
     fn directory(&self, spec: &GroupSpec) -> PathBuf;
 
-    /// Declares a group. The future starts this node's replica once the group exists. It returns `None` if the node stops first
-    /// or the replica cannot start, which the node reports.
+    /// Declares a group. Returns the handle for requests, and the starter of this node's replica.
     fn add_group(
         &self,
         spec: &'static GroupSpec,
         open: OpenMachine,
-    ) -> (LateGroup, BoxFuture<'static, Option<DiskHandle>>);
+    ) -> (LateGroup, Box<dyn ReplicaStarter>);
+}
+
+/// Starts and stops this node's replica of a group. Services use it through [`LocalReplica`].
+pub trait ReplicaStarter: Send {
+    /// Starts the replica once the group exists. Returns `None` if the node stops first or the replica cannot start,
+    /// which the node reports.
+    fn start(&mut self) -> BoxFuture<'_, Option<DiskHandle>>;
+
+    /// Waits until the running replica needs a restart, and stops it.
+    fn stop_for_restart(&mut self) -> BoxFuture<'_, ()>;
+}
+
+/// This node's replica of a service's group. A repair restarts the replica, and the service's work with it, while the
+/// node's other groups keep serving.
+///
+/// ```
+/// # use holdfast_api::launch::LocalReplica;
+/// # async fn maintain(_: holdfast_replica::DiskHandle) {}
+/// async fn run(mut local: LocalReplica<()>) {
+///     while let Some((replica, ())) = local.start().await {
+///         local.run_until_restart(maintain(replica)).await;
+///     }
+/// }
+/// ```
+pub struct LocalReplica<T> {
+    starter: Box<dyn ReplicaStarter>,
+    /// The subscription to the state machine that was opened last.
+    subscription: Arc<Mutex<Option<T>>>,
+}
+
+impl<T> LocalReplica<T> {
+    /// Like [`ReplicaStarter::start`], but also returns the subscription to the state machine.
+    pub async fn start(&mut self) -> Option<(DiskHandle, T)> {
+        let replica = self.starter.start().await?;
+        let mut slot = self.subscription.lock().expect("lock poisoned");
+        Some((replica, slot.take().expect("the machine was opened")))
+    }
+
+    /// Runs `work`, and returns once the replica has stopped for a restart. Unfinished work is then cancelled.
+    pub async fn run_until_restart(&mut self, work: impl Future<Output = ()>) {
+        let work = async {
+            work.await;
+            pending::<()>().await;
+        };
+        first(self.starter.stop_for_restart(), work).await;
+    }
 }
 
 impl StartContext {
@@ -70,14 +116,13 @@ impl StartContext {
         self.cluster.directory(spec).join(spec.files)
     }
 
-    /// Like [`ClusterHandle::add_group`], but the future also returns the result of `subscribe`, which runs on the
-    /// state machine before the replica takes ownership of it.
+    /// Declares a group. At each start, `subscribe` runs on the state machine before the replica takes ownership of it.
     pub fn add_group<M: DiskMachine, T: Send + 'static>(
         &self,
         spec: &'static GroupSpec,
         open: impl Fn(&mut dyn Disk, bool) -> Result<M, SegmentsError> + Send + Sync + 'static,
         subscribe: fn(&M) -> T,
-    ) -> (LateGroup, BoxFuture<'static, Option<(DiskHandle, T)>>) {
+    ) -> (LateGroup, LocalReplica<T>) {
         let subscription = Arc::new(Mutex::new(None));
         let slot = subscription.clone();
         let open: OpenMachine = Arc::new(move |disk, repairs| {
@@ -86,22 +131,23 @@ impl StartContext {
             Ok(Box::new(machine))
         });
 
-        let (group, started) = self.cluster.add_group(spec, open);
-        let started = async move {
-            let replica = started.await?;
-            let mut slot = subscription.lock().expect("lock poisoned");
-            Some((replica, slot.take().expect("the machine was opened")))
-        };
-        (group, Box::pin(started))
+        let (group, starter) = self.cluster.add_group(spec, open);
+        (
+            group,
+            LocalReplica {
+                starter,
+                subscription,
+            },
+        )
     }
 
-    /// Declares a group whose state is the tables of `services`.
+    /// Declares a group whose state is the tables of `services`. The subscription is [`Tables::changed`].
     pub fn add_table_group(
         &self,
         spec: &'static GroupSpec,
         cache_bytes: u64,
         services: impl Fn() -> Services + Send + Sync + 'static,
-    ) -> (LateGroup, BoxFuture<'static, Option<TablesHandle>>) {
+    ) -> (LateGroup, LocalReplica<watch::Receiver<u64>>) {
         let directory = self.state_directory(spec);
         let open = tables_opener(&self.setup.host, spec, directory, cache_bytes, services);
         let open = move |disk: &mut dyn Disk, _| {
@@ -111,12 +157,7 @@ impl StartContext {
             })?)
         };
 
-        let (group, started) = self.add_group(spec, open, Tables::changed);
-        let started = async move {
-            let (replica, changed) = started.await?;
-            Some(TablesHandle::new(replica, changed))
-        };
-        (group, Box::pin(started))
+        self.add_group(spec, open, Tables::changed)
     }
 }
 

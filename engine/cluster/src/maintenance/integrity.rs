@@ -56,7 +56,8 @@ impl Maintenance {
         }
     }
 
-    /// Restarts the node to replace a group's corrupt data, once the other members can do without it.
+    /// Restarts a replica to replace its corrupt data, once the other members can do without it. The first group restarts
+    /// with the node.
     pub(super) async fn repair(&self) {
         let (groups, unrepaired) = (self.all_groups(), self.groups.corruptions());
         for (name, group) in groups {
@@ -75,17 +76,17 @@ impl Maintenance {
                 continue;
             }
 
-            let directory = name.map_or(replica_of(&self.data), |name| {
+            let directory = name.as_ref().map_or(replica_of(&self.data), |name| {
                 self.data.join("groups").join(name)
             });
             let why = reason.clone();
-            match self
+            let marked = self
                 .host
-                .blocking(move |disk| Mark::Corrupt.set(disk, &directory, &why))
-                .await
-            {
-                Ok(()) => self.groups.restart_node(reason),
-                Err(error) => tracing::warn!(%error, "cannot mark the data as corrupt"),
+                .blocking(move |disk| Mark::Corrupt.set(disk, &directory, &why));
+            match (marked.await, name) {
+                (Ok(()), Some(name)) => self.groups.restart(&name, &reason),
+                (Ok(()), None) => self.groups.restart_node(reason),
+                (Err(error), _) => tracing::warn!(%error, "cannot mark the data as corrupt"),
             }
         }
     }

@@ -116,7 +116,7 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
             },
         )
     };
-    let (group, started) = context.add_group(&GROUP, open, Tables::due);
+    let (group, mut local) = context.add_group(&GROUP, open, Tables::due);
 
     let options = ColumnsOptions {
         directory,
@@ -133,8 +133,8 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
     let maintained = columns.clone();
     context.spawn("columns-cleanup", columns.clear_up());
     context.spawn("columns", async move {
-        if let Some((_replica, due)) = started.await {
-            maintained.keep_up(due).await;
+        while let Some((_replica, due)) = local.start().await {
+            local.run_until_restart(maintained.keep_up(due)).await;
         }
     });
     columns

@@ -112,7 +112,7 @@ impl Columns {
             options.mutant,
             if urge == Urge::Usual { WORTH_SAVING } else { 1 },
         );
-        loop {
+        while let Some(replica) = self.group.group.begun() {
             let catalog = self.with_store(Consistency::Stale, move |store, disk| {
                 if store.obsolete_bytes() >= worth_saving {
                     store.save(disk)?;
@@ -130,10 +130,15 @@ impl Columns {
             let Some(merged) = merged.await? else {
                 return Ok(());
             };
-            self.with_store(Consistency::Stale, |store, disk| {
+            // A repair may have replaced the store meanwhile. The new one must not receive rows of the old one.
+            self.with_store(Consistency::Stale, move |store, disk| {
+                if replica.standing().has_changed().is_err() {
+                    return Ok(());
+                }
                 store.finish_merge(disk, merged)
             })
             .await?;
         }
+        Ok(())
     }
 }

@@ -6,7 +6,7 @@ use crate::{
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step,
 };
-use holdfast_tables::Services;
+use holdfast_tables::{Services, TablesHandle};
 
 #[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
@@ -45,7 +45,7 @@ impl Launcher for CrawlSection {
 fn start(section: &CrawlSection, context: &mut StartContext) {
     let mutant = context.setup.planted.get();
     let services = move || Services::new().with(Crawls { mutant });
-    let (group, started) = context.add_table_group(&GROUP, section.cache_bytes, services);
+    let (group, mut local) = context.add_table_group(&GROUP, section.cache_bytes, services);
 
     let settings = context.setup.resources.remove();
     let settings = WorkerSettings {
@@ -55,11 +55,14 @@ fn start(section: &CrawlSection, context: &mut StartContext) {
     let handle = CrawlHandle::new(group, context.backend(), settings.index.is_some());
     let host = context.setup.host.clone();
     context.spawn("crawl", async move {
-        if let Some(tables) = started.await {
-            match Worker::new(&host, settings) {
-                Ok(worker) => worker.run(tables).await,
-                Err(error) => tracing::error!(%error, "cannot start the crawler on this node"),
-            }
+        while let Some((replica, changed)) = local.start().await {
+            let crawl = async {
+                match Worker::new(&host, settings.clone()) {
+                    Ok(worker) => worker.run(TablesHandle::new(replica, changed)).await,
+                    Err(error) => tracing::error!(%error, "cannot start the crawler on this node"),
+                }
+            };
+            local.run_until_restart(crawl).await;
         }
     });
 

@@ -119,31 +119,30 @@ fn start(section: &LedgerSection, context: &mut StartContext) {
             },
         )
     };
-    let (group, started) = context.add_group(&GROUP, open, Books::next_expiry);
+    let (group, mut local) = context.add_group(&GROUP, open, Books::next_expiry);
     context.add_part(LedgerHandle::new(group.group, hooks.mutant));
 
     let host = context.setup.host.clone();
     let members = context.cluster.members();
     let cluster = section.cluster;
-    let listener = context.setup.resources.remove::<TigerBeetleListener>();
+    let mut listener = context.setup.resources.remove::<TigerBeetleListener>();
     context.spawn("ledger", async move {
-        let Some((books, next_expiry)) = started.await else {
-            return;
-        };
-        let server = TigerBeetleServer {
-            host,
-            books,
-            next_expiry,
-            members,
-            cluster,
-            mutant: hooks.mutant,
-        };
-        match listener {
-            Some(listener) => {
-                tracing::info!(clients = %listener.local_addr(), "the ledger is listening for TigerBeetle clients");
-                server.serve(Box::new(listener)).await;
+        while let Some((books, next_expiry)) = local.start().await {
+            let server = TigerBeetleServer {
+                host: host.clone(),
+                books,
+                next_expiry,
+                members: members.clone(),
+                cluster,
+                mutant: hooks.mutant,
+            };
+            match &mut listener {
+                Some(listener) => {
+                    tracing::info!(clients = %listener.local_addr(), "the ledger is listening for TigerBeetle clients");
+                    local.run_until_restart(server.serve_on(listener)).await;
+                }
+                None => local.run_until_restart(server.end_reservations()).await,
             }
-            None => server.end_reservations().await,
         }
     });
 }

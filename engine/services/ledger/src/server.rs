@@ -6,7 +6,7 @@ use crate::{
     sessions::Eviction,
 };
 use holdfast_api::budget::admit_write;
-use holdfast_host::{BoxFuture, Host, Listener, Stream};
+use holdfast_host::{BoxFuture, Host, Listener, ListenerSocket, Stream};
 use holdfast_planted::planted;
 use holdfast_replica::{
     Cluster, DiskHandle, Rejection, RequestError,
@@ -56,6 +56,11 @@ pub struct TigerBeetleServer {
 impl TigerBeetleServer {
     /// Serves clients and expires reservations until the task is aborted.
     pub async fn serve(self, mut listener: Listener) {
+        self.serve_on(&mut *listener).await;
+    }
+
+    /// Like [`serve`](Self::serve), for a listener that outlives the replica.
+    pub(crate) async fn serve_on(self, listener: &mut dyn ListenerSocket) {
         let expiry = self.clone();
         self.host.spawn("ledger-expiry", async move {
             expiry.end_reservations().await;

@@ -46,7 +46,7 @@ impl Launcher for ModelsSection {
 fn start(section: &ModelsSection, context: &mut StartContext) {
     let mutant = context.setup.planted.get();
     let services = move || Services::new().with(Models { mutant });
-    let (group, started) = context.add_table_group(&GROUP, CACHE_BYTES, services);
+    let (group, mut local) = context.add_table_group(&GROUP, CACHE_BYTES, services);
 
     let settings = Settings {
         section: section.clone(),
@@ -61,8 +61,8 @@ fn start(section: &ModelsSection, context: &mut StartContext) {
     context.add_grpc(|grpc| with_grpc(grpc, &server));
     context.add_part(server.clone());
     context.spawn("models", async move {
-        if let Some(tables) = started.await {
-            server.run(tables.changed()).await;
+        while let Some((_replica, changed)) = local.start().await {
+            local.run_until_restart(server.run(changed)).await;
         }
     });
 }

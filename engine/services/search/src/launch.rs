@@ -65,7 +65,7 @@ fn start(section: &SearchSection, context: &mut StartContext) {
             },
         )
     };
-    let (group, started) = context.add_group(&GROUP, open, Indexes::due);
+    let (group, mut local) = context.add_group(&GROUP, open, Indexes::due);
 
     let limits = SearchLimits {
         command_bytes: setup.node.command_bytes,
@@ -78,8 +78,10 @@ fn start(section: &SearchSection, context: &mut StartContext) {
     let host = setup.host.clone();
     context.add_part(handle);
     context.spawn("search", async move {
-        if let Some((replica, due)) = started.await {
-            keep_up(host, replica, due).await;
+        while let Some((replica, due)) = local.start().await {
+            local
+                .run_until_restart(keep_up(host.clone(), replica, due))
+                .await;
         }
     });
 }

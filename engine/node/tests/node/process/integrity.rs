@@ -7,6 +7,8 @@ use crate::process::{
 };
 use std::{
     fs,
+    io::{BufRead, BufReader, Read, Write},
+    net::TcpStream,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -112,6 +114,34 @@ fn a_member_repairs_corrupt_tables_and_a_missing_group() {
     assert_eq!(answers(&nodes[2]), expected);
     nodes.pop().expect("a node").stop();
     assert_eq!(verify(&data), Some(0));
+}
+
+#[test]
+fn a_running_member_repairs_each_service_without_closing_its_connections() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (_, nodes) = start_three(&folder);
+    let (expected, data) = (answers(&nodes[0]), folder.path().join("data-3"));
+    let mut connection = BufReader::new(TcpStream::connect(&nodes[2].address).expect("connected"));
+    let mut assert_open = || {
+        let request = b"HEAD /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n";
+        connection.get_mut().write_all(request).expect("sent");
+        let lines = connection.by_ref().lines().map(|line| line.expect("read"));
+        let head = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
+        assert!(!head.is_empty(), "the connection was closed");
+    };
+
+    for group in ["columns", "ledger", "search"] {
+        let path = data.join("groups").join(group).join("hard-state");
+        let length = fs::read(&path).expect("a file").len();
+        fs::write(&path, vec![7; length]).expect("written");
+        let reason = data.join("quarantine/groups").join(group).join("reason");
+        wait_for("the repair", || {
+            assert_open();
+            reason.exists() && is_sound(&nodes)
+        });
+    }
+    assert_open();
+    assert_eq!(answers(&nodes[2]), expected);
 }
 
 #[test]
