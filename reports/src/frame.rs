@@ -36,7 +36,7 @@ pub const FAULT_PREFIX: &str = "fault.";
 pub const MARK_PREFIX: &str = "mark.";
 
 /// The cells of a column, one per row.
-enum Cells {
+pub(crate) enum Cells {
     Text(Vec<Option<String>>),
     Numbers(Vec<Option<u64>>),
 }
@@ -94,27 +94,30 @@ fn names(
         .collect()
 }
 
-fn number<T>(name: &str, rows: &[T], value: impl Fn(&T) -> Option<u64>) -> Named {
+pub(crate) fn number<T>(name: &str, rows: &[T], value: impl Fn(&T) -> Option<u64>) -> Named {
     (
         name.into(),
         Cells::Numbers(rows.iter().map(value).collect()),
     )
 }
 
-fn text<T>(name: &str, rows: &[T], value: impl Fn(&T) -> Option<String>) -> Named {
+pub(crate) fn text<T>(name: &str, rows: &[T], value: impl Fn(&T) -> Option<String>) -> Named {
     (name.into(), Cells::Text(rows.iter().map(value).collect()))
 }
 
 /// Writes the records to `path` as Parquet, replacing any existing file. Returns the file's size in bytes.
 pub fn write_parquet(records: &[SeedRecord], path: &Path) -> Result<u64, ReportError> {
-    let columns = columns(records);
+    write_columns(&columns(records), path)
+}
+
+pub(crate) fn write_columns(columns: &[Named], path: &Path) -> Result<u64, ReportError> {
     let fields = columns.iter().map(field).collect::<Result<_, _>>()?;
     let schema = Type::group_type_builder("records")
         .with_fields(fields)
         .build()?;
     let mut file = SerializedFileWriter::new(File::create(path)?, schema.into(), Arc::default())?;
     let mut rows = file.next_row_group()?;
-    for (_, cells) in &columns {
+    for (_, cells) in columns {
         let mut column = rows.next_column()?.expect("the schema was made of them");
         match cells {
             Cells::Text(cells) => {

@@ -16,6 +16,8 @@ pub mod html;
 pub mod story;
 pub mod summary;
 pub mod table;
+#[cfg(feature = "polars")]
+pub mod what_if;
 
 pub use summary::Summary;
 

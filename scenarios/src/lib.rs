@@ -12,6 +12,7 @@ pub mod columns;
 mod compat;
 mod corruption;
 pub mod crawler;
+pub mod custom;
 pub mod discovery;
 pub mod documents;
 pub mod etcd;

@@ -373,16 +373,23 @@ impl Links {
         self.apply();
     }
 
+    /// Permanently adds `delay_ns` to the link from one endpoint to another, unless it is [steady](Links::steady).
+    ///
+    /// # Panics
+    /// Panics if an endpoint does not exist.
+    pub fn add_delay(&mut self, from: u32, to: u32, delay_ns: u64) {
+        let index = self.link_index(from, to);
+        if !self.links[index].is_steady {
+            self.links[index].delay_min += delay_ns;
+        }
+    }
+
     /// Permanently adds `delay_ns` to all links to and from `endpoint`, except for [steady](Links::steady) ones.
     #[cfg(madsim)]
     pub(crate) fn slow_down(&mut self, endpoint: u32, delay_ns: u64) {
         for other in 0..self.endpoints {
-            for (from, to) in [(endpoint, other), (other, endpoint)] {
-                let index = self.link_index(from, to);
-                if !self.links[index].is_steady {
-                    self.links[index].delay_min += delay_ns;
-                }
-            }
+            self.add_delay(endpoint, other, delay_ns);
+            self.add_delay(other, endpoint, delay_ns);
         }
     }
 

@@ -1,6 +1,6 @@
 //! `cargo xtask explore`: a web page for stepping through a simulated run, rewinding it and injecting faults.
 
-use crate::simulate::known;
+use crate::simulate::{file, known};
 use crate::worker::Worker;
 use crate::{Output, Verdict, XtaskError, cargo};
 use holdfast_record::Lane;
@@ -16,15 +16,22 @@ const OUTPUT_DIRECTORY: &str = "reports/runs/explored";
 #[command(after_help = "Examples:
   cargo xtask explore raft-kv                                three nodes, no faults yet
   cargo xtask explore raft-kv --seed 42                      start with the faults of seed 42
+  cargo xtask explore ledger                                 any other scenario
+  cargo xtask explore scenarios/examples/split-brain.toml    a scenario file
   cargo xtask explore --replay scenarios/regressions/keep-torn-tail.json --mutant keep-torn-tail
 
 Press Ctrl+C to stop. Plans are saved in reports/runs/explored; replay one with `cargo xtask simulate --replay FILE`.")]
 pub struct Arguments {
-    /// The scenario
+    /// The scenario, or a scenario file
     #[arg(default_value = "raft-kv")]
     pub scenario: String,
-    /// The lane: `fast` or `full`
-    #[arg(long, default_value = "fast")]
+    /// The lane: `fast` or `full` [default: `full`, but `fast` for raft-kv and segments]
+    #[arg(
+        long,
+        default_value = "full",
+        default_value_ifs = [("scenario", "raft-kv", "fast"), ("scenario", "segments", "fast")],
+        hide_default_value = true
+    )]
     pub lane: Lane,
     /// Start with the plan that this seed generates
     #[arg(long, value_name = "S", conflicts_with = "replay")]
@@ -42,13 +49,22 @@ pub struct Arguments {
 
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
-    let program = cargo::build_one(root, "seeds", Output::Text)?;
-    known(
-        &Worker::new(program.clone()).scenarios()?,
-        &arguments.scenario,
-    )?;
+    let scenario = &arguments.scenario;
+    let program = if file::is_file(scenario) {
+        if arguments.lane != Lane::Full {
+            return Err(XtaskError::Usage(
+                "a scenario file has only the full lane".into(),
+            ));
+        }
+        file::build(root, scenario)?
+    } else {
+        let program = cargo::build_one(root, "seeds", Output::Text)?;
+        known(&Worker::new(program.clone()).scenarios()?, scenario)?;
+        program
+    };
     let mut command = Command::new(program);
-    command.args(["explore", &arguments.scenario, "--folder", OUTPUT_DIRECTORY]);
+    command.args(["explore", scenario, "--folder"]);
+    command.arg(root.join(OUTPUT_DIRECTORY));
     command.args(["--lane", &arguments.lane.to_string()]);
     command.args(["--port", &arguments.port.to_string()]);
     if let Some(seed) = arguments.seed {
@@ -60,7 +76,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     if let Some(mutant) = &arguments.mutant {
         command.args(["--mutant", mutant]);
     }
-    let status = command.current_dir(root).status();
+    let status = command.status();
     let status = status.map_err(XtaskError::io("start the explorer"))?;
     match status.success() {
         true => Ok(Verdict::Passed),

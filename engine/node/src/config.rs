@@ -12,6 +12,8 @@ mod tests;
 
 pub use crate::http::units::{format_duration, parse_bytes, parse_duration};
 pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, parse_grant};
+#[doc(hidden)]
+pub use holdfast_cluster::config::explain;
 pub use holdfast_cluster::config::{
     BackupSection, ClusterSection, ConfigError, HttpSection, LimitsSection, NodeSection,
     PeerTlsSection, QuotasSection, RaftSection, ScrubSection, TlsSection,
@@ -20,7 +22,7 @@ pub use jwt::JwtSection;
 pub use services::*;
 pub use set::Setting;
 
-use holdfast_cluster::config::{Config, explain};
+use holdfast_cluster::config::Config;
 use std::{collections::BTreeMap, path::Path};
 
 impl NodeConfig {

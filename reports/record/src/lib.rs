@@ -10,6 +10,7 @@ pub mod comparison;
 pub mod coverage;
 mod portrait;
 pub mod text;
+pub mod what_if;
 pub mod worker;
 
 pub use portrait::{Moment, Portrait, PortraitNode, Walk, WalkStep};

@@ -7,7 +7,7 @@ use crate::comparison::{COLUMNS, Measure, Words, cells};
 use askama::Template;
 use holdfast_record::comparison::Comparison;
 
-const STYLES: [&str; 4] = [
+pub(super) const STYLES: [&str; 4] = [
     super::STYLE,
     super::overview::OVERVIEW_STYLE,
     chart::STYLE,

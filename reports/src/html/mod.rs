@@ -1,6 +1,6 @@
 //! Self-contained HTML reports. The page of a seed shows what ran, any violation, and a space-time diagram of the
-//! events. The page of a whole run shows its statistics and the seeds that have pages. A third page compares search
-//! strategies on an overlay.
+//! events. The page of a whole run shows its statistics and the seeds that have pages. Further pages compare search
+//! strategies on an overlay, and the values of a sweep.
 //!
 //! A page makes no network requests and can be opened from disk. The timeline is embedded as numeric columns
 //! (delta-encoded times, interned strings), about 20 bytes per message. A script draws only the visible part.
@@ -10,9 +10,13 @@ mod columns;
 mod comparison;
 mod overview;
 mod portrait;
+#[cfg(feature = "polars")]
+mod what_if;
 
 pub use comparison::{comparison, messages_svg};
 pub use overview::{Looked, Overview, Shown, overview};
+#[cfg(feature = "polars")]
+pub use what_if::{WHAT_IF_COLUMNS, what_if, what_if_cells};
 
 use crate::{
     story,

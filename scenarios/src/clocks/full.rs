@@ -69,7 +69,6 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Runs the clients and their checks. Returns the number of operations.
-#[cfg(all(feature = "columns", feature = "search"))]
 pub(crate) async fn work(world: World) -> u64 {
     work_with(world, CLIENTS).await
 }

@@ -8,7 +8,8 @@ pub(crate) mod local;
 mod operator;
 mod process;
 
-pub(crate) use operator::operate;
+pub use operator::operate;
+pub use process::SCRUB_INTERVAL;
 pub(crate) use process::{Life, Process, start_processes};
 
 use crate::raft_kv::settings::Chosen;
@@ -48,12 +49,12 @@ pub(crate) const CLIENT_PORT: u16 = 7480;
 pub(crate) const PEER_PORT: u16 = 7481;
 
 /// Returns the host name of a node.
-pub(crate) fn name(node: u32) -> String {
+pub fn name(node: u32) -> String {
     format!("node-{}", node + 1)
 }
 
 /// Returns the client addresses of all nodes.
-pub(crate) fn endpoints(nodes: u32) -> Vec<String> {
+pub fn endpoints(nodes: u32) -> Vec<String> {
     let endpoint = |node| format!("{}:{CLIENT_PORT}", name(node));
     (0..nodes).map(endpoint).collect()
 }
@@ -70,14 +71,22 @@ pub(crate) fn disable_heavy_services(_config: &mut NodeConfig) {
     }
 }
 
-/// Returns the configuration for one of `nodes` nodes, with the replica settings from `chosen`.
-pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
-    let mut config = NodeConfig::default();
+/// Sets a node's id, directory and addresses, and its peers in a cluster of `members`.
+pub fn place(config: &mut NodeConfig, node: u32, members: u32) {
     config.node.id = u64::from(node) + 1;
     config.node.data = DATA_DIR.into();
     config.node.listen = SocketAddr::new(World::ip(node), CLIENT_PORT);
     config.node.peer_listen = SocketAddr::new(World::ip(node), PEER_PORT);
     config.node.insecure = true;
+    config.cluster.peers = (0..members)
+        .map(|peer| (u64::from(peer) + 1, format!("{}:{PEER_PORT}", name(peer))))
+        .collect();
+}
+
+/// Returns the configuration for one of `nodes` nodes, with the replica settings from `chosen`.
+pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
+    let mut config = NodeConfig::default();
+    place(&mut config, node, nodes);
     // A repair would hide a bug that corrupts data.
     config.scrub.repair = false;
     disable_heavy_services(&mut config);
@@ -86,9 +95,6 @@ pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     config.payouts.enabled = false;
     config.experiments.enabled = false;
     config.models.enabled = false;
-    config.cluster.peers = (0..nodes)
-        .map(|peer| (u64::from(peer) + 1, format!("{}:{PEER_PORT}", name(peer))))
-        .collect();
     let (raft, settings) = (&chosen.settings.raft, &chosen.settings);
     config.raft.election_timeout = Duration::from_nanos(raft.election_timeout);
     config.raft.heartbeat_interval = Duration::from_nanos(raft.heartbeat_interval);
@@ -161,8 +167,8 @@ pub(crate) fn plant<M: Any + Send + Sync>(mutant: Option<M>) -> Planted {
 /// Waits until the faults have ended, the operator has finished, and all members have caught up.
 ///
 /// Call it when the workload's clients have ended, and before the final checks: if the plan has a
-/// [restore](is_restored), it takes place now. For one of several workloads, it only waits for the operator.
-pub(crate) async fn settle(world: &World) {
+/// restore, it takes place now. For one of several workloads, it only waits for the operator.
+pub async fn settle(world: &World) {
     let cluster = world.shared::<Cluster>();
     if !cluster.has_begun() {
         return;
@@ -201,7 +207,7 @@ pub(crate) async fn await_repairs(world: &World) {
     let mut events = world.events().into_iter();
     if events.any(|event| matches!(event.action, Action::Corrupt { .. })) {
         world.shared::<Cluster>().reached(Phase::Healed).await;
-        let remaining = (3 * process::SCRUB_INTERVAL).saturating_sub(time_since_faults(world));
+        let remaining = (3 * SCRUB_INTERVAL).saturating_sub(time_since_faults(world));
         world.sleep_until(world.now() + remaining).await;
     }
 }

@@ -26,7 +26,7 @@ pub(super) struct Operator {
 }
 
 /// Runs the operator until the cluster has [settled](super::settle). Does nothing in a world without a cluster.
-pub(crate) async fn operate(world: &World) {
+pub async fn operate(world: &World) {
     let cluster = world.shared::<Cluster>();
     if !cluster.has_begun() {
         return;

@@ -23,7 +23,7 @@ const DRAIN: Duration = Duration::from_millis(500);
 /// The time after which a log entry that a node has received is taken to be durable.
 const SYNC_TIME: Duration = Duration::from_millis(200);
 /// The interval between scrubs and comparisons, in the runs that have them.
-pub(super) const SCRUB_INTERVAL: Duration = Duration::from_secs(4);
+pub const SCRUB_INTERVAL: Duration = Duration::from_secs(4);
 /// The [`Domain::Workload`] entity for the sizes of snapshot transfers and of the memory budget.
 const TRANSFERS: u64 = u64::MAX - 16;
 

@@ -35,6 +35,11 @@ pub trait Catalog {
     /// Returns the plan of a seed, if the search may vary it.
     fn plan(&self, scenario: &str, lane: Lane, seed: u64) -> Option<Plan>;
 
+    /// Returns the plan with which exploring starts, unless that is a seed's plan without its faults.
+    fn first_plan(&self, _scenario: &str, _lane: Lane) -> Option<Plan> {
+        None
+    }
+
     /// Returns the number of clients that a plan's calls can refer to.
     fn planned_clients(&self, scenario: &str, lane: Lane, plan: &FaultPlan) -> u32;
 

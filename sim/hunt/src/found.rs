@@ -1,11 +1,9 @@
 //! The result of a hunt.
 
-use holdfast_record::{Failure, SeedRecord, Timeline};
-use holdfast_reports::{
-    html::{self, Page},
-    story,
-};
-use holdfast_sim::plan::{FaultPlan, PacketOrder};
+use crate::search::Run;
+use holdfast_record::Failure;
+use holdfast_reports::story;
+use holdfast_sim::plan::{Event, FaultPlan, PacketOrder, Plan};
 use std::{
     fmt, io,
     path::{Path, PathBuf},
@@ -20,14 +18,39 @@ pub struct Found {
     pub plan: FaultPlan,
     /// The number of faults before and after shrinking.
     pub faults: (usize, usize),
-    pub(crate) record: SeedRecord,
-    pub(crate) timeline: Timeline,
+    events: Vec<Event>,
+    /// The command that reproduces the run, unless it is the default.
+    command: Option<String>,
+    pub(crate) run: Run,
 }
 
 impl Found {
+    /// Describes the run of `plan`, which was shrunk from `original`. Returns `None` if it has not failed.
+    pub(crate) fn new(original: &Plan, plan: Plan, mut run: Run) -> Option<Found> {
+        run.timeline.plan = plan.to_json();
+        Some(Found {
+            failure: run.record.failure.clone()?,
+            faults: (original.fault_count(), plan.fault_count()),
+            plan: plan.base,
+            events: plan.events,
+            command: None,
+            run,
+        })
+    }
+
+    /// Returns the plan with its triggers and operator actions.
+    pub fn plan_with_events(&self) -> Plan {
+        Plan::from(self.plan.clone()).with(|plan| plan.events.clone_from(&self.events))
+    }
+
+    /// Sets the command that the HTML page shows for reproducing the run.
+    pub fn set_command(&mut self, command: String) {
+        self.command = Some(command);
+    }
+
     /// Describes the run, one line per event.
     pub fn story(&self) -> Vec<String> {
-        story::with_messages(&self.timeline)
+        story::with_messages(&self.run.timeline)
     }
 
     /// Renders the run as an HTML page.
@@ -36,11 +59,7 @@ impl Found {
     }
 
     fn page_in(&self, directory: &Path) -> String {
-        html::page(&Page {
-            record: &self.record,
-            timeline: &self.timeline,
-            reproduce: &self.reproduce(directory),
-        })
+        self.run.page(&self.reproduce(directory))
     }
 
     /// Writes the plan and the HTML page to a directory. Returns the path of the plan file.
@@ -55,7 +74,7 @@ impl Found {
         let directory = directory.as_ref();
         std::fs::create_dir_all(directory)?;
         let plan = directory.join(self.file());
-        std::fs::write(&plan, self.plan.to_short_json())?;
+        std::fs::write(&plan, self.plan_with_events().to_short_json())?;
         std::fs::write(plan.with_extension("html"), self.page_in(directory))?;
         Ok(plan)
     }
@@ -74,7 +93,8 @@ impl Found {
 
     fn reproduce(&self, directory: &Path) -> String {
         let file = directory.join(self.file());
-        format!("HOLDFAST_PLAN={} cargo run", file.display())
+        let default = || format!("HOLDFAST_PLAN={} cargo run", file.display());
+        self.command.clone().unwrap_or_else(default)
     }
 }
 

@@ -2,21 +2,21 @@
 
 use crate::{
     Found,
+    search::{Detail, Run, RunError, Runner, mark_turning_point, now},
     watched::{Watched, watch},
 };
-use holdfast_record::{Failure, TimelineEvent, worker::TurnInfo};
-use holdfast_reports::story::turning;
+use holdfast_record::Failure;
 use holdfast_sim::{
-    first::{count, first},
-    full::{self, Ended, Settings, World},
-    plan::{FaultPlan, Menu, shrink, turn},
+    first::first,
+    full::{self, Settings, World},
+    plan::{FaultPlan, Menu, Plan},
 };
 use std::{
     cell::Cell,
     ops::Range,
     panic::{self, AssertUnwindSafe},
     sync::{Arc, Mutex, Once, PoisonError},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 /// Maximum number of clients in a scenario.
@@ -25,8 +25,6 @@ const CLIENTS: u32 = 32;
 const MAX_EVENTS: u64 = 20_000_000;
 /// The time limit for shrinking a failure.
 const SHRINK_TIMEOUT: Duration = Duration::from_secs(20);
-/// The time limit for finding the turning point.
-const TURNING_POINT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval between progress lines.
 const PROGRESS: Duration = Duration::from_secs(5);
 /// The environment variable that names a plan file to run instead of seeds.
@@ -41,8 +39,8 @@ const PLAN: &str = "HOLDFAST_PLAN";
 /// If the environment variable `HOLDFAST_PLAN` names a plan file, only that plan is run.
 ///
 /// # Panics
-/// Panics if the scenario panics outside its machines, the menu has no node counts, or the file is not a valid plan for
-/// this scenario.
+/// Panics if the scenario panics outside its machines, the menu has no node counts, the file is not a valid plan for
+/// this scenario, or a failure cannot be reproduced.
 pub fn hunt<F>(
     seeds: Range<u64>,
     menu: &Menu,
@@ -61,22 +59,21 @@ where
         !menu.node_counts.is_empty(),
         "`node_counts` must list at least one machine count"
     );
-    let hunter = Hunter::new(scenario);
+    let hunter = Hunter::new(scenario, &menu.node_counts);
     let count = usize::try_from(seeds.end.saturating_sub(seeds.start)).unwrap_or(usize::MAX);
-    let plan = |index: usize| FaultPlan::draw(seeds.start + index as u64, menu);
+    let plan = |index: usize| Plan::from(FaultPlan::draw(seeds.start + index as u64, menu));
     let reported_at = Mutex::new(now());
-    let (index, failure) = first(count, |index| {
+    let (index, _) = first(count, |index| {
         if let Ok(mut reported_at) = reported_at.lock()
             && now() >= *reported_at + PROGRESS
         {
             *reported_at = now();
             eprintln!("{}: {index} of {count} seeds", menu.scenario);
         }
-        hunter.broken(plan(index))
+        hunter.play(&plan(index), Detail::Record).record.failure
     })?;
-    let plan = plan(index);
-    let smaller = hunter.smaller(&plan, &failure, &menu.node_counts);
-    Some(hunter.found(&plan, smaller))
+    let found = hunter.shrink(&plan(index), SHRINK_TIMEOUT);
+    Some(found.unwrap_or_else(|error| panic!("{error}")))
 }
 
 /// Runs a single plan, typically one saved as a regression test. Returns `None` if no property is violated.
@@ -90,13 +87,17 @@ pub fn replay<F>(
 where
     F: Future<Output = ()>,
 {
-    let hunter = Hunter::new(scenario);
-    hunter.broken(plan.clone())?;
-    Some(hunter.found(plan, plan.clone()))
+    let (hunter, plan) = (Hunter::new(scenario, &[]), Plan::from(plan.clone()));
+    let mut found = Found::new(&plan, plan.clone(), hunter.play(&plan, Detail::Timeline))?;
+    mark_turning_point(&hunter, &mut found);
+    Some(found)
 }
 
+/// Runs a scenario in this process.
 struct Hunter<S> {
     scenario: Arc<S>,
+    /// The machine counts that the scenario supports.
+    node_counts: Vec<u32>,
 }
 
 impl<S, F> Hunter<S>
@@ -104,16 +105,17 @@ where
     S: Fn(World) -> F + Send + Sync + 'static,
     F: Future<Output = ()>,
 {
-    fn new(scenario: S) -> Self {
+    fn new(scenario: S, node_counts: &[u32]) -> Self {
         keep_quiet();
         Hunter {
             scenario: Arc::new(scenario),
+            node_counts: node_counts.to_vec(),
         }
     }
 
-    fn play(&self, plan: FaultPlan, is_drawn: bool) -> Ended<()> {
-        let mut settings = Settings::new(plan, CLIENTS);
-        (settings.timeline, settings.any_marks) = (is_drawn, true);
+    fn play(&self, plan: &Plan, detail: Detail) -> Run {
+        let mut settings = Settings::new(plan.base.clone(), CLIENTS);
+        (settings.timeline, settings.any_marks) = (detail == Detail::Timeline, true);
         settings.max_events = MAX_EVENTS;
         let scenario = self.scenario.clone();
         let _watched = Watched::new(settings.plan.seed);
@@ -128,71 +130,26 @@ where
                 }
             })
         }));
-        played.unwrap_or_else(|payload| {
+        played.map(Run::from).unwrap_or_else(|payload| {
             let hidden = HIDDEN.lock().unwrap_or_else(PoisonError::into_inner);
             eprintln!("the scenario panicked outside its machines: {hidden}");
             panic::resume_unwind(payload)
         })
     }
-
-    fn broken(&self, plan: FaultPlan) -> Option<Failure> {
-        self.play(plan, false).failures.into_iter().next()
-    }
-
-    /// Shrinks a plan. `nodes` lists the machine counts that the scenario supports.
-    fn smaller(&self, plan: &FaultPlan, failure: &Failure, nodes: &[u32]) -> FaultPlan {
-        let until = now() + SHRINK_TIMEOUT;
-        shrink(plan, &[], failure.at_ns, &mut |plans| {
-            let found = first(plans.len(), |index| {
-                let plan = &plans[index];
-                if now() >= until || !nodes.contains(&plan.nodes) {
-                    return None;
-                }
-                let broken = self.broken(plan.clone());
-                broken.filter(|broken| broken.is_like(failure))
-            });
-            found.map(|(index, broken)| (index, broken.at_ns))
-        })
-    }
-
-    /// Finds the turning point of a failure. Returns `None` if none is found in time.
-    fn turn(&self, plan: &FaultPlan, failure: &Failure) -> Option<TurnInfo> {
-        let until = now() + TURNING_POINT_TIMEOUT;
-        let turn = turn(plan, failure.at_ns, &mut |forks| {
-            if now() >= until {
-                return 0;
-            }
-            count(forks.len(), |index| {
-                let broken = self.broken(forks[index].clone());
-                broken.is_some_and(|broken| broken.is_like(failure))
-            })
-        })?;
-        (now() < until).then_some(turn)
-    }
-
-    fn found(&self, drawn: &FaultPlan, smaller: FaultPlan) -> Found {
-        let ended = self.play(smaller.clone(), true);
-        let record = ended.record();
-        let failure = record.failure.clone().expect("the failure is reproducible");
-        let mut timeline = ended.timeline.expect("a timeline was requested");
-        if let Some(turn) = self.turn(&smaller, &failure) {
-            timeline.events.insert(0, turning(&turn));
-            timeline.events.sort_by_key(TimelineEvent::at);
-        }
-        Found {
-            failure,
-            faults: (drawn.faults.len(), smaller.faults.len()),
-            plan: smaller,
-            record,
-            timeline,
-        }
-    }
 }
 
-/// Reads the real clock, for time limits only.
-#[allow(clippy::disallowed_methods, reason = "somebody waits for this")]
-fn now() -> Instant {
-    Instant::now()
+impl<S, F> Runner for Hunter<S>
+where
+    S: Fn(World) -> F + Send + Sync + 'static,
+    F: Future<Output = ()>,
+{
+    fn run(&self, plan: &Plan, detail: Detail) -> Result<Run, RunError> {
+        Ok(self.play(plan, detail))
+    }
+
+    fn accepts(&self, plan: &Plan, _: &Failure) -> bool {
+        self.node_counts.contains(&plan.nodes)
+    }
 }
 
 thread_local! {

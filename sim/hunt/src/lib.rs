@@ -15,13 +15,17 @@
 //! rustflags = ["--cfg=madsim"]
 //! ```
 
+pub mod child;
+mod divergence;
 mod found;
 pub mod history;
 mod hunt;
 mod log;
 mod node;
+pub mod search;
 mod watched;
 
+pub use divergence::Divergence;
 pub use found::Found;
 pub use holdfast_host as host;
 pub use holdfast_host::Host;

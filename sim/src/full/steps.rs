@@ -47,6 +47,11 @@ impl World {
         }
     }
 
+    /// Adds all calls that a machine without steps makes through the engine's HTTP client to the description of the run.
+    pub fn log_calls_of(&self, machine: u32) {
+        self.with(|core| core.nodes[machine as usize].is_in_step = true);
+    }
+
     /// Adds a call of the current client to the description of the run, with its result. Calls through the engine's HTTP
     /// client during a step are added automatically. `began` is the [time](World::now) of the call.
     pub fn log_call(&self, began: Duration, describe: impl FnOnce() -> String) {

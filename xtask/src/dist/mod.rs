@@ -1,4 +1,4 @@
-//! `cargo xtask dist`: packages the engine as a Debian package and a tarball.
+//! `cargo xtask dist`: packages the engine as a Debian package and a tarball, and the simulator as another tarball.
 //!
 //! The other contents are in `engine/deploy`: the systemd unit, a sample configuration, and the Debian metadata.
 
@@ -6,6 +6,7 @@ mod notices;
 
 pub use notices::notices;
 
+use crate::simulate::file::PROGRAMS;
 use crate::{Output, Verdict, XtaskError, cargo, stdout_of, tools};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,10 +16,11 @@ const NAME: &str = "holdfast";
 /// The file with the licences of all linked crates.
 const NOTICES: &str = "THIRD-PARTY-NOTICES";
 
-/// Build the fully optimised binary and package it as a .deb and a tarball in target/dist
+/// Build the fully optimised engine and the simulator, and package them in target/dist
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Both contain the engine, its systemd unit, a sample configuration and third-party licence notices.
+    after_help = "A .deb and a tarball contain the engine, its systemd unit, a sample configuration and third-party licence notices.
+A second tarball contains the simulator for scenario files, with its manual and examples.
 See engine/deploy/README.md for installation instructions.
 The Debian package is skipped if dpkg-deb is not installed."
 )]
@@ -39,7 +41,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         &["--locked", "--profile=dist"],
         output,
     )?;
-    let files = pack(
+    let mut files = pack(
         root,
         &engine,
         &notices,
@@ -47,11 +49,87 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         6,
         output,
     )?;
+    files.push(simulator(root, output)?);
     match output {
         Output::Json => println!("{}", crate::json(&files)),
         Output::Text => files.iter().for_each(|file| println!("{}", file.display())),
     }
     Ok(Verdict::Passed)
+}
+
+/// Builds and packs the simulator.
+fn simulator(root: &Path, output: Output) -> Result<PathBuf, XtaskError> {
+    let mut programs = Vec::new();
+    let mut all_notices = String::new();
+    for (package, program) in ["holdfast-simulator", "holdfast-reports"]
+        .into_iter()
+        .zip(PROGRAMS)
+    {
+        all_notices += &format!("{program}\n\n{}\n", notices(root, package)?);
+        programs.push(cargo::build_alone(
+            root,
+            package,
+            program,
+            &["--locked", "--release"],
+            output,
+        )?);
+    }
+    pack_simulator(root, &programs, &all_notices, &root.join("target/dist"), 6)
+}
+
+/// Packs the simulator's `programs` into a tarball in `out`, at a compression `level` from 1 to 9, and returns its path.
+pub fn pack_simulator(
+    root: &Path,
+    programs: &[PathBuf],
+    notices: &str,
+    out: &Path,
+    level: u8,
+) -> Result<PathBuf, XtaskError> {
+    let work = tempfile::tempdir().map_err(XtaskError::io("create a temporary directory"))?;
+    let name = archive_name(PROGRAMS[0]);
+    let directory = work.path().join(&name);
+    for (program, name) in programs.iter().zip(PROGRAMS) {
+        install(program, &directory.join(name), 0o755)?;
+    }
+
+    let examples = std::fs::read_dir(root.join("scenarios/examples"));
+    for example in examples.map_err(XtaskError::io("list the examples"))? {
+        let example = example.map_err(XtaskError::io("list the examples"))?;
+        install(
+            &example.path(),
+            &directory.join("examples").join(example.file_name()),
+            0o644,
+        )?;
+    }
+    install(
+        &root.join("scenarios/README.md"),
+        &directory.join("README.md"),
+        0o644,
+    )?;
+    install(&root.join("LICENSE"), &directory.join("LICENSE"), 0o644)?;
+    std::fs::write(directory.join(NOTICES), notices)
+        .map_err(XtaskError::io("write the licence notices"))?;
+    tarball(work.path(), &name, out, level)
+}
+
+fn archive_name(program: &str) -> String {
+    format!(
+        "{program}-{}-{}-linux",
+        env!("CARGO_PKG_VERSION"),
+        std::env::consts::ARCH
+    )
+}
+
+/// Packs the directory `name` in `work` into a tarball in `out`.
+fn tarball(work: &Path, name: &str, out: &Path, level: u8) -> Result<PathBuf, XtaskError> {
+    std::fs::create_dir_all(out).map_err(XtaskError::io(format!("make {}", out.display())))?;
+    let tarball = out.join(format!("{name}.tar.gz"));
+    let mut tar = Command::new("tar");
+    tar.args(["--owner=0", "--group=0", "--sort=name", "-C"]);
+    tar.arg(work)
+        .arg(format!("--use-compress-program=gzip -{level}"));
+    stdout_of(tar.arg("-cf").arg(&tarball).arg(name))?;
+    Ok(tarball)
 }
 
 /// Packs the program `engine` into files in `out`, at a compression `level` from 1 to 9, and returns their paths.
@@ -63,14 +141,12 @@ pub fn pack(
     level: u8,
     output: Output,
 ) -> Result<Vec<PathBuf>, XtaskError> {
-    let version = env!("CARGO_PKG_VERSION");
     let work = tempfile::tempdir().map_err(XtaskError::io("create a temporary directory"))?;
     let stripped = work.path().join("engine");
     stdout_of(Command::new("strip").arg("-o").arg(&stripped).arg(engine))?;
-    std::fs::create_dir_all(out).map_err(XtaskError::io(format!("make {}", out.display())))?;
 
     let deploy = root.join("engine/deploy");
-    let name = format!("{NAME}-{version}-{}-linux", std::env::consts::ARCH);
+    let name = archive_name(NAME);
     let directory = work.path().join(&name);
     install(&stripped, &directory.join("engine"), 0o755)?;
     for file in [
@@ -86,15 +162,8 @@ pub fn pack(
     let notices_file = work.path().join(NOTICES);
     std::fs::write(&notices_file, notices).map_err(XtaskError::io("write the licence notices"))?;
     install(&notices_file, &directory.join(NOTICES), 0o644)?;
-    let tarball = out.join(format!("{name}.tar.gz"));
-    let mut tar = Command::new("tar");
-    tar.args(["--owner=0", "--group=0", "--sort=name", "-C"]);
-    tar.arg(work.path())
-        .arg(format!("--use-compress-program=gzip -{level}"));
-    tar.arg("-cf").arg(&tarball).arg(&name);
-    stdout_of(&mut tar)?;
 
-    let mut files = vec![tarball];
+    let mut files = vec![tarball(work.path(), &name, out, level)?];
     if tools::is_there("dpkg-deb") {
         files.push(debian(root, &stripped, work.path(), out, level)?);
     } else {

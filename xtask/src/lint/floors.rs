@@ -28,6 +28,7 @@ enum Layer {
     Fuzz,
     Sim,
     Hunt,
+    Testing,
     Scenarios,
     Benches,
     Record,
@@ -56,6 +57,7 @@ impl Layer {
             Benches => above(Node, &[Sim, Scenarios, Record]),
             Scenarios => above(Benches, &[Hunt]),
             Hunt => vec![Host, Storage, Sim, Record, Reports],
+            Testing => above(Node, &[Sim, Hunt, Record, Testing]),
             Reports => vec![Record],
             Xtask => vec![Record, Reports],
         }
@@ -74,7 +76,7 @@ impl Layer {
             "only reports may depend on polars: the code that runs seeds is rebuilt on every edit",
         );
         match self {
-            Sim | Hunt | Scenarios | Benches => &[POLARS],
+            Sim | Hunt | Testing | Scenarios | Benches => &[POLARS],
             Reports | Xtask => &[MADSIM],
             _ => &[MADSIM, POLARS],
         }

@@ -88,15 +88,22 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     ("sim/src/first.rs", "std::thread"),
     // Setup and reporting around a seed search, which run outside the simulation.
     ("sim/hunt/src/found.rs", "std::fs"),
+    ("sim/hunt/src/child.rs", "*"),
     ("sim/hunt/src/hunt.rs", "*"),
+    ("sim/hunt/src/search.rs", "*"),
     ("sim/hunt/src/watched.rs", "*"),
     ("sim/hunt/src/bin", "*"),
+    // Runs users' code on a tokio runtime with a simulated clock, and searches for a failing seed around it.
+    ("sim/testing/src/runtime.rs", "*"),
+    ("sim/testing/src/simulation.rs", "*"),
     // Replaces the system call that reads entropy from the kernel.
     ("sim/src/full/entropy.rs", "getrandom"),
     // Reads a plan for `--replay`, before anything is simulated.
     ("sim/src/plan/read.rs", "std::fs"),
     // The worker reads plans and writes timelines.
     ("scenarios/worker/src/cli", "*"),
+    // Reads scenario files and writes reports.
+    ("scenarios/simulator/src/command", "*"),
     ("scenarios/released/build.rs", "std::fs"),
     // Runs real processes.
     ("scenarios/src/bin", "*"),

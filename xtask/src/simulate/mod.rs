@@ -6,6 +6,7 @@
 
 mod brief;
 mod coverage;
+pub(crate) mod file;
 mod hunt;
 mod junit;
 pub mod merge;
@@ -40,7 +41,7 @@ use std::time::{Duration, Instant};
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {
-    /// The scenario to run [default: all]
+    /// The scenario to run, or a scenario file (FILE.toml) [default: all]
     pub scenario: Option<String>,
     /// Include search, columns, experiments and together, which a default run skips to compile faster
     #[arg(long, conflicts_with_all = ["scenario", "replay", "report"])]
@@ -130,6 +131,7 @@ const EXAMPLES: &str = "Examples:
   cargo xtask simulate --seeds 1000 --shard 2/8             the second of eight shards
   cargo xtask simulate raft-kv --lane fast --seeds 10000    more seeds of one scenario
   cargo xtask simulate raft-kv --lane fast --seed 42        one seed, with its HTML report
+  cargo xtask simulate scenarios/examples/split-brain.toml  a scenario file; see scenarios/README.md
   cargo xtask simulate --replay scenarios/regressions/x.json
   cargo xtask simulate gnutella --report                    compare search strategies on 10,000 nodes
 
@@ -151,7 +153,11 @@ pub struct Target {
 
 /// Builds the worker and runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
-    if arguments.report {
+    let scenario_file = arguments
+        .scenario
+        .as_deref()
+        .filter(|name| file::is_file(name));
+    if arguments.report && scenario_file.is_none() {
         return report::run(root, arguments);
     }
     let output = Output::of(arguments.json);
@@ -163,6 +169,10 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
             "using fresh seeds; repeat this run with --from {}",
             arguments.from
         ));
+    }
+
+    if let Some(path) = scenario_file {
+        return file::run(root, path, &arguments);
     }
 
     let outcome = match &workers::builds(&arguments)[..] {

@@ -99,7 +99,7 @@ impl Build {
 
 /// Returns whether the heavy crates are already compiled. If so, excluding them would only force a second build of the
 /// node.
-fn has_heavy_crates(root: &Path) -> bool {
+pub(super) fn has_heavy_crates(root: &Path) -> bool {
     let entries = std::fs::read_dir(cargo::target_directory(root).join("debug/deps"));
     let names: Vec<String> = entries
         .into_iter()

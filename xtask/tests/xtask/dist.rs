@@ -133,3 +133,23 @@ fn what_is_packed_can_be_unpacked_and_serves() {
         work.path(),
     );
 }
+
+#[test]
+fn the_simulator_is_packed_with_its_manual_and_examples() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let work = tempfile::tempdir().unwrap();
+    let programs = ["/bin/true", "/bin/false"].map(Into::into);
+    let tarball = dist::pack_simulator(&root, &programs, "notices", work.path(), 1).unwrap();
+
+    let listing = run(Command::new("tar").arg("-tvf").arg(tarball));
+    for (mode, name) in [
+        ("-rwxr-xr-x", "/holdfast-sim"),
+        ("-rwxr-xr-x", "/holdfast-what-if"),
+        ("-rw-r--r--", "/examples/split-brain.toml"),
+        ("-rw-r--r--", "/README.md"),
+        ("-rw-r--r--", "/THIRD-PARTY-NOTICES"),
+    ] {
+        let is_entry = |line: &str| line.starts_with(mode) && line.ends_with(name);
+        assert!(listing.lines().any(is_entry), "{name}: {listing}");
+    }
+}

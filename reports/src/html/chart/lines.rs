@@ -1,6 +1,7 @@
 //! A chart with one line for each series.
 
 use super::{Area, Axis, Picture, coloured, marker, segment, text};
+use std::ops::Range;
 
 const WIDTH: f64 = 900.0;
 const HEIGHT: f64 = 514.0;
@@ -51,7 +52,29 @@ pub struct Lines<'a> {
 impl Lines<'_> {
     /// Draws the chart.
     pub fn draw(&self) -> Picture {
+        self.draw_with_bands([])
+    }
+
+    /// Draws the chart over shaded, named ranges of the horizontal axis.
+    pub fn draw_with_bands<'b>(
+        &self,
+        bands: impl IntoIterator<Item = (Range<f64>, &'b str)>,
+    ) -> Picture {
         let mut body = text((14.0, 47.0), "start", "faint", self.subtitle);
+        for (index, (range, name)) in bands.into_iter().enumerate() {
+            let [left, right] = [range.start, range.end].map(|x| AREA.x(self.x.scale.place(x)));
+            let (top, width, height) = (AREA.top, (right - left).max(2.0), AREA.bottom - AREA.top);
+            body += &format!(
+                "<rect class=\"band\" x=\"{left:.1}\" y=\"{top}\" width=\"{width:.1}\" height=\"{height}\"/>"
+            );
+            // Neighbours use alternating rows, so that their names do not overlap.
+            body += &text(
+                (left, top - 9.0 - 14.0 * (index % 2) as f64),
+                "start",
+                "group",
+                name,
+            );
+        }
         body += &(self.x.grid(AREA) + &self.x.below(AREA));
         for (place, label) in self.y.scale.ticks() {
             let y = AREA.y(place);

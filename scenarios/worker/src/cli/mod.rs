@@ -137,7 +137,8 @@ fn dispatch(catalog: &dyn Catalog, command: Command) -> Result<(), String> {
             // Stop serving the page when the parent process exits.
             set_parent_process_death_signal(Some(Signal::TERM))
                 .map_err(|error| error.to_string())?;
-            explore::explore(&run, port, &folder)
+            check_names(catalog, &run)?;
+            explore::explore(catalog, run, port, &folder)
         }
     }
 }

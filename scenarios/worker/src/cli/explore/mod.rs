@@ -7,11 +7,12 @@ use super::{
     RunArgs,
     runner::{Runner, Source, load, plan_of},
 };
+use crate::Catalog;
 use bytes::Bytes;
 use holdfast_host::{Host, Stream, tokio_host};
 use holdfast_http::rt::{HostIo, HostTimer};
 use holdfast_record::{Lane, SeedRecord, Timeline};
-use holdfast_sim::plan::{FaultPlan, Plan};
+use holdfast_sim::plan::{FaultPlan, NetworkProfile, Plan};
 use http::{Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
@@ -32,12 +33,16 @@ const MAX_PLAN: usize = 8 << 20;
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The CPU time limit of a run, in seconds.
 const RUN_SECONDS: u64 = 30;
-/// The node count and duration of a run that starts without a seed or a plan.
+/// The only scenario whose fast lane draws its nodes and messages.
+const RAFT: &str = "raft-kv";
+/// The node count and duration of its run, if that starts without a seed or a plan.
 const NODES: u32 = 3;
 const LASTS_NS: u64 = 10_000_000_000;
 
 struct Explorer {
     runner: Runner,
+    /// The scenario's name on the command line.
+    scenario: String,
     first: Plan,
     folder: PathBuf,
 }
@@ -50,20 +55,44 @@ struct Played {
 }
 
 /// Serves the page until the process is stopped. Plans are saved in `folder`.
-pub fn explore(args: &RunArgs, port: u16, folder: &Path) -> Result<(), String> {
-    let runner = Runner::new(args)?;
-    let lane = args.lane.unwrap_or(Lane::Fast);
-    let first = match (&args.replay, args.seed) {
-        (Some(file), _) => load(file)?,
-        (None, Some(seed)) => plan_of(&runner.describe(Source::Seed(seed), RUN_SECONDS)?.1)?,
-        (None, None) => {
-            let mut plan = FaultPlan::quiet(&args.scenario, 0, NODES, LASTS_NS);
+pub fn explore(
+    catalog: &dyn Catalog,
+    mut args: RunArgs,
+    port: u16,
+    folder: &Path,
+) -> Result<(), String> {
+    let saved = args.replay.as_deref().map(load).transpose()?;
+    let lane = args.lane.or(saved.as_ref().map(|plan| plan.lane));
+    let lane = lane.unwrap_or_else(|| default_lane(catalog, &args.scenario));
+    args.lane = Some(lane);
+
+    let runner = Runner::new(&args)?;
+    let of_seed = |seed| plan_of(&runner.describe(Source::Seed(seed), RUN_SECONDS)?.1);
+    let first = match (saved, args.seed, catalog.first_plan(&args.scenario, lane)) {
+        (Some(plan), ..) | (None, None, Some(plan)) => plan,
+        (None, Some(seed), _) => of_seed(seed)?,
+        _ if args.scenario == RAFT => {
+            let mut plan = FaultPlan::quiet(RAFT, 0, NODES, LASTS_NS);
             (plan.lane, plan.liveness_ns) = (lane, 0);
             plan.into()
+        }
+        // The first seed with several nodes has the size and duration that the workload needs.
+        _ => {
+            let has_peers = |seed: &u64| {
+                catalog
+                    .plan(&args.scenario, lane, *seed)
+                    .is_some_and(|it| it.nodes > 1)
+            };
+            of_seed((0..100).find(has_peers).unwrap_or(0))?.with(|plan| {
+                plan.faults.clear();
+                plan.events.clear();
+                plan.network = NetworkProfile::default();
+            })
         }
     };
     let explorer = Arc::new(Explorer {
         runner,
+        scenario: args.scenario,
         first,
         folder: folder.to_owned(),
     });
@@ -72,6 +101,16 @@ pub fn explore(args: &RunArgs, port: u16, folder: &Path) -> Result<(), String> {
     let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
     let host = tokio_host::host(folder.to_owned(), runtime.handle().clone());
     runtime.block_on(serve(host, explorer, port))
+}
+
+/// Returns the lane in which a scenario has nodes and messages to show.
+fn default_lane(catalog: &dyn Catalog, scenario: &str) -> Lane {
+    let scenarios = catalog.scenarios().into_iter();
+    let lanes = scenarios
+        .filter(|it| it.name == scenario)
+        .flat_map(|it| it.lanes);
+    let lanes = lanes.map(|it| it.lane).filter(|_| scenario != RAFT);
+    lanes.max().unwrap_or(Lane::Fast)
 }
 
 async fn serve(host: Host, explorer: Arc<Explorer>, port: u16) -> Result<(), String> {
@@ -164,7 +203,11 @@ impl Explorer {
         let file = (1..).map(file).find(|file| !file.exists());
         let file = file.expect("there are enough numbers");
         std::fs::write(&file, plan.to_json()).map_err(wrong)?;
-        let again = format!("cargo xtask simulate --replay {}", file.display());
+        let again = format!(
+            "cargo xtask simulate {} --replay {}",
+            self.scenario,
+            file.display()
+        );
         serde_json::to_string(&again).map_err(|error| error.to_string())
     }
 }

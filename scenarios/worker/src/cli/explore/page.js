@@ -4,6 +4,8 @@
 const at = (id) => document.getElementById(id);
 const SVG = "http://www.w3.org/2000/svg";
 const SHOWN = 14;
+// The links between more nodes would cover each other.
+const MAX_LINKED_NODES = 12;
 // Of what was not synced, most sectors are torn.
 const TORN = { lose_all: 0, keep_all: 0, keep: 1, lose: 1, tear: 6, garbage: 0 };
 
@@ -122,7 +124,7 @@ function choosable(thing, label, choice) {
 function build() {
   for (const id of ["lines", "nodes", "messages"]) at(id).replaceChildren();
   for (let a = 0; a < plan.nodes; a++) {
-    for (let b = a + 1; b < plan.nodes; b++) {
+    for (let b = a + 1; b < plan.nodes && plan.nodes <= MAX_LINKED_NODES; b++) {
       const [[x1, y1], [x2, y2]] = [place(a), place(b)];
       element("line", { x1, y1, x2, y2, class: "link", id: `link-${a}-${b}` }, at("lines"));
       const hit = element("line", { x1, y1, x2, y2, class: "hit" }, at("lines"));
@@ -138,6 +140,8 @@ function build() {
       element("text", { y: 22 }, group).textContent = label.replace("client ", "");
       return;
     }
+    // Many nodes are drawn smaller, so that they do not overlap.
+    group.setAttribute("transform", `translate(${x} ${y}) scale(${Math.min(1, 10 / plan.nodes)})`);
     element("circle", { r: 50 }, group);
     element("text", { y: -4 }, group).textContent = label;
     element("text", { y: 14 }, group);

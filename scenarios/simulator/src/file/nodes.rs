@@ -1,0 +1,146 @@
+//! The configuration of each node.
+
+use super::{
+    Load,
+    error::{Checked, invalid, require},
+    fields::node_index,
+    syntax::File,
+};
+use holdfast_node::config::NodeConfig;
+use holdfast_scenarios::custom::{self, SCRUB_INTERVAL};
+use std::path::Path;
+use toml::{Table, Value};
+
+/// The number of nodes through which each node joins the DHT.
+const BOOTSTRAP_NODES: usize = 3;
+/// The sections that need files or credentials, which simulated nodes and clients do not have.
+const UNSUPPORTED: [&str; 5] = ["auth", "jwt", "peer_tls", "tls", "discovery"];
+
+/// One key of a node's configuration.
+#[derive(Clone)]
+struct Setting {
+    /// The path of its table in the scenario file.
+    table: String,
+    path: Vec<String>,
+    value: Value,
+}
+
+/// The inputs to each node's configuration, besides its settings.
+pub(super) struct Needs<'a> {
+    pub file: &'a File,
+    pub loads: &'a [Load],
+    pub has_corruption: bool,
+}
+
+impl Needs<'_> {
+    /// Returns the configuration of each node.
+    pub fn configs(&self) -> Checked<Vec<NodeConfig>> {
+        let mut all = vec![settings("config", &[], &self.file.config); self.file.nodes as usize];
+        for (number, table) in &self.file.node {
+            let key = format!("node.{number}");
+            let parsed = number
+                .parse()
+                .map_err(|_| invalid(&key, "expected [node.NUMBER]"))?;
+            all[node_index(self.file, parsed, &key)? as usize].extend(settings(&key, &[], table));
+        }
+        (0..)
+            .zip(all)
+            .map(|(node, settings)| self.config(node, &settings))
+            .collect()
+    }
+
+    fn config(&self, node: u32, settings: &[Setting]) -> Checked<NodeConfig> {
+        let mut config = NodeConfig::default();
+        for (index, setting) in settings.iter().enumerate() {
+            let key = format!("{}.{}", setting.table, setting.path.join("."));
+            let message = format!("[{}] is not supported in a scenario file", setting.path[0]);
+            require(
+                !UNSUPPORTED.contains(&setting.path[0].as_str()),
+                &key,
+                message,
+            )?;
+
+            let next = parse(&settings[..=index]).map_err(|message| invalid(&key, message))?;
+            let is_overridden = next != config
+                && self.completed(node, &next) == self.completed(node, &config)
+                && setting.value != Value::Boolean(true);
+            let message = format!(
+                "`{}` is set by the simulator or by a workload",
+                setting.path.join(".")
+            );
+            require(!is_overridden, &key, message)?;
+            config = next;
+        }
+
+        let config = self.completed(node, &config);
+        config.validate().map_err(|error| {
+            let is_named = |setting: &&Setting| error.message.contains(&setting.path.join("."));
+            let culprit = settings.iter().rfind(is_named);
+            let key = culprit.map(|it| format!("{}.{}", it.table, it.path.join(".")));
+            invalid(key.unwrap_or("config".to_owned()), error.message)
+        })?;
+        Ok(config)
+    }
+
+    /// Adds the addresses, and what the workloads and faults need.
+    fn completed(&self, node: u32, config: &NodeConfig) -> NodeConfig {
+        let mut config = config.clone();
+        let nodes = self.file.nodes;
+        custom::place(&mut config, node, if self.file.cluster { nodes } else { 0 });
+        if self.has_corruption {
+            config.scrub.repair = true;
+            config.scrub.interval = SCRUB_INTERVAL;
+        }
+
+        for load in self.loads {
+            match load {
+                Load::BuiltIn(workload) => (workload.configure)(node, &mut config),
+                Load::Measured(load) if load.store == super::Store::Dht => {
+                    let port = config.dht.listen.port();
+                    let others = (0..nodes)
+                        .filter(|other| *other != node)
+                        .take(BOOTSTRAP_NODES);
+                    config.dht.enabled = true;
+                    config.dht.bootstrap = others
+                        .map(|it| format!("{}:{port}", custom::name(it)))
+                        .collect();
+                }
+                Load::Measured(_) => {}
+            }
+        }
+        config
+    }
+}
+
+/// Lists the keys of a table and of the tables in it.
+fn settings(table: &str, prefix: &[String], values: &Table) -> Vec<Setting> {
+    let flatten = |(key, value): (&String, &Value)| {
+        let path = [prefix, std::slice::from_ref(key)].concat();
+        match value {
+            Value::Table(inner) if !inner.is_empty() => settings(table, &path, inner),
+            _ => vec![Setting {
+                table: table.to_owned(),
+                path,
+                value: value.clone(),
+            }],
+        }
+    };
+    values.iter().flat_map(flatten).collect()
+}
+
+/// Parses settings, of which later ones replace earlier ones.
+fn parse(settings: &[Setting]) -> Result<NodeConfig, String> {
+    let mut root = Table::new();
+    for Setting { path, value, .. } in settings {
+        let (key, sections) = path.split_last().expect("a path is not empty");
+        let mut table = &mut root;
+        for section in sections {
+            let inner = table.entry(section).or_insert(Table::new().into());
+            table = inner
+                .as_table_mut()
+                .ok_or(format!("`{section}` is not a table"))?;
+        }
+        table.insert(key.clone(), value.clone());
+    }
+    NodeConfig::parse(&root.to_string(), Path::new("")).map_err(|error| error.message)
+}

@@ -1,0 +1,256 @@
+//! The workloads `kv` and `dht`.
+//!
+//! A client alternates between writing a new item and reading the last one that any client has had acknowledged. It
+//! does not wait for a response before its next request, so an outage does not reduce the number of requests. After an
+//! error, it moves to the next node.
+
+use crate::file::{Measured, Scenario, Store};
+use holdfast_host::Host;
+use holdfast_node::{
+    client::{Call, Client, ClientConfig, ClientError, Condition, Effect},
+    wire::Consistency,
+};
+use holdfast_record::what_if::Sample;
+use holdfast_scenarios::custom::endpoints;
+use holdfast_sim::full::{Returned, World};
+use http::Method;
+use serde_json::{Value, json};
+use std::{
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The results of all measured clients.
+#[derive(Default)]
+pub(super) struct History(Mutex<Results>);
+
+#[derive(Default)]
+struct Results {
+    samples: Vec<Sample>,
+    /// The acknowledged writes: the store, the key and the value.
+    written: Vec<(Store, String, String)>,
+}
+
+impl History {
+    fn lock(&self) -> MutexGuard<'_, Results> {
+        self.0.lock().expect("no panic under this lock")
+    }
+
+    pub fn samples(&self) -> Vec<Sample> {
+        self.lock().samples.clone()
+    }
+}
+
+pub(super) struct Spawned {
+    pub machine: u32,
+    pub done: Returned<()>,
+}
+
+struct Caller {
+    world: World,
+    store: Store,
+    timeout: Duration,
+    /// A client for each node, in the order in which they are tried.
+    nodes: Vec<(u32, Client)>,
+    /// The index of the node in use.
+    current: AtomicUsize,
+    history: Arc<History>,
+}
+
+/// Starts a client.
+pub(super) fn spawn(
+    scenario: &Scenario,
+    world: &World,
+    load: &Measured,
+    history: &Arc<History>,
+) -> Spawned {
+    let (machine, count) = (world.next_number(), world.plan().nodes);
+    let near = load.region.as_ref().map(|region| scenario.nodes_in(region));
+    let mut order = Vec::from_iter((0..count).map(|offset| (machine + offset) % count));
+    order.sort_by_key(|node| near.as_ref().is_some_and(|near| !near.contains(node)));
+
+    let (outside, load, history) = (world.clone(), load.clone(), history.clone());
+    let done = world.client(
+        &format!("load-{}", machine - count + 1),
+        move |host| async move {
+            let connect = |node: u32| {
+                let mut config =
+                    ClientConfig::single_attempt(vec![endpoints(count).swap_remove(node as usize)]);
+                config.connect_timeout = load.timeout.duration();
+                config.attempt_timeout = load.timeout.duration();
+                (node, Client::new(&host, config))
+            };
+            let caller = Caller {
+                world: outside,
+                store: load.store,
+                timeout: load.timeout.duration(),
+                nodes: order.into_iter().map(connect).collect(),
+                current: AtomicUsize::new(0),
+                history,
+            };
+            Arc::new(caller)
+                .run(&host, machine, load.interval.duration())
+                .await;
+        },
+    );
+    Spawned { machine, done }
+}
+
+impl Caller {
+    async fn run(self: Arc<Self>, host: &Host, machine: u32, interval: Duration) {
+        // The first election is not an outage.
+        while self.world.now() < self.world.horizon()
+            && self
+                .request(host, format!("{machine}-start"), None)
+                .await
+                .is_none()
+        {
+            host.sleep(READY_POLL_INTERVAL).await;
+        }
+
+        let interval_ms = interval.as_millis() as u64;
+        let mut steps = self
+            .world
+            .steps(interval_ms.div_ceil(2)..interval_ms + interval_ms / 2 + 1);
+        while steps.next().await.is_some() {
+            let (caller, own, number) = (self.clone(), host.clone(), steps.number());
+            host.spawn("request", async move {
+                caller.measure(&own, machine, number).await
+            });
+        }
+        host.sleep(2 * self.timeout).await;
+    }
+
+    async fn measure(&self, host: &Host, machine: u32, number: u32) {
+        let is_own = |(store, ..): &&(Store, String, String)| *store == self.store;
+        let last = self.history.lock().written.iter().rfind(is_own).cloned();
+        let read = last.filter(|_| number % 2 == 1);
+        let (is_write, at) = (read.is_none(), self.world.now());
+
+        let is_ok = match read {
+            Some((_, key, value)) => self.request(host, value, Some(key)).await,
+            None => {
+                self.request(host, format!("{machine}-{number}"), None)
+                    .await
+            }
+        };
+        self.history.lock().samples.push(Sample {
+            at_ns: at.as_nanos() as u64,
+            latency_ns: (self.world.now() - at).as_nanos() as u64,
+            is_write,
+            is_ok: is_ok.is_some(),
+        });
+    }
+
+    /// Writes `value`, or reads it back from `key`. Returns `None` if that fails.
+    async fn request(&self, host: &Host, value: String, key: Option<String>) -> Option<()> {
+        let (index, sent_at) = (self.current.load(Ordering::Relaxed), self.world.now());
+        let (node, client) = &self.nodes[index];
+        let attempt = async {
+            match &key {
+                Some(key) => self.read(client, key, &value).await,
+                None => self.write(client, &value).await,
+            }
+        };
+        let result = host.timeout(self.timeout, attempt).await;
+
+        self.world.log_call(sent_at, || {
+            let verb = if key.is_some() { "read" } else { "write" };
+            let outcome = match &result {
+                Ok(Ok(())) => "ok".to_owned(),
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => "timeout".to_owned(),
+            };
+            format!("{verb} {value} at node {} -> {outcome}", node + 1)
+        });
+        let result = result.ok().and_then(Result::ok);
+        if result.is_none() && self.current.load(Ordering::Relaxed) == index {
+            self.current
+                .store((index + 1) % self.nodes.len(), Ordering::Relaxed);
+        }
+        result
+    }
+
+    async fn write(&self, client: &Client, value: &str) -> Result<(), ClientError> {
+        let key = match self.store {
+            Store::Kv => {
+                let key = format!("workload/{value}");
+                client
+                    .put(key.as_bytes(), value.to_owned(), Condition::None)
+                    .await?;
+                key
+            }
+            Store::Dht => {
+                let call = Call::new(Method::POST, "/v1/dht/items", Effect::Read);
+                let stored: Value = client.call(call.json(&json!({"text": value}))).await?;
+                stored["target"]
+                    .as_str()
+                    .expect("an item has a target")
+                    .to_owned()
+            }
+        };
+        self.history
+            .lock()
+            .written
+            .push((self.store, key, value.to_owned()));
+        Ok(())
+    }
+
+    async fn read(&self, client: &Client, key: &str, expected: &str) -> Result<(), ClientError> {
+        let (property, found) = match self.store {
+            Store::Kv => ("linearizability", get(client, key).await?),
+            // The DHT may lose an item. That is an error here, and no violation.
+            Store::Dht => {
+                let call = Call::new(Method::GET, format!("/v1/dht/items/{key}"), Effect::Read);
+                let item: Value = client.call(call).await?;
+                ("item-found", item["text"].as_str().map(str::to_owned))
+            }
+        };
+        if found.as_deref() != Some(expected) {
+            let message = format!(
+                "{key} was acknowledged with {expected:?}, but a later read returns {found:?}"
+            );
+            self.world.fail(property, message, None);
+        }
+        Ok(())
+    }
+}
+
+async fn get(client: &Client, key: &str) -> Result<Option<String>, ClientError> {
+    let reply = client
+        .get(key.as_bytes(), None, Consistency::Linearizable)
+        .await?;
+    let value = reply.and_then(|reply| reply.pair.value);
+    Ok(value.map(|value| String::from_utf8_lossy(&value.0).into_owned()))
+}
+
+/// Checks that the cluster has every write that the workload `kv` had acknowledged.
+pub(super) async fn check_durability(world: &World, history: &History) {
+    let mut written = history.lock().written.clone();
+    written.retain(|(store, ..)| *store == Store::Kv);
+    if written.is_empty() {
+        return;
+    }
+
+    let outside = world.clone();
+    let checked = world.client("kv-auditor", move |host| async move {
+        let client = Client::new(&host, ClientConfig::new(endpoints(outside.plan().nodes)));
+        for (_, key, value) in written {
+            let (property, found) = match get(&client, &key).await {
+                Ok(Some(found)) if found == value => continue,
+                Ok(found) => ("durability", format!("{found:?}")),
+                Err(error) => ("liveness", error.to_string()),
+            };
+            let message = format!(
+                "{key} was acknowledged with {value:?}, but the final read returns {found}"
+            );
+            return outside.fail(property, message, None);
+        }
+    });
+    checked.await;
+}

@@ -1,0 +1,112 @@
+//! The parts from which scenario files are built: the cluster, its operator, and the built-in scenarios' workloads.
+
+use crate::{
+    clocks, cluster, crawler, documents, etcd, events::EventMenu, flags, invoices, ledger, models,
+};
+use futures_util::future::LocalBoxFuture;
+use holdfast_node::{TestHooks, config::NodeConfig};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+    plan::{Event, Plan},
+};
+use std::time::Duration;
+
+pub use crate::cluster::{SCRUB_INTERVAL, endpoints, name, operate, place, settle};
+
+const EVENTS: EventMenu = EventMenu::cluster(&[]).without_restore();
+
+/// The clients of a built-in scenario, with their model and checks.
+#[non_exhaustive]
+pub struct Workload {
+    /// The scenario's name.
+    pub name: &'static str,
+    /// Sets what the workload needs in the configuration of a node, given its number.
+    pub configure: fn(u32, &mut NodeConfig),
+    /// Runs the clients, and returns the number of their requests.
+    pub run: fn(World) -> LocalBoxFuture<'static, u64>,
+    /// The time that it may need after the last fault.
+    pub recovery: Duration,
+}
+
+const fn workload(
+    name: &'static str,
+    recovery_seconds: u64,
+    configure: fn(u32, &mut NodeConfig),
+    run: fn(World) -> LocalBoxFuture<'static, u64>,
+) -> Workload {
+    Workload {
+        name,
+        configure,
+        run,
+        recovery: Duration::from_secs(recovery_seconds),
+    }
+}
+
+/// The workloads that can share a cluster.
+pub const WORKLOADS: &[Workload] = &[
+    workload(
+        "clocks",
+        40,
+        |_, _| {},
+        |world| Box::pin(clocks::full::work(world)),
+    ),
+    #[cfg(feature = "columns")]
+    workload("columns", 90, crate::columns::full::adapt, |world| {
+        Box::pin(crate::columns::full::work(world))
+    }),
+    workload("crawler", 600, crawler::adapt, |world| {
+        Box::pin(crawler::work(world))
+    }),
+    workload(
+        "documents",
+        60,
+        |_, _| {},
+        |world| Box::pin(documents::full::work(world)),
+    ),
+    workload(
+        "etcd",
+        30,
+        |node, config| etcd::adapt(config, &mut Draws::new(0, Domain::Workload, node.into())),
+        |world| Box::pin(etcd::work(world, None)),
+    ),
+    workload("flags", 40, |_, _| {}, |world| Box::pin(flags::work(world))),
+    workload("invoices", 400, invoices::adapt, |world| {
+        Box::pin(invoices::work(world))
+    }),
+    workload("ledger", 120, ledger::full::adapt, |world| {
+        Box::pin(ledger::full::work(world))
+    }),
+    workload("models", 150, models::adapt, |world| {
+        Box::pin(models::work(world))
+    }),
+    #[cfg(feature = "search")]
+    workload("search", 90, crate::search::full::adapt, |world| {
+        Box::pin(crate::search::full::work(world))
+    }),
+];
+
+/// Starts a node with each configuration.
+pub fn start(world: &World, configs: Vec<NodeConfig>) {
+    let configure = move |node: u32, config: &mut NodeConfig, hooks: &mut TestHooks| {
+        config.clone_from(&configs[node as usize]);
+        *hooks = TestHooks {
+            observer: hooks.observer.take(),
+            ..TestHooks::default()
+        };
+    };
+    cluster::start_processes(world, configure);
+}
+
+/// Adds the triggers, disk errors and operator actions of the plan's seed.
+pub fn draw_events(plan: &mut Plan) {
+    EVENTS.draw(plan);
+}
+
+/// Checks that a cluster can perform all of `events`.
+///
+/// # Errors
+/// The field and the problem of the first event that it cannot perform.
+pub fn check_events(events: &[Event]) -> Result<(), String> {
+    EVENTS.check(events)
+}

@@ -1,0 +1,97 @@
+//! The Holdfast nodes of a simulation.
+
+use holdfast_host::{
+    Host,
+    race::{First, both, first},
+};
+use holdfast_node::{
+    Node, TestHooks,
+    config::{ConfigError, NodeConfig},
+};
+use holdfast_sim::{
+    full::World,
+    harness::{Onlooker, observer},
+};
+use std::{net::SocketAddr, path::Path, time::Duration};
+
+const CLIENT_PORT: u16 = 7480;
+const PEER_PORT: u16 = 7481;
+
+fn name(node: u32) -> String {
+    format!("node-{}", node + 1)
+}
+
+pub(crate) fn endpoint(node: u32) -> String {
+    format!("{}:{CLIENT_PORT}", name(node))
+}
+
+/// Returns the configuration of each node, given the text of a configuration file.
+pub(crate) fn configs(text: &str, nodes: u32) -> Result<Vec<NodeConfig>, ConfigError> {
+    let common = NodeConfig::parse(text, Path::new("config"))?;
+    let default = NodeConfig::default();
+    let identity = |it: &NodeConfig| {
+        let node = &it.node;
+        (
+            node.id,
+            node.data.clone(),
+            node.listen,
+            node.peer_listen,
+            it.cluster.peers.clone(),
+        )
+    };
+    if identity(&common) != identity(&default) {
+        return Err(ConfigError {
+            file: None,
+            line: None,
+            message: "the simulation sets the nodes' ids, directories, addresses and peers"
+                .to_owned(),
+        });
+    }
+
+    let peer = |node| (u64::from(node) + 1, format!("{}:{PEER_PORT}", name(node)));
+    let config = |node| {
+        let mut config = common.clone();
+        config.node.id = u64::from(node) + 1;
+        config.node.data = "/data".into();
+        config.node.listen = SocketAddr::new(World::ip(node), CLIENT_PORT);
+        config.node.peer_listen = SocketAddr::new(World::ip(node), PEER_PORT);
+        config.node.insecure = true;
+        config.cluster.peers = (0..nodes).map(peer).collect();
+        config.validate().map(|()| config)
+    };
+    (0..nodes).map(config).collect()
+}
+
+/// Creates a machine for each node.
+pub(crate) fn start(world: &World, configs: Vec<NodeConfig>) {
+    for (node, config) in (0..).zip(configs) {
+        let outside = world.clone();
+        world.machine(&name(node), move |host| {
+            serve(outside.clone(), host, node, config.clone())
+        });
+    }
+}
+
+/// Lets the simulator track the leader, so that faults can target it.
+struct LeaderTracker;
+
+impl Onlooker for LeaderTracker {}
+
+/// Runs a node as `engine serve` does.
+async fn serve(world: World, host: Host, node: u32, config: NodeConfig) {
+    let hooks = TestHooks {
+        observer: Some(observer(&world, node, LeaderTracker)),
+        ..TestHooks::default()
+    };
+    let failure = loop {
+        let running = match Node::start_with(host.clone(), config.clone(), hooks.clone()).await {
+            Ok(running) => running,
+            Err(error) => break format!("the node cannot start: {error}"),
+        };
+        match first(running.failed(), both(running.etcd_ready(), running.tend())).await {
+            First::One(reason) if !running.starts_again() => break reason,
+            _ => running.shutdown(Duration::ZERO).await,
+        }
+    };
+    world.fail("holdfast", failure, Some(node));
+}

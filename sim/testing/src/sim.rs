@@ -1,0 +1,90 @@
+//! The machines of one run.
+
+use crate::runtime::{self, Machine};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_sim::full::World;
+
+/// The maximum number of clients.
+pub(crate) const MAX_CLIENTS: u32 = 32;
+
+type Program = Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
+
+/// Collects the programs of one run. They start together with the cluster, when the test function returns.
+pub struct Sim {
+    machines: Vec<(String, Program)>,
+    clients: Vec<(String, BoxFuture<'static, ()>)>,
+}
+
+impl Sim {
+    /// Adds a machine for the code under test. It suffers faults like the cluster's nodes. `program` is called again
+    /// after each crash, and when its future has returned.
+    pub fn machine<F>(&mut self, name: &str, program: impl Fn() -> F + Send + Sync + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let program = std::sync::Arc::new(program);
+        // The call itself may use the runtime.
+        let start: Program = Box::new(move || {
+            let program = program.clone();
+            Box::pin(async move { program().await })
+        });
+        self.machines.push((name.to_owned(), start));
+    }
+
+    /// Adds a machine that never crashes or pauses, for the workload and its assertions. The run ends when all clients
+    /// have returned.
+    pub fn client(&mut self, name: &str, program: impl Future<Output = ()> + Send + 'static) {
+        self.clients.push((name.to_owned(), Box::pin(program)));
+    }
+
+    /// Calls a test function.
+    ///
+    /// # Panics
+    /// Panics unless it adds a valid number of clients.
+    pub(crate) fn new(setup: &dyn Fn(&mut Sim)) -> Sim {
+        let mut sim = Sim {
+            machines: Vec::new(),
+            clients: Vec::new(),
+        };
+        setup(&mut sim);
+        assert!(
+            (1..=MAX_CLIENTS as usize).contains(&sim.clients.len()),
+            "a test needs 1 to {MAX_CLIENTS} clients: see `Sim::client`"
+        );
+        sim
+    }
+
+    pub(crate) fn machine_count(&self) -> u32 {
+        self.machines.len() as u32
+    }
+
+    /// Starts the programs in a world that has the cluster's `nodes`, and waits for the clients.
+    pub(crate) async fn run(self, world: &World, nodes: u32) {
+        let next_machine = || {
+            let (world, number) = (world.clone(), world.next_number());
+            move |host: Host| {
+                world.log_calls_of(number);
+                let world = world.clone();
+                Machine {
+                    world,
+                    host,
+                    number,
+                    nodes,
+                }
+            }
+        };
+        for (name, program) in self.machines {
+            let machine = next_machine();
+            world.machine(&name, move |host| runtime::run(machine(host), program()));
+        }
+
+        let mut clients = Vec::new();
+        for (name, program) in self.clients {
+            let machine = next_machine();
+            clients.push(world.client(&name, move |host| runtime::run(machine(host), program)));
+        }
+        for client in clients {
+            client.await;
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! The public simulated cluster, used as an outside crate uses it.
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_macros,
+    reason = "these tests run ordinary tokio code"
+)]
+
+mod lock;
+mod orders;
+mod runtime;
