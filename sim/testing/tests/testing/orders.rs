@@ -81,7 +81,7 @@ async fn customer() {
     insist(account(Method::PUT, 2).json(&json!({}))).await;
 
     let (mut placed, mut confirmed) = (0, 0);
-    let mut orders = steps(Duration::from_millis(100));
+    let mut orders = steps(Duration::from_millis(250));
     while let Some(order) = orders.next().await {
         let result = timeout(Duration::from_secs(5), place(order)).await;
         note(format!("order {order}: {result:?}"));
