@@ -420,7 +420,12 @@ fn small_quorums_work_in_a_minority_and_merge_later() {
     nodes[2..].iter_mut().for_each(Engine::restart);
     nodes[2].out(&["kv", "list", "--timeout", "60s"]);
     while send(nodes[2].port, "GET /buckets/shop/counters/sold", "").text() != "7" {}
-    assert_eq!(get(&nodes[2], "shop/lamp").0, "near\nfar\n");
+    // Concurrent writes are listed in the order in which they were merged.
+    let (values, _) = get(&nodes[2], "shop/lamp");
+    assert!(
+        ["near\nfar\n", "far\nnear\n"].contains(&values.as_str()),
+        "{values}"
+    );
 }
 
 #[test]
