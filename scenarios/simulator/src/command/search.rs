@@ -135,7 +135,7 @@ impl Search<'_> {
         );
         // A shorter run would have other statistics. A script expects the faults that its file lists.
         let is_shrinkable = match failure.property.as_str() {
-            Property::AVAILABILITY | Property::LATENCY => false,
+            Property::STARTUP | Property::AVAILABILITY | Property::LATENCY => false,
             _ if self.scenario.file.seed.is_some() => false,
             Property::REQUEST => self.scenario.file.fault.is_empty(),
             Property::WRITES_RESUME => self.scenario.file.random.is_some(),

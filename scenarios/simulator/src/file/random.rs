@@ -5,7 +5,7 @@ use super::{
     syntax::{File, Random, Time},
 };
 use holdfast_scenarios::custom::draw_events;
-use holdfast_sim::plan::{Action, FaultKind, Menu, Plan, Recipe};
+use holdfast_sim::plan::{Action, FaultKind, Loss, Menu, Plan, Recipe};
 
 /// The timed faults, and the patterns in which they are drawn.
 const TIMED: [(&str, &[Recipe]); 12] = [
@@ -113,7 +113,11 @@ impl Random {
         if !menu.recipes.is_empty() {
             // A pattern may combine several kinds.
             let faults = quiet.vary(&menu, 0, plan.seed).faults;
-            for fault in faults.into_iter().filter(|it| self.has(family(&it.kind))) {
+            for mut fault in faults.into_iter().filter(|it| self.has(family(&it.kind))) {
+                // Only the fast lane loses single files.
+                if let FaultKind::LoseDisk { loss, .. } = &mut fault.kind {
+                    *loss = Loss::Everything;
+                }
                 plan.add(fault.at_ns, fault.until_ns, fault.kind);
             }
         }

@@ -9,6 +9,7 @@ pub(crate) struct Property;
 
 impl Property {
     pub const REQUEST: &str = "request";
+    pub const STARTUP: &str = "startup";
     pub const WRITES_RESUME: &str = "writes-resume";
     pub const AVAILABILITY: &str = "availability";
     pub const LATENCY: &str = "p99-latency";
@@ -47,6 +48,11 @@ impl Figures {
 
 /// Reports the first expectation that the requests violate.
 pub(super) fn check(world: &World, expect: &Expect, samples: &[Sample]) {
+    if samples.is_empty() && *expect != Expect::default() {
+        let message = "the first write was not acknowledged in time, so no request was measured";
+        return world.fail(Property::STARTUP, message.to_owned(), None);
+    }
+
     let figures = Figures::of(samples);
     let (start_ns, outage_ns) = longest_outage(samples, world.plan().horizon_ns);
 
