@@ -222,7 +222,7 @@ impl<S: StateMachine> DiskTask<S> {
                     let error = corruption.map_or(error, StoreError::Inconsistent);
                     let restarts = error.is_corruption();
                     let _ = self.done.send(Done::Failed(error));
-                    // The node restarts in this process, so the files must be closed.
+                    // The replica restarts in this process, so the files must be closed.
                     if restarts {
                         self.close().await;
                     }

@@ -120,7 +120,8 @@ impl<'a> Reader<'a> {
     /// Returns the highest data version that any applied command required, or 0 if none required a version above 3.
     pub(crate) fn version(&self) -> Result<u32, SqlError> {
         self.connection
-            .pragma_query_value(None, "user_version", |row| row.get(0))
+            .prepare_cached("PRAGMA user_version")?
+            .query_row([], |row| row.get(0))
     }
 
     /// Records that a command required this data version, which implies that all members have supported it.

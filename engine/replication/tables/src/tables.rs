@@ -13,7 +13,7 @@ use holdfast_raft::Index;
 use holdfast_replica::{DATA_VERSION, DiskCommand, DiskMachine, DiskMachineError, HeldFile};
 use holdfast_sqlite::{
     Database, Error, Options, PageChecksums,
-    rusqlite::{Transaction, params},
+    rusqlite::{Transaction, config::DbConfig, params},
 };
 use rand_chacha::ChaCha8Rng;
 use std::{
@@ -122,6 +122,8 @@ impl Tables {
         }
         self.applied = database.read(disk, now, |connection| {
             connection.set_prepared_statement_cache_capacity(STATEMENTS);
+            // Otherwise SQLite recompiles a statement for each value that is a limit or is compared with a partial index.
+            connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
             Reader::new(connection).one("SELECT log_index FROM applied", [], |row| {
                 Ok(row.get::<_, i64>(0)?.cast_unsigned())
             })

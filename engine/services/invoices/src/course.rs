@@ -49,8 +49,16 @@ pub(crate) struct Bearing {
 
 impl Bearing {
     pub fn read(tables: Reader<'_>, now: u64, mutant: Option<Mutant>) -> Result<Bearing, SqlError> {
+        Bearing::of(tables, store::seller(tables)?.day(now), mutant)
+    }
+
+    /// Like [`read`](Self::read), given the seller's date by this node's clock.
+    pub fn of(
+        tables: Reader<'_>,
+        today: Date,
+        mutant: Option<Mutant>,
+    ) -> Result<Bearing, SqlError> {
         let course: Option<Course> = store::any_record(tables, COURSE, SELLER)?;
-        let today = store::seller(tables)?.day(now);
         let is_near = |day: &Date| (day.plus(-BEHIND)..=day.plus(AHEAD)).contains(&today);
         let last = course
             .map(|course| course.day)

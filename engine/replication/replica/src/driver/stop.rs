@@ -100,7 +100,7 @@ impl<S: StateMachine> Driver<S> {
     /// Stops the replica after a fatal error, and reports the error.
     pub(super) async fn fail(&mut self, failure: Failure) {
         let error = failure.to_string();
-        // If the node restarts in this process, the files must be closed.
+        // If the replica restarts in this process, the files must be closed.
         let restarts = self.starts_again.load(Ordering::Relaxed);
         match failure {
             Failure::Storage(_) if !restarts => {

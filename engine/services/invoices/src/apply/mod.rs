@@ -124,10 +124,8 @@ struct ApplyContext<'a, 'b> {
 
 impl<'a, 'b> ApplyContext<'a, 'b> {
     fn new(change: &'a mut Change<'b>, now: u64, mutant: Option<Mutant>) -> Result<Self, SqlError> {
-        let (seller, bearing) = (
-            store::seller(**change)?,
-            Bearing::read(**change, now, mutant)?,
-        );
+        let seller = store::seller(**change)?;
+        let bearing = Bearing::of(**change, seller.day(now), mutant)?;
         Ok(ApplyContext {
             today: bearing.today,
             is_upgraded: upgrade::is_upgraded(**change)?,

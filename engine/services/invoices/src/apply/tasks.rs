@@ -34,47 +34,59 @@ impl ApplyContext<'_, '_> {
             Work::Webhook { webhook, .. } => format!("webhook {webhook}"),
             Work::Charge(_) => "provider".to_owned(),
         };
+        let first = self.first_unfinished(place, &lane)?;
+        let is_first = first.is_none() || planted!(self.mutant, TasksOvertake);
         let task = Task {
             id,
-            state: TaskState::Queued,
+            state: if is_first {
+                TaskState::Running
+            } else {
+                TaskState::Queued
+            },
             work,
             delays: 0,
             since: self.now,
             reason: None,
         };
-        let sql =
-            "INSERT INTO invoices_tasks (place, lane, state, body) VALUES (?1, ?2, 'queued', ?3)";
-        let row = self.change.insert(sql, params![place, lane, json(&task)])?;
-        if planted!(self.mutant, TasksOvertake) {
-            self.start(TaskRow {
-                row,
-                place,
-                lane,
-                task,
-            })
+
+        let sql = "INSERT INTO invoices_tasks (place, lane, state, body) VALUES (?1, ?2, ?3, ?4)";
+        let row = self
+            .change
+            .insert(sql, params![place, lane, word(&task.state), json(&task)])?;
+        if is_first {
+            self.enqueue(&lane, row)
         } else {
-            self.start_next(place, &lane)
+            self.start_if_queued(first)
         }
     }
 
     /// Starts the first unfinished task of a lane, if it is queued.
     fn start_next(&self, place: i64, lane: &str) -> Result<(), SqlError> {
+        self.start_if_queued(self.first_unfinished(place, lane)?)
+    }
+
+    fn first_unfinished(&self, place: i64, lane: &str) -> Result<Option<TaskRow>, SqlError> {
         let sql = "SELECT id, place, lane, body FROM invoices_tasks INDEXED BY invoices_tasks_by_invoice
                    WHERE place = ?1 AND lane = ?2 AND state NOT IN ('done', 'failed') ORDER BY id LIMIT 1";
-        match self
-            .tables()
-            .first(sql, params![place, lane], store::task_row)?
-        {
-            Some(next) if next.task.state == TaskState::Queued => self.start(next),
-            _ => Ok(()),
-        }
+        self.tables()
+            .first(sql, params![place, lane], store::task_row)
+    }
+
+    fn start_if_queued(&self, row: Option<TaskRow>) -> Result<(), SqlError> {
+        let queued = row.filter(|row| row.task.state == TaskState::Queued);
+        queued.map_or(Ok(()), |row| self.start(row))
+    }
+
+    fn enqueue(&self, lane: &str, row: i64) -> Result<(), SqlError> {
+        self.change
+            .enqueue(lane, &row.to_le_bytes(), Duration::ZERO)
+            .map(drop)
     }
 
     fn start(&self, mut it: TaskRow) -> Result<(), SqlError> {
         set_state(&mut it.task, TaskState::Running);
         it.task.since = self.now;
-        self.change
-            .enqueue(&it.lane, &it.row.to_le_bytes(), Duration::ZERO)?;
+        self.enqueue(&it.lane, it.row)?;
         self.keep_task(&it, None)
     }
 
@@ -99,7 +111,10 @@ impl ApplyContext<'_, '_> {
         if it.task.state != TaskState::Running {
             return Ok(());
         }
-        let mut invoice = store::at(self.tables(), it.place)?;
+        let mut invoice = match it.task.work {
+            Work::Mail(_) | Work::Charge(_) => store::at(self.tables(), it.place)?,
+            Work::Entry(_) | Work::Webhook { .. } => None,
+        };
         let failure = match (report, &mut it.task.work, &mut invoice) {
             (Report::NoLedger, ..) => {
                 set_state(&mut it.task, TaskState::Held);

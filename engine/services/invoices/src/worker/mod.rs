@@ -244,13 +244,15 @@ impl WorkerContext {
         let row = store::task_of(&effect.payload);
         let (now, mutant) = (self.host.unix_time().as_nanos(), self.mutant);
         let read = self.read(move |tables| {
-            Ok((
-                store::task(tables, row)?,
-                Bearing::read(tables, now, mutant)?.brake,
-            ))
+            let row = store::task(tables, row)?;
+            let brake = match row.task.work {
+                Work::Mail(_) | Work::Charge(_) => Bearing::read(tables, now, mutant)?.brake,
+                Work::Entry(_) | Work::Webhook { .. } => None,
+            };
+            Ok((row, brake))
         });
         let (TaskRow { place, task, .. }, brake) = read.await?;
-        if let (Work::Mail(_) | Work::Charge(_), Some(brake)) = (&task.work, brake) {
+        if let Some(brake) = brake {
             return Ok(Report::Braked(brake));
         }
         let report = match &task.work {
