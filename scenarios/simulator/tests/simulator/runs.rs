@@ -39,7 +39,7 @@ fn the_examples_pass() {
         if !has_reporter && fs::read_to_string(&example).unwrap().contains("[sweep]") {
             return holdfast_fixtures::skip("sweeps: `holdfast-what-if` has not been built");
         }
-        let (code, output) = run(&directory, &example, &["--seed", "1"]);
+        let (code, output) = run(&directory, &example, &[]);
         assert_eq!(code, 0, "{output}");
     }
 
