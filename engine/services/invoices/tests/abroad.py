@@ -5,7 +5,7 @@ import subprocess
 
 from documents import DRAFTS
 from life import day
-from support import DATA, Case, line
+from support import DATA, SCHEMATRON, Case, line
 
 FONT = "/usr/share/fonts/truetype/dejavu/DejaVuSans.ttf"
 
@@ -84,9 +84,9 @@ class Official(Case):
 
     def test_the_official_rules_accept_all_kinds_of_invoices(self):
         files = self.export_all()
-        for script in ["cius/check.py", "en16931/check-invoice.py"]:
+        for script in [[SCHEMATRON, DATA / "cius"], [DATA / "en16931/check-invoice.py"]]:
             result = subprocess.run(
-                [f"{os.environ['HOLDFAST_SAXON']}/bin/python3", DATA / script, *files], capture_output=True, text=True
+                [f"{os.environ['HOLDFAST_SAXON']}/bin/python3", *script, *files], capture_output=True, text=True
             )
             self.assertEqual([row for row in result.stdout.splitlines() if "fatal" in row], [])
             self.assertEqual(result.returncode, 0, result.stderr)

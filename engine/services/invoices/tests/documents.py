@@ -8,7 +8,7 @@ import re
 import subprocess
 from xml.etree import ElementTree
 
-from support import DATA, Case, line
+from support import DATA, SCHEMATRON, Case, line
 
 DRAFTS = {
     "plain": {"lines": [line("95.00", quantity=8, unit="hour")], "order_reference": "PO 7 <&>", "buyer_reference": "04011000-12345-03"},
@@ -102,7 +102,7 @@ class Profiles(Case):
             files.append(self.folder / f"{number}.xml")
             tree.write(files[-1], encoding="unicode")
 
-        saxon = subprocess.run([f"{os.environ['HOLDFAST_SAXON']}/bin/python3", DATA / "cius/check.py", *files], capture_output=True, text=True, check=True)
+        saxon = subprocess.run([f"{os.environ['HOLDFAST_SAXON']}/bin/python3", SCHEMATRON, DATA / "cius", *files], capture_output=True, text=True, check=True)
         verdicts = self.engine("invoices", "validate", "--json", *files, code=1).stdout.splitlines()
         differences, compared = [], 0
         for official, verdict in zip(saxon.stdout.splitlines(), map(json.loads, verdicts), strict=True):

@@ -1,5 +1,7 @@
 """A node with a seller and a customer, for each test."""
 
+from pathlib import Path
+
 from node import DATA, ENGINE, NodeCase
 
 SELLER = {
@@ -8,6 +10,7 @@ SELLER = {
     "iban": "DE89 3704 0044 0532 0130 00", "tax": 19,
 }
 CUSTOMER = {"name": "Café des Arts SARL", "street": "3 rue Neuve", "postcode": "69001", "city": "Lyon", "country": "FR", "email": "pay@arts.example"}
+SCHEMATRON = Path(__file__).with_name("schematron.py")
 
 
 def line(price, **more):

@@ -4,6 +4,7 @@ import json
 import random
 import subprocess
 import sys
+from importlib import resources
 
 import achkit
 from lxml import etree
@@ -107,8 +108,6 @@ class Formats(Case):
 
 
 class Version3(Case):
-    check = Formats.check
-
     def test_version_3_and_structured_references(self):
         self.open_bank(rails=["sepa"])
         self.refuses("must be 9, or 3", "set-rail", "sepa", "--pain-version", "4")
@@ -120,7 +119,8 @@ class Version3(Case):
         self.pay("b", "2.00", rail="sepa", iban="BE68539007547034", reference="+++120/3456/78902+++", street="Weg 1", **TOWN)
         self.pay("c", "3.00", rail="sepa", iban="BE68539007547034", reference="+++120/3456/78903+++")
         files = self.send()
-        self.check("iso20022/check-xsd.py", files)
-        self.assertTrue(all(b"pain.001.001.03" in file for file in files))
+        schema = etree.XMLSchema(file=str(resources.files("sepaxml") / "schemas/pain.001.001.03.xsd"))
+        for file in files:
+            schema.assertValid(etree.fromstring(file))
         for part in ["<Prtry>QRR</Prtry></CdOrPrtry></Tp><Ref>210000000003139471430009017<", "<Issr>BBA</Issr></Tp><Ref>120345678902<", "<Ustrd>+++120/3456/78903"]:
             self.assertIn(part.encode(), b"".join(files))

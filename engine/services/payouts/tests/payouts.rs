@@ -32,14 +32,7 @@ fn files_pass_the_checkers_and_the_given_days_have_their_outcome() {
 
 #[test]
 fn version_3_of_pain_001_passes_its_schema() {
-    if let Some(data) = public("iso20022/xsd/pain.001.001.03.xsd").and(public("iso20022")) {
-        SCRIPTS.run(
-            "formats.Version3",
-            &[],
-            &[],
-            data.parent().map(PathBuf::from),
-        );
-    }
+    SCRIPTS.run("formats.Version3", &[], &[], None);
 }
 
 #[test]
