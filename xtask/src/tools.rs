@@ -16,7 +16,7 @@ pub struct Tool {
 }
 
 /// All system programs that tests use.
-pub const TOOLS: [Tool; 14] = [
+pub const TOOLS: [Tool; 15] = [
     Tool {
         program: "age",
         package: "age",
@@ -71,6 +71,11 @@ pub const TOOLS: [Tool; 14] = [
         program: "/usr/share/maven-repo/org/apache/lucene/lucene-core/8.x/lucene-core-8.x.jar",
         package: "liblucene8-java",
         needed_for: "comparing queries and scores with Lucene",
+    },
+    Tool {
+        program: "pg_ctlcluster",
+        package: "postgresql",
+        needed_for: "comparing SQL results with PostgreSQL",
     },
     Tool {
         program: "psql",

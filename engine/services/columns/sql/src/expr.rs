@@ -16,6 +16,8 @@ pub(crate) struct Var {
     pub id: Id,
     pub ty: Type,
     pub nullable: bool,
+    /// See [`Expr::is_widened`].
+    pub is_widened: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -24,6 +26,9 @@ pub(crate) struct Expr {
     pub ty: Type,
     /// Whether it can be null.
     pub nullable: bool,
+    /// Whether this `bigint` is an `integer` in PostgreSQL. Integer arithmetic always has 64 bits here, but the type of a
+    /// sum, and so the result of dividing it, depends on the difference.
+    pub is_widened: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -32,6 +37,8 @@ pub(crate) enum Kind {
     Literal(Value),
     /// A parameter without a value, in a statement that is only being described.
     Parameter(usize),
+    /// The value that the enclosing [`Op::Let`] with this number has computed.
+    Operand(usize),
     Call(Op, Vec<Expr>),
 }
 
@@ -58,6 +65,8 @@ pub(crate) enum Op {
     Among(Arc<KeySet>),
     Function(&'static Function),
     Random(Counter),
+    /// Evaluates the first argument once, and returns the second, which may use it several times.
+    Let(usize),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,6 +134,7 @@ impl From<Var> for Expr {
             kind: Kind::Column(var.id),
             ty: var.ty,
             nullable: var.nullable,
+            is_widened: var.is_widened,
         }
     }
 }
@@ -136,6 +146,7 @@ impl Expr {
             nullable: value.is_null(),
             kind: Kind::Literal(value),
             ty,
+            is_widened: false,
         }
     }
 
@@ -166,15 +177,32 @@ impl Expr {
         };
         let is_constant = !matches!(op, Op::Random(_))
             && arguments.iter().all(|argument| argument.value().is_some());
+        let keeps_width = match &op {
+            Op::Function(function) => {
+                function.result.is_err() || function.name().starts_with("bit")
+            }
+            _ => matches!(op, Op::Arithmetic(_) | Op::Case | Op::Coalesce | Op::Let(_)),
+        };
+        let mut numbers = arguments.iter().filter(|argument| argument.ty.is_number());
+        let is_widened = ty == Type::Int64 && keeps_width && numbers.all(Expr::fits_integer);
         let call = Expr {
             kind: Kind::Call(op, arguments),
             ty,
             nullable,
+            is_widened,
         };
         match is_constant.then(|| call.constant()) {
-            Some(Ok(value)) => Expr::literal(ty, value),
+            Some(Ok(value)) => Expr {
+                is_widened,
+                ..Expr::literal(ty, value)
+            },
             _ => call,
         }
+    }
+
+    /// Returns whether PostgreSQL's type for it is `smallint` or `integer`, or is inferred from the context.
+    pub fn fits_integer(&self) -> bool {
+        self.is_widened || matches!(self.ty, Type::Int16 | Type::Int32 | Type::Text)
     }
 
     pub fn test(op: Op, arguments: Vec<Expr>) -> Expr {
@@ -201,8 +229,8 @@ impl Expr {
 
     /// Returns an expression that has this value where the condition holds, and is null elsewhere.
     pub fn only_if(self, condition: Expr) -> Expr {
-        let ty = self.ty;
-        Expr::call(Op::Case, ty, vec![condition, self, Expr::null(ty)])
+        let null = Expr::null(Type::Text).cast(self.ty);
+        Expr::call(Op::Case, self.ty, vec![condition, self, null])
     }
 
     /// Evaluates an expression that references no columns.
@@ -312,13 +340,15 @@ impl Expr {
 
     /// Casts the expression. The caller must ensure that the cast is valid.
     pub fn cast(self, ty: Type) -> Expr {
-        match self.kind {
+        let is_widened = ty == Type::Int64 && self.fits_integer();
+        let cast = match self.kind {
             _ if self.ty == ty => self,
             Kind::Literal(Value::Null) | Kind::Parameter(_) => Expr { ty, ..self },
             // Keep it a plain column, so that it can be tested against zone maps.
             Kind::Column(_) if self.ty.is_within(ty) => Expr { ty, ..self },
             _ => Expr::call(Op::Cast, ty, vec![self]),
-        }
+        };
+        Expr { is_widened, ..cast }
     }
 
     /// Splits the expression into the conditions that `op` combines.
@@ -336,6 +366,7 @@ impl Expr {
         let (op, arguments) = match &self.kind {
             Kind::Column(id) => return name(*id),
             Kind::Parameter(number) => return format!("${}", number + 1),
+            Kind::Operand(_) => return "operand".into(),
             Kind::Literal(Value::Null) => return "NULL".into(),
             Kind::Literal(value) if self.ty.is_number() || self.ty == Type::Bool => {
                 return self.ty.show(value);
@@ -378,6 +409,7 @@ impl fmt::Display for Op {
             Op::Among(_) => "IN join keys",
             Op::Function(function) => function.name(),
             Op::Random(_) => "random",
+            Op::Let(_) => "let",
         })
     }
 }

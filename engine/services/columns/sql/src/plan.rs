@@ -1,8 +1,9 @@
 //! The nodes of a query plan.
 
 use crate::{
-    Table,
+    SessionZone, Table,
     expr::{Expr, Id, Var},
+    shared::{Shared, WorkingTable},
 };
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -25,6 +26,32 @@ pub(crate) enum Plan {
     Union(Vec<Plan>, Vec<Var>),
     /// Adds a column with the value of a scalar subquery, which runs once per distinct set of outer values.
     Apply(Box<Plan>, Var, Box<Plan>),
+    /// One use of a `WITH` query, with its own ids for the columns.
+    Shared(Arc<Shared>, Vec<Var>),
+    Recursive(Box<Recursive>),
+    Lateral(Box<Lateral>),
+    /// `generate_series`, with its first value, last value and step.
+    Series(Var, Vec<Expr>, SessionZone),
+}
+
+/// Outputs the rows of `start`, then runs `step` on the latest rows until it produces none.
+#[derive(Clone, Debug)]
+pub(crate) struct Recursive {
+    pub start: Plan,
+    pub step: Plan,
+    /// The table through which `step` reads the latest rows.
+    pub working: Arc<WorkingTable>,
+    pub is_distinct: bool,
+    pub columns: Vec<Var>,
+}
+
+/// A join that runs its right side for each left row.
+#[derive(Clone, Debug)]
+pub(crate) struct Lateral {
+    pub left: Plan,
+    pub right: Plan,
+    /// Whether a left row without right rows is padded with nulls.
+    pub is_outer: bool,
 }
 
 /// A join. The right (build) side is held in memory, and the left (probe) side is streamed.
@@ -106,6 +133,8 @@ pub(crate) enum Fold {
     /// The value below which this fraction of the rows lies, interpolated if necessary.
     Percentile(f64),
     DiscretePercentile(f64),
+    /// The first of the most frequent values.
+    Mode,
 }
 
 #[derive(Clone, Debug)]
@@ -177,7 +206,12 @@ impl Plan {
 
     pub fn outputs(&self) -> Vec<Var> {
         match self {
-            Plan::Scan(_, columns, _) | Plan::Union(_, columns) => columns.clone(),
+            Plan::Scan(_, columns, _) | Plan::Union(_, columns) | Plan::Shared(_, columns) => {
+                columns.clone()
+            }
+            Plan::Recursive(query) => query.columns.clone(),
+            Plan::Lateral(join) => [join.left.outputs(), join.right.outputs()].concat(),
+            Plan::Series(var, ..) => vec![*var],
             Plan::Filter(input, _) | Plan::Sort(input, ..) | Plan::Limit(input, ..) => {
                 input.outputs()
             }
@@ -244,6 +278,10 @@ impl Plan {
             Plan::Limit(input, ..) => (vec![input], vec![]),
             Plan::Union(inputs, _) => (inputs.iter_mut().collect(), vec![]),
             Plan::Apply(input, _, subquery) => (vec![input, subquery], vec![]),
+            Plan::Shared(..) => (vec![], vec![]),
+            Plan::Recursive(query) => (vec![&mut query.start, &mut query.step], vec![]),
+            Plan::Lateral(join) => (vec![&mut join.left, &mut join.right], vec![]),
+            Plan::Series(_, arguments, _) => (vec![], arguments.iter_mut().collect()),
         }
     }
 
@@ -273,7 +311,14 @@ impl Plan {
     }
 
     /// Formats the plan for `EXPLAIN`, with each node indented under its parent.
-    pub fn explain(&mut self, depth: usize, name: &dyn Fn(Id) -> String, lines: &mut Vec<String>) {
+    /// A `WITH` query is shown at its first use, and then added to `explained`.
+    pub fn explain(
+        &mut self,
+        depth: usize,
+        name: &dyn Fn(Id) -> String,
+        lines: &mut Vec<String>,
+        explained: &mut Vec<Arc<Shared>>,
+    ) {
         let title = match &*self {
             Plan::Scan(table, ..) => format!("Scan {}", table.name),
             Plan::Filter(..) => "Filter".into(),
@@ -285,6 +330,10 @@ impl Plan {
             Plan::Sort(..) => "Sort".into(),
             Plan::Limit(..) => "Limit".into(),
             Plan::Union(..) => "Union".into(),
+            Plan::Shared(shared, _) => format!("Read WITH query {}", shared.name),
+            Plan::Recursive(_) => "Recursive union".into(),
+            Plan::Lateral(_) => "Lateral join".into(),
+            Plan::Series(..) => "Series".into(),
             Plan::Apply(..) => "Run the subquery for each distinct set of outer values".into(),
         };
         let (inputs, exprs) = self.parts();
@@ -297,11 +346,31 @@ impl Plan {
         ));
         inputs
             .into_iter()
-            .for_each(|input| input.explain(depth + 1, name, lines));
+            .for_each(|input| input.explain(depth + 1, name, lines, explained));
+        if let Plan::Shared(shared, _) = self
+            && !explained.iter().any(|other| Arc::ptr_eq(other, shared))
+        {
+            explained.push(shared.clone());
+            shared
+                .optimized()
+                .0
+                .clone()
+                .explain(depth + 1, name, lines, explained);
+        }
     }
 }
 
 impl Window {
+    pub fn row_number(partition: Vec<Expr>, order: Vec<SortKey>) -> Window {
+        Window {
+            function: WindowFunction::RowNumber,
+            arguments: Vec::new(),
+            partition,
+            order,
+            frame: [Edge::Rows(i64::MIN), Edge::Peers],
+        }
+    }
+
     pub fn exprs(&mut self) -> impl Iterator<Item = &mut Expr> {
         self.arguments
             .iter_mut()

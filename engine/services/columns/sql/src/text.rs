@@ -51,11 +51,11 @@ impl Type {
                 number.ok().map(Value::Float)
             }
             Type::Date => {
-                time::read_timestamp(trimmed).map(|read| read.local.div_euclid(time::DAY).into())
+                time::read_literal(trimmed).map(|read| read.local.div_euclid(time::DAY).into())
             }
             Type::Time => time::read_time(trimmed).map(Value::from),
-            Type::Timestamp => time::read_timestamp(trimmed).map(|read| read.local.into()),
-            Type::TimestampTz => time::read_timestamp(trimmed).map(|read| read.utc().into()),
+            Type::Timestamp => time::read_literal(trimmed).map(|read| read.local.into()),
+            Type::TimestampTz => time::read_literal(trimmed).map(|read| read.utc().into()),
             Type::Interval => Interval::read(trimmed).map(Value::from),
         };
         match value {

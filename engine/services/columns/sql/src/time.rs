@@ -1,6 +1,6 @@
 //! Calendar arithmetic. Dates are days since 1970, and times are microseconds.
 
-use crate::{ErrorKind, Result, Value, excerpt};
+use crate::{Result, Value};
 use jiff::{
     Timestamp,
     tz::{Offset, TimeZone},
@@ -89,7 +89,7 @@ impl Written {
 }
 
 /// Consumes a leading number whose digit count is in the given range.
-fn number(text: &mut &str, digits: RangeInclusive<usize>) -> Option<i64> {
+pub(crate) fn number(text: &mut &str, digits: RangeInclusive<usize>) -> Option<i64> {
     let length = text
         .bytes()
         .take(*digits.end())
@@ -124,6 +124,27 @@ pub fn read_timestamp(mut text: &str) -> Option<Written> {
     read_after(date(year, month, day)?, text)
 }
 
+/// Parses a timestamp in SQL. Besides the forms of [`read_timestamp`], it may begin like `Jan 31, 2025` or
+/// `31 January 2025`.
+pub(crate) fn read_literal(text: &str) -> Option<Written> {
+    let mut text = text.trim_ascii();
+    if let Some(written) = read_timestamp(text) {
+        return Some(written);
+    }
+    let separators = [' ', ',', '-'];
+    let leading_day = number(&mut text, 1..=2);
+    let rest = text.trim_start_matches(separators);
+    let (name, rest) = rest.split_at(rest.find(separators)?);
+    let is_named =
+        |month: &&str| name.eq_ignore_ascii_case(month) || name.eq_ignore_ascii_case(&month[..3]);
+    let month = MONTHS.iter().position(is_named)? as i64 + 1;
+    text = rest.trim_start_matches(separators);
+    let day = leading_day.or_else(|| number(&mut text, 1..=2))?;
+    text = text.trim_start_matches(separators);
+    let year = number(&mut text, 4..=4)?;
+    read_after(date(year, month, day)?, text)
+}
+
 /// Parses the optional time and time zone after a date.
 pub fn read_after(date: i64, text: &str) -> Option<Written> {
     let mut text = text.trim_start_matches([' ', 'T', 't', ',']);
@@ -137,7 +158,7 @@ pub fn read_after(date: i64, text: &str) -> Option<Written> {
         "Z" | "z" | "UTC" => Some(0),
         zone => Some(match read_offset(zone) {
             Some(offset) => offset,
-            None => local - to_utc(local, &TimeZone::get(zone).ok()?)?,
+            None => local - to_utc(local, &crate::zone::abbreviated_or_named(zone)?)?,
         }),
     };
     Some(Written { local, offset })
@@ -189,12 +210,10 @@ fn read_offset(mut text: &str) -> Option<i64> {
 
 /// Finds a time zone by its name, such as `Europe/Berlin`.
 pub fn zone(name: &str) -> Result<TimeZone> {
-    TimeZone::get(name).map_err(|_| {
-        ErrorKind::Value.because(format!(
-            "unknown time zone \"{}\"; use a name such as Europe/Berlin",
-            excerpt(name)
-        ))
-    })
+    use crate::zone::{abbreviated_or_named, posix, unknown};
+    abbreviated_or_named(name)
+        .or_else(|| posix(name))
+        .ok_or_else(|| unknown(name))
 }
 
 /// Converts a UTC time to local time in a zone.
@@ -238,7 +257,7 @@ pub(crate) fn write_time(micros: u64, out: &mut Vec<u8>) {
     }
 }
 
-/// A span of time. A day always has 24 hours, since timestamps are in UTC.
+/// A span of time. It does not distinguish a day from 24 hours.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Interval {
     /// The number of months, whose length varies.
@@ -305,9 +324,10 @@ impl Interval {
 
     /// Parses an interval, such as `1 year 2 days 03:00:00`.
     pub fn read(text: &str) -> Option<Interval> {
+        let text = text.replace("- ", "-").replace("+ ", "+");
         let (text, sign) = text
             .strip_suffix(" ago")
-            .map_or((text, 1), |text| (text, -1));
+            .map_or((&*text, 1), |text| (text, -1));
         let (mut rest, mut sum) = (text.trim_start_matches(['@', ' ']), None);
         while !rest.is_empty() {
             let (amount, after) = rest.split_at(

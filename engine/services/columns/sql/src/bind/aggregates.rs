@@ -4,7 +4,7 @@ use super::{
     Planner,
     calls::{arguments_of, name_of, planned, wrong_count},
     invalid,
-    operators::numbers,
+    numbers::{numbers, quotient},
     refuse,
 };
 use crate::{
@@ -18,7 +18,9 @@ use sqlparser::ast::{self, FunctionArgumentClause, FunctionArguments};
 /// The names of the aggregate functions. With the suffix `If`, each takes a condition as its last argument.
 pub(super) const NAMES: &str = "count sum avg min max bool_and bool_or every any any_value uniq uniqexact approx_count_distinct var_samp variance varsamp var_pop varpop \
     stddev stddev_samp stddevsamp stddev_pop stddevpop corr covar_pop covar_samp string_agg median quantile quantileexact quantile_cont quantile_disc percentile_cont \
-    percentile_disc arg_min argmin min_by arg_max argmax max_by";
+    percentile_disc arg_min argmin min_by arg_max argmax max_by mode regr_slope regr_intercept regr_r2";
+
+const WHOLE_SUM: Type = Type::Decimal(Type::MAX_DIGITS, 0);
 
 /// Returns the name of an aggregate without its `if` suffix, and whether it had one.
 fn aggregate_name(name: &str) -> Option<(&str, bool)> {
@@ -163,19 +165,25 @@ impl<'a> Planner<'a> {
                 over.distinct |= name != "count";
                 self.folded(Fold::Count, arguments.remove(0), Type::Int64, over)
             }
-            ("sum", 1) => self.sum(arguments.remove(0), Type::Int64, over),
-            ("avg", 1) => {
-                let sum = self.sum(
-                    arguments[0].clone(),
-                    Type::Decimal(Type::MAX_DIGITS, 0),
+            ("sum", 1) => {
+                let is_narrow = arguments[0].fits_integer() || self.is_clickhouse();
+                self.sum(
+                    arguments.remove(0),
+                    if is_narrow { Type::Int64 } else { WHOLE_SUM },
                     over,
-                )?;
-                let count = self.folded(Fold::Count, arguments.remove(0), Type::Int64, over)?;
-                let count = self.call("nullif", vec![count, Expr::int(0)])?;
-                Ok(Expr {
-                    nullable: sum.nullable,
-                    ..self.arithmetic(Arithmetic::Divide, sum, count)?
-                })
+                )
+            }
+            ("avg", 1) => self.average(arguments.remove(0), over),
+            ("mode", 0) if over.order.len() == 1 => {
+                let values = over.order[0].expr.clone();
+                self.folded(Fold::Mode, values.clone(), values.ty, over)
+            }
+            ("regr_slope" | "regr_intercept" | "regr_r2", 2) => {
+                let (y, x) = (
+                    float(self, arguments.remove(0))?,
+                    float(self, arguments.remove(0))?,
+                );
+                self.regression(name, y, x, over)
             }
             ("bool_and" | "every" | "bool_or", 1) => {
                 let truth = self.truth(arguments.remove(0))?;
@@ -278,6 +286,53 @@ impl<'a> Planner<'a> {
         self.folded(Fold::Sum, argument, ty, over)
     }
 
+    fn average(&mut self, argument: Expr, over: &Over) -> Result<Expr> {
+        let digits = argument.ty.digits();
+        let mut sum = self.sum(argument.clone(), WHOLE_SUM, over)?;
+        let count = self.folded(Fold::Count, argument, Type::Int64, over)?;
+        let count = self.call("nullif", vec![count, Expr::int(0)])?;
+        if self.is_clickhouse() && sum.ty == WHOLE_SUM {
+            sum = sum.cast(Type::Float64);
+        }
+        Ok(match digits {
+            // An average is no larger than its values, which leaves more room for decimal places.
+            Some((whole, _)) if !sum.ty.is_float() => self.as_quotient(quotient(whole, sum, count)),
+            _ => self.arithmetic(Arithmetic::Divide, sum, count)?,
+        })
+    }
+
+    /// Binds a property of the least-squares line through the rows where both values are present.
+    fn regression(&mut self, name: &str, y: Expr, x: Expr, over: &mut Over) -> Result<Expr> {
+        use Arithmetic::{Divide, Multiply, Subtract};
+        let covariance = self.covariance("covar_pop", [y.clone(), x.clone()], 0, over)?;
+        let mut variance =
+            |of: &Expr| self.folded(Fold::Variance(0), of.clone(), Type::Float64, over);
+        let (variance_y, variance_x) = (variance(&y)?, variance(&x)?);
+        let slope = numbers(
+            Divide,
+            covariance.clone(),
+            self.call("nullif", vec![variance_x, Expr::int(0)])?,
+        );
+        match name {
+            "regr_slope" => Ok(slope),
+            "regr_intercept" => Ok(numbers(
+                Subtract,
+                self.average(y, over)?,
+                numbers(Multiply, slope, self.average(x, over)?),
+            )),
+            _ => {
+                let explained = numbers(Multiply, slope.clone(), covariance);
+                let share = numbers(
+                    Divide,
+                    explained,
+                    self.call("nullif", vec![variance_y, Expr::int(0)])?,
+                );
+                // A horizontal line fits perfectly.
+                self.coalesce(vec![share, Expr::int(1).only_if(slope.is_null().not())])
+            }
+        }
+    }
+
     fn percentile(&mut self, name: &str, values: Expr, share: Expr, over: &Over) -> Result<Expr> {
         let share = match self.known(share, Type::Float64)? {
             Value::Null => 0.5,
@@ -353,7 +408,8 @@ impl<'a> Planner<'a> {
             argument = argument.only_if(Expr::joined(Op::And, over.condition.clone()));
         }
         let is_simple = matches!(fold, Fold::Count | Fold::Sum | Fold::Min | Fold::Max);
-        let var = self.var("", ty, fold != Fold::Count);
+        let mut var = self.var("", ty, fold != Fold::Count);
+        var.is_widened = argument.is_widened && !matches!(fold, Fold::Count | Fold::Sum);
         if let Some(window) = &over.window {
             refuse([
                 (!is_simple, "using this aggregate as a window function"),

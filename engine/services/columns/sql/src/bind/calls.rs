@@ -3,7 +3,7 @@
 use super::{
     Planner,
     clauses::{check_function, has_aggregate_clauses},
-    coerce::is_open,
+    coerce::{is_open, narrowest},
 };
 use crate::{
     Error, ErrorKind, Result, Type, Value,
@@ -72,8 +72,50 @@ impl<'a> Planner<'a> {
                 ErrorKind::NoFunction.because(format!("aggregate function {name} does not exist"))
             );
         }
+        if let ("make_interval", FunctionArguments::List(list)) = (&*name, &function.args) {
+            return self.make_interval(&list.args);
+        }
         let arguments = self.exprs(arguments_of(&function.args)?)?;
         self.call(&name, arguments)
+    }
+
+    fn make_interval(&mut self, arguments: &'a [FunctionArg]) -> Result<Expr> {
+        const UNITS: [&str; 7] = ["years", "months", "weeks", "days", "hours", "mins", "secs"];
+        let mut sum = Expr::literal(Type::Interval, 0);
+        for (at, argument) in arguments.iter().enumerate() {
+            let (unit, amount) = match argument {
+                FunctionArg::Unnamed(amount) => (UNITS.get(at), amount),
+                FunctionArg::Named {
+                    name,
+                    arg,
+                    operator: _,
+                } => (UNITS.iter().find(|unit| **unit == self.fold(name)), arg),
+                FunctionArg::ExprNamed { .. } => (None, &FunctionArgExpr::Wildcard),
+            };
+            let (Some(unit), FunctionArgExpr::Expr(amount)) =
+                (unit.and_then(|unit| Interval::of_unit(unit)), amount)
+            else {
+                return Err(Error::unsupported(format!("argument {argument}")));
+            };
+            let amount = self.expr(amount)?;
+            let part = self.arithmetic(
+                Arithmetic::Multiply,
+                Expr::literal(Type::Interval, unit),
+                amount,
+            )?;
+            sum = self.arithmetic(Arithmetic::Add, sum, part)?;
+        }
+        Ok(sum)
+    }
+
+    fn random(&mut self) -> Expr {
+        let call_site = self.var("", Type::Float64, false).id as u64;
+        let start = self.environment.seed.wrapping_add(call_site << 44);
+        Expr::call(
+            Op::Random(Counter(Arc::new(AtomicU64::new(start)))),
+            Type::Float64,
+            Vec::new(),
+        )
     }
 
     pub(super) fn call(&mut self, name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
@@ -82,11 +124,16 @@ impl<'a> Planner<'a> {
         }
         match (name, arguments.len()) {
             ("coalesce" | "ifnull" | "nvl", 1..) => self.coalesce(arguments),
-            ("nullif", 2) => {
-                let is_same =
-                    self.compare(Comparison::Equal, arguments[0].clone(), arguments.remove(1))?;
-                self.case(vec![(is_same, Expr::null(Type::Text))], arguments.remove(0))
-            }
+            ("nullif", 2) => self.reusing(arguments.remove(0), |planner, value| {
+                let other = arguments.remove(0);
+                // As in PostgreSQL, a decimal or float on the right widens the result.
+                let is_promoted =
+                    value.ty.is_number() && other.ty.is_number() && !other.ty.is_integer();
+                let null = Expr::null(if is_promoted { other.ty } else { Type::Text });
+                let is_same = planner.compare(Comparison::Equal, value.clone(), other)?;
+                planner.case(vec![(is_same, null)], value)
+            }),
+            ("grouping", _) => self.grouping_call(arguments),
             ("if" | "multiif", count @ 3..) if count % 2 == 1 => {
                 let otherwise = arguments.remove(count - 1);
                 let branches = arguments
@@ -116,31 +163,65 @@ impl<'a> Planner<'a> {
             ("greatest" | "least", 1..) => self
                 .unify(arguments)
                 .and_then(|arguments| self.listed(name, arguments)),
-            ("random" | "randcanonical", 0) => {
-                let start = self
-                    .environment
-                    .seed
-                    .wrapping_add((self.var("", Type::Float64, false).id as u64) << 44);
-                Ok(Expr::call(
-                    Op::Random(Counter(Arc::new(AtomicU64::new(start)))),
-                    Type::Float64,
-                    Vec::new(),
-                ))
-            }
+            ("random" | "randcanonical", 0) => Ok(self.random()),
+            ("gen_random_uuid", 0) => Ok(planned(
+                ":uuid",
+                Type::Uuid,
+                vec![self.random(), self.random(), self.random()],
+            )),
             ("date_part" | "datepart", 2) => match self.known(arguments.remove(0), Type::Text)? {
                 Value::Null => Err(Error::unsupported("date_part with a non-constant unit")),
-                unit => self.extract(&unit.text(), arguments.remove(0)),
+                unit if self.is_clickhouse() => self.extract(&unit.text(), arguments.remove(0)),
+                unit => Ok(self
+                    .extract(&unit.text(), arguments.remove(0))?
+                    .cast(Type::Float64)),
             },
-            ("timezone", 2) => self.listed(
-                if arguments[1].ty == Type::Timestamp {
-                    ":to_utc"
-                } else {
-                    ":to_local"
-                },
-                arguments,
-            ),
-            ("age", 2) => Err(ErrorKind::Unsupported
-                .because("age is not supported; subtract the timestamps, or use date_diff")),
+            ("date_trunc" | "datetrunc", 2) if self.is_zoned(arguments[1].ty) => {
+                arguments.insert(0, Expr::text(self.zone.name()));
+                self.listed(":trunc_local", arguments)
+            }
+            ("date_trunc", 3) => {
+                let zone = self.known(arguments.remove(2), Type::Text)?;
+                let time = self.coerce(arguments.remove(1), Type::TimestampTz)?;
+                self.listed(
+                    ":trunc_local",
+                    vec![Expr::literal(Type::Text, zone), arguments.remove(0), time],
+                )
+            }
+            ("date_bin", 3) if arguments[1..].iter().any(|time| self.is_zoned(time.ty)) => {
+                for time in &mut arguments[1..] {
+                    *time = self.coerce(time.clone(), Type::TimestampTz)?;
+                }
+                self.listed(name, arguments)
+            }
+            ("to_char", 2) if arguments[0].ty.is_number() => self.listed(":to_char", arguments),
+            ("age", 1) => {
+                let today = self.call("today", Vec::new())?;
+                self.call(name, vec![today, arguments.remove(0)])
+            }
+            ("age" | "to_char" | "date_diff" | "datediff", _) => {
+                let arguments = arguments
+                    .into_iter()
+                    .map(|argument| self.local(argument))
+                    .collect();
+                self.listed(name, arguments)
+            }
+            ("to_date" | "to_timestamp", 2) => {
+                let local = self.listed(":to_timestamp", arguments)?;
+                self.convert(
+                    local,
+                    if name == "to_date" {
+                        Type::Date
+                    } else {
+                        Type::TimestampTz
+                    },
+                )
+            }
+            ("timezone", 2) if arguments[1].ty != Type::Timestamp => {
+                let time = self.coerce(arguments.remove(1), Type::TimestampTz)?;
+                self.listed(":to_local", vec![arguments.remove(0), time])
+            }
+            ("timezone", 2) => self.listed(":to_utc", arguments),
             ("length", 1) if self.is_clickhouse() || arguments[0].ty == Type::Bytes => {
                 self.listed("octet_length", arguments)
             }
@@ -151,8 +232,33 @@ impl<'a> Planner<'a> {
                     self.listed(":concatenation", vec![text, next])
                 })
             }
-            ("round", 1 | 2) if self.is_clickhouse() && arguments[0].ty.is_float() => {
+            ("md5" | "sha256" | "format", _) if self.is_clickhouse() => {
+                Err(Error::unsupported(format!("function {name}")))
+            }
+            ("round", count @ (1 | 2))
+                if arguments[0].ty.is_float() && (count == 1 || self.is_clickhouse()) =>
+            {
                 self.listed(":round_to_even", arguments)
+            }
+            // PostgreSQL has none of these for integers. It converts them, so dividing the result keeps its fraction.
+            ("round" | "trunc" | "floor" | "ceil" | "ceiling", count @ (1 | 2))
+                if arguments[0].ty.is_integer() && !self.is_clickhouse() =>
+            {
+                let number = arguments.remove(0);
+                let ty = match narrowest(&number).digits() {
+                    Some((whole, _)) if count == 2 => Type::decimal(whole, 0),
+                    _ => Type::Float64,
+                };
+                arguments.insert(0, number.cast(ty));
+                self.listed(name, arguments)
+            }
+            ("sign", 1) if !self.is_clickhouse() => {
+                let ty = if matches!(arguments[0].ty, Type::Decimal(..)) {
+                    Type::decimal(1, 0)
+                } else {
+                    Type::Float64
+                };
+                Ok(self.listed(name, arguments)?.cast(ty))
             }
             (_, 1) if let Some(result) = self.shorthand(name, &arguments[0])? => Ok(result),
             _ => self.listed(name, arguments),
@@ -194,17 +300,17 @@ impl<'a> Planner<'a> {
             }
             "yyyymm" | "yyyymmdd" => {
                 return self
-                    .listed("to_char", vec![argument, Expr::text(bare)])
+                    .call("to_char", vec![argument, Expr::text(bare)])
                     .map(|digits| Some(digits.cast(Type::Int32)));
             }
             "startofyear" | "startofquarter" | "startofmonth" | "monday" | "startofday"
             | "startofhour" | "startofminute" => {
                 let unit = bare.strip_prefix("startof").unwrap_or("week");
-                let start = self.listed("date_trunc", vec![Expr::text(unit), argument])?;
+                let start = self.call("date_trunc", vec![Expr::text(unit), argument])?;
                 return Ok(Some(if matches!(unit, "day" | "hour" | "minute") {
                     start
                 } else {
-                    start.cast(Type::Date)
+                    self.convert(start, Type::Date)?
                 }));
             }
             _ => return Ok(None),
@@ -233,6 +339,11 @@ impl<'a> Planner<'a> {
             unit.trim_end_matches('s')
         } else {
             &unit
+        };
+        let time = if unit == "epoch" {
+            time
+        } else {
+            self.local(time)
         };
         self.listed(
             if matches!(unit, "second" | "millisecond" | "epoch") {

@@ -54,11 +54,10 @@ pub(super) fn check_query(query: &ast::Query) -> Result<()> {
     }
     if let Some(ast::With {
         with_token: _,
-        recursive,
+        recursive: _,
         cte_tables,
     }) = with
     {
-        refuse([(*recursive, "WITH RECURSIVE")])?;
         cte_tables.iter().try_for_each(check_cte)?;
     }
     Ok(())

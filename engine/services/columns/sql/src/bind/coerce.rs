@@ -1,6 +1,6 @@
 //! Implicit type conversions.
 
-use super::Planner;
+use super::{Planner, calls::planned};
 use crate::{
     ErrorKind, Field, Result, Type, Value,
     eval::{can_cast, cast_value},
@@ -36,8 +36,16 @@ impl Planner<'_> {
             _ if !can_cast(expr.ty, ty) => {
                 return Err(ErrorKind::Type.because(format!("cannot cast {} to {ty}", expr.ty)));
             }
+            _ if let Some(cast) = self.zoned_cast(&expr, ty) => {
+                return match expr.value() {
+                    Some(_) => Ok(Expr::literal(ty, cast.constant()?)),
+                    None => Ok(cast),
+                };
+            }
             Kind::Literal(value) => {
-                return Ok(Expr::literal(ty, cast_value(value.clone(), expr.ty, ty)?));
+                let cast = Expr::literal(ty, cast_value(value.clone(), expr.ty, ty)?);
+                let is_widened = ty == Type::Int64 && expr.fits_integer();
+                return Ok(Expr { is_widened, ..cast });
             }
             _ => {}
         }
@@ -46,6 +54,10 @@ impl Planner<'_> {
 
     /// Converts implicitly to a type that is at least as wide.
     pub(super) fn coerce(&mut self, expr: Expr, ty: Type) -> Result<Expr> {
+        // Functions such as `floor` and `date_part` return whole numbers as floats.
+        if expr.ty.is_float() && ty == Type::Int64 {
+            return Ok(planned(":whole", ty, vec![expr]));
+        }
         let is_whole = expr.ty.digits().is_some_and(|(_, scale)| scale == 0);
         let is_allowed = is_open(&expr)
             || expr.ty.common(ty).is_some() && (!ty.is_integer() || is_whole)
@@ -116,7 +128,9 @@ impl Planner<'_> {
         // Zone maps can be used if the constant takes the type of the column.
         let fitted = |constant: &Expr, ty: Type| {
             let value = constant.value().filter(|_| {
+                let needs_zone = self.is_zoned(constant.ty) != self.is_zoned(ty);
                 constant.ty.common(ty).is_some()
+                    && !needs_zone
                     && !constant.ty.is_string()
                     && !constant.ty.is_float()
             })?;
@@ -129,7 +143,14 @@ impl Planner<'_> {
             (Some(one), _) => vec![one, other],
             _ => self.unify(vec![one, other])?,
         };
-        Ok(Expr::test(Op::Compare(comparison), sides))
+        let by_value = |side: Expr| match side.ty {
+            Type::Json => planned(":canonical_json", Type::Text, vec![side]),
+            _ => side,
+        };
+        Ok(Expr::test(
+            Op::Compare(comparison),
+            sides.into_iter().map(by_value).collect(),
+        ))
     }
 
     pub(super) fn coalesce(&mut self, values: Vec<Expr>) -> Result<Expr> {

@@ -1,6 +1,13 @@
 //! Binds expressions.
 
-use super::{Planner, calls::planned, coerce::is_open, invalid, operators::comparison_of, refuse};
+use super::{
+    Planner,
+    calls::planned,
+    coerce::{is_open, narrowest},
+    invalid,
+    operators::comparison_of,
+    refuse,
+};
 use crate::{
     Error, ErrorKind, Result, Type, Value,
     eval::{Syntax, can_cast},
@@ -12,6 +19,9 @@ use sqlparser::ast::{self, BinaryOperator, CastKind, TrimWhereField, UnaryOperat
 
 /// The maximum number of parameters in a statement, as in PostgreSQL.
 const MAX_PARAMETERS: usize = 65_535;
+
+/// Compares a given operand with another.
+type Compare<'a, 'c> = dyn Fn(&mut Planner<'a>, Comparison, &'a ast::Expr) -> Result<Expr> + 'c;
 
 /// Returns the operands of a chain such as `a AND b AND c`.
 pub(super) fn operands<'a>(chain: &'a ast::Expr, joint: &BinaryOperator) -> Vec<&'a ast::Expr> {
@@ -87,7 +97,12 @@ impl<'a> Planner<'a> {
                 array: false,
                 format: None,
             } => match (self.expr(expr)?, type_of(data_type)?.0) {
-                (expr, ty) if can_cast(expr.ty, ty) => Ok(Expr::call(Op::TryCast, ty, vec![expr])),
+                (expr, ty) if expr.ty == Type::Text && self.is_zoned(ty) => {
+                    Ok(self.in_zone(":try_read_local", ty, vec![expr]))
+                }
+                (expr, ty) if can_cast(expr.ty, ty) && self.zoned_cast(&expr, ty).is_none() => {
+                    Ok(Expr::call(Op::TryCast, ty, vec![expr]))
+                }
                 (expr, ty) => self.convert(expr, ty),
             },
             BinaryOp {
@@ -132,27 +147,60 @@ impl<'a> Planner<'a> {
                 else_result,
                 case_token: _,
                 end_token: _,
-            } => {
-                let mut branches = Vec::new();
-                for branch in conditions {
-                    let condition = match operand {
-                        Some(operand) => {
-                            self.compare_written(Comparison::Equal, operand, &branch.condition)?
-                        }
-                        None => self.condition(&branch.condition)?,
-                    };
-                    branches.push((condition, self.expr(&branch.result)?));
-                }
-                let otherwise = else_result
-                    .as_ref()
-                    .map_or(Ok(Expr::null(Type::Text)), |otherwise| self.expr(otherwise))?;
-                self.case(branches, otherwise)
-            }
+            } => self.case_written(operand.as_deref(), conditions, else_result.as_deref()),
             Subquery(query) => self.scalar(query),
             Function(function) => self.function(function),
             Interval(interval) => self.interval(interval),
             _ => self.predicate(written),
         }
+    }
+
+    fn case_written(
+        &mut self,
+        operand: Option<&'a ast::Expr>,
+        branches: &'a [ast::CaseWhen],
+        otherwise: Option<&'a ast::Expr>,
+    ) -> Result<Expr> {
+        let bind = |planner: &mut Self, test: &dyn Fn(&mut Self, &'a ast::Expr) -> Result<Expr>| {
+            let branches = branches.iter().map(|branch| {
+                Ok((
+                    test(planner, &branch.condition)?,
+                    planner.expr(&branch.result)?,
+                ))
+            });
+            let branches = branches.collect::<Result<_>>()?;
+            let otherwise =
+                otherwise.map_or(Ok(Expr::null(Type::Text)), |result| planner.expr(result))?;
+            planner.case(branches, otherwise)
+        };
+        match operand {
+            None => bind(self, &Self::condition),
+            Some(operand) => self.comparing(operand, |planner, compare| {
+                bind(planner, &|planner, value| {
+                    compare(planner, Comparison::Equal, value)
+                })
+            }),
+        }
+    }
+
+    /// Builds an expression from several comparisons with one operand, which is evaluated once.
+    fn comparing(
+        &mut self,
+        operand: &'a ast::Expr,
+        build: impl FnOnce(&mut Self, &Compare<'a, '_>) -> Result<Expr>,
+    ) -> Result<Expr> {
+        if let ast::Expr::Tuple(_) = operand {
+            return build(self, &|planner, comparison, other| {
+                planner.compare_written(comparison, operand, other)
+            });
+        }
+        let value = self.expr(operand)?;
+        self.reusing(value, |planner, value| {
+            build(planner, &|planner, comparison, other| {
+                let other = planner.expr(other)?;
+                planner.compare(comparison, value.clone(), other)
+            })
+        })
     }
 
     fn predicate(&mut self, written: &'a ast::Expr) -> Result<Expr> {
@@ -172,11 +220,14 @@ impl<'a> Planner<'a> {
                 low,
                 high,
             } => {
-                let bounds = vec![
-                    self.compare_written(Comparison::GreaterOrEqual, expr, low)?,
-                    self.compare_written(Comparison::LessOrEqual, expr, high)?,
-                ];
-                negated_if(negated, Expr::test(Op::And, bounds))
+                let is_within = self.comparing(expr, |planner, compare| {
+                    let bounds = vec![
+                        compare(planner, Comparison::GreaterOrEqual, low)?,
+                        compare(planner, Comparison::LessOrEqual, high)?,
+                    ];
+                    Ok(Expr::test(Op::And, bounds))
+                })?;
+                negated_if(negated, is_within)
             }
             InList {
                 expr,
@@ -195,7 +246,10 @@ impl<'a> Planner<'a> {
                 negated,
             } => {
                 let (value, list) = (self.expr(expr)?, self.exprs(list)?);
-                negated_if(negated, self.among(value, list)?)
+                negated_if(
+                    negated,
+                    self.reusing(value, |planner, value| planner.among(value, list))?,
+                )
             }
             InSubquery {
                 expr,
@@ -235,14 +289,20 @@ impl<'a> Planner<'a> {
                 expr,
                 pattern,
                 escape_char,
+            }
+            | SimilarTo {
+                negated,
+                expr,
+                pattern,
+                escape_char,
             } => {
                 let escape = escape_char
                     .as_ref()
                     .map_or(Ok(Some('\\')), |escape| escape_character(&escape.value))?;
-                let syntax = if matches!(written, Like { .. }) {
-                    Syntax::Like(escape)
-                } else {
-                    Syntax::LikeIgnoringCase(escape)
+                let syntax = match written {
+                    Like { .. } => Syntax::Like(escape),
+                    ILike { .. } => Syntax::LikeIgnoringCase(escape),
+                    _ => Syntax::Similar(escape),
                 };
                 let (text, pattern) = (self.expr(expr)?, self.expr(pattern)?);
                 negated_if(negated, self.matches(text, pattern, syntax)?)
@@ -260,9 +320,15 @@ impl<'a> Planner<'a> {
                 expr,
                 syntax: _,
             } => {
-                return self
+                let part = self
                     .expr(expr)
-                    .and_then(|time| self.extract(&field.to_string(), time));
+                    .and_then(|time| self.extract(&field.to_string(), time))?;
+                let is_whole = part.ty.is_integer() && !self.is_clickhouse();
+                return Ok(if is_whole {
+                    part.cast(Type::decimal(9, 0))
+                } else {
+                    part
+                });
             }
             AtTimeZone {
                 timestamp,
@@ -350,8 +416,7 @@ impl<'a> Planner<'a> {
         Ok(match value {
             ast::Value::Null => Expr::null(Type::Text),
             ast::Value::Boolean(truth) => Expr::literal(Type::Bool, *truth),
-            ast::Value::Number(number, _) => Type::read_number(&number.replace('_', ""))
-                .map(|(ty, value)| Expr::literal(ty, value))?,
+            ast::Value::Number(number, _) => self.number(&number.replace('_', ""))?,
             ast::Value::HexStringLiteral(digits) if let Some(bytes) = from_hex(digits) => {
                 Expr::literal(Type::Bytes, Value::Text(bytes))
             }
@@ -378,6 +443,7 @@ impl<'a> Planner<'a> {
                         kind: Kind::Parameter(number),
                         ty,
                         nullable: true,
+                        is_widened: false,
                     },
                 }
             }
@@ -393,6 +459,25 @@ impl<'a> Planner<'a> {
         })
     }
 
+    /// Binds a numeric constant. In PostgreSQL, one with an exponent is exact too.
+    fn number(&self, text: &str) -> Result<Expr> {
+        let (ty, value) = Type::read_number(text)?;
+        if let Some((digits, exponent)) = text.split_once(['e', 'E'])
+            && let Ok(exponent @ -18..=18) = exponent.parse::<i8>()
+            && !self.is_clickhouse()
+            && let (mantissa, unscaled) = Type::read_number(digits)?
+            && let Some((whole, scale)) = narrowest(&Expr::literal(mantissa, unscaled)).digits()
+            && let (whole @ ..=19, scale @ ..=18) = (
+                whole.saturating_add_signed(exponent),
+                scale.saturating_add_signed(-exponent),
+            )
+        {
+            let ty = Type::decimal(whole, scale);
+            return Ok(Expr::literal(ty, ty.read(text)?));
+        }
+        Ok(Expr::literal(ty, value))
+    }
+
     fn negation(&mut self, written: &'a ast::Expr) -> Result<Expr> {
         if let ast::Expr::Value(ast::ValueWithSpan {
             value: ast::Value::Number(number, _),
@@ -405,7 +490,7 @@ impl<'a> Planner<'a> {
             number if number.ty.is_float() || number.ty == Type::Interval => {
                 self.arithmetic(Arithmetic::Multiply, number, Expr::int(-1))
             }
-            number => self.arithmetic(Arithmetic::Subtract, Expr::int(0), number),
+            number => self.arithmetic(Arithmetic::Subtract, Expr::literal(Type::Int32, 0), number),
         }
     }
 
@@ -426,7 +511,10 @@ impl<'a> Planner<'a> {
                 .call("trunc", vec![expr])
                 .and_then(|whole| self.convert(whole, ty)),
             // A cast to `numeric` without a precision keeps the digits of the value.
-            _ if ty != Type::NUMERIC || text.contains('(') => self.convert(expr, ty),
+            _ if ty != Type::NUMERIC || text.contains('(') => Ok(Expr {
+                is_widened: false,
+                ..self.convert(expr, ty)?
+            }),
             Some(text @ Value::Text(_)) if is_open(&expr) => Type::read_number(&text.text())
                 .and_then(|(ty, value)| self.cast(Expr::literal(ty, value), written)),
             _ => {

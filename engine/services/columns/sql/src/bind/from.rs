@@ -5,17 +5,15 @@ use super::{
     clauses::{check_alias, check_function_name},
     invalid, refuse,
     scope::{Entry, Reach, lookup},
+    subquery::untie,
 };
 use crate::{
-    Error, ErrorKind, Field, Name, Result, Table, Type, Value,
-    expr::{Arithmetic, Comparison, Expr, Op},
-    plan::{JoinKind, Plan},
+    Error, ErrorKind, Name, Result, Type, Value,
+    expr::{Comparison, Expr},
+    plan::{JoinKind, Lateral, Plan},
     quote,
-    table::Series,
-    time::{DAY, Interval, civil},
 };
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor, TableVersion};
-use std::sync::Arc;
 
 /// The maximum number of tables joined in one `FROM` clause.
 const MAX_JOINED: usize = 64;
@@ -48,9 +46,21 @@ impl From {
         }
         self.entries
             .extend(right.entries.into_iter().filter(|_| kind.shows_right()));
+        let outer = right.plan.outer_columns();
         let plan = match kind {
-            JoinKind::Right => right.plan.join(JoinKind::Left, self.plan, on),
-            _ => self.plan.join(kind, right.plan, on),
+            _ if outer.is_disjoint(&self.plan.ids()) && kind == JoinKind::Right => {
+                right.plan.join(JoinKind::Left, self.plan, on)
+            }
+            _ if outer.is_disjoint(&self.plan.ids()) => self.plan.join(kind, right.plan, on),
+            JoinKind::Inner | JoinKind::Left => match untie(right.plan.clone(), &outer) {
+                Some((plan, conditions)) => self.plan.join(kind, plan, [conditions, on].concat()),
+                None => Plan::Lateral(Box::new(Lateral {
+                    left: self.plan,
+                    right: right.plan.filter(on),
+                    is_outer: kind == JoinKind::Left,
+                })),
+            },
+            _ => return invalid("a LATERAL reference requires an inner or left join"),
         };
         Ok(From {
             plan,
@@ -64,7 +74,7 @@ impl<'a> Planner<'a> {
     pub(super) fn from(&mut self, list: &'a [ast::TableWithJoins]) -> Result<From> {
         let mut all: Option<From> = None;
         for joined in list {
-            let next = self.joined(joined)?;
+            let next = self.joined(joined, all.as_ref().map_or(&[], |all| &all.entries))?;
             all = Some(match all {
                 Some(all) => all.join(JoinKind::Inner, next, Vec::new())?,
                 None => next,
@@ -118,10 +128,11 @@ impl<'a> Planner<'a> {
             .any(is_empty)
     }
 
-    fn joined(&mut self, joined: &'a ast::TableWithJoins) -> Result<From> {
+    /// Binds a table and its joins. `LATERAL` subqueries and functions can reference the columns `before` them.
+    fn joined(&mut self, joined: &'a ast::TableWithJoins, before: &[Entry]) -> Result<From> {
         use JoinOperator::*;
         let ast::TableWithJoins { relation, joins } = joined;
-        let mut left = self.factor(relation)?;
+        let mut left = self.factor(relation, [before, &[]])?;
         for join in joins {
             // `GLOBAL` matters only with shards, and every node has all rows.
             let ast::Join {
@@ -140,7 +151,7 @@ impl<'a> Planner<'a> {
                 Anti(constraint) | LeftAnti(constraint) => (JoinKind::Anti, constraint),
                 _ => return Err(Error::unsupported(join)),
             };
-            let right = self.factor(relation)?;
+            let right = self.factor(relation, [before, &left.entries])?;
             left = match constraint {
                 JoinConstraint::None if matches!(join_operator, CrossJoin(_)) => {
                     left.join(kind, right, Vec::new())?
@@ -243,13 +254,7 @@ impl<'a> Planner<'a> {
         Ok(joined)
     }
 
-    fn named_query(&self, name: &Name) -> Option<usize> {
-        self.named
-            .iter()
-            .rposition(|named| name.schema.is_empty() && self.fold(&named.alias.name) == name.table)
-    }
-
-    fn factor(&mut self, factor: &'a TableFactor) -> Result<From> {
+    fn factor(&mut self, factor: &'a TableFactor, before: [&[Entry]; 2]) -> Result<From> {
         self.count_relation()?;
         let (bound, hidden, name, alias) = match factor {
             TableFactor::Table {
@@ -278,8 +283,24 @@ impl<'a> Planner<'a> {
                         "AS OF after a function",
                     ),
                 ])?;
+                let (bound, hidden, name) = match args {
+                    None => self.relation(name, version.as_ref())?,
+                    Some(ast::TableFunctionArgs { args, settings }) => {
+                        refuse([(settings.is_some(), "SETTINGS in a table function")])?;
+                        self.function_in_from(name, args, alias.as_ref(), before)?
+                    }
+                };
+                (bound, hidden, name, alias)
+            }
+            TableFactor::Function {
+                lateral: _,
+                name,
+                args,
+                with_ordinality: false,
+                alias,
+            } => {
                 let (bound, hidden, name) =
-                    self.relation(name, args.as_ref(), version.as_ref(), alias.as_ref())?;
+                    self.function_in_from(name, args, alias.as_ref(), before)?;
                 (bound, hidden, name, alias)
             }
             TableFactor::Derived {
@@ -288,13 +309,20 @@ impl<'a> Planner<'a> {
                 alias,
                 sample: None,
             } => (self.bind_query(subquery)?, 0, Name::new("", ""), alias),
-            TableFactor::Derived { lateral: true, .. } => {
-                return Err(Error::unsupported("LATERAL"));
+            TableFactor::Derived {
+                lateral: true,
+                subquery,
+                alias,
+                sample: None,
+            } => {
+                let (bound, _) =
+                    self.within(before.concat(), |planner| planner.bind_query(subquery))?;
+                (bound, 0, Name::new("", ""), alias)
             }
             TableFactor::NestedJoin {
                 table_with_joins,
                 alias: None,
-            } => return self.deeper(|planner| planner.joined(table_with_joins)),
+            } => return self.deeper(|planner| planner.joined(table_with_joins, &before.concat())),
             other => return Err(Error::unsupported(format!("FROM {other}"))),
         };
         let bound = self.renamed(bound, alias.as_ref())?;
@@ -315,22 +343,30 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Plans a table, a table function or a `WITH` query. Also returns its number of hidden columns and its name.
+    fn function_in_from(
+        &mut self,
+        written: &ast::ObjectName,
+        arguments: &'a [ast::FunctionArg],
+        alias: Option<&ast::TableAlias>,
+        before: [&[Entry]; 2],
+    ) -> Result<(Bound, usize, Name)> {
+        check_function_name(written)?;
+        let name = self.object_name(written)?;
+        let (bound, _) = self.within(before.concat(), |planner| {
+            planner.table_function(&name.table, arguments, alias)
+        })?;
+        Ok((bound, 0, name))
+    }
+
+    /// Plans a table or a `WITH` query. Also returns its number of hidden columns and its name.
     fn relation(
         &mut self,
         written: &ast::ObjectName,
-        arguments: Option<&'a ast::TableFunctionArgs>,
         version: Option<&'a TableVersion>,
-        alias: Option<&ast::TableAlias>,
     ) -> Result<(Bound, usize, Name)> {
         let name = self.object_name(written)?;
-        if let Some(ast::TableFunctionArgs { args, settings }) = arguments {
-            refuse([(settings.is_some(), "SETTINGS in a table function")])?;
-            check_function_name(written)?;
-            return Ok((self.table_function(&name.table, args, alias)?, 0, name));
-        }
         if let (Some(at), None) = (self.named_query(&name), version) {
-            return Ok((self.named_at(at)?, 0, name));
+            return Ok((self.use_named(at)?, 0, name));
         }
 
         let moment = version.map(|version| self.moment(version)).transpose()?;
@@ -339,17 +375,11 @@ impl<'a> Planner<'a> {
         Ok((self.scan(table), hidden, self.qualified(&name)))
     }
 
-    /// Plans one use of a `WITH` query. It can reference only the queries defined before it.
-    fn named_at(&mut self, at: usize) -> Result<Bound> {
-        let later = self.named.split_off(at);
-        let bound = self
-            .bind_query(&later[0].query)
-            .and_then(|bound| self.renamed(bound, Some(&later[0].alias)));
-        self.named.extend(later);
-        bound
-    }
-
-    fn renamed(&self, mut bound: Bound, alias: Option<&ast::TableAlias>) -> Result<Bound> {
+    pub(super) fn renamed(
+        &self,
+        mut bound: Bound,
+        alias: Option<&ast::TableAlias>,
+    ) -> Result<Bound> {
         alias.map(check_alias).transpose()?;
         let names = alias.map_or(&[][..], |alias| &alias.columns);
         if names.len() > bound.columns.len() {
@@ -383,121 +413,5 @@ impl<'a> Planner<'a> {
             _ if is_null => return invalid("AS OF requires a non-null value"),
             _ => None,
         })
-    }
-
-    /// Plans `generate_series` and ClickHouse's `numbers`.
-    fn table_function(
-        &mut self,
-        name: &str,
-        written: &'a [ast::FunctionArg],
-        alias: Option<&ast::TableAlias>,
-    ) -> Result<Bound> {
-        let mut arguments = super::calls::unnamed(written)?
-            .into_iter()
-            .map(|argument| self.alone(argument))
-            .collect::<Result<Vec<_>>>()?;
-        let step = (name == "generate_series" && arguments.len() == 3).then(|| arguments.remove(2));
-        let ty = match &step {
-            Some(step)
-                if step.ty == Type::Interval
-                    || arguments[0].ty == Type::Date
-                    || arguments[0].ty.is_timestamp() =>
-            {
-                if arguments[0].ty == Type::TimestampTz {
-                    Type::TimestampTz
-                } else {
-                    Type::Timestamp
-                }
-            }
-            _ => Type::Int64,
-        };
-        let step = step
-            .map(|step| {
-                self.known(
-                    step,
-                    if ty == Type::Int64 {
-                        ty
-                    } else {
-                        Type::Interval
-                    },
-                )
-            })
-            .transpose()?
-            .filter(|step| !step.is_null())
-            .map(|step| step.int());
-        let bounds = arguments
-            .into_iter()
-            .map(|bound| Ok(self.known(bound, ty)?.int()))
-            .collect::<Result<Vec<_>>>()?;
-        let (column, first, last) = match (name, &bounds[..]) {
-            ("generate_series", [first, last]) => (alias.map_or(name.to_owned(), |alias| self.fold(&alias.name)), *first, *last),
-            ("numbers", [count]) => ("number".into(), 0, count - 1),
-            ("numbers", [first, count]) => ("number".into(), *first, first + count - 1),
-            _ => return Err(ErrorKind::NoFunction.because(format!("table function {name} with {} arguments is not supported (available: generate_series, numbers)", written.len()))),
-        };
-        let Interval { months, micros } = Interval::unpack(step.unwrap_or(1 << 32));
-        let stride = match (ty, months) {
-            (Type::Int64, _) => step.unwrap_or(1),
-            (_, 0) => micros.into(),
-            _ => i128::from(months) * 28 * i128::from(DAY),
-        };
-        if stride == 0 || months != 0 && micros != 0 && ty != Type::Int64 {
-            return invalid(
-                "the step of generate_series must not be zero or combine months and days",
-            );
-        }
-        let count = if (last - first).signum() == -stride.signum() {
-            0
-        } else {
-            ((last - first) / stride + 1).min(i64::MAX.into()) as usize
-        };
-        let by_months = ty != Type::Int64 && months != 0;
-        if by_months && civil((first as i64).div_euclid(DAY)).2 > 28 {
-            return Err(Error::unsupported(
-                "a monthly series that starts after the 28th",
-            ));
-        }
-        let series = if by_months {
-            Series {
-                first: 0,
-                step: 1,
-                count,
-            }
-        } else {
-            Series {
-                first: first as i64,
-                step: stride as i64,
-                count,
-            }
-        };
-        let field = Field {
-            name: column.clone(),
-            ty: if by_months { Type::Int64 } else { ty },
-            nullable: false,
-        };
-        let bound = self.scan(Table {
-            name: name.to_owned(),
-            fields: vec![field],
-            hidden: 0,
-            rows: Arc::new(series),
-        });
-        if !by_months {
-            return Ok(bound);
-        }
-        let later = self.arithmetic(
-            Arithmetic::Multiply,
-            Expr::literal(Type::Interval, Interval { months, micros }),
-            bound.columns[0].1.into(),
-        )?;
-        let time = self.arithmetic(Arithmetic::Add, Expr::literal(ty, Value::Int(first)), later)?;
-        let within = Expr::test(
-            Op::Compare(if months > 0 {
-                Comparison::LessOrEqual
-            } else {
-                Comparison::GreaterOrEqual
-            }),
-            vec![time.clone(), Expr::literal(ty, Value::Int(last))],
-        );
-        Ok(self.select_from(bound.plan.filter(vec![within]), vec![(column, time)]))
     }
 }

@@ -7,16 +7,21 @@ mod clauses;
 mod coerce;
 mod expr;
 mod from;
+mod grouping;
+mod numbers;
 mod operators;
 mod query;
 mod scope;
 mod select;
+mod series;
 mod subquery;
 mod system;
 mod windows;
+mod with;
+mod zones;
 
 use crate::{
-    Cursor, Dialect, ErrorKind, Field, Name, Result, Table, Type, Value,
+    Cursor, Dialect, ErrorKind, Field, Name, Result, SessionZone, Table, Type, Value,
     expr::{Expr, Var},
     optimize::optimize,
     plan::Plan,
@@ -74,7 +79,7 @@ pub struct Environment {
     pub seed: u64,
     /// The schema for unqualified table names.
     pub schema: String,
-    /// The session settings, with lowercase names. They include `user` and `database`.
+    /// The session settings, with lowercase names. They include `user`, `database` and `timezone`.
     pub settings: BTreeMap<String, String>,
     /// The parameters `$1`, `$2` and so on. The type of a text parameter is inferred from context. Without values, the
     /// statement can only be described.
@@ -99,6 +104,7 @@ impl Query {
             id,
             ty: field.ty,
             nullable: field.nullable,
+            is_widened: false,
         };
         let (fields, columns): (_, Vec<Var>) = (
             table.fields.clone(),
@@ -126,7 +132,7 @@ impl Query {
                 .cloned()
                 .unwrap_or_else(|| format!("#{id}"))
         });
-        optimize(self.plan.clone()).explain(0, &name, &mut lines);
+        optimize(self.plan.clone()).explain(0, &name, &mut lines, &mut Vec::new());
         lines
     }
 }
@@ -147,7 +153,8 @@ pub struct Planner<'a> {
     /// The scopes of the queries being planned, innermost last.
     scopes: Vec<Scope<'a>>,
     /// The `WITH` queries in scope.
-    named: Vec<&'a ast::Cte>,
+    named: Vec<with::Named<'a>>,
+    zone: SessionZone,
     parameters: Vec<Type>,
     relations: usize,
     depth: usize,
@@ -157,12 +164,16 @@ impl<'a> Planner<'a> {
     /// Creates a planner.
     pub fn new(catalog: &'a dyn Catalog, environment: &'a Environment) -> Planner<'a> {
         let parameters = environment.parameters.iter().map(|(ty, _)| *ty).collect();
+        let zone = environment.settings.get("timezone");
         Planner {
             catalog,
             environment,
             names: Vec::new(),
             scopes: Vec::new(),
             named: Vec::new(),
+            zone: zone
+                .and_then(|name| SessionZone::parse(name).ok())
+                .unwrap_or_default(),
             parameters,
             relations: 0,
             depth: 0,
@@ -226,13 +237,22 @@ impl<'a> Planner<'a> {
             id: self.names.len() - 1,
             ty,
             nullable,
+            is_widened: false,
+        }
+    }
+
+    /// Creates a column for the values of an expression.
+    fn var_for(&mut self, name: &str, expr: &Expr) -> Var {
+        Var {
+            is_widened: expr.is_widened,
+            ..self.var(name, expr.ty, expr.nullable)
         }
     }
 
     /// Projects named expressions from the rows of a plan.
     fn select_from(&mut self, plan: Plan, items: Vec<(String, Expr)>) -> Bound {
         let item = |(name, expr): (String, Expr)| {
-            let var = self.var(&name, expr.ty, expr.nullable);
+            let var = self.var_for(&name, &expr);
             ((name, var), (var, expr))
         };
         let (columns, exprs) = items.into_iter().map(item).unzip();

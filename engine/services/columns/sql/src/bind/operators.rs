@@ -1,14 +1,10 @@
 //! Operators, and the types of their results.
 
-use super::{
-    Planner,
-    calls::planned,
-    coerce::{is_open, narrowest},
-};
+use super::{Planner, calls::planned, coerce::is_open, numbers::numbers};
 use crate::{
     Error, ErrorKind, Result, Type, Value,
     eval::{Pattern, Syntax},
-    expr::{Arithmetic, Comparison, Expr, Op},
+    expr::{Arithmetic, Comparison, Expr, Kind, Op},
     parse::{DISTINCT, NOT_DISTINCT},
     time::Interval,
 };
@@ -50,7 +46,9 @@ impl Planner<'_> {
             "/" if self.is_clickhouse() && left.ty.is_integer() => {
                 self.arithmetic(Arithmetic::Divide, left.cast(Type::Float64), right)
             }
-            "/" => self.arithmetic(Arithmetic::Divide, left, right),
+            "/" => self
+                .arithmetic(Arithmetic::Divide, left, right)
+                .map(|quotient| self.as_quotient(quotient)),
             "%" => self.arithmetic(Arithmetic::Remainder, left, right),
             "=" => self.compare(Comparison::Equal, left, right),
             DISTINCT => self.not_distinct(left, right).map(Expr::not),
@@ -80,6 +78,34 @@ impl Planner<'_> {
         Ok(if is_negated { result.not() } else { result })
     }
 
+    /// Gives the result of a division its type in this dialect.
+    pub(super) fn as_quotient(&self, quotient: Expr) -> Expr {
+        match quotient.ty {
+            Type::Decimal(..) if self.is_clickhouse() => quotient.cast(Type::Float64),
+            _ => quotient,
+        }
+    }
+
+    /// Builds an expression that uses a value several times. A random value is drawn only once.
+    pub(super) fn reusing(
+        &mut self,
+        value: Expr,
+        build: impl FnOnce(&mut Self, Expr) -> Result<Expr>,
+    ) -> Result<Expr> {
+        if !value.is_random() {
+            return build(self, value);
+        }
+        let number = self.var_for("", &value).id;
+        let body = build(
+            self,
+            Expr {
+                kind: Kind::Operand(number),
+                ..value
+            },
+        )?;
+        Ok(Expr::call(Op::Let(number), body.ty, vec![value, body]))
+    }
+
     fn not_distinct(&mut self, one: Expr, other: Expr) -> Result<Expr> {
         let both_null = Expr::test(
             Op::And,
@@ -106,9 +132,11 @@ impl Planner<'_> {
             (_, Syntax::Regex) => "regexp_like",
             (_, Syntax::Like(Some('\\'))) => ":like",
             (_, Syntax::LikeIgnoringCase(Some('\\'))) => ":ilike",
-            _ if pattern.columns().is_empty() => return Ok(Expr::null(Type::Bool)),
+            _ if is_open(&pattern) => return Ok(Expr::null(Type::Bool)),
             _ => {
-                return Err(Error::unsupported("ESCAPE with a non-constant pattern"));
+                return Err(Error::unsupported(
+                    "ESCAPE or SIMILAR TO with a non-constant pattern",
+                ));
             }
         };
         self.call(name, vec![text, pattern])
@@ -154,8 +182,13 @@ impl Planner<'_> {
         let is_moment = |ty: Type| ty == Date || ty.is_timestamp();
         Ok(match (left.ty, op, right.ty) {
             (one, _, other) if one.is_number() && other.is_number() => numbers(op, left, right),
-            (Date, Add | Subtract, days) if days.is_integer() => plain(Date, left, right),
+            (Date, Add | Subtract, days) if days.is_number() => {
+                plain(Date, left, self.coerce(right, Int64)?)
+            }
             (Date, Subtract, Date) => plain(Int64, left, right),
+            (one, Add, Interval) if self.is_zoned(one) => {
+                self.in_zone(":after_local", one, vec![left, right])
+            }
             (Interval, Add | Subtract, Interval) => plain(Interval, left, right),
             (Time, Subtract, Time) => planned(":since", Interval, vec![left, right]),
             (one, Subtract, other) if is_moment(one) && is_moment(other) => {
@@ -185,7 +218,7 @@ impl Planner<'_> {
                 self.arithmetic(op, right, left)?
             }
             (one, Add, other)
-                if one.is_integer() && other == Date
+                if one.is_number() && other == Date
                     || one == Interval && (is_moment(other) || other == Time) =>
             {
                 self.arithmetic(op, right, left)?
@@ -197,50 +230,5 @@ impl Planner<'_> {
                 )));
             }
         })
-    }
-}
-
-/// Builds a numeric operation. Integers yield a `bigint`. Decimals stay exact, except that division yields a
-/// floating-point number.
-pub(super) fn numbers(op: Arithmetic, left: Expr, right: Expr) -> Expr {
-    let call = |ty, left, right| Expr::call(Op::Arithmetic(op), ty, vec![left, right]);
-    let scaled = |side: Expr, scale| match narrowest(&side).digits() {
-        Some((whole, own)) if own != scale => side.cast(Type::decimal(whole, scale)),
-        _ => side,
-    };
-    match (
-        op,
-        narrowest(&left).digits().zip(narrowest(&right).digits()),
-    ) {
-        _ if left.ty.is_integer() && right.ty.is_integer() => call(Type::Int64, left, right),
-        (Arithmetic::Multiply, Some((one, other))) if one.1 + other.1 <= Type::MAX_DIGITS - 8 => {
-            call(Type::decimal(one.0 + other.0, one.1 + other.1), left, right)
-        }
-        (Arithmetic::Add | Arithmetic::Subtract | Arithmetic::Remainder, Some((one, other))) => {
-            let scale = one.1.max(other.1);
-            call(
-                Type::decimal(one.0.max(other.0) + 1, scale),
-                scaled(left, scale),
-                scaled(right, scale),
-            )
-        }
-        // Integers are exact as floats, so 0.30 / 0.10 is computed as 30 / 10.
-        (Arithmetic::Divide, Some(_)) if left.ty.scale().abs_diff(right.ty.scale()) <= 9 => {
-            let scale = left.ty.scale().max(right.ty.scale());
-            let whole = |side: Expr| {
-                let factor = Expr::int(10i64.pow((scale - side.ty.scale()).into()));
-                let (op, ty) = (
-                    Op::Arithmetic(Arithmetic::Multiply),
-                    Type::decimal(Type::MAX_DIGITS, 0),
-                );
-                Expr::call(op, ty, vec![side, factor]).cast(Type::Float64)
-            };
-            call(Type::Float64, whole(left), whole(right))
-        }
-        _ => call(
-            Type::Float64,
-            left.cast(Type::Float64),
-            right.cast(Type::Float64),
-        ),
     }
 }

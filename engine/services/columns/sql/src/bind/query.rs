@@ -9,7 +9,7 @@ use super::{
 use crate::{
     Error, Field, Name, Result, Table, Type, Value,
     expr::{Comparison, Expr, Kind, Op, Var},
-    plan::{Aggregate, Fold, Plan, SortKey},
+    plan::{Aggregate, Fold, Plan, SortKey, Window},
 };
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
 
@@ -69,8 +69,9 @@ impl<'a> Planner<'a> {
     pub(super) fn bind_query(&mut self, query: &'a ast::Query) -> Result<Bound> {
         check_query(query)?;
         let before = self.named.len();
-        self.named
-            .extend(query.with.iter().flat_map(|with| &with.cte_tables));
+        if let Some(with) = &query.with {
+            self.define_named(with);
+        }
         let ending = self.ending(query)?;
         let bound = self.deeper(|planner| match &*query.body {
             SetExpr::Select(select) => planner.select(select, &ending),
@@ -151,7 +152,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    fn body(&mut self, body: &'a SetExpr) -> Result<Bound> {
+    pub(super) fn body(&mut self, body: &'a SetExpr) -> Result<Bound> {
         match body {
             SetExpr::Select(select) => self.select(select, &Ending::default()),
             SetExpr::Query(query) => self.bind_query(query),
@@ -163,14 +164,10 @@ impl<'a> Planner<'a> {
                 right,
             } => {
                 let is_all = *quantifier == SetQuantifier::All;
-                refuse([
-                    (
-                        !is_all
-                            && !matches!(quantifier, SetQuantifier::None | SetQuantifier::Distinct),
-                        "BY NAME",
-                    ),
-                    (is_all && *op != SetOperator::Union, &format!("{op} ALL")),
-                ])?;
+                refuse([(
+                    !is_all && !matches!(quantifier, SetQuantifier::None | SetQuantifier::Distinct),
+                    "BY NAME",
+                )])?;
                 let mut sides = vec![&**right, &**left];
                 while let Some(SetExpr::SetOperation {
                     op: SetOperator::Union,
@@ -191,14 +188,14 @@ impl<'a> Planner<'a> {
                 match op {
                     SetOperator::Union if is_all => self.union(sides),
                     SetOperator::Union => Ok(self.union(sides)?.distinct()),
-                    _ => self.compare_sides(sides, *op),
+                    _ => self.compare_sides(sides, *op, is_all),
                 }
             }
             _ => Err(Error::unsupported("this statement type inside a query")),
         }
     }
 
-    fn union(&mut self, sides: Vec<Bound>) -> Result<Bound> {
+    pub(super) fn union(&mut self, sides: Vec<Bound>) -> Result<Bound> {
         let names: Vec<String> = sides[0]
             .columns
             .iter()
@@ -215,14 +212,14 @@ impl<'a> Planner<'a> {
     /// Builds the `UNION ALL` of inputs that have the same column types.
     fn stacked(&mut self, sides: Vec<(Plan, Vec<Expr>)>, names: &[String]) -> Bound {
         let column = |(at, name): (usize, &String)| {
-            (
-                name.clone(),
-                self.var(
-                    name,
-                    sides[0].1[at].ty,
-                    sides.iter().any(|(_, row)| row[at].nullable),
-                ),
-            )
+            let mut values = sides.iter().map(|(_, row)| &row[at]);
+            let mut var = self.var(
+                name,
+                sides[0].1[at].ty,
+                values.clone().any(|value| value.nullable),
+            );
+            var.is_widened = values.all(|value| value.is_widened);
+            (name.clone(), var)
         };
         let columns: Vec<(String, Var)> = names.iter().enumerate().map(column).collect();
         let inputs = sides
@@ -259,7 +256,7 @@ impl<'a> Planner<'a> {
 
     /// Plans `INTERSECT` or `EXCEPT`: groups the rows of both inputs, and filters on the inputs in which each group
     /// occurs.
-    fn compare_sides(&mut self, sides: Vec<Bound>, op: SetOperator) -> Result<Bound> {
+    fn compare_sides(&mut self, sides: Vec<Bound>, op: SetOperator, is_all: bool) -> Result<Bound> {
         let marked = |(number, side): (i64, Bound)| {
             let items = side
                 .columns
@@ -273,6 +270,15 @@ impl<'a> Planner<'a> {
         let sides = (0..).zip(sides).map(marked).collect();
         let mut both = self.union(sides)?;
         let (_, side) = both.columns.pop().expect("it was added");
+        let (columns, mut keys) = (both.unchanged(), both.unchanged());
+        if is_all {
+            // Numbering the duplicates of each input makes them distinct.
+            let number = self.var("", Type::Int64, false);
+            let partition = keys.iter().map(|(_, key)| key.clone()).chain([side.into()]);
+            let window = Window::row_number(partition.collect(), Vec::new());
+            both.plan = Plan::Window(Box::new(both.plan), number, Box::new(window));
+            keys.push((number, number.into()));
+        }
         let [first, last] = [Fold::Min, Fold::Max].map(|fold| {
             (
                 self.var("", Type::Int64, false),
@@ -290,17 +296,14 @@ impl<'a> Planner<'a> {
                 vec![var.into(), Expr::int(side)],
             )
         };
-        let (conditions, keys) = (
-            vec![
-                is(first.0, 0),
-                is(last.0, (op == SetOperator::Intersect).into()),
-            ],
-            both.unchanged(),
-        );
+        let conditions = vec![
+            is(first.0, 0),
+            is(last.0, (op == SetOperator::Intersect).into()),
+        ];
         Ok(Bound {
-            plan: Plan::Aggregate(Box::new(both.plan), keys.clone(), vec![first, last])
+            plan: Plan::Aggregate(Box::new(both.plan), keys, vec![first, last])
                 .filter(conditions)
-                .project(keys),
+                .project(columns),
             ..both
         })
     }

@@ -45,6 +45,8 @@ pub(super) struct Scope<'a> {
     pub named_windows: &'a [ast::NamedWindowDefinition],
     /// `None` where aggregates are not allowed.
     pub aggregates: Option<Vec<(Var, Aggregate)>>,
+    /// The calls of `grouping()`, with their arguments.
+    pub grouping_calls: Vec<(Var, Vec<Expr>)>,
     /// `None` where window functions are not allowed.
     pub windows: Option<Vec<(Var, Window)>>,
     /// The subqueries that are not yet part of the plan.

@@ -6,22 +6,18 @@ use super::{
     invalid,
     query::Ending,
     refuse,
-    scope::{Entry, Reach, lookup},
+    scope::{Entry, Reach},
 };
 use crate::{
     Error, ErrorKind, Field, Name, Result, Table, Type,
     expr::{Comparison, Expr, Id, Op, Var},
-    plan::{Edge, Plan, SortKey, Window, WindowFunction},
+    plan::{Plan, SortKey, Window},
     quote,
     statement::find_name,
 };
-use sqlparser::ast::{
-    self, GroupByExpr, GroupByWithModifier, SelectItem, SelectItemQualifiedWildcardKind,
-};
+use sqlparser::ast::{self, SelectItem, SelectItemQualifiedWildcardKind};
 use std::collections::BTreeSet;
 
-/// The maximum number of grouping sets from `ROLLUP`, `CUBE` and `GROUPING SETS`.
-const MAX_SETS: usize = 64;
 /// The maximum number of result columns, as in PostgreSQL.
 const MAX_COLUMNS: usize = 1664;
 
@@ -32,13 +28,6 @@ struct Late {
     qualify: Vec<Expr>,
     order: Vec<SortKey>,
     distinct_on: Vec<Expr>,
-}
-
-#[derive(Default)]
-struct Grouping {
-    keys: Vec<Expr>,
-    /// The indexes of the keys in each grouping set.
-    sets: Vec<Vec<usize>>,
 }
 
 impl<'a> Planner<'a> {
@@ -89,9 +78,11 @@ impl<'a> Planner<'a> {
             .iter()
             .map(|(var, _)| var.id)
             .chain(windows.iter().map(|(var, _)| var.id))
+            .chain(self.scope().grouping_calls.iter().map(|(var, _)| var.id))
             .collect();
         let grouping = self.grouping(&select.group_by, &late.items, &computed)?;
-        if !grouping.keys.is_empty() || !aggregates.is_empty() || !late.having.is_empty() {
+        let has_aggregates = !aggregates.is_empty() || !self.scope().grouping_calls.is_empty();
+        if !grouping.keys.is_empty() || has_aggregates || !late.having.is_empty() {
             let is_in_key = |var: Var| grouping.keys.iter().any(|key| key.uses(&[var.id].into()));
             let scope = self.scope();
             let early = [
@@ -120,7 +111,10 @@ impl<'a> Planner<'a> {
                         .find(|(_, key)| {
                             key == part || key.column().is_some() && key.column() == part.column()
                         })
-                        .map(|(var, _)| Expr::from(*var).cast(part.ty))
+                        .map(|(var, _)| Expr {
+                            is_widened: part.is_widened,
+                            ..Expr::from(*var).cast(part.ty)
+                        })
                 });
                 if grouping.sets.len() > 1 {
                     expr.nullable |= expr.value().is_none()
@@ -173,67 +167,6 @@ impl<'a> Planner<'a> {
         )
     }
 
-    /// Returns the output column for a grouping key. A plain column keeps its id, so that subqueries can still
-    /// reference it.
-    fn key_var(&mut self, grouping: &Grouping, at: usize, rows: &BTreeSet<Id>) -> Var {
-        let key = &grouping.keys[at];
-        let nullable = key.nullable || grouping.sets.iter().any(|set| !set.contains(&at));
-        match key.column().filter(|id| rows.contains(id)) {
-            Some(id) => Var {
-                id,
-                ty: key.ty,
-                nullable,
-            },
-            None => self.var("", key.ty, nullable),
-        }
-    }
-
-    fn grouped(
-        &mut self,
-        plan: Plan,
-        keys: &[(Var, Expr)],
-        sets: &[Vec<usize>],
-        aggregates: Vec<(Var, crate::plan::Aggregate)>,
-    ) -> Result<Plan> {
-        let grouped = |plan, set: &[usize]| {
-            Plan::Aggregate(
-                Box::new(plan),
-                (0..keys.len())
-                    .filter(|at| set.contains(at))
-                    .map(|at| keys[at].clone())
-                    .collect(),
-                aggregates.clone(),
-            )
-        };
-        if let [only] = sets {
-            return Ok(grouped(plan, only));
-        }
-        let columns: Vec<Var> = keys
-            .iter()
-            .map(|(var, _)| *var)
-            .chain(aggregates.iter().map(|(var, _)| *var))
-            .collect();
-        let mut inputs = Vec::new();
-        for set in sets {
-            self.count_relation()?;
-            let column = |(at, var): (usize, &Var)| {
-                (
-                    *var,
-                    if at < keys.len() && !set.contains(&at) {
-                        Expr::null(var.ty)
-                    } else {
-                        (*var).into()
-                    },
-                )
-            };
-            inputs.push(
-                grouped(plan.clone(), set)
-                    .project(columns.iter().enumerate().map(column).collect()),
-            );
-        }
-        Ok(Plan::Union(inputs, columns))
-    }
-
     /// Applies `DISTINCT`, `ORDER BY` and `LIMIT`.
     fn ended(
         &mut self,
@@ -244,13 +177,7 @@ impl<'a> Planner<'a> {
     ) -> Result<Bound> {
         if !late.distinct_on.is_empty() {
             let number = self.var("", Type::Int64, false);
-            let window = Window {
-                function: WindowFunction::RowNumber,
-                arguments: Vec::new(),
-                partition: late.distinct_on,
-                order: late.order.clone(),
-                frame: [Edge::Peers; 2],
-            };
+            let window = Window::row_number(late.distinct_on, late.order.clone());
             plan = Plan::Window(Box::new(plan), number, Box::new(window)).filter(vec![Expr::test(
                 Op::Compare(Comparison::Equal),
                 vec![number.into(), Expr::int(1)],
@@ -432,7 +359,11 @@ impl<'a> Planner<'a> {
     }
 
     /// Resolves a select item by position or name, or else binds the expression.
-    fn item_or_expr(&mut self, written: &'a ast::Expr, items: &[(String, Expr)]) -> Result<Expr> {
+    pub(super) fn item_or_expr(
+        &mut self,
+        written: &'a ast::Expr,
+        items: &[(String, Expr)],
+    ) -> Result<Expr> {
         let at = match written {
             ast::Expr::Identifier(name) => find_name(
                 items.iter().map(|(name, _)| name.as_str()),
@@ -501,91 +432,6 @@ impl<'a> Planner<'a> {
             Some(other) => Err(Error::unsupported(format!("{other:?}"))),
         }
     }
-
-    /// Binds `GROUP BY`. `computed` holds the result columns of aggregates and window functions, which cannot be keys.
-    fn grouping(
-        &mut self,
-        written: &'a GroupByExpr,
-        items: &[(String, Expr)],
-        computed: &BTreeSet<Id>,
-    ) -> Result<Grouping> {
-        let mut grouping = Grouping {
-            keys: Vec::new(),
-            sets: vec![Vec::new()],
-        };
-        let (GroupByExpr::All(modifiers) | GroupByExpr::Expressions(_, modifiers)) = written;
-        match written {
-            GroupByExpr::All(_) => {
-                let keys = items
-                    .iter()
-                    .map(|(_, item)| item)
-                    .filter(|item| !item.uses(computed) && item.value().is_none());
-                grouping.sets = vec![keys.map(|key| grouping.place(key.clone())).collect()];
-            }
-            GroupByExpr::Expressions(elements, _) => {
-                for element in elements {
-                    let sets = self.grouping_element(element, items, &mut grouping)?;
-                    grouping.sets =
-                        bounded(grouping.sets.iter().flat_map(|known| {
-                            sets.iter().map(move |set| [&known[..], set].concat())
-                        }))?;
-                }
-            }
-        }
-        let each: Vec<Vec<usize>> = (0..grouping.keys.len()).map(|key| vec![key]).collect();
-        match &modifiers[..] {
-            [] => {}
-            [GroupByWithModifier::Rollup] => grouping.sets = rollup(&each)?,
-            [GroupByWithModifier::Cube] => grouping.sets = cube(&each)?,
-            other => return Err(Error::unsupported(&other[other.len() - 1])),
-        }
-        match grouping.keys.iter().any(|key| key.uses(computed)) {
-            true => invalid("aggregate and window functions are not allowed in GROUP BY"),
-            false => Ok(grouping),
-        }
-    }
-
-    fn grouping_element(
-        &mut self,
-        element: &'a ast::Expr,
-        items: &[(String, Expr)],
-        grouping: &mut Grouping,
-    ) -> Result<Vec<Vec<usize>>> {
-        let mut places = |keys: &'a [ast::Expr]| -> Result<Vec<usize>> {
-            let key = |key: &'a ast::Expr| match key {
-                // In `GROUP BY`, a table column takes precedence over an alias, except in ClickHouse.
-                ast::Expr::Identifier(name)
-                    if !self.is_clickhouse()
-                        && let name = self.fold(name)
-                        && !lookup(&self.scope().entries, None, &name).is_empty() =>
-                {
-                    self.expr(key)
-                }
-                _ => self.item_or_expr(key, items),
-            };
-            keys.iter()
-                .map(key)
-                .map(|key| Ok(grouping.place(key?)))
-                .collect()
-        };
-        match element {
-            ast::Expr::Rollup(lists) => rollup(
-                &lists
-                    .iter()
-                    .map(|list| places(list))
-                    .collect::<Result<Vec<_>>>()?,
-            ),
-            ast::Expr::Cube(lists) => cube(
-                &lists
-                    .iter()
-                    .map(|list| places(list))
-                    .collect::<Result<Vec<_>>>()?,
-            ),
-            ast::Expr::GroupingSets(lists) => lists.iter().map(|list| places(list)).collect(),
-            ast::Expr::Tuple(keys) => Ok(vec![places(keys)?]),
-            key => Ok(vec![places(std::slice::from_ref(key))?]),
-        }
-    }
 }
 
 impl Late {
@@ -600,43 +446,4 @@ impl Late {
             .chain(&mut self.qualify)
             .chain(&mut self.distinct_on)
     }
-}
-
-impl Grouping {
-    fn place(&mut self, key: Expr) -> usize {
-        self.keys
-            .iter()
-            .position(|known| *known == key)
-            .unwrap_or_else(|| {
-                self.keys.push(key);
-                self.keys.len() - 1
-            })
-    }
-}
-
-fn bounded(sets: impl Iterator<Item = Vec<usize>>) -> Result<Vec<Vec<usize>>> {
-    let sets: Vec<_> = sets.take(MAX_SETS + 1).collect();
-    match sets.len() <= MAX_SETS {
-        true => Ok(sets),
-        false => {
-            Err(ErrorKind::Limit
-                .because(format!("a query can have at most {MAX_SETS} grouping sets")))
-        }
-    }
-}
-
-fn rollup(lists: &[Vec<usize>]) -> Result<Vec<Vec<usize>>> {
-    bounded((0..=lists.len()).rev().map(|count| lists[..count].concat()))
-}
-
-fn cube(lists: &[Vec<usize>]) -> Result<Vec<Vec<usize>>> {
-    let set = |bits: usize| {
-        lists
-            .iter()
-            .zip(0..16)
-            .filter(|(_, at)| bits >> at & 1 == 0)
-            .flat_map(|(list, _)| list.clone())
-            .collect()
-    };
-    bounded((0..1 << lists.len().min(16)).map(set))
 }

@@ -21,7 +21,7 @@ pub(super) struct Subquery {
 
 /// Decorrelates a plan by extracting the conditions that use `outer` columns. Returns `None` if other parts of the plan
 /// use them too.
-fn untie(mut plan: Plan, outer: &BTreeSet<Id>) -> Option<(Plan, Vec<Expr>)> {
+pub(super) fn untie(mut plan: Plan, outer: &BTreeSet<Id>) -> Option<(Plan, Vec<Expr>)> {
     if plan.outer_columns().is_empty() {
         return Some((plan, Vec::new()));
     }
@@ -72,7 +72,10 @@ impl<'a> Planner<'a> {
         let [(_, column)] = bound.columns[..] else {
             return invalid("a scalar subquery must return exactly one column");
         };
-        let result = self.var("", column.ty, true);
+        let result = Var {
+            nullable: true,
+            ..self.var_for("", &column.into())
+        };
         self.pending(Subquery {
             result,
             plan: bound.plan,

@@ -17,11 +17,12 @@ impl Planner<'_> {
     /// Returns the value of a function that is called without parentheses.
     pub(super) fn session_value(&self, name: &str) -> Option<Expr> {
         let now = self.environment.now;
+        let local = self.zone.to_local(now);
         Some(match name.to_lowercase().as_str() {
             "current_timestamp" => Expr::literal(Type::TimestampTz, now),
-            "localtimestamp" => Expr::literal(Type::Timestamp, now),
-            "current_date" => Expr::literal(Type::Date, now.div_euclid(DAY)),
-            "current_time" | "localtime" => Expr::literal(Type::Time, now.rem_euclid(DAY)),
+            "localtimestamp" => Expr::literal(Type::Timestamp, local),
+            "current_date" => Expr::literal(Type::Date, local.div_euclid(DAY)),
+            "current_time" | "localtime" => Expr::literal(Type::Time, local.rem_euclid(DAY)),
             "current_user" | "session_user" | "current_role" | "user" => self.setting("user"),
             "current_catalog" => self.setting("database"),
             "current_schema" => Expr::text(&self.environment.schema),
@@ -44,7 +45,7 @@ impl Planner<'_> {
             }
             ("today", []) => return Ok(self.session_value("current_date")),
             ("version", []) => self.setting("version"),
-            ("timezone", []) => Expr::text("UTC"),
+            ("timezone", []) => Expr::text(self.zone.name()),
             ("current_database", []) => self.setting("database"),
             ("currentdatabase", []) => {
                 Expr::text(if self.environment.schema == crate::Name::PUBLIC {
@@ -91,10 +92,6 @@ impl Planner<'_> {
             ("pg_table_size" | "pg_relation_size" | "pg_total_relation_size", [table]) => {
                 let oid = self.oid_of(table)?;
                 self.by_oid(oid, &|_, bytes| Expr::int(bytes as i64))?
-            }
-            ("pg_size_pretty", [bytes]) => {
-                let kilobytes = self.call("div", vec![bytes.clone(), Expr::int(1024)])?;
-                self.call(":concatenation", vec![kilobytes, Expr::text(" kB")])?
             }
             ("to_regclass", [name]) if name.value().is_some() => {
                 self.oid_of(name).unwrap_or(Expr::null(Type::Int64))

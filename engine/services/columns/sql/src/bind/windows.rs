@@ -48,13 +48,7 @@ impl<'a> Planner<'a> {
             order_by,
             window_frame,
         } = spec;
-        let bare = Window {
-            function: WindowFunction::RowNumber,
-            arguments: Vec::new(),
-            partition: Vec::new(),
-            order: Vec::new(),
-            frame: [Edge::Rows(i64::MIN), Edge::Peers],
-        };
+        let bare = Window::row_number(Vec::new(), Vec::new());
         let mut window = window_name
             .as_ref()
             .map_or(Ok(bare), |name| self.named_window(name))?;
@@ -170,7 +164,7 @@ impl<'a> Planner<'a> {
             ("cume_dist", 0) => (WindowFunction::CumeDist, Some(Type::Float64)),
             ("ntile", 1) => (
                 WindowFunction::Ntile(positive(number(self, 0)?, name)? as usize),
-                Some(Type::Int64),
+                Some(Type::Int32),
             ),
             ("lag", 1..=3) => (
                 WindowFunction::Shifted(number(self, 1)?.saturating_neg()),
@@ -194,7 +188,8 @@ impl<'a> Planner<'a> {
             arguments.resize(2, Expr::null(Type::Text));
             arguments = self.unify(arguments)?;
         }
-        let var = self.var("", ty.unwrap_or_else(|| arguments[0].ty), ty.is_none());
+        let mut var = self.var("", ty.unwrap_or_else(|| arguments[0].ty), ty.is_none());
+        var.is_widened = ty.is_none() && arguments[0].is_widened;
         self.add_window(var, window.with(function, arguments))
     }
 

@@ -31,7 +31,7 @@ fn gather<T: Copy + Default>(results: impl ExactSizeIterator<Item = (T, bool)>) 
     (all, has_failed)
 }
 
-fn by_zero() -> Error {
+pub(crate) fn division_by_zero() -> Error {
     ErrorKind::Division.because("division by zero")
 }
 
@@ -52,7 +52,7 @@ pub(super) fn compute(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> R
                     && validity.as_ref().is_none_or(|valid| valid.get_bit(row))
             };
             if has_zero && (0..results.len()).any(counts) {
-                return Err(by_zero());
+                return Err(division_by_zero());
             }
             return Ok(Array::Float(
                 PrimitiveArray::from_vec(results).with_validity(validity),
@@ -94,7 +94,9 @@ fn row_by_row(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> Result<Ar
             continue;
         };
         let result = match op {
-            Arithmetic::Divide | Arithmetic::Remainder if other == 0 => return Err(by_zero()),
+            Arithmetic::Divide | Arithmetic::Remainder if other == 0 => {
+                return Err(division_by_zero());
+            }
             Arithmetic::Add => one.checked_add(other),
             Arithmetic::Subtract => one.checked_sub(other),
             Arithmetic::Multiply => one.checked_mul(other),

@@ -35,6 +35,7 @@ pub fn cast(array: &Array, from: Type, to: Type) -> Result<Array> {
         id: 0,
         ty: from,
         nullable: true,
+        is_widened: false,
     })
     .cast(to)
     .eval(&batch)

@@ -9,7 +9,7 @@ use crate::{
     expr::{Comparison, Expr, Kind, Op},
     functions::{Call, Function},
 };
-pub(crate) use arithmetic::round_division;
+pub(crate) use arithmetic::{division_by_zero, round_division};
 pub use cast::cast;
 pub(crate) use cast::{can_cast, cast_value};
 pub(crate) use pattern::{Pattern, Syntax, regex};
@@ -68,6 +68,9 @@ impl Expr {
                 return Err(ErrorKind::Invalid
                     .because(format!("no value supplied for parameter ${}", number + 1)));
             }
+            Kind::Operand(_) => {
+                return Err(crate::Error::unsupported("a random value in this position"));
+            }
             Kind::Call(op, arguments) => (op, arguments),
         };
         let first = || arguments[0].compute(batch);
@@ -111,6 +114,17 @@ impl Expr {
             Op::Matches(pattern) => first().map(|array| tested(&array, pattern.matches(&array))),
             Op::Among(keys) => first().map(|array| tested(&array, keys.contains(&array))),
             Op::Function(function) => call(function, arguments, self.ty, batch),
+            Op::Let(number) => {
+                let (mut batch, mut body) = (batch.clone(), arguments[1].clone());
+                body.replace(&mut |part| {
+                    (part.kind == Kind::Operand(*number)).then_some(Expr {
+                        kind: Kind::Column(batch.columns.len()),
+                        ..*part
+                    })
+                });
+                batch.columns.push(arguments[0].eval(&batch)?);
+                body.compute_narrow(&batch)
+            }
             Op::Random(counter) => {
                 let first = counter.0.fetch_add(batch.rows as u64, Ordering::Relaxed);
                 let draw = |row| {

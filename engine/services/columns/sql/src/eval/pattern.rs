@@ -13,6 +13,7 @@ pub(crate) enum Syntax {
     /// `LIKE`, with the character that escapes `%` and `_`.
     Like(Option<char>),
     LikeIgnoringCase(Option<char>),
+    Similar(Option<char>),
     Regex,
 }
 
@@ -36,8 +37,57 @@ impl PartialEq for Pattern {
     }
 }
 
+/// The syntax of PostgreSQL's regular expressions that the `regex` crate lacks, or limits to ASCII.
+const TRANSLATIONS: [(&str, &str); 10] = [
+    ("[:alpha:]", r"\p{Alphabetic}"),
+    ("[:alnum:]", r"\p{Alphabetic}0-9"),
+    ("[:upper:]", r"\p{Uppercase}"),
+    ("[:lower:]", r"\p{Lowercase}"),
+    (r"\y", r"\b"),
+    (r"\Y", r"\B"),
+    (r"\m", r"\b{start}"),
+    (r"\M", r"\b{end}"),
+    (r"\Z", r"\z"),
+    (r"\\", r"\\"),
+];
+
+fn translated(mut source: &str) -> String {
+    let mut result = String::new();
+    while let Some(first) = source.chars().next() {
+        let same = &source[..first.len_utf8()];
+        let found = TRANSLATIONS
+            .into_iter()
+            .find(|(from, _)| source.starts_with(from));
+        let (from, to) = found.unwrap_or((same, same));
+        result += to;
+        source = &source[from.len()..];
+    }
+    result
+}
+
+/// Converts a `SIMILAR TO` pattern to a regular expression.
+fn similar(source: &str, escape: Option<char>) -> String {
+    let (mut result, mut is_in_class) = ("^(?:".to_owned(), false);
+    let mut letters = source.chars();
+    while let Some(letter) = letters.next() {
+        match letter {
+            _ if Some(letter) == escape => {
+                result.extend(letters.next().into_iter().flat_map(|next| ['\\', next]))
+            }
+            '%' if !is_in_class => result += ".*",
+            '_' if !is_in_class => result.push('.'),
+            '.' | '^' | '$' | '\\' if !is_in_class => result.extend(['\\', letter]),
+            _ => {
+                is_in_class = letter == '[' || is_in_class && letter != ']';
+                result.push(letter);
+            }
+        }
+    }
+    result + ")$"
+}
+
 pub(crate) fn regex(source: &str) -> Result<Regex> {
-    RegexBuilder::new(source)
+    RegexBuilder::new(&translated(source))
         .dot_matches_new_line(true)
         .size_limit(MAX_REGEX_BYTES)
         .build()
@@ -58,6 +108,7 @@ impl Pattern {
     pub fn new(source: &str, syntax: Syntax) -> Result<Pattern> {
         let matcher = match syntax {
             Syntax::Regex => Matcher::Regex(regex(source)?),
+            Syntax::Similar(escape) => Matcher::Regex(regex(&similar(source, escape))?),
             Syntax::Like(escape) => like(source, escape, "")?,
             Syntax::LikeIgnoringCase(escape) => like(source, escape, "(?i)")?,
         };

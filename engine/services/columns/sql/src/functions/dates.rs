@@ -3,7 +3,7 @@
 use super::{Call, FLOAT, Function, INT, INTERVAL, TEXT, Takes, function, invalid};
 use crate::{
     Error, Result,
-    Type::{self, Date, Float64, Int64, Text, Timestamp, TimestampTz},
+    Type::{self, Date, Int64, Text, Timestamp, TimestampTz},
     Value, excerpt,
     time::{self, DAY, HOUR, Interval, MINUTE, MONTHS, SECOND, civil, first_of},
 };
@@ -23,7 +23,12 @@ pub(super) const ALL: &[Function] = &[
     function(":extract", &[TEXT, Takes::Any], Int64, |c| {
         whole_part(c).map(Value::from)
     }),
-    function(":extract_seconds", &[TEXT, Takes::Any], Float64, seconds),
+    function(
+        ":extract_seconds",
+        &[TEXT, Takes::Any],
+        Type::Decimal(20, 6),
+        seconds,
+    ),
     function("date_trunc datetrunc", &[TEXT, MOMENT], Timestamp, |c| {
         truncate(c.int(1), &c.text(0)).map(Value::from)
     })
@@ -37,6 +42,7 @@ pub(super) const ALL: &[Function] = &[
         Int64,
         date_diff,
     ),
+    function("age", &[MOMENT, MOMENT], Type::Interval, age),
     function("make_date", &[INT, INT, INT], Date, |c| {
         time::date(c.int(0), c.int(1), c.int(2)).map_or_else(
             || {
@@ -168,19 +174,44 @@ fn seconds(call: &mut Call) -> Result<Value> {
         micros % MINUTE
     } else {
         micros.rem_euclid(MINUTE)
-    } as f64;
+    };
     let months = if is_interval {
         Interval::unpack(call.values[1].int()).months
     } else {
         0
     };
-    Ok(Value::Float(match &*call.text(0) {
-        "second" => within / 1e6,
-        "millisecond" => within / 1e3,
+    Ok(Value::Int(match &*call.text(0) {
+        "second" => within.into(),
+        "millisecond" => i128::from(within) * 1000,
         _ => {
-            micros as f64 / 1e6
-                + (f64::from(months / 12) * 365.25 + f64::from(months % 12) * 30.0) * 86_400.0
+            // A year has 365.25 days.
+            let quarter_days = i128::from(months / 12) * 1461 + i128::from(months % 12) * 120;
+            i128::from(micros) + quarter_days * i128::from(DAY / 4)
         }
+    }))
+}
+
+/// Subtracts field by field, borrowing days from the month of the earlier timestamp.
+fn age(call: &mut Call) -> Result<Value> {
+    let (earlier, later) = (call.int(0).min(call.int(1)), call.int(0).max(call.int(1)));
+    let [from, to] = [earlier, later].map(|time| {
+        let (year, month, day) = civil(time.div_euclid(DAY));
+        (year * 12 + month, day * DAY + time.rem_euclid(DAY))
+    });
+    let (mut months, mut micros) = (to.0 - from.0, to.1 - from.1);
+    if micros < 0 {
+        months -= 1;
+        micros += (first_of(0, from.0 + 1) - first_of(0, from.0)) * DAY;
+    }
+    let age = Interval {
+        months: months as i32,
+        micros,
+    }
+    .pack();
+    Ok(Value::Int(if call.int(0) < call.int(1) {
+        -age
+    } else {
+        age
     }))
 }
 
@@ -199,7 +230,7 @@ fn unit_of(name: &str) -> Result<Interval> {
         .map_or_else(|| no_unit(name, Timestamp), Ok)
 }
 
-fn truncate(time: i64, unit: &str) -> Result<i64> {
+pub(super) fn truncate(time: i64, unit: &str) -> Result<i64> {
     let unit = unit_of(unit)?;
     Ok(match unit.months {
         0 => units_before(time, unit) * unit.micros - 3 * DAY,

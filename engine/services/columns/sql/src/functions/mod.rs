@@ -1,13 +1,17 @@
 //! Scalar functions.
 
 mod dates;
+mod decimals;
+mod encodings;
 mod numbers;
+mod templates;
 mod texts;
+mod zones;
 
-use crate::{ErrorKind, Result, Type, Value, eval::regex};
+use crate::{ErrorKind, Result, SessionZone, Type, Value, eval::regex};
 use jiff::tz::TimeZone;
 use regex::bytes::Regex;
-use std::borrow::Cow;
+use std::{borrow::Cow, cell::OnceCell};
 
 /// The type that a function accepts for one parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +83,17 @@ impl Function {
     }
 
     pub fn all() -> impl Iterator<Item = &'static Function> {
-        [texts::ALL, numbers::ALL, dates::ALL].into_iter().flatten()
+        [
+            texts::ALL,
+            numbers::ALL,
+            dates::ALL,
+            decimals::ALL,
+            encodings::ALL,
+            templates::ALL,
+            zones::ALL,
+        ]
+        .into_iter()
+        .flatten()
     }
 
     pub fn name(&self) -> &'static str {
@@ -128,7 +142,8 @@ pub(crate) struct Call {
     pub values: Vec<Value>,
     types: Vec<Type>,
     result: Type,
-    regex: Option<Regex>,
+    regex: Option<(String, Regex)>,
+    session_zone: OnceCell<Result<SessionZone>>,
     zone: Option<(Value, TimeZone)>,
 }
 
@@ -139,6 +154,7 @@ impl Call {
             types,
             result,
             regex: None,
+            session_zone: OnceCell::new(),
             zone: None,
         }
     }
@@ -167,11 +183,19 @@ impl Call {
 
     /// Compiles a regular expression, reusing that of the previous row if it is the same.
     fn regex(&mut self, source: &str) -> Result<(&Regex, &[Value])> {
-        let known = self.regex.take().filter(|known| known.as_str() == source);
-        Ok((
-            self.regex.insert(known.map_or_else(|| regex(source), Ok)?),
-            &self.values,
-        ))
+        let known = match self.regex.take().filter(|(known, _)| known == source) {
+            Some(known) => known,
+            None => (source.to_owned(), regex(source)?),
+        };
+        Ok((&self.regex.insert(known).1, &self.values))
+    }
+
+    /// Returns the zone that the first argument names, which is a constant.
+    fn session_zone(&self) -> Result<&SessionZone> {
+        let zone = self
+            .session_zone
+            .get_or_init(|| SessionZone::parse(&self.text(0)));
+        zone.as_ref().map_err(Clone::clone)
     }
 
     fn zone(&mut self, at: usize) -> Result<&TimeZone> {

@@ -105,6 +105,15 @@ pub(super) const ALL: &[Function] = &[
     function("bitor", &[INT, INT], Int64, |c| {
         Ok((c.int(0) | c.int(1)).into())
     }),
+    function(":whole", &[FLOAT], Int64, |c| {
+        match c.float(0).fract() == 0.0 {
+            true => cast_value(c.values[0].clone(), Float64, Int64),
+            false => invalid(format!(
+                "expected an integer, found {}; use CAST",
+                Float64.show(&c.values[0])
+            )),
+        }
+    }),
     // The planner converts their arguments to a common type.
     function("greatest", &[Takes::Any], Float64, |c| {
         Ok(c.values

@@ -8,15 +8,17 @@ use crate::{
     eval::{Pattern, Syntax},
 };
 
+use std::collections::BTreeMap;
+
 /// The maximum length of a string that a function builds from shorter ones.
 const MAX_BYTES: usize = 64 << 20;
 
 pub(super) const ALL: &[Function] = &[
     function("lower lcase lowerutf8", &[TEXT], Text, |c| {
-        Ok(c.text(0).to_lowercase().into())
+        Ok(c.text(0).chars().map(lower).collect::<String>().into())
     }),
     function("upper ucase upperutf8", &[TEXT], Text, |c| {
-        Ok(c.text(0).to_uppercase().into())
+        Ok(c.text(0).chars().map(upper).collect::<String>().into())
     }),
     function("initcap", &[TEXT], Text, initcap),
     function(
@@ -68,6 +70,7 @@ pub(super) const ALL: &[Function] = &[
         Ok(c.text(0).chars().rev().collect::<String>().into())
     }),
     function("replace replaceall", &[TEXT, TEXT, TEXT], Text, replace),
+    function("translate", &[TEXT, TEXT, TEXT], Text, translate),
     function("strpos instr position", &[TEXT, TEXT], Int32, |c| {
         Ok(c.text(0)
             .split_once(&*c.text(1))
@@ -116,7 +119,7 @@ pub(super) const ALL: &[Function] = &[
             )
     }),
     function("quote_ident", &[TEXT], Text, |c| {
-        Ok(crate::quote(&c.text(0)).into())
+        Ok(quote_ident(&c.text(0)).into())
     }),
     function(":like", &[TEXT, TEXT], Bool, |c| {
         like(c, Syntax::Like(Some('\\')))
@@ -156,11 +159,50 @@ pub(super) const ALL: &[Function] = &[
         .making_nulls(),
 ];
 
+/// Changes the case of a letter. As in PostgreSQL, one letter never becomes two.
+fn upper(letter: char) -> char {
+    let mut changed = letter.to_uppercase();
+    changed
+        .next()
+        .filter(|_| changed.next().is_none())
+        .unwrap_or(letter)
+}
+
+fn lower(letter: char) -> char {
+    letter.to_lowercase().next().unwrap_or(letter)
+}
+
+fn translate(call: &mut Call) -> Result<Value> {
+    let mut replacements = BTreeMap::new();
+    let (from, to) = (call.text(1), call.text(2));
+    for (letter, replacement) in from
+        .chars()
+        .zip(to.chars().map(Some).chain(std::iter::repeat(None)))
+    {
+        replacements.entry(letter).or_insert(replacement);
+    }
+    let replaced = |letter| replacements.get(&letter).copied().unwrap_or(Some(letter));
+    Ok(call
+        .text(0)
+        .chars()
+        .filter_map(replaced)
+        .collect::<String>()
+        .into())
+}
+
+/// Quotes a name as PostgreSQL does, which also quotes letters beyond ASCII.
+pub(super) fn quote_ident(name: &str) -> String {
+    match crate::quote(name) {
+        plain if plain == name && !name.is_ascii() => format!("\"{name}\""),
+        quoted => quoted,
+    }
+}
+
 fn count(text: &str) -> i64 {
     text.chars().count() as i64
 }
 
-fn bounded(bytes: usize) -> Result<()> {
+pub(super) fn bounded(bytes: usize) -> Result<()> {
     match bytes <= MAX_BYTES {
         true => Ok(()),
         false => Err(ErrorKind::Limit.because(format!(
@@ -182,10 +224,11 @@ fn octet_length(call: &mut Call) -> Result<Value> {
 fn initcap(call: &mut Call) -> Result<Value> {
     let (mut result, mut is_within) = (String::new(), false);
     for letter in call.text(0).chars() {
-        match is_within {
-            true => result.extend(letter.to_lowercase()),
-            false => result.extend(letter.to_uppercase()),
-        }
+        result.push(if is_within {
+            lower(letter)
+        } else {
+            upper(letter)
+        });
         is_within = letter.is_alphanumeric();
     }
     Ok(result.into())
@@ -357,7 +400,7 @@ fn member(call: &Call) -> Option<&serde_json::value::RawValue> {
                 )
                 .copied()
         }
-        name => serde_json::from_slice::<std::collections::BTreeMap<String, _>>(json)
+        name => serde_json::from_slice::<BTreeMap<String, _>>(json)
             .ok()?
             .remove(&*name.text()),
     }

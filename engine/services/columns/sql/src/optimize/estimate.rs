@@ -11,6 +11,9 @@ const SAMPLE: usize = 32;
 /// The default selectivity of a condition.
 pub(super) const USUAL: f64 = 0.25;
 
+/// The assumed number of rows in a series, or of iterations in a recursive query.
+const GENERATED: f64 = 100.0;
+
 fn sample(table: &Table) -> impl Iterator<Item = usize> {
     let pieces = table.rows.pieces();
     let count = pieces.min(SAMPLE);
@@ -37,7 +40,7 @@ fn span(table: &Table, column: usize) -> Option<(f64, f64)> {
     spans.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
 }
 
-pub(super) fn rows(plan: &Plan) -> f64 {
+pub(crate) fn rows(plan: &Plan) -> f64 {
     let rows = match plan {
         Plan::Scan(table, columns, conditions) => {
             let span = |id| span(table, columns.iter().position(|column| column.id == id)?);
@@ -50,6 +53,10 @@ pub(super) fn rows(plan: &Plan) -> f64 {
         | Plan::Apply(input, ..) => rows(input),
         Plan::Limit(input, _, most) => rows(input).min(*most as f64),
         Plan::Union(inputs, _) => inputs.iter().map(rows).sum(),
+        Plan::Shared(shared, _) => shared.optimized().1,
+        Plan::Recursive(query) => rows(&query.start) * GENERATED,
+        Plan::Lateral(join) => rows(&join.left),
+        Plan::Series(..) => GENERATED,
         Plan::Aggregate(input, keys, _) => {
             let rows = rows(input);
             let distinct = |key: &Expr| {
@@ -156,7 +163,12 @@ pub(super) fn origin(plan: &Plan, id: Id) -> Option<Origin> {
         | Plan::Limit(input, ..)
         | Plan::Apply(input, ..) => origin(input, id),
         Plan::Join(join) => origin(&join.left, id).or_else(|| origin(&join.right, id)),
-        Plan::Union(..) => None,
+        Plan::Lateral(join) => origin(&join.left, id),
+        Plan::Shared(shared, columns) => {
+            let at = columns.iter().position(|column| column.id == id)?;
+            origin(&shared.plan, shared.columns[at].id)
+        }
+        Plan::Union(..) | Plan::Recursive(_) | Plan::Series(..) => None,
     }
 }
 

@@ -8,6 +8,7 @@ use crate::{
     expr::{Expr, Id, Op, Var},
     plan::{Join, JoinKind, Plan},
 };
+pub(crate) use estimate::rows as estimated_rows;
 use std::collections::BTreeSet;
 
 /// The maximum number of nodes in a condition that is pushed down further. A condition grows with each column
@@ -59,6 +60,25 @@ fn push(plan: Plan, conditions: Vec<Expr>) -> Plan {
                 push(input, conditions)
             };
             Plan::Union(inputs.into_iter().map(input).collect(), columns)
+        }
+        Plan::Shared(shared, columns) if !shared.is_buffered() => {
+            let own = shared.columns.iter().map(|var| Expr::from(*var));
+            push(
+                shared
+                    .plan
+                    .clone()
+                    .project(columns.into_iter().zip(own).collect()),
+                conditions,
+            )
+        }
+        // The right side is optimized for each left row, once its references are constants.
+        Plan::Lateral(mut join) => {
+            let of_left = join.left.ids();
+            let (below, above) = conditions
+                .into_iter()
+                .partition(|condition| condition.columns().is_subset(&of_left));
+            join.left = push(join.left, below);
+            Plan::Lateral(join).filter(above)
         }
         Plan::Join(join) if join.kind == JoinKind::Inner => {
             joins::order(Plan::Join(join), conditions)

@@ -18,7 +18,7 @@ fn level(precedence: Precedence) -> u8 {
     PostgreSqlDialect {}.prec_value(precedence)
 }
 
-fn is_word(token: &Token, wanted: &str) -> bool {
+pub(super) fn is_word(token: &Token, wanted: &str) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted))
 }
 

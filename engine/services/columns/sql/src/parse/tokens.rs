@@ -37,7 +37,28 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan
             pair[1].span.start
         ))));
     }
-    Ok(precedence::rewrite(tokens, dialect))
+    Ok(precedence::rewrite(without_hints(tokens), dialect))
+}
+
+/// Removes `[NOT] MATERIALIZED` from `WITH` queries. It cannot change a result, and `sqlparser` does not parse it here.
+fn without_hints(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    for token in tokens {
+        for hint in [&["AS", "MATERIALIZED"][..], &["AS", "NOT", "MATERIALIZED"]] {
+            let start = kept.len().saturating_sub(hint.len());
+            let is_hint = token.token == Token::LParen
+                && kept.len() > hint.len() + 1
+                && kept[start..]
+                    .iter()
+                    .zip(hint)
+                    .all(|(token, word)| precedence::is_word(&token.token, word));
+            if is_hint {
+                kept.truncate(start + 1);
+            }
+        }
+        kept.push(token);
+    }
+    kept
 }
 
 impl Dialect {

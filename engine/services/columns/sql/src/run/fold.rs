@@ -304,6 +304,15 @@ fn ordered(fold: &Fold, all: &Batch, rows: &[u32]) -> Value {
         Fold::DiscretePercentile(share) => {
             value(((share * rows.len() as f64).ceil() as usize).max(1) - 1)
         }
+        Fold::Mode => {
+            let runs = rows.chunk_by(|one, other| {
+                all.columns[1]
+                    .compare(*one as usize, *other as usize)
+                    .is_eq()
+            });
+            let longest = runs.rev().max_by_key(|run| run.len()).unwrap_or(rows);
+            all.columns[1].get(longest[0] as usize)
+        }
         Fold::Percentile(share) => {
             let place = share * (rows.len() - 1) as f64;
             let (below, above) = (

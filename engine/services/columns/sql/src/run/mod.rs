@@ -5,11 +5,13 @@ mod fold;
 mod join;
 mod key_set;
 mod keys;
+mod lateral;
 mod memory;
 mod scan;
 mod sort;
 mod steps;
 mod window;
+mod with;
 
 use crate::{
     Batch, ErrorKind, Files, Result,
@@ -20,6 +22,7 @@ pub(crate) use key_set::KeySet;
 pub use memory::{Budget, Reservation};
 pub use sort::sorted_order;
 use std::{collections::BTreeSet, sync::Arc};
+pub(crate) use with::Buffer;
 
 /// The target number of rows in a batch, chosen so that its columns stay in the CPU cache.
 const BATCH_ROWS: usize = 8192;
@@ -162,6 +165,10 @@ fn build(mut plan: Plan, needed: &BTreeSet<Id>) -> Input {
         Plan::Sort(input, keys, most) => sort::build(build(*input, &used), keys, most),
         Plan::Limit(input, skipped, most) => steps::limit(build(*input, &used), skipped, most),
         Plan::Union(inputs, columns) => steps::union(inputs, &columns, needed),
+        Plan::Shared(shared, columns) => with::shared(shared, columns),
+        Plan::Recursive(query) => with::recursive(*query),
+        Plan::Lateral(join) => lateral::join(*join, needed),
+        Plan::Series(column, arguments, zone) => lateral::series(column, arguments, zone),
         Plan::Apply(input, var, mut subquery) => {
             let outer = subquery.outer_columns();
             steps::apply(build(*input, &(&used | &outer)), var, *subquery, &outer)
@@ -169,19 +176,21 @@ fn build(mut plan: Plan, needed: &BTreeSet<Id>) -> Input {
     }
 }
 
+/// Builds operators that output exactly these columns.
+fn with_columns(plan: Plan, columns: &[Var]) -> Input {
+    let input = build(plan, &columns.iter().map(|column| column.id).collect());
+    steps::project(
+        input,
+        columns.iter().map(|var| (*var, Expr::from(*var))).collect(),
+    )
+}
+
 /// A running query.
 pub struct Cursor(Input);
 
 impl Cursor {
     pub(crate) fn new(plan: Plan, columns: &[Var]) -> Cursor {
-        let input = build(
-            crate::optimize::optimize(plan),
-            &columns.iter().map(|column| column.id).collect(),
-        );
-        Cursor(steps::project(
-            input,
-            columns.iter().map(|var| (*var, Expr::from(*var))).collect(),
-        ))
+        Cursor(with_columns(crate::optimize::optimize(plan), columns))
     }
 
     /// Returns the next batch, or `None` at the end. Must not be called again after an error.

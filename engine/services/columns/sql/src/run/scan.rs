@@ -240,6 +240,7 @@ impl Step for Scan {
                     id,
                     ty: self.table.fields[id].ty,
                     nullable: true,
+                    is_widened: false,
                 }
                 .into(),
             ],

@@ -1,0 +1,66 @@
+//! The result types of numeric operations.
+
+use super::{calls::planned, coerce::narrowest};
+use crate::{
+    Type,
+    expr::{Arithmetic, Expr, Op},
+};
+
+/// The range of the number of decimal places in a result that must be rounded.
+const MIN_PLACES: u8 = 18;
+const MAX_PLACES: u8 = 20;
+/// The maximum number of decimal places in an exact product.
+const MAX_PRODUCT_PLACES: u8 = 30;
+
+/// Returns the type of a rounded result with up to `whole` digits before the point.
+fn rounded_type(whole: u8, operands: [&Expr; 2]) -> Type {
+    let places = Type::MAX_DIGITS.saturating_sub(whole);
+    let places = places.clamp(MIN_PLACES, MAX_PLACES);
+    // Only a declared type has more places than a rounded result.
+    let declared = operands.map(|operand| operand.ty.scale()).into_iter();
+    let declared = declared.filter(|scale| *scale > MAX_PLACES);
+    Type::decimal(whole, declared.fold(places, u8::max))
+}
+
+/// Builds a decimal division whose result has up to `whole` digits before the point.
+pub(super) fn quotient(whole: u8, dividend: Expr, divisor: Expr) -> Expr {
+    let ty = rounded_type(whole, [&dividend, &divisor]);
+    planned(":quotient", ty, vec![dividend, divisor])
+}
+
+/// Builds a numeric operation. Integers yield a `bigint`, decimals a decimal, and floats a `double precision`.
+pub(super) fn numbers(op: Arithmetic, left: Expr, right: Expr) -> Expr {
+    let call = |ty, left, right| Expr::call(Op::Arithmetic(op), ty, vec![left, right]);
+    let digits = narrowest(&left).digits().zip(narrowest(&right).digits());
+    let Some(((left_whole, left_scale), (right_whole, right_scale))) = digits else {
+        let ty = Type::Float64;
+        return call(ty, left.cast(ty), right.cast(ty));
+    };
+
+    match op {
+        _ if left.ty.is_integer() && right.ty.is_integer() => call(Type::Int64, left, right),
+        Arithmetic::Multiply => {
+            let (whole, scale) = (left_whole + right_whole, left_scale + right_scale);
+            let rounded = rounded_type(whole, [&left, &right]);
+            let has_quotient = left_scale.max(right_scale) >= MIN_PLACES;
+            if scale <= rounded.scale() || scale <= MAX_PRODUCT_PLACES && !has_quotient {
+                call(Type::decimal(whole, scale), left, right)
+            } else {
+                planned(":product", rounded, vec![left, right])
+            }
+        }
+        Arithmetic::Divide => quotient(left_whole + right_scale, left, right),
+        Arithmetic::Add | Arithmetic::Subtract | Arithmetic::Remainder => {
+            let scale = left_scale.max(right_scale);
+            let scaled = |side: Expr, whole| match side.ty.scale() == scale {
+                true => side,
+                false => side.cast(Type::decimal(whole, scale)),
+            };
+            call(
+                Type::decimal(left_whole.max(right_whole) + 1, scale),
+                scaled(left, left_whole),
+                scaled(right, right_whole),
+            )
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Hashes and encodings of bytes.
+
+use super::{Call, FLOAT, Function, TEXT, Takes, function, invalid, texts::bounded};
+use crate::{
+    Error, ErrorKind, Result,
+    Type::{Bytes, Json, Text, Uuid},
+    Value,
+};
+use data_encoding::{BASE64, Encoding, HEXLOWER_PERMISSIVE};
+use sha2::{Digest, Sha256};
+
+const BYTES: Takes = Takes::Type(Bytes);
+/// The length of a line of base64.
+const LINE_BYTES: usize = 76;
+
+pub(super) const ALL: &[Function] = &[
+    function("md5", &[Takes::Any], Text, |c| {
+        if !c.types[0].is_string() {
+            let message = format!("md5 requires text or bytea, not {}", c.types[0]);
+            return Err(ErrorKind::Type.because(message));
+        }
+        let hash = md5::Md5::digest(c.values[0].bytes());
+        Ok(HEXLOWER_PERMISSIVE.encode(&hash).into())
+    }),
+    function("sha256", &[BYTES], Bytes, |c| {
+        Ok(Value::Text(Sha256::digest(c.values[0].bytes()).to_vec()))
+    }),
+    function("encode", &[BYTES, TEXT], Text, |c| {
+        bounded(2 * c.values[0].bytes().len())?;
+        let encoding = encoding(c)?;
+        let text = encoding.encode(c.values[0].bytes());
+        let line_bytes = if encoding == BASE64 {
+            LINE_BYTES
+        } else {
+            usize::MAX
+        };
+        let lines: Vec<&[u8]> = text.as_bytes().chunks(line_bytes).collect();
+        Ok(Value::Text(lines.join(&b'\n')))
+    }),
+    function("decode", &[TEXT, TEXT], Bytes, |c| {
+        let text: String = c.text(0).split_ascii_whitespace().collect();
+        match encoding(c)?.decode(text.as_bytes()) {
+            Ok(bytes) => Ok(Value::Text(bytes)),
+            Err(error) => invalid(format!("invalid {} data: {error}", c.text(1))),
+        }
+    }),
+    function(":uuid", &[FLOAT], Uuid, |c| {
+        let hash = Sha256::digest(
+            [c.float(0), c.float(1), c.float(2)]
+                .map(f64::to_le_bytes)
+                .concat(),
+        );
+        let mut bytes: [u8; 16] = std::array::from_fn(|at| hash[at]);
+        // Version 4, variant 1.
+        (bytes[6], bytes[8]) = (bytes[6] & 0x0f | 0x40, bytes[8] & 0x3f | 0x80);
+        Ok(Value::uuid(bytes))
+    })
+    .repeating(),
+    function(
+        ":canonical_json",
+        &[Takes::Type(Json)],
+        Text,
+        |c| match serde_json::from_slice(c.values[0].bytes()) {
+            Ok(json) => Ok(canonical(json).to_string().into()),
+            Err(error) => invalid(format!("cannot compare JSON values: {error}")),
+        },
+    ),
+];
+
+fn encoding(call: &Call) -> Result<Encoding> {
+    match call.text(1).to_lowercase().as_str() {
+        "hex" => Ok(HEXLOWER_PERMISSIVE),
+        "base64" => Ok(BASE64),
+        other => Err(Error::unsupported(format!("encoding \"{other}\""))),
+    }
+}
+
+/// Sorts the members of objects, and writes `1.0` as `1`.
+fn canonical(json: serde_json::Value) -> serde_json::Value {
+    use serde_json::Value::{Array, Number, Object};
+    match json {
+        Array(elements) => elements.into_iter().map(canonical).collect(),
+        Object(mut members) => {
+            members.sort_keys();
+            let members = members.into_iter();
+            members
+                .map(|(name, json)| (name, canonical(json)))
+                .collect()
+        }
+        Number(number) if number.is_f64() => match number.as_f64() {
+            Some(whole) if whole.fract() == 0.0 && whole.abs() < 1e15 => (whole as i64).into(),
+            _ => Number(number),
+        },
+        other => other,
+    }
+}

@@ -1,0 +1,94 @@
+//! Runs generated statements here and in PostgreSQL, and compares their values and result types.
+
+use crate::{
+    Database, Rows, generate::Generator, is_close, is_same_value, memory::Memory,
+    postgres::Postgres,
+};
+use std::env;
+
+const BIGINT: u32 = 20;
+const INTEGER: u32 = 23;
+const DOUBLE: u32 = 701;
+/// The number of statements for which the tables stay the same.
+const STATEMENTS_PER_SEED: u64 = 500;
+
+fn difference(ours: &Rows, theirs: &Rows) -> Option<String> {
+    // Integer arithmetic has 64 bits here.
+    let is_same_type =
+        |(ours, theirs): (&u32, &u32)| ours == theirs || (*ours, *theirs) == (BIGINT, INTEGER);
+    if ours.types.len() != theirs.types.len()
+        || !ours.types.iter().zip(&theirs.types).all(is_same_type)
+    {
+        return Some(format!("types {:?}, not {:?}", ours.types, theirs.types));
+    }
+    if ours.values.len() != theirs.values.len() {
+        return Some(format!(
+            "{} rows, not {}",
+            ours.values.len(),
+            theirs.values.len()
+        ));
+    }
+    let is_same =
+        |((one, other), ty): ((&Option<String>, &Option<String>), &u32)| match (one, other) {
+            (Some(one), Some(other)) => {
+                is_same_value(one, other) || *ty == DOUBLE && is_close(one, other)
+            }
+            _ => one == other,
+        };
+    let types = &theirs.types;
+    let mut rows = ours.values.iter().zip(&theirs.values);
+    let (ours, theirs) =
+        rows.find(|(ours, theirs)| !ours.iter().zip(*theirs).zip(types).all(is_same))?;
+    Some(format!("{ours:?}, not {theirs:?}"))
+}
+
+/// `HOLDFAST_SQL_SEEDS=0..40` runs 20,000 statements.
+#[test]
+fn generated_statements_give_the_results_of_postgres() {
+    let Some(mut postgres) = Postgres::start("sql-differential") else {
+        return;
+    };
+    let seeds = env::var("HOLDFAST_SQL_SEEDS").unwrap_or("0..10".into());
+    let (first, end) = seeds.split_once("..").unwrap();
+    let (mut valid, mut invalid, mut rejected, mut wrong) = (0, 0, Vec::new(), Vec::new());
+
+    for seed in first.parse().unwrap()..end.parse().unwrap() {
+        let (mut ours, mut generator) = (Memory::default(), Generator::new(seed));
+        postgres.run("DROP TABLE IF EXISTS a, b, e").unwrap();
+        for sql in generator.setup() {
+            postgres.run(&sql).unwrap();
+            ours.run(&sql).unwrap();
+        }
+        for _ in 0..STATEMENTS_PER_SEED {
+            let sql = generator.query();
+            let found = ours.run(&sql);
+            let Ok(expected) = postgres.run(&sql) else {
+                invalid += 1;
+                continue;
+            };
+            valid += 1;
+            let located = |problem| format!("seed {seed}: {sql}\n    {problem}");
+            match found {
+                Ok(rows) => wrong.extend(difference(&rows, &expected).map(located)),
+                Err(error) => rejected.push(located(error)),
+            }
+        }
+    }
+
+    println!(
+        "{valid} statements compared: {} differ, {} are rejected. PostgreSQL rejects {invalid} more.",
+        wrong.len(),
+        rejected.len()
+    );
+    let shortest = |problems: &mut Vec<String>| {
+        problems.sort_by_key(String::len);
+        problems[..problems.len().min(20)].join("\n")
+    };
+    println!("Rejected:\n{}", shortest(&mut rejected));
+    assert!(wrong.is_empty(), "{}", shortest(&mut wrong));
+    assert!(rejected.len() * 20 <= valid);
+    assert!(
+        invalid * 10 <= valid,
+        "the generator's statements should be valid"
+    );
+}
