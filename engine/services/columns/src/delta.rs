@@ -106,7 +106,7 @@ pub fn file_queries(table: &TableReply, first_row: u64) -> Vec<String> {
 impl Published {
     /// Applies the next log entry.
     pub fn read(&mut self, entry: &str) -> Result<(), String> {
-        self.mark = None;
+        let (mut mark, mut changes_table) = (None, false);
         for line in entry.lines().filter(|line| !line.trim().is_empty()) {
             let action: Value = serde_json::from_str(line).map_err(|error| {
                 format!("{LOG}/{} is corrupt: {error}", entry_name(self.entries))
@@ -116,15 +116,15 @@ impl Published {
             action["remove"]["path"]
                 .as_str()
                 .map(|path| self.files.remove(path));
-            self.mark = self
-                .mark
-                .take()
-                .or_else(|| Mark::deserialize(&action["commitInfo"]["holdfast"]).ok());
+            mark = mark.or_else(|| Mark::deserialize(&action["commitInfo"]["holdfast"]).ok());
+            changes_table |= !action["commitInfo"].is_object();
             if action["metaData"].is_object() {
                 self.metadata = action["metaData"].clone();
             }
         }
         self.entries += 1;
+        // The entries of `VACUUM` only describe themselves.
+        self.mark = mark.or(self.mark.take().filter(|_| !changes_table));
         self.mark.as_ref().map(drop).ok_or_else(|| {
             "another program has written to this Delta table; publish to an empty directory"
                 .to_owned()

@@ -13,7 +13,11 @@ use polars_arrow::{
     record_batch::RecordBatchT,
 };
 use polars_parquet::{
-    read::{infer_schema, read_metadata},
+    parquet::schema::types::PhysicalType,
+    read::{
+        read_metadata,
+        schema::{SchemaInferenceOptions, infer_schema_with_options},
+    },
     write::{
         CompressionOptions, Encoding, FileWriter, StatisticsOptions, Version, WriteOptions,
         row_group_iter,
@@ -26,6 +30,11 @@ use std::{
 
 /// The row count and the in-memory size in bytes at which a row group is flushed.
 const GROUP: (usize, usize) = (1 << 17, 16 << 20);
+
+/// Spark's timestamps can be beyond the years that nanoseconds cover.
+const INT96_AS_MICROSECONDS: SchemaInferenceOptions = SchemaInferenceOptions {
+    int96_coerce_to_timeunit: datatypes::TimeUnit::Microsecond,
+};
 
 /// A binary format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,7 +101,8 @@ fn misfit() -> holdfast_sql::Error {
 /// The batches of a file.
 pub type Batches<'a> = Box<dyn Iterator<Item = Result<Batch>> + 'a>;
 
-/// Opens a file and returns its columns and rows. Each row group is read whole, within the memory budget.
+/// Opens a file and returns its columns and rows. Each row group is read whole, within the memory budget. Nested
+/// Parquet columns become JSON.
 ///
 /// # Panics
 /// Polars panics on some malformed files.
@@ -113,7 +123,7 @@ pub fn import<'a>(
         })
     };
     match format {
-        Exchange::Parquet => import_parquet(file, budget, Nested::Refuse),
+        Exchange::Parquet => import_parquet(file, budget, Nested::AsJson),
         Exchange::ArrowFile => {
             let metadata = read::read_file_metadata(&mut file).map_err(unreadable)?;
             let fields = fields_of(&metadata.schema, Nested::Refuse)?;
@@ -155,7 +165,8 @@ pub fn import_parquet<'a>(
         file.seek(SeekFrom::End(0))?,
         read_metadata(&mut file).map_err(unreadable)?,
     );
-    let schema = infer_schema(&metadata).map_err(unreadable)?;
+    let schema =
+        infer_schema_with_options(&metadata, &Some(INT96_AS_MICROSECONDS)).map_err(unreadable)?;
     let (fields, mut memory) = (
         fields_of(&schema, nested)?,
         Reservation::new("reading a row group"),
@@ -194,7 +205,13 @@ pub fn import_parquet<'a>(
                 let (chunk, bytes) = (chunks.next().transpose()?)
                     .filter(|(chunk, _)| chunk.num_values() as usize == rows)
                     .ok_or_else(misfit)?;
-                let written = as_stored(written, field);
+                let mut written = as_stored(written, field);
+                // An Arrow schema in the footer overrides the inferred unit.
+                if let (PhysicalType::Int96, datatypes::ArrowDataType::Timestamp(unit, _)) =
+                    (chunk.physical_type(), &mut written.dtype)
+                {
+                    *unit = datatypes::TimeUnit::Microsecond;
+                }
                 columns.push(column(field, &decode(bytes, chunk.into(), written, None)?)?);
             }
             match columns.len() == own.len() && columns.iter().all(|column| column.len() == rows) {

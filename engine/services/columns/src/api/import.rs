@@ -198,6 +198,7 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         start: 0,
         options: options.clone(),
         is_clickhouse: false,
+        zone: Default::default(),
         import: Some(import),
     }));
     session

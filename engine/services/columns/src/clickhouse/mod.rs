@@ -294,6 +294,7 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
             start,
             options: options.clone(),
             is_clickhouse: true,
+            zone: Default::default(),
             import: None,
         })),
         Statement::Control(_) => {

@@ -1,7 +1,7 @@
 //! Parses numbers and dates in human-written formats.
 
 use holdfast_columnar::sql::{
-    ErrorKind, Result, Type, Value, excerpt,
+    ErrorKind, Result, SessionZone, Type, Value, excerpt,
     time::{self, DAY, SECOND, Written},
 };
 use holdfast_tabular::{DateOrder, Day, Mark, is_missing, number};
@@ -32,7 +32,7 @@ pub(super) fn moment(text: &str, order: Option<DateOrder>) -> Option<Written> {
 
 impl Reading {
     /// Returns the value of a cell, and whether precision was lost.
-    pub fn read(self, text: &str, ty: Type) -> Result<(Value, bool)> {
+    pub fn read(self, text: &str, ty: Type, zone: &SessionZone) -> Result<(Value, bool)> {
         let (mark, order) = match self {
             Reading::ClickHouse
                 if ty.is_timestamp()
@@ -40,7 +40,7 @@ impl Reading {
             {
                 return Ok(((i64::from(seconds) * SECOND).into(), false));
             }
-            Reading::Strict | Reading::ClickHouse => return Ok((ty.read(text)?, false)),
+            Reading::Strict | Reading::ClickHouse => return Ok((zone.read(ty, text)?, false)),
             Reading::Lenient { mark, order } => (mark, order),
         };
         let text = text.trim();

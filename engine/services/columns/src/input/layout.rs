@@ -97,6 +97,7 @@ pub(super) fn open<'a>(
         records: layout.records(reopen()?, names)?,
         columns,
         on_error: import.on_error,
+        zone: input.zone.clone(),
     };
     let absent = targets.iter().flatten().filter(|(field, _)| {
         !converter
@@ -212,6 +213,7 @@ fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result
             .map(column)
             .collect::<Result<_>>()?,
         on_error: OnError::Refuse,
+        zone: input.zone.clone(),
     })
 }
 

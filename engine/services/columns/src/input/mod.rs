@@ -13,8 +13,8 @@ use crate::{clickhouse::native, job::Job, postgres::binary, spool::Spool};
 use holdfast_columnar::{
     self as columnar, Batches, Exchange,
     sql::{
-        Array, Batch, Builder, Error, ErrorKind, Field, Result, Type, Value, cast, quote,
-        statement::CopyOptions,
+        Array, Batch, Builder, Error, ErrorKind, Field, Result, SessionZone, Type, Value, cast,
+        quote, statement::CopyOptions,
     },
 };
 use holdfast_tabular::{Options, Window};
@@ -51,6 +51,8 @@ pub(crate) struct Input {
     pub options: CopyOptions,
     /// Whether this is a ClickHouse insert, in which a null in a non-nullable column becomes its default.
     pub is_clickhouse: bool,
+    /// The time zone of a `timestamptz` without an offset.
+    pub zone: SessionZone,
     pub import: Option<Import>,
 }
 
@@ -106,28 +108,38 @@ impl Source<'_> {
     pub fn next(&mut self, report: &mut Report) -> Result<Option<Batch>> {
         match &mut self.rows {
             Rows::Texts(converter) => converter.next(report),
-            Rows::Typed(types, batches) => batches
-                .next()
-                .transpose()?
-                .map(|batch| {
-                    let column = |((array, from), field): ((&Array, &Type), &Field)| {
-                        convert(array, *from, field.ty)
-                            .map_err(|error| error.at(format!("column {}", quote(&field.name))))
-                    };
-                    Ok(Batch {
-                        rows: batch.rows,
-                        columns: batch
-                            .columns
-                            .iter()
-                            .zip(&*types)
-                            .zip(&self.fields)
-                            .map(column)
-                            .collect::<Result<_>>()?,
-                    })
-                })
-                .transpose(),
+            Rows::Typed(types, batches) => {
+                let Some(mut batch) = batches.next().transpose()? else {
+                    return Ok(None);
+                };
+                for ((array, from), field) in
+                    batch.columns.iter_mut().zip(&*types).zip(&self.fields)
+                {
+                    let column = format!("column {}", quote(&field.name));
+                    let converted =
+                        convert(array, *from, field.ty).map_err(|error| error.at(&column))?;
+                    let note = format!(
+                        "{column}: rounded values of type {from} to fit {}",
+                        field.ty
+                    );
+                    if !report.notes.contains(&note)
+                        && is_rounded((array, *from), (&converted, field.ty))
+                    {
+                        report.note(note);
+                    }
+                    *array = converted;
+                }
+                Ok(Some(batch))
+            }
         }
     }
+}
+
+/// Returns whether a conversion has lost digits of a number, or the time of a timestamp.
+fn is_rounded((before, from): (&Array, Type), (after, to): (&Array, Type)) -> bool {
+    let may_round =
+        from != to && from.is_number() && to.is_number() || from.is_timestamp() && to == Type::Date;
+    may_round && !cast(after, to, from).is_ok_and(|back| back.values().eq(before.values()))
 }
 
 /// Converts as `CAST` does, except that bytes are parsed as UTF-8 text.

@@ -1,7 +1,9 @@
 //! Text records, and their conversion to the column types of a table.
 
 use super::{BoxedRecords, OnError, Report, cells::Reading};
-use holdfast_columnar::sql::{Batch, Builder, Error, ErrorKind, Field, Result, Type, Value, quote};
+use holdfast_columnar::sql::{
+    Batch, Builder, Error, ErrorKind, Field, Result, SessionZone, Type, Value, quote,
+};
 use std::ops::Range;
 
 /// The row count and the text size in bytes at which a batch is full.
@@ -84,11 +86,17 @@ pub(super) struct Converter<'a> {
     pub records: BoxedRecords<'a>,
     pub columns: Vec<Filled>,
     pub on_error: OnError,
+    pub zone: SessionZone,
 }
 
 impl Filled {
     /// Parses the cell. Returns `None` if its text can be used as the value directly.
-    fn value(&mut self, record: &Record, report: &mut Report) -> Result<Option<Value>> {
+    fn value(
+        &mut self,
+        record: &Record,
+        zone: &SessionZone,
+        report: &mut Report,
+    ) -> Result<Option<Value>> {
         let value = match (record.get(self.cell), record.cells.get(self.cell)) {
             (Some(_), _) if self.field.ty == Type::Text => return Ok(None),
             (Some(text), Some(Cell::String(_)))
@@ -97,7 +105,7 @@ impl Filled {
                 serde_json::Value::from(text).to_string().into()
             }
             (Some(text), _) => {
-                let (value, is_rounded) = self.reading.read(text, self.field.ty)?;
+                let (value, is_rounded) = self.reading.read(text, self.field.ty, zone)?;
                 if is_rounded && !std::mem::replace(&mut self.has_rounded, true) {
                     report.note(format!(
                         "line {}, column {}: rounded {text} to fit {}; later values may also be rounded",
@@ -149,7 +157,7 @@ impl Converter<'_> {
             let placed = |error: Error, name: &str| {
                 error.at(format!("line {}, column {}", record.line, quote(name)))
             };
-            values.push(match column.value(record, report) {
+            values.push(match column.value(record, &self.zone, report) {
                 Ok(value) => value,
                 Err(error) if self.on_error == OnError::Null && column.field.nullable => {
                     report.nulled += 1;

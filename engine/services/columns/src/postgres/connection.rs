@@ -13,7 +13,7 @@ use crate::{
     spool::Spool,
 };
 use holdfast_columnar::sql::{
-    Error, ErrorKind, Statement,
+    Error, ErrorKind, SessionZone, Statement,
     statement::{Control, CopyOptions},
 };
 use holdfast_host::race::{First, first};
@@ -53,6 +53,8 @@ pub(super) struct Connection {
     pub wire: Wire,
     pub session: Session,
     credentials: HeaderMap,
+    /// The time zone that the client was last told.
+    reported_zone: SessionZone,
     pub prepared: BTreeMap<String, Arc<Prepared>>,
     pub portals: BTreeMap<String, Portal>,
 }
@@ -71,6 +73,7 @@ async fn unless_gone<T>(
 impl Connection {
     pub fn new(wire: Wire, session: Session, credentials: HeaderMap) -> Connection {
         Connection {
+            reported_zone: session.settings.zone(),
             wire,
             session,
             credentials,
@@ -127,7 +130,19 @@ impl Connection {
         }
     }
 
+    pub fn zone(&self) -> SessionZone {
+        self.session.current_settings().zone()
+    }
+
     fn ready(&mut self) {
+        let zone = self.zone();
+        if zone != self.reported_zone {
+            self.wire.send(b'S', |out| {
+                wire::text("TimeZone", out);
+                wire::text(zone.name(), out);
+            });
+            self.reported_zone = zone;
+        }
         self.session.reset_memory();
         let status = self.session.status();
         if status != b'T' {
@@ -155,7 +170,7 @@ impl Connection {
                 .await?
             {
                 describe(&answer.fields, &[], &mut self.wire.out);
-                answer.encode_with(Box::new(DataRows::new(&answer.fields, &[])));
+                answer.encode_with(Box::new(DataRows::new(&answer.fields, &[], self.zone())));
                 self.send_rows(&mut answer, usize::MAX).await?;
                 self.complete("SELECT", Some(answer.rows));
             }
@@ -218,7 +233,11 @@ impl Connection {
         match (reply, &*statement) {
             (Reply::Done(tag, rows), _) => self.complete(tag, rows),
             (Reply::Rows(mut answer), Statement::CopyOut(_, options)) => {
-                answer.encode_with(Box::new(CopyRows::new(&answer.fields, options)?));
+                answer.encode_with(Box::new(CopyRows::new(
+                    &answer.fields,
+                    options,
+                    self.zone(),
+                )?));
                 self.begin_copy(b'H', options, answer.fields.len());
                 self.send_rows(&mut answer, usize::MAX).await?;
                 self.wire.send(b'c', |_| {});
@@ -269,6 +288,7 @@ impl Connection {
                         start: 0,
                         options: options.clone(),
                         is_clickhouse: false,
+                        zone: self.zone(),
                         import: None,
                     });
                 }

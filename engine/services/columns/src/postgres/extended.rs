@@ -7,7 +7,7 @@ use super::{
     wire::{Fields, utf8},
 };
 use crate::{answer::Answer, session::Request};
-use holdfast_columnar::sql::{Error, ErrorKind, Field, Result, Type, Value};
+use holdfast_columnar::sql::{Error, ErrorKind, Field, Result, SessionZone, Type, Value};
 use std::sync::Arc;
 
 /// The maximum number of prepared statements, and of portals, in a session.
@@ -46,6 +46,7 @@ fn parameter(
     bytes: Option<&[u8]>,
     (oid, is_declared): (u32, bool),
     is_binary: bool,
+    zone: &SessionZone,
 ) -> Result<(Type, Value)> {
     let ty = declared(oid);
     match (bytes, ty) {
@@ -53,7 +54,7 @@ fn parameter(
         (Some(bytes), _) if is_binary => binary::parameter(bytes, oid),
         (Some(bytes), _) if !is_declared => Ok((Type::Text, utf8(bytes)?.into())),
         (Some(bytes), Type::Decimal(..)) => binary::decimal(utf8(bytes)?),
-        (Some(bytes), _) => Ok((ty, ty.read(utf8(bytes)?)?)),
+        (Some(bytes), _) => Ok((ty, zone.read(ty, utf8(bytes)?)?)),
     }
 }
 
@@ -197,10 +198,16 @@ impl Connection {
                 values.len()
             )));
         }
+        let zone = self.zone();
         let value = |(at, bytes)| {
-            parameter(bytes, prepared.parameters[at], is_binary(&formats, at))
-                .map(|(ty, value)| (ty, Some(value)))
-                .map_err(|error| error.at(format!("parameter ${}", at + 1)))
+            parameter(
+                bytes,
+                prepared.parameters[at],
+                is_binary(&formats, at),
+                &zone,
+            )
+            .map(|(ty, value)| (ty, Some(value)))
+            .map_err(|error| error.at(format!("parameter ${}", at + 1)))
         };
         let parameters = values
             .into_iter()
@@ -259,6 +266,7 @@ impl Connection {
                     &answer.fields,
                     told,
                     &portal.formats,
+                    self.zone(),
                 )?));
                 answer
             }

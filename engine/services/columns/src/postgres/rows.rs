@@ -6,7 +6,7 @@ use super::{
 };
 use crate::output::{Encode, Separated, Spelling};
 use holdfast_columnar::sql::{
-    Batch, Error, ErrorKind, Field, Result, Type, cast, statement::CopyOptions,
+    Batch, Error, ErrorKind, Field, Result, SessionZone, Type, cast, statement::CopyOptions,
 };
 
 /// Returns whether a column uses the binary format. `formats` is empty for all text, or has one code for all columns,
@@ -29,23 +29,27 @@ pub(super) fn describe(fields: &[Field], formats: &[u16], out: &mut Vec<u8>) {
     });
 }
 
-/// For each column: its actual type, the type that is sent, and whether it is sent in binary.
-pub(super) struct DataRows(Vec<(Type, Type, bool)>);
+pub(super) struct DataRows {
+    /// For each column: its actual type, the type that is sent, and whether it is sent in binary.
+    columns: Vec<(Type, Type, bool)>,
+    zone: SessionZone,
+}
 
 impl DataRows {
-    pub fn new(fields: &[Field], formats: &[u16]) -> DataRows {
-        DataRows(
-            fields
-                .iter()
-                .enumerate()
-                .map(|(at, field)| (field.ty, field.ty, is_binary(formats, at)))
-                .collect(),
-        )
+    pub fn new(fields: &[Field], formats: &[u16], zone: SessionZone) -> DataRows {
+        let column = |(at, field): (usize, &Field)| (field.ty, field.ty, is_binary(formats, at));
+        let columns = fields.iter().enumerate().map(column).collect();
+        DataRows { columns, zone }
     }
 
     /// Creates an encoder that casts to the types described to the client before the parameters were bound.
-    pub fn as_told(fields: &[Field], told: &[Field], formats: &[u16]) -> Result<DataRows> {
-        let mut rows = DataRows::new(fields, formats);
+    pub fn as_told(
+        fields: &[Field],
+        told: &[Field],
+        formats: &[u16],
+        zone: SessionZone,
+    ) -> Result<DataRows> {
+        let mut rows = DataRows::new(fields, formats, zone);
         let is_alike = |(field, told): (&Field, &Field)| {
             field.name == told.name
                 && (field.ty.common(told.ty).is_some() || field.ty == Type::Text)
@@ -55,7 +59,7 @@ impl DataRows {
             return Err(ErrorKind::Unsupported.because("cached plan must not change result type"));
         }
         for ((ty, sent, _), told) in rows
-            .0
+            .columns
             .iter_mut()
             .zip(told)
             .filter(|((ty, ..), told)| ty.in_postgres() != told.ty.in_postgres())
@@ -78,13 +82,20 @@ impl DataRows {
         let columns = batch
             .columns
             .iter()
-            .zip(&self.0)
-            .map(|(array, (ty, sent, _))| cast(array, *ty, *sent))
+            .zip(&self.columns)
+            .map(|(array, (ty, sent, is_binary))| {
+                let array = cast(array, *ty, *sent)?;
+                Ok(if *is_binary {
+                    array
+                } else {
+                    self.zone.localize(*sent, array)
+                })
+            })
             .collect::<Result<Vec<_>>>()?;
         for row in 0..batch.rows {
             message(kind, out, |out| {
                 out.extend((columns.len() as u16).to_be_bytes());
-                for (array, (_, ty, is_binary)) in columns.iter().zip(&self.0) {
+                for (array, (_, ty, is_binary)) in columns.iter().zip(&self.columns) {
                     out.extend((-1i32).to_be_bytes());
                     let start = out.len();
                     match is_binary {
@@ -112,17 +123,22 @@ pub(super) struct CopyRows {
     /// The header, until it is sent.
     head: Vec<u8>,
     rows: std::result::Result<Separated, DataRows>,
+    types: Vec<Type>,
+    zone: SessionZone,
 }
 
 impl CopyRows {
-    pub fn new(fields: &[Field], options: &CopyOptions) -> Result<CopyRows> {
+    pub fn new(fields: &[Field], options: &CopyOptions, zone: SessionZone) -> Result<CopyRows> {
+        let types = fields.iter().map(|field| field.ty).collect();
         let mut lines = match options.format.as_str() {
             "text" => Separated::tsv(fields, Spelling::Postgres, options.header.into()),
             "csv" => Separated::csv(fields, Spelling::Postgres, options.header.into()),
             "binary" => {
                 return Ok(CopyRows {
                     head: binary::COPY_HEAD.to_vec(),
-                    rows: Err(DataRows::new(fields, &[1])),
+                    rows: Err(DataRows::new(fields, &[1], zone.clone())),
+                    types,
+                    zone,
                 });
             }
             other => return Err(Error::unsupported(format!("COPY format {other}"))),
@@ -132,6 +148,8 @@ impl CopyRows {
         Ok(CopyRows {
             head: lines.header(),
             rows: Ok(lines),
+            types,
+            zone,
         })
     }
 }
@@ -144,8 +162,17 @@ impl Encode for CopyRows {
                 if !head.is_empty() {
                     message(b'd', out, |out| out.extend(head));
                 }
+                let columns = batch
+                    .columns
+                    .iter()
+                    .zip(&self.types)
+                    .map(|(array, ty)| self.zone.localize(*ty, array.clone()));
+                let batch = Batch {
+                    rows: batch.rows,
+                    columns: columns.collect(),
+                };
                 (0..batch.rows).for_each(|row| {
-                    message(b'd', out, |out| lines.line(batch, row, &mut cell, out))
+                    message(b'd', out, |out| lines.line(&batch, row, &mut cell, out))
                 });
                 Ok(())
             }

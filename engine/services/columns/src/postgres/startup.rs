@@ -18,7 +18,7 @@ pub(super) fn apply(session: &mut Session, parameters: &[(&str, &str)]) -> Resul
             continue;
         }
         match session.settings.set_initial(name, value) {
-            // Drivers send their host's time zone and encoding by default. `ParameterStatus` reports the values in
+            // Drivers send their host's encoding and date style by default. `ParameterStatus` reports the values in
             // effect.
             Err(error)
                 if REPORTED

@@ -399,14 +399,18 @@ impl Session {
         Ok(())
     }
 
-    fn cancellation(&self) -> Cancellation {
-        let settings = self
-            .transaction
+    /// Returns the settings in effect, including those that the open transaction has changed.
+    pub fn current_settings(&self) -> &Settings {
+        self.transaction
             .as_ref()
-            .map_or(&self.settings, |transaction| &transaction.settings);
+            .map_or(&self.settings, |transaction| &transaction.settings)
+    }
+
+    fn cancellation(&self) -> Cancellation {
         Cancellation {
             is_cancelled: self.is_cancelled.clone(),
-            deadline: settings
+            deadline: self
+                .current_settings()
                 .timeout()
                 .map(|timeout| self.columns.host().now().saturating_add(timeout)),
         }

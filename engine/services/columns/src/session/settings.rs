@@ -1,7 +1,8 @@
 //! Session settings, keyed by their lowercase PostgreSQL names. Each is implemented, listed here, or rejected.
 
 use holdfast_columnar::sql::{
-    Dialect, Error, ErrorKind, Name, Result, Type, Value, excerpt, statement::Modes, time::Interval,
+    Dialect, Error, ErrorKind, Name, Result, SessionZone, Type, Value, excerpt, statement::Modes,
+    time::Interval,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -30,14 +31,13 @@ const OTHERS: [(&str, &str); 9] = [
     ("database", "holdfast"),
 ];
 /// Settings that would change results, each with the supported values for its first comma-separated item.
-const FIXED: [(&str, &[&str]); 14] = [
+const FIXED: [(&str, &[&str]); 13] = [
     (
         "client_encoding",
         &["utf8", "utf-8", "unicode", "sql_ascii"],
     ),
     ("datestyle", &["iso"]),
     ("intervalstyle", &["postgres"]),
-    ("timezone", &["utc", "gmt", "etc/utc", "+00:00"]),
     ("standard_conforming_strings", &["on"]),
     ("bytea_output", &["hex"]),
     ("extra_float_digits", &["1", "2", "3"]),
@@ -211,15 +211,7 @@ impl Settings {
                     .unwrap_or_default()
                     .trim_matches('\''),
             ) {
-                let advice = if name == "timezone" {
-                    "; use AT TIME ZONE in queries"
-                } else {
-                    ""
-                };
-                return Err(unsupported(&format!(
-                    "{name} can only be {}{advice}",
-                    allowed[0]
-                )));
+                return Err(unsupported(&format!("{name} can only be {}", allowed[0])));
             }
             let reported = REPORTED
                 .iter()
@@ -237,6 +229,12 @@ impl Settings {
                     Type::Bool.read(value).map_err(|error| error.at(name))? == Value::Bool(true);
                 Ok(if is_on { "on" } else { "off" }.to_owned())
             }
+            "timezone" => match lower.as_str() {
+                "local" => self.checked(name, None),
+                _ => SessionZone::parse(value)
+                    .map(|zone| zone.name().to_owned())
+                    .map_err(|error| error.at(name)),
+            },
             "statement_timeout" => timeout_of(value).map(|_| value.to_owned()),
             _ if is_free => Ok(value.to_owned()),
             _ => Err(unsupported("remove it")),
@@ -280,6 +278,10 @@ impl Settings {
     /// Returns the schema for new tables with unqualified names.
     pub fn schema(&self) -> String {
         self.search_path().swap_remove(0)
+    }
+
+    pub fn zone(&self) -> SessionZone {
+        SessionZone::parse(self.get("timezone")).unwrap_or_default()
     }
 
     pub fn timeout(&self) -> Option<Duration> {

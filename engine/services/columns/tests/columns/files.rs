@@ -153,3 +153,26 @@ fn a_guess_that_may_be_wrong_is_told_or_not_made() {
         assert!(told.contains(expected), "{told}");
     }
 }
+
+#[test]
+fn rounding_a_typed_file_is_reported() {
+    let Some(engine) = Engine::start("columns-rounding") else {
+        return;
+    };
+    engine.out(&["sql", "create table t (kg int)"]);
+    let file = saved(&engine, "t.parquet", b"");
+    for (kg, is_rounded) in [
+        ("2.0::float8", false),
+        ("2.6::float8", true),
+        ("2.00", false),
+        ("2.01", true),
+    ] {
+        engine.out(&["sql", &format!("select {kg} as kg"), "--output", &file]);
+        let notes = engine.run(&["columns", "import", &file]).stderr;
+        assert_eq!(
+            String::from_utf8_lossy(&notes).contains("column kg: rounded"),
+            is_rounded,
+            "{kg}"
+        );
+    }
+}

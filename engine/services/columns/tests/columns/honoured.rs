@@ -67,7 +67,12 @@ fn sessions_keep_their_startup_parameters_and_modes() {
             "1,s",
         ),
         ("-c role=analyst", "", "!role"),
-        ("-ctimezone=Asia/Tokyo", "", "!timezone"),
+        (
+            "-ctimezone=Asia/Tokyo",
+            "set time zone 3 ;; set time zone local ;; show timezone",
+            "Asia/Tokyo",
+        ),
+        ("-ctimezone=Atlantis", "", "!timezone"),
         ("-e", "", "!-e"),
     ] {
         check(&node, &[("options", options)], script, expected);
@@ -76,8 +81,8 @@ fn sessions_keep_their_startup_parameters_and_modes() {
     check(
         &node,
         &[("TimeZone", "Asia/Tokyo"), ("extra_float_digits", "2")],
-        "show timezone",
-        "UTC",
+        "select timestamptz '2026-01-01 00:00+00'",
+        "2026-01-01 09:00:00+09",
     );
 
     let mut report = Client::connect(&node, &[]).expect("it connects");

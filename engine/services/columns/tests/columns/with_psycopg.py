@@ -47,6 +47,19 @@ with refused(errors.InvalidTextRepresentation, 'line 2, column i: "x" is not a v
     with db.cursor().copy("copy kinds (i) from stdin") as copy:
         copy.write("1\nx\n")
 
+# Times without an offset are in the session's zone, in parameters and in COPY, and the driver is told of a change.
+with connect(autocommit=True) as tokyo:
+    tokyo.execute("create table moments (at timestamptz); set time zone 'Asia/Tokyo'")
+    same(tokyo.info.parameter_status("TimeZone"), "Asia/Tokyo")
+    for parameter in ("2026-01-01 09:00", dt.datetime(2026, 1, 1, 9)):
+        tokyo.execute("insert into moments values (%s)", [parameter])
+    with tokyo.cursor().copy("copy moments from stdin") as copy:
+        copy.write("2026-01-01 09:00\n")
+    with tokyo.cursor().copy("copy moments to stdout") as copy:
+        same(b"".join(copy), b"2026-01-01 09:00:00+09\n" * 3)
+    for binary in (False, True):
+        same(tokyo.execute("select distinct at from moments", binary=binary).fetchall(), [(dt.datetime(2026, 1, 1, tzinfo=dt.timezone.utc),)])
+
 # A session keeps only the text of a large prepared statement, and runs it like any other.
 large = f"select count(*) + %s from (values {', '.join(['(1)'] * 5000)}) as ones"
 same([db.execute(large, [n], prepare=True).fetchone()[0] for n in (1, 2)], [5001, 5002])
@@ -107,7 +120,7 @@ for sql, kind, words in [
     ("select id, count(*) from t", errors.ProgrammingError, "GROUP BY"),
     ("select (select id from t)", errors.CardinalityViolation, "more than one row"),
     ("insert into t values (1) on conflict do nothing", errors.FeatureNotSupported, "ON CONFLICT"),
-    ("with recursive r as (select 1) select * from r", errors.FeatureNotSupported, "RECURSIVE"),
+    ("select * from t tablesample bernoulli (1)", errors.FeatureNotSupported, "TABLESAMPLE"),
     ("select 1 +\n  from t", errors.DatabaseError, ""),
 ]:
     with refused(kind, words):

@@ -1,5 +1,6 @@
 """Asks the 22 queries of TPC-H, and reads published tables with deltalake and DuckDB."""
 
+import datetime as dt
 import json
 import math
 import os
@@ -9,6 +10,8 @@ import tempfile
 from pathlib import Path
 
 import duckdb
+import pyarrow
+import pyarrow.parquet
 from deltalake import DeltaTable
 
 from node import connect, engine, same
@@ -43,6 +46,19 @@ for change, written in [
     same(duckdb.sql(TOTALS.replace("orders", f"read_parquet({published.file_uris()})")).fetchall(), db.execute(TOTALS).fetchall())
 same(str(orders["seen"][0]), "2026-01-02 03:04:05+00:00")
 same(DeltaTable(folder / "delta", version=1).to_pyarrow_table().num_rows, 15010)
+
+# VACUUM adds log entries that change no rows.
+published.vacuum(0, dry_run=False, enforce_retention_duration=False)
+db.execute("insert into orders select * from orders limit 1")
+assert ": 1 row written" in engine("columns", "publish", "orders", folder / "delta")
+
+# Spark's timestamps keep their range, and nested columns become JSON.
+FAR = dt.datetime(9999, 12, 31, 23, 59, 59)
+for store_schema in (False, True):
+    table = pyarrow.table({"until": [FAR], "tags": [[{"a": 1}]]})
+    pyarrow.parquet.write_table(table, folder / "spark.parquet", use_deprecated_int96_timestamps=True, store_schema=store_schema)
+    engine("columns", "import", "--replace", folder / "spark.parquet")
+    same(db.execute("select * from spark").fetchall(), [(FAR, [{"a": 1}])])
 
 # Every check has passed. pyarrow's threads sometimes abort the process while the interpreter shuts down, so skip that.
 scratch.cleanup()
