@@ -26,7 +26,7 @@ pub(crate) struct Shared {
     /// The number of nodes and levels in the plan, including those of the `WITH` queries that it uses.
     nodes: usize,
     pub depth: usize,
-    /// Whether it draws random values, directly or through another `WITH` query.
+
     is_random: bool,
     uses: AtomicUsize,
     /// Whether a use may run more than once, as in a correlated subquery.
@@ -49,8 +49,7 @@ fn measure(plan: &mut Plan) -> (usize, usize) {
 
 impl Shared {
     pub fn new(name: String, mut plan: Plan, columns: Vec<Var>) -> Shared {
-        let mut is_random = uses_random_query(&mut plan);
-        plan.each_expr(&mut |expr| is_random |= expr.is_random());
+        let is_random = is_random(&mut plan);
         let (nodes, depth) = measure(&mut plan);
         Shared {
             name,
@@ -91,11 +90,13 @@ impl Shared {
     }
 }
 
-fn uses_random_query(plan: &mut Plan) -> bool {
-    match plan {
-        Plan::Shared(shared, _) => shared.is_random,
-        _ => plan.parts().0.into_iter().any(uses_random_query),
+/// Returns whether each run of a plan can give different rows.
+pub(crate) fn is_random(plan: &mut Plan) -> bool {
+    if let Plan::Shared(shared, _) = plan {
+        return shared.is_random;
     }
+    let (inputs, exprs) = plan.parts();
+    exprs.iter().any(|expr| expr.is_random()) || inputs.into_iter().any(is_random)
 }
 
 /// The rows that the previous iteration of a recursive query produced.

@@ -5,6 +5,7 @@ use crate::{
     Error, ErrorKind, Result, Type,
     expr::{Expr, Id, Var},
     plan::{Aggregate, Plan},
+    shared::{Shared, is_random},
 };
 use sqlparser::ast::{self, GroupByExpr, GroupByWithModifier};
 use std::collections::BTreeSet;
@@ -77,6 +78,11 @@ impl<'a> Planner<'a> {
         if let ([only], []) = (sets, &calls[..]) {
             return Ok(grouped(plan, only));
         }
+        let plan = if sets.len() > 1 {
+            drawn_once(plan)
+        } else {
+            plan
+        };
         let mut inputs = Vec::new();
         for set in sets {
             self.count_relation()?;
@@ -198,6 +204,17 @@ impl Grouping {
                 self.keys.len() - 1
             })
     }
+}
+
+/// Makes all copies of a random plan give the same rows.
+fn drawn_once(mut plan: Plan) -> Plan {
+    if !is_random(&mut plan) || !plan.outer_columns().is_empty() {
+        return plan;
+    }
+    let columns = plan.outputs();
+    let shared = Shared::new("for grouping sets".into(), plan, columns.clone());
+    shared.add_use(true);
+    Plan::Shared(shared.into(), columns)
 }
 
 fn bounded(sets: impl Iterator<Item = Vec<usize>>) -> Result<Vec<Vec<usize>>> {

@@ -168,6 +168,7 @@ fn read_timestamp(text: &str, written: &str) -> Result<Option<i64>> {
     let (mut text, mut template) = (text.trim(), template.trim());
     // The year, month, day, hour, minute, second and microsecond, and the hours that PM adds.
     let (mut parts, mut has_12_hours) = ([0, 1, 1, 0, 0, 0, 0, 0], false);
+    let mut is_set = parts.map(|_| false);
 
     while let Some(first) = template.chars().next() {
         if let Some(quoted) = template.strip_prefix('"') {
@@ -179,6 +180,8 @@ fn read_timestamp(text: &str, written: &str) -> Result<Option<i64>> {
             template = &template[first.len_utf8()..];
         } else {
             let field = FIELDS.iter().find(|(name, ..)| template.starts_with(name));
+            // A repeated field is part of a longer one, such as `SSSS`.
+            let field = field.filter(|(_, part, _)| !std::mem::replace(&mut is_set[*part], true));
             let Some(&(name, part, max_digits)) = field else {
                 return Err(Error::unsupported(format!("date format \"{written}\"")));
             };
