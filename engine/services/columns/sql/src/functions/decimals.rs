@@ -18,24 +18,32 @@ fn operand(call: &Call, at: usize) -> (i128, i32) {
     (call.values[at].int(), call.types[at].scale().into())
 }
 
-/// Multiplies by 10 to the power of `digits`, if that is positive.
+/// Multiplies a non-negative number by 10 to the power of `digits`, if that is positive.
 fn shifted(number: I256, digits: i32) -> Option<I256> {
     let max_digits = i32::from(Type::MAX_DIGITS);
     [digits, digits - max_digits]
         .into_iter()
         .filter(|digits| *digits > 0)
         .try_fold(number, |number, digits| {
-            number.checked_mul(power(digits.min(max_digits) as u8).into())
+            let factor = I256::new(power(digits.min(max_digits) as u8));
+            // Two 128-bit factors cannot overflow, and checking is slow.
+            if number <= i128::MAX {
+                Some(number.wrapping_mul(factor))
+            } else {
+                number.checked_mul(factor)
+            }
         })
 }
 
 /// Returns `dividend * 10^digits / divisor`, rounded half away from zero.
 fn divide(dividend: I256, divisor: I256, digits: i32) -> Option<i128> {
-    let sign = dividend.signum() * divisor.signum();
+    let is_negative = dividend.is_negative() != divisor.is_negative();
     let dividend = shifted(dividend.abs(), digits)?;
     let divisor = shifted(divisor.abs(), -digits)?;
     let rounded = dividend.checked_add(divisor >> 1)? / divisor;
-    i128::try_from(rounded * sign).ok()
+    i128::try_from(rounded)
+        .ok()
+        .map(|rounded| if is_negative { -rounded } else { rounded })
 }
 
 /// Returns the position and the value of a number's first digit in base 10,000.
@@ -83,6 +91,10 @@ fn quotient(call: &mut Call) -> Result<Value> {
 fn product(call: &mut Call) -> Result<Value> {
     let (one, other) = (operand(call, 0), operand(call, 1));
     let digits = i32::from(call.result.scale()) - one.1 - other.1;
-    let product = divide(I256::new(one.0) * I256::new(other.0), I256::ONE, digits);
+    let product = divide(
+        I256::new(one.0).wrapping_mul(other.0.into()),
+        I256::ONE,
+        digits,
+    );
     Ok(Value::Int(product.unwrap_or(i128::MAX)))
 }
