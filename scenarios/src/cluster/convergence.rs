@@ -77,7 +77,7 @@ pub(super) async fn check(operator: &Operator) -> Result<(), Violation> {
     let health = || check_health(&client);
     operator.retry("see a healthy status", health).await?;
     // Search keeps the removed segments of recent versions open, for paging.
-    let allows_removed = committed.contains_key("search");
+    let allows_removed = commit_indexes(&before).contains_key("search");
     let check_node = |node| check_open_files(&operator.world, node, allows_removed);
     let files = || async { operator.nodes().try_for_each(check_node) };
     operator.retry("see unused files closed", files).await?;

@@ -71,6 +71,7 @@ pub(super) async fn live(
         handle: handle.clone(),
         node,
         start,
+        incarnation: world.incarnation(node),
         id,
     });
     loop {

@@ -53,6 +53,8 @@ pub(super) struct NodeHandle {
     pub node: u32,
     /// The start number of the process on its node.
     pub start: u32,
+    /// The world counts a restart before the new process has run and taken its start number.
+    pub incarnation: u32,
     pub id: Id,
 }
 
@@ -140,7 +142,9 @@ impl Stage {
         let handle = seen.handles.get(&node).cloned()?;
         let start = seen.starts.get(&node).copied();
         drop(seen);
-        (self.world.is_running(node) && start == Some(handle.start)).then_some(handle)
+        let is_current =
+            start == Some(handle.start) && self.world.incarnation(node) == handle.incarnation;
+        (self.world.is_running(node) && is_current).then_some(handle)
     }
 
     /// Whether a handle's process is still running and not shutting down.
