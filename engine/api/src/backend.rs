@@ -102,6 +102,18 @@ impl Backend {
         proposed.map_err(|error| self.not_carried_out(error))
     }
 
+    /// Returns the stored outcome of an earlier request with the caller's idempotency key, if there is one.
+    pub async fn stored_outcome<V: Service>(
+        &self,
+        caller: Caller,
+    ) -> Result<Option<V::Outcome>, Problem> {
+        let outcome = self.tables.stored_outcome::<V>(caller).await;
+        outcome.map_err(|error| match error {
+            CallError::Request(error) => unread(error),
+            other => failed(&other),
+        })
+    }
+
     /// Counts a proposal, or rejects it if the replica has failed permanently.
     pub fn begin_proposal(&self) -> Result<(), Problem> {
         if let Some(failure) = self.failure() {

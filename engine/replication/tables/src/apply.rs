@@ -234,7 +234,7 @@ fn serve(
     }
 }
 
-fn remembered(reader: Reader<'_>, caller: &Caller) -> Result<Option<Reply>, SqlError> {
+pub(crate) fn remembered(reader: Reader<'_>, caller: &Caller) -> Result<Option<Reply>, SqlError> {
     let Some(idempotency) = &caller.idempotency else {
         return Ok(None);
     };

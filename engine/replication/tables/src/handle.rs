@@ -1,6 +1,6 @@
 use crate::{
     Reader, Service, SqlError, Tables,
-    apply::LAST_UNREPORTED_VERSION,
+    apply::{LAST_UNREPORTED_VERSION, remembered},
     call::{Call, Caller, Reply},
     service::encode,
 };
@@ -161,6 +161,24 @@ impl TablesHandle {
             replayed,
             outcome,
         })
+    }
+
+    /// Returns the stored outcome of an earlier request with the caller's idempotency key, if there is one.
+    pub async fn stored_outcome<V: Service>(
+        &self,
+        caller: Caller,
+    ) -> Result<Option<V::Outcome>, CallError> {
+        if caller.idempotency.is_none() {
+            return Ok(None);
+        }
+        let read = move |reader: Reader<'_>| remembered(reader, &caller);
+        match self.read(Consistency::Linearizable, read).await? {
+            Some(Reply::Replayed(bytes)) => postcard::from_bytes(&bytes)
+                .map(Some)
+                .map_err(|_| CallError::Unknown),
+            Some(_) => Err(CallError::KeyReused),
+            None => Ok(None),
+        }
     }
 
     /// Retries a dead letter. Returns whether a dead letter with this id existed.

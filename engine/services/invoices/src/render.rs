@@ -6,7 +6,7 @@ use crate::{
     types::{Customer, CustomerOptions, Record, SELLER, Seller, SellerOptions, Status},
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
-use holdfast_invoice::{Document, Profile, Supplement, cii, ubl};
+use holdfast_invoice::{Document, Number, Profile, Supplement, cii, ubl};
 use holdfast_paper::{Extras, Logo};
 use holdfast_tables::{Reader, SqlError};
 use schemars::JsonSchema;
@@ -175,6 +175,21 @@ pub(crate) struct Printable {
     is_void: bool,
 }
 
+/// Checks that each rate's VAT is within one major unit of its taxable amount times the rate. Without decimals, a gross
+/// price or separately rounded taxes can be a whole unit off.
+fn rounding_error(document: &Document) -> Option<String> {
+    let currency = document.currency;
+    document.taxes.iter().find_map(|total| {
+        let product = (currency.major(total.taxable).0).checked_mul(total.tax.percent.0)?;
+        let expected = Number(product).share(1, 100, 2)?;
+        let difference = (currency.major(total.amount).0 - expected.0).abs();
+        (difference >= Number::ONE.0).then(|| {
+            let stated = currency.show(total.amount);
+            format!("BR-CO-17: its VAT of {stated} is too far from {expected}: use net prices")
+        })
+    })
+}
+
 impl Printable {
     pub(crate) fn file_name(&self, format: Format) -> String {
         file_name(self.document.number.as_deref().unwrap_or("draft"), format)
@@ -195,7 +210,8 @@ impl Printable {
         } else if !holdfast_en16931::codes::is_currency(currency.code()) {
             Some(format!("BR-CL-04: EN 16931 does not list {currency}"))
         } else {
-            tax_error(&self.document).map(|error| format!("the invoice has no e-invoice: {error}"))
+            let error = tax_error(&self.document).or_else(|| rounding_error(&self.document));
+            error.map(|error| format!("the invoice has no e-invoice: {error}"))
         }
     }
 

@@ -145,6 +145,13 @@ class Abroad(Case):
         self.say("credit", "a", "--line", '{"line": 1}')
         self.assertEqual(taxes(), {})
 
+    def test_vat_that_is_a_whole_unit_off_its_rate_has_no_e_invoice(self):
+        self.open_shop()
+        for id, price in [("odd", "25"), ("even", "26")]:
+            self.issue(line(price), id=id, tax="100", currency="JPY", prices_include_tax=True)
+        self.refuses("BR-CO-17", "export", "odd", "--format", "ubl")
+        self.assertIn("<Invoice", self.say("export", "even", "--format", "ubl"))
+
     def test_equal_rates_of_two_countries_are_booked_apart(self):
         self.open_shop()
         for country in ["AT", "FR", "DE"]:

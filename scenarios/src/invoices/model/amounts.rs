@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 /// The decimal places of quantities, prices and percentages.
 pub const SCALE: u32 = 4;
 pub const ONE: i64 = 10_i64.pow(SCALE);
-const HUNDRED: i64 = 100 * ONE;
+pub const HUNDRED: i64 = 100 * ONE;
 
 pub const CATEGORIES: [&str; 7] = [
     "standard",

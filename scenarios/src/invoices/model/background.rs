@@ -3,7 +3,7 @@
 //! The service may interleave these in any order. The model follows the order of the service's events, and accepts
 //! only those that pending work explains.
 
-use super::{Invoice, Mail, Model, amounts::decimals, text};
+use super::{Invoice, Mail, Model, text};
 
 /// The state of an invoice's pending charge at the payment provider.
 pub enum ChargeResult {
@@ -17,7 +17,7 @@ pub enum ChargeResult {
 impl Invoice {
     /// Returns whether a mail cannot be sent. The simulated mail server rejects the mailbox `unknown`.
     pub fn is_undeliverable(&self, mail: &Mail) -> bool {
-        let has_e_invoice = self.status != "void" && decimals(&self.document.currency) <= 2;
+        let has_e_invoice = self.status != "void" && self.document.fits_en16931();
         !has_e_invoice
             || mail
                 .to

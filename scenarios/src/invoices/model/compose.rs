@@ -2,7 +2,9 @@
 
 use super::{
     Model, Predicted,
-    amounts::{Amounts, Line, ONE, Rate, SCALE, adjustment, decimals, fixed, share, split},
+    amounts::{
+        Amounts, HUNDRED, Line, ONE, Rate, SCALE, adjustment, decimals, fixed, share, split,
+    },
     calendar::{Day, date, day_of},
     conflict, first, invalid, items, require, text,
 };
@@ -20,6 +22,19 @@ pub struct Document {
     pub rate_ids: BTreeMap<Rate, Option<String>>,
     /// The other expected fields.
     pub fields: Value,
+}
+
+impl Document {
+    /// Returns whether EN 16931 can state the amounts: at most two decimals, and VAT less than a unit off its rate.
+    pub fn fits_en16931(&self) -> bool {
+        let Some(missing) = 2_u32.checked_sub(decimals(&self.currency)) else {
+            return false;
+        };
+        let cents = 10_i64.pow(missing);
+        self.amounts.subtotals.iter().all(|(rate, subtotal)| {
+            (subtotal.tax * cents - share(subtotal.net * cents, rate.percent, HUNDRED)).abs() < 100
+        })
+    }
 }
 
 /// The settings that a line inherits from its document.

@@ -243,8 +243,8 @@ impl User {
     pub(super) async fn export(&mut self, index: usize, format: &str, draws: &mut Draws) -> Check {
         let is_xml = matches!(format, "ubl" | "cii");
         let invoice = &self.model.invoices[index];
-        let decimals = decimals(&invoice.document.currency);
-        let has_e_invoice = !matches!(invoice.status, "draft" | "void") && decimals <= 2;
+        let has_e_invoice =
+            !matches!(invoice.status, "draft" | "void") && invoice.document.fits_en16931();
         let predicted = if is_xml && !has_e_invoice {
             Err(conflict("it has no e-invoice"))
         } else {
@@ -261,6 +261,7 @@ impl User {
         };
 
         let file = text(&file);
+        let decimals = decimals(&invoice.document.currency);
         let payable = decimal(invoice.document.amounts.payable(), decimals);
         let element = if format == "ubl" {
             "</cbc:PayableAmount>"

@@ -141,9 +141,40 @@ async fn handle_apply(
     } = request;
     asked.check_name(&set)?;
     check_name(&set)?;
-    check_unprotected(&asked, &set).await?;
-    let note = note.unwrap_or_default();
-    apply(&asked, set, read(&definition)?, note, from_version).await
+    let change = async {
+        check_unprotected(&asked, &set).await?;
+        let note = note.unwrap_or_default();
+        apply(&asked, set.clone(), read(&definition)?, note, from_version).await
+    };
+    or_replay(&asked, &set, change.await).await
+}
+
+/// Replaces a rejection with the original reply, if the request is a retry. The set may have lost the flag or the version,
+/// or become protected, since the first attempt.
+async fn or_replay(
+    context: &RequestContext<'_>,
+    set: &str,
+    result: HandlerResult<InForceReply>,
+) -> HandlerResult<InForceReply> {
+    let depends_on_state = |problem: &Problem| matches!(problem.kind, P::NotFound | P::WrongStatus);
+    let is_rejected = result.as_ref().is_err_and(depends_on_state);
+    let Some(caller) = context.caller().filter(|_| is_rejected) else {
+        return result;
+    };
+    let Some((version, is_new)) = context.backend.stored_outcome::<Flags>(caller).await? else {
+        return result;
+    };
+
+    let (_, flags, warnings) = read_stored(&find(context, set, Some(version)).await?.definition)?;
+    let reply = InForceReply {
+        set: set.to_owned(),
+        version,
+        is_new,
+        count: flags.flags().count() as u64,
+        switched_on: Vec::new(),
+        doubts: warnings,
+    };
+    Ok(Answer::from(reply).replayed(true))
 }
 
 fn show_apply(reply: &InForceReply) -> String {
@@ -327,10 +358,20 @@ async fn rollback(
 ) -> HandlerResult<InForceReply> {
     let RollbackRequest { version, set } = request;
     asked.check_name(&set)?;
-    let found = find(&asked, &set, Some(version)).await?;
-    check_unprotected(&asked, &set).await?;
-    let note = format!("back to version {version}");
-    apply(&asked, set, read_stored(&found.definition)?, note, None).await
+    let change = async {
+        let found = find(&asked, &set, Some(version)).await?;
+        check_unprotected(&asked, &set).await?;
+        let note = format!("back to version {version}");
+        apply(
+            &asked,
+            set.clone(),
+            read_stored(&found.definition)?,
+            note,
+            None,
+        )
+        .await
+    };
+    or_replay(&asked, &set, change.await).await
 }
 
 /// A request to enable or disable a flag.
@@ -351,21 +392,31 @@ async fn switch_to(
 ) -> Result<Answer<InForceReply>, Problem> {
     let SwitchRequest { flag, set } = request;
     asked.check_name(&set)?;
+    let result = try_switch(&asked, &set, &flag, is_on).await;
+    or_replay(&asked, &set, result).await
+}
+
+async fn try_switch(
+    asked: &RequestContext<'_>,
+    set: &str,
+    flag: &str,
+    is_on: bool,
+) -> HandlerResult<InForceReply> {
     if is_on {
-        check_unprotected(&asked, &set).await?;
+        check_unprotected(asked, set).await?;
     }
     let mut tries = 0;
     loop {
         tries += 1;
-        let current = newest(&asked, &set).await?;
-        let changed = switch(&current.definition, &flag, is_on).map_err(|_| {
+        let current = newest(asked, set).await?;
+        let changed = switch(&current.definition, flag, is_on).map_err(|_| {
             let detail = format!("flag `{flag}` not found in flag set `{set}`");
             Problem::new(P::NotFound, detail)
         })?;
         let note = format!("{flag} {}", if is_on { "on" } else { "off" });
         let applied = apply(
-            &asked,
-            set.clone(),
+            asked,
+            set.to_owned(),
             read_stored(&changed)?,
             note,
             Some(current.version),

@@ -411,3 +411,29 @@ fn official_providers_give_the_right_answers() {
     follower.kill().expect("it runs");
     follower.wait().expect("it is our child");
 }
+
+#[test]
+fn a_retry_returns_the_first_reply_after_the_flag_is_removed() {
+    let Some(engine) = Engine::start("flags") else {
+        return;
+    };
+    let folder = tempfile::tempdir().expect("a folder");
+    let apply = |text| engine.out(&["flags", "apply", &write(folder.path(), "flags.json", text)]);
+    let switch_off = |key| {
+        let headers = [
+            ("Content-Type", "application/json"),
+            ("Idempotency-Key", key),
+        ];
+        request(engine.port, "POST /v1/flags/off/banner", &headers, b"{}")
+    };
+
+    apply(FILE);
+    let first = switch_off("first");
+    assert_eq!(first.status, 200);
+    apply(&FILE.replace("banner", "footer"));
+
+    let retry = switch_off("first");
+    assert_eq!(retry.text(), first.text());
+    assert_eq!(retry.header("Idempotent-Replayed"), "true");
+    assert_eq!(switch_off("second").status, 404);
+}
