@@ -1,4 +1,4 @@
-"""TPC-H at scale 1 in a node of the engine and in DuckDB's own format, on one core and on two.
+"""TPC-H, ClickBench and TPC-DS in a node of the engine and in DuckDB's own format, on one core and on two.
 
 The node is a process of its own, loaded by `engine columns import` and asked through PostgreSQL's protocol. DuckDB runs in a process
 of its own, too. Both are bound to the same cores, asked in turns, and measured by their CPU time and their most resident memory.
@@ -17,11 +17,11 @@ from pathlib import Path
 
 import duckdb
 import psycopg
+from column_data import SHARED, generate
 
 ENGINE = os.environ["HOLDFAST_ENGINE"]
-QUERIES = Path(__file__).resolve().parents[3] / "shared/data/tpch/queries.json"
-ASKED = [1, 3, 5, 6, 10, 12, 14, 18]
-ROUNDS = 5
+SUITES = {"tpch": "TPC-H", "clickbench": "ClickBench", "tpcds": "TPC-DS"}
+ROUNDS = 3
 
 
 def cpu(pid):
@@ -40,11 +40,11 @@ def free_port():
 
 
 class Ours:
-    def __init__(self, folder, cores):
+    def __init__(self, folder, cores, *options):
         self.folder, self.endpoint, postgres = folder / "ours", f"127.0.0.1:{free_port()}", free_port()
         self.process = subprocess.Popen(
             [ENGINE, "serve", "--data", self.folder, "--listen", self.endpoint, "--peer-listen", f"127.0.0.1:{free_port()}",
-             "--set", f"columns.postgres_listen=127.0.0.1:{postgres}"],
+             "--set", f"columns.postgres_listen=127.0.0.1:{postgres}", *options],
             stderr=subprocess.DEVNULL, preexec_fn=lambda: os.sched_setaffinity(0, cores))
         self.pid = self.process.pid
         self.engine("sql", "select 1")
@@ -60,7 +60,7 @@ class Ours:
         return self.db.execute(sql).fetchall()
 
     def bytes(self):
-        return self.ask("select bytes from holdfast.tables where name = 'lineitem'")[0][0]
+        return self.ask("select sum(bytes)::bigint from holdfast.tables")[0][0]
 
     def close(self):
         self.process.terminate()
@@ -107,44 +107,57 @@ def rounded(rows):
     return [[f"{float(value):.9g}" if isinstance(value, (float, Decimal)) else value for value in row] for row in rows]
 
 
-def compare(files, queries, cores):
+def compare(suite, files, queries, cores):
     rows, where = [], f"{len(cores)} core" + "s" * (len(cores) > 1)
 
     def add(name, unit, values, note=""):
-        rows.append({"name": f"{name}, {where}", "unit": unit, "value": values[0], "rival": "DuckDB", "rival_value": values[1], "ratio": values[0] / values[1], "note": note})
+        rows.append({"name": f"{SUITES[suite]}, {name}, {where}", "unit": unit, "value": values[0], "rival": "DuckDB", "rival_value": values[1], "ratio": values[0] / values[1], "note": note})
 
     with tempfile.TemporaryDirectory() as scratch:
         sides = [kind(Path(scratch), cores) for kind in (Ours, Theirs)]
         try:
-            # lineitem comes first, so that DuckDB's file has nothing else yet.
+            # The largest table comes first, so that DuckDB's file has nothing else yet.
             first = [timed(side, lambda: side.load(files[0]))[0] for side in sides]
-            add("lineitem on disk", "MB", [side.bytes() / 1e6 for side in sides])
+            add(f"{files[0].stem} on disk", "MB", [side.bytes() / 1e6 for side in sides])
             add("loading", "CPU s", [took + timed(side, lambda: [side.load(file) for file in files[1:]])[0] for side, took in zip(sides, first)], "all tables, from Parquet")
             add("resident while loading", "MB", [most_resident(side.pid) for side in sides])
             [side.close() for side in sides]
             sides = [kind(Path(scratch), cores) for kind in (Ours, Theirs)]
             runs = {number: [[timed(side, lambda: side.ask(sql)) for side in sides] for _ in range(ROUNDS)] for number, sql in queries.items()}
-            assert all(rounded(run[0][0][2]) == rounded(run[0][1][2]) for run in runs.values()), "the answers differ"
+            # Only TPC-H orders its rows completely.
+            summary = rounded if suite == "tpch" else len
+            different = [number for number, run in runs.items() if summary(run[0][0][2]) != summary(run[0][1][2])]
+            assert not different, f"the results of {different} differ"
             best = lambda number, what: [min(turn[side][what] for turn in runs[number]) for side in (0, 1)]
-            for number in queries if len(cores) == 1 else []:
-                add(f"query {number}", "CPU s", best(number, 0))
+            for number in sorted(queries, key=lambda number: best(number, 0)[1] - best(number, 0)[0])[:5] if len(cores) == 1 else []:
+                add(f"query {number}", "CPU s", best(number, 0), "one of the five that lose most time")
             for what, unit in enumerate(["CPU s", "s"]):
-                add("eight queries", unit, [sum(times) for times in zip(*(best(number, what) for number in queries))], f"the best of {ROUNDS} runs each" * (what == 0))
-            add("resident while asked", "MB", [most_resident(side.pid) for side in sides], "after a restart; DuckDB's includes Python")
+                add(f"{len(queries)} queries", unit, [sum(times) for times in zip(*(best(number, what) for number in queries))], f"the best of {ROUNDS} runs each" * (what == 0))
+            add("resident during queries", "MB", [most_resident(side.pid) for side in sides], "after a restart; DuckDB's includes Python")
+            if suite == "tpch" and len(cores) > 1:
+                sides[0].close()
+                sides[0] = Ours(Path(scratch), cores, "--set", "columns.query_bytes=256MiB")
+                sides[1].ask("set memory_limit = '256MiB'")
+                limited = [timed(side, lambda: [rounded(side.ask(sql)) for sql in queries.values()]) for side in sides]
+                assert limited[0][2] == limited[1][2], "the results differ with little memory"
+                add("all queries in 256 MiB", "s", [took for _, took, _ in limited])
         finally:
             [side.close() for side in sides]
     return rows
 
 
 def main():
-    if not QUERIES.exists():
-        sys.exit("the queries of TPC-H are missing: shared/data/tpch is not beside the checkout")
-    queries = {query["query"]: query["sql"] for query in json.loads(QUERIES.read_text()) if query["query"] in ASKED}
-    cores = sorted(os.sched_getaffinity(0))
-    with tempfile.TemporaryDirectory() as data:
-        subprocess.run([Path(sys.executable).with_name("tpchgen-cli"), "parquet", "--scale-factor", "1", "--output-dir", data], check=True, capture_output=True)
-        files = sorted(Path(data).glob("*.parquet"), key=lambda file: -file.stat().st_size)
-        print(json.dumps([row for count in (1, 2)[:len(cores)] for row in compare(files, queries, set(cores[:count]))]))
+    cores, rows = sorted(os.sched_getaffinity(0)), []
+    for suite in SUITES:
+        path = SHARED / suite / "queries.json"
+        if not path.exists():
+            sys.exit(f"the queries are missing: shared/data/{suite} is not beside the checkout")
+        # Query 90 of TPC-DS divides by zero at this scale.
+        queries = {query["query"]: query["sql"] for query in json.loads(path.read_text()) if (suite, query["query"]) != ("tpcds", "90")}
+        with tempfile.TemporaryDirectory() as data:
+            files = generate(suite, Path(data) / suite)
+            rows += [row for count in (1, 2)[:len(cores)] for row in compare(suite, files, queries, set(cores[:count]))]
+    print(json.dumps(rows))
 
 
 if __name__ == "__main__":

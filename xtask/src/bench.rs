@@ -95,7 +95,7 @@ pub const BENCHES: [(&str, &str); 29] = [
     ),
     (
         "columns",
-        "the column store: TPC-H load and queries at scale 1, vs. DuckDB",
+        "the column store: TPC-H, ClickBench and TPC-DS, vs. DuckDB",
     ),
     (
         "crawl",

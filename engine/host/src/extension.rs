@@ -17,6 +17,10 @@ impl<T: Any + Send + Sync> Tasks for Extended<T> {
         self.tasks.blocking(job)
     }
 
+    fn parallelism(&self) -> usize {
+        self.tasks.parallelism()
+    }
+
     fn compute(&self, work: &mut dyn FnMut()) {
         self.tasks.compute(work);
     }

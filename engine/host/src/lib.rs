@@ -136,6 +136,11 @@ impl Host {
             .expect("a blocking job that has returned has sent its result")
     }
 
+    /// Returns the number of blocking jobs that can compute at the same time.
+    pub fn parallelism(&self) -> usize {
+        self.tasks.parallelism()
+    }
+
     /// Returns an independent generator for `purpose`. In simulation a purpose yields the same stream for a given node
     /// and incarnation, so that adding a consumer does not affect the others.
     pub fn rng(&self, purpose: &str) -> ChaCha8Rng {

@@ -136,6 +136,10 @@ impl Tasks for Supervisor {
         }))
     }
 
+    fn parallelism(&self) -> usize {
+        self.tasks.parallelism()
+    }
+
     fn compute(&self, work: &mut dyn FnMut()) {
         self.tasks.compute(work);
     }

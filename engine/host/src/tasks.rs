@@ -27,6 +27,11 @@ pub trait Tasks: Send + Sync + 'static {
         work();
     }
 
+    /// Returns the number of jobs that can compute at the same time.
+    fn parallelism(&self) -> usize {
+        1
+    }
+
     /// Returns the value that [`Host::with_extension`](crate::Host::with_extension) has attached, if any.
     fn extension(&self) -> Option<&dyn Any> {
         None

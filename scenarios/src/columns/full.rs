@@ -1,4 +1,5 @@
-//! Clients insert batches with idempotency keys, delete them, and count them on other nodes.
+//! Clients insert batches with idempotency keys, delete them, and count them on other nodes. They also race for the
+//! same unique keys and sequence values.
 
 use super::NAME;
 use crate::{
@@ -21,11 +22,16 @@ use http::{HeaderName, Method};
 use serde::{Deserialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
 
-pub(super) const MARKS: &[&str] = &["earlier-version-read", "sent-again"];
+pub(super) const MARKS: &[&str] = &["earlier-version-read", "key-claimed", "sent-again"];
 
 const SECOND: u64 = 1_000_000_000;
 const WRITERS: u32 = 3;
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS t (writer int, batch int, n int) ORDER BY n WITH (history = '100000 days')";
+
+/// The key is not stored if a member is unreachable when this runs.
+const CREATE_CLAIMS: &str =
+    "CREATE TABLE IF NOT EXISTS claims (slot bigint PRIMARY KEY, ticket bigint)";
+const CLAIM: &str = "INSERT INTO claims SELECT coalesce(max(slot), 0) + 1, nextval('tickets') FROM claims ON CONFLICT DO NOTHING";
 
 pub(super) static FULL: FullLane = FullLane {
     name: NAME,
@@ -113,6 +119,30 @@ async fn execute<T: DeserializeOwned>(
     Some(serde_json::from_slice(&body).expect("the node responds in JSON"))
 }
 
+/// Creates the table of claims. Returns whether it has its key.
+async fn create_claims(client: &mut Person) -> Option<bool> {
+    execute::<serde_json::Value>(client, None, CREATE_CLAIMS, None).await?;
+    let keys: Rows = execute(client, None, "SELECT 0, count(*) FROM pg_constraint", None).await?;
+    if keys.rows == [(0, 0)] {
+        return Some(false);
+    }
+    execute::<serde_json::Value>(client, None, "CREATE SEQUENCE IF NOT EXISTS tickets", None)
+        .await?;
+    Some(true)
+}
+
+/// Claims the next slot, and checks that no slot or ticket has been given out twice.
+async fn claim(client: &mut Person) -> Option<()> {
+    execute::<serde_json::Value>(client, None, CLAIM, None).await?;
+    client.world.mark("key-claimed");
+    let sql =
+        "SELECT count(*) - count(DISTINCT slot), count(*) - count(DISTINCT ticket) FROM claims";
+    let duplicates: Rows = execute(client, None, sql, None).await?;
+    client.check(duplicates.rows == [(0, 0)], "model", || {
+        format!("duplicate slots and tickets: {:?}", duplicates.rows)
+    })
+}
+
 impl Model {
     fn new(writer: u32) -> Model {
         Model {
@@ -125,6 +155,7 @@ impl Model {
     /// In each step, changes the table and reads it again.
     async fn write(&mut self, client: &mut Person) -> Option<()> {
         execute::<serde_json::Value>(client, None, CREATE, None).await?;
+        let has_key = create_claims(client).await?;
         let mut steps = client.world.steps(5..1_200);
         while let Some(draws) = steps.next().await {
             client.draws = draws;
@@ -134,6 +165,8 @@ impl Model {
                 .await?;
             if reads_earlier {
                 self.check_earlier(client).await?;
+            } else if has_key {
+                claim(client).await?;
             }
         }
         Some(())

@@ -52,6 +52,10 @@ impl Tasks for TokioTasks {
         })
     }
 
+    fn parallelism(&self) -> usize {
+        super::available_cores() as usize
+    }
+
     fn compute(&self, work: &mut dyn FnMut()) {
         match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
             Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),

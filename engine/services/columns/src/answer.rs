@@ -1,24 +1,76 @@
 //! Streams a query result to a client. Rows are computed only as fast as the client reads them.
 
-use crate::{Columns, job::Cancellation, output::Encode};
+use crate::{
+    Columns,
+    job::{Job, JobLimits},
+    output::Encode,
+};
 use bytes::Bytes;
 use holdfast_api::{BrokenOff, ReplyBody};
-use holdfast_columnar::sql::{Batch, Cursor, ErrorKind, Field, Reservation, Result};
+use holdfast_columnar::sql::{
+    Batch, Cursor, ErrorKind, Field, Query, Reservation, Result, SqlType, Table,
+};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
 /// The size of an encoded chunk. An error in the first chunk can still be reported in the HTTP status.
 const PIECE_BYTES: usize = 1 << 20;
 
+/// The names and the refined types of a result's columns.
+pub(crate) type Header = (Vec<Field>, Vec<SqlType>);
+
+/// A result that has been computed completely, because its statement has other effects too.
+pub(crate) struct Returned {
+    header: Header,
+    batches: Vec<Batch>,
+    memory: Reservation,
+}
+
+impl Returned {
+    pub fn new(header: Header) -> Returned {
+        Returned {
+            header,
+            batches: Vec::new(),
+            memory: Reservation::new("holding the returned rows"),
+        }
+    }
+
+    pub fn of(job: &Job<'_, '_>, query: Query) -> Result<Returned> {
+        let (mut returned, mut cursor) = (
+            Returned::new((query.fields.clone(), query.types.clone())),
+            query.run(),
+        );
+        while let Some(batch) = job.next(&mut cursor)? {
+            returned.push(job, batch)?;
+        }
+        Ok(returned)
+    }
+
+    pub fn push(&mut self, job: &Job<'_, '_>, batch: Batch) -> Result<()> {
+        self.memory.grow(&job.columns.budget, batch.size())?;
+        self.batches.extend((batch.rows > 0).then_some(batch));
+        Ok(())
+    }
+
+    pub fn first_row(&self) -> Vec<holdfast_columnar::sql::Value> {
+        self.batches
+            .first()
+            .map_or(Vec::new(), |batch| batch.row(0))
+    }
+}
+
 pub(crate) struct Answer {
     pub fields: Vec<Field>,
+    pub types: Vec<SqlType>,
+    /// The PostgreSQL command tag.
+    pub tag: &'static str,
     /// The number of rows that were encoded.
     pub rows: u64,
     columns: Columns,
-    cancellation: Cancellation,
+    pub limits: JobLimits,
     /// `None` after the last row or an error.
     running: Option<Running>,
-    /// The memory reserved for the tables of other services that the query reads.
+    /// The memory reserved for the in-memory tables that the query reads.
     _memory: Arc<Reservation>,
 }
 
@@ -29,25 +81,98 @@ struct Running {
     encoder: Option<Box<dyn Encode>>,
 }
 
+impl Running {
+    /// Returns at most `most` rows. Long rows are returned a few at a time.
+    fn next(&mut self, job: &Job<'_, '_>, most: usize) -> Result<Option<Batch>> {
+        let Some(batch) = self
+            .left
+            .take()
+            .map_or_else(|| job.next(&mut self.cursor), |left| Ok(Some(left)))?
+        else {
+            return Ok(None);
+        };
+        let now = batch.slice(
+            0,
+            most.min(batch.rows * PIECE_BYTES / batch.size().max(1) + 1),
+        );
+        self.left = (now.rows < batch.rows).then(|| batch.slice(now.rows, usize::MAX));
+        Ok(Some(now))
+    }
+}
+
 impl Answer {
-    pub fn new(
-        columns: &Columns,
-        cancellation: Cancellation,
-        fields: Vec<Field>,
-        cursor: Cursor,
-        memory: Arc<Reservation>,
-    ) -> Answer {
+    pub fn new(columns: &Columns, limits: JobLimits, query: Query, memory: Reservation) -> Answer {
+        let (fields, types) = (query.fields.clone(), query.types.clone());
+        let running = Some(Running {
+            cursor: query.run(),
+            left: None,
+            encoder: None,
+        });
         Answer {
             fields,
+            types,
+            tag: "SELECT",
             rows: 0,
             columns: columns.clone(),
-            cancellation,
-            running: Some(Running {
-                cursor,
-                left: None,
-                encoder: None,
-            }),
-            _memory: memory,
+            limits,
+            running,
+            _memory: Arc::new(memory),
+        }
+    }
+
+    pub fn of_rows(
+        columns: &Columns,
+        limits: JobLimits,
+        returned: Returned,
+        tag: &'static str,
+    ) -> Answer {
+        let (fields, types) = returned.header;
+        let query = Query::of(Table::in_memory("", fields, returned.batches));
+        Answer {
+            types,
+            tag,
+            ..Answer::new(columns, limits, query, returned.memory)
+        }
+    }
+
+    /// Computes the next `count` rows. They are dropped unless `keeps` is set.
+    pub async fn take(&mut self, count: usize, keeps: bool) -> Result<(Returned, usize)> {
+        let (mut returned, running) = (
+            Returned::new((self.fields.clone(), self.types.clone())),
+            self.running.take(),
+        );
+        let Some(mut running) = running else {
+            return Ok((returned, 0));
+        };
+        let work = move |job: &Job<'_, '_>| {
+            let mut rows = 0;
+            while rows < count {
+                let Some(batch) = running.next(job, count - rows)? else {
+                    return Ok((returned, rows, None));
+                };
+                rows += batch.rows;
+                if keeps {
+                    returned.push(job, batch)?;
+                }
+            }
+            Ok((returned, rows, Some(running)))
+        };
+        let (returned, rows, running) = self.columns.job(self.limits.clone(), work).await?;
+        self.running = running;
+        Ok((returned, rows))
+    }
+
+    /// Moves the remaining rows to a new result.
+    pub fn rest(&mut self, tag: &'static str) -> Answer {
+        Answer {
+            fields: self.fields.clone(),
+            types: self.types.clone(),
+            tag,
+            rows: 0,
+            columns: self.columns.clone(),
+            limits: self.limits.clone(),
+            running: self.running.take(),
+            _memory: self._memory.clone(),
         }
     }
 
@@ -70,30 +195,20 @@ impl Answer {
         };
         let (bytes, rows, running) = self
             .columns
-            .job(self.cancellation.clone(), move |job| {
+            .job(self.limits.clone(), move |job| {
                 let (mut bytes, mut rows) = (Vec::new(), 0);
-                let encoder = running.encoder.as_mut().ok_or_else(|| {
+                let mut encoder = running.encoder.take().ok_or_else(|| {
                     ErrorKind::Internal.because("the result has no output format")
                 })?;
                 while bytes.len() < PIECE_BYTES && rows < most {
-                    let Some(batch) = running
-                        .left
-                        .take()
-                        .map_or_else(|| job.next(&mut running.cursor), |left| Ok(Some(left)))?
-                    else {
+                    let Some(batch) = running.next(job, most - rows)? else {
                         encoder.end(&mut bytes)?;
                         return Ok((bytes, rows, None));
                     };
-                    // Long rows are encoded a few at a time.
-                    let now = batch.slice(
-                        0,
-                        (most - rows).min(batch.rows * PIECE_BYTES / batch.size().max(1) + 1),
-                    );
-                    running.left =
-                        (now.rows < batch.rows).then(|| batch.slice(now.rows, usize::MAX));
-                    encoder.rows(&now, &mut bytes)?;
-                    rows += now.rows;
+                    encoder.rows(&batch, &mut bytes)?;
+                    rows += batch.rows;
                 }
+                running.encoder = Some(encoder);
                 Ok((bytes, rows, Some(running)))
             })
             .await?;
@@ -110,14 +225,14 @@ impl Answer {
         let Some(mut running) = self.running else {
             return Ok(state);
         };
-        let work = move |job: &crate::job::Job<'_, '_>| {
+        let work = move |job: &Job<'_, '_>| {
             let mut memory = Reservation::new("an analysis");
             while let Some(batch) = job.next(&mut running.cursor)? {
                 memory.resize(&job.columns.budget, take(&mut state, &batch)?)?;
             }
             Ok(state)
         };
-        self.columns.job(self.cancellation, work).await
+        self.columns.job(self.limits, work).await
     }
 
     /// Streams the result as a response body. An error after the first chunk aborts the connection, so that the client

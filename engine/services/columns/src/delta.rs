@@ -40,6 +40,8 @@ pub struct Published {
     /// The latest `metaData` action.
     metadata: Value,
     mark: Option<Mark>,
+    /// The column ids of the last entry, and those of the table.
+    column_ids: (Value, Value),
 }
 
 /// Returns the Delta Lake type of a column, and the SQL expression that converts to it. A timestamp without a zone is
@@ -117,6 +119,9 @@ impl Published {
                 .as_str()
                 .map(|path| self.files.remove(path));
             mark = mark.or_else(|| Mark::deserialize(&action["commitInfo"]["holdfast"]).ok());
+            if let Some(ids) = action["commitInfo"].get("holdfastColumnIds") {
+                self.column_ids.0 = ids.clone();
+            }
             changes_table |= !action["commitInfo"].is_object();
             if action["metaData"].is_object() {
                 self.metadata = action["metaData"].clone();
@@ -131,12 +136,26 @@ impl Published {
         })
     }
 
+    /// Returns a query for the ids of a table's columns. They reveal a column that was replaced by one of the same name.
+    pub fn column_ids_query(table: &TableReply) -> String {
+        format!(
+            "SELECT _column_ids FROM holdfast.versions WHERE _table_id = {} AND version = {}",
+            table.id, table.summary.version
+        )
+    }
+
+    /// Sets the result of [`column_ids_query`](Self::column_ids_query).
+    pub fn set_column_ids(&mut self, ids: Value) {
+        self.column_ids.1 = ids;
+    }
+
     /// Returns the last published state, if it belongs to this table and has the same columns.
     pub fn mark_of(&self, table: &TableReply) -> Option<&Mark> {
         self.mark.as_ref().filter(|mark| {
             mark.id == table.id
                 && mark.version <= table.summary.version
                 && self.metadata["schemaString"] == schema_string(table)
+                && (mark.version == table.summary.version || self.column_ids.0 == self.column_ids.1)
         })
     }
 
@@ -168,7 +187,7 @@ impl Published {
         };
         let mode = if first_row > 0 { "Append" } else { "Overwrite" };
         let mut actions = vec![
-            json!({"commitInfo": {"timestamp": now, "operation": "WRITE", "operationParameters": {"mode": mode}, "engineInfo": "Holdfast", "holdfast": mark}}),
+            json!({"commitInfo": {"timestamp": now, "operation": "WRITE", "operationParameters": {"mode": mode}, "engineInfo": "Holdfast", "holdfast": mark, "holdfastColumnIds": self.column_ids.1}}),
         ];
         actions.extend(
             (self.entries == 0)

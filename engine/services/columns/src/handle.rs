@@ -2,6 +2,7 @@
 
 use crate::{
     Tables,
+    activity::Activities,
     spool::{BackgroundTask, Spool},
 };
 use holdfast_api::{
@@ -20,7 +21,7 @@ use std::{
     ops::Deref,
     path::PathBuf,
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -84,6 +85,13 @@ pub struct Shared {
     pub(crate) own: Vec<OwnTable>,
     pub(crate) budget: Budget,
     pub(crate) jobs: Arc<Semaphore>,
+    /// The threads that help the jobs of queries.
+    pub(crate) workers: Arc<Semaphore>,
+    pub(crate) activities: Activities,
+    /// Held while sequences are committed, so that the statements of one node do not conflict with each other.
+    pub(crate) sequence_turn: Semaphore,
+    /// Checks whether all nodes support [`holdfast_columnar::Details`]. Without it, they are assumed to.
+    pub(crate) upgrade_check: OnceLock<Box<dyn Fn() -> BoxFuture<'static, bool> + Send + Sync>>,
     /// Held while files are merged.
     pub(crate) merging: Semaphore,
     /// Each PostgreSQL session holds a permit while it is in a statement or a transaction.
@@ -138,6 +146,10 @@ impl Columns {
             Semaphore::new(1),
         );
         Columns(Arc::new(Shared {
+            workers: Arc::new(Semaphore::new(backend.host.parallelism())),
+            activities: Activities::default(),
+            sequence_turn: Semaphore::new(1),
+            upgrade_check: OnceLock::new(),
             backend,
             group,
             options,
@@ -179,6 +191,22 @@ impl Columns {
 
     pub(crate) fn draw(&self) -> u128 {
         self.rng.lock().expect("no panic under this lock").random()
+    }
+
+    /// Waits for a random time that doubles with each attempt.
+    pub(crate) async fn back_off(&self, attempt: u32) {
+        self.host()
+            .sleep(Duration::from_micros(
+                self.draw() as u64 % (1000 << attempt.min(8)),
+            ))
+            .await;
+    }
+
+    pub(crate) async fn is_upgraded(&self) -> bool {
+        match self.upgrade_check.get() {
+            Some(check) => check().await,
+            None => true,
+        }
     }
 
     /// Runs `work` on the store between two commands. Returns `None` if the cluster has never had a table.

@@ -1,50 +1,44 @@
 //! Jobs that compute or read files. A job runs concurrently with the node's other tasks, and is cancelled when its
 //! caller stops waiting.
 
-use crate::Columns;
+use crate::{Columns, activity::Activity, query_files::QueryFiles};
 use holdfast_api::Consistency;
-use holdfast_columnar::{
-    DiskFiles,
-    sql::{Batch, Context, Cursor, ErrorKind, Files, Result, Scanned},
-};
+use holdfast_columnar::sql::{Batch, Context, Cursor, ErrorKind, Files, Result, Scanned};
 use holdfast_host::{Disk, Moment, contained};
 use holdfast_segments::SegmentsError;
 use std::{
     cell::{Cell, RefCell},
-    sync::{
-        Arc, Weak,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Weak},
 };
 
-/// The conditions that cancel a statement, other than a client disconnect.
+/// The conditions that cancel a statement, other than a client disconnect, and the threads that it may use.
 #[derive(Clone, Default)]
-pub(crate) struct Cancellation {
-    pub is_cancelled: Arc<AtomicBool>,
+pub(crate) struct JobLimits {
+    pub activity: Arc<Activity>,
     pub deadline: Option<Moment>,
+    /// The number of threads besides the job's own.
+    pub workers: usize,
 }
 
 pub(crate) struct Job<'a, 'd> {
     pub columns: &'a Columns,
     pub disk: &'a RefCell<&'d mut dyn Disk>,
     pub scanned: Cell<Scanned>,
-    cancellation: Cancellation,
+    limits: JobLimits,
     waiter: Weak<()>,
     failure: RefCell<Option<SegmentsError>>,
 }
 
 impl Job<'_, '_> {
     fn is_late(&self) -> bool {
-        self.cancellation
+        self.limits
             .deadline
             .is_some_and(|deadline| self.columns.host().now() >= deadline)
     }
 
     /// Returns an error if the job has been cancelled or has timed out.
     pub fn check(&self) -> Result<()> {
-        match self.waiter.strong_count() == 0
-            || self.cancellation.is_cancelled.load(Ordering::Relaxed)
-        {
+        match self.waiter.strong_count() == 0 || self.limits.activity.is_cancelled() {
             true => Err(ErrorKind::Cancelled.because("the statement was cancelled")),
             false if self.is_late() => Err(ErrorKind::Cancelled
                 .because("the statement was cancelled because it exceeded statement_timeout")),
@@ -55,9 +49,9 @@ impl Job<'_, '_> {
     /// Reads the files of tables.
     pub fn read<T>(&self, read: impl FnOnce(&mut dyn Files) -> Result<T>) -> Result<T> {
         let mut disk = self.disk.borrow_mut();
-        let mut files = DiskFiles::new(*disk, &self.columns.options.directory);
+        let mut files = QueryFiles::new(self.columns, *disk, self.limits.workers);
         let read = read(&mut files);
-        self.failure.replace(files.failure);
+        self.failure.replace(files.tables.failure);
         read
     }
 
@@ -82,7 +76,7 @@ impl Columns {
     /// Runs a job. A panic, such as one in a library reading a malformed file, fails only this job.
     pub(crate) async fn job<T: Send + 'static>(
         &self,
-        cancellation: Cancellation,
+        limits: JobLimits,
         work: impl FnOnce(&Job<'_, '_>) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         // This future is dropped when the client disconnects. The job holds its permit until it detects that.
@@ -100,7 +94,7 @@ impl Columns {
                     columns: &columns,
                     disk: &disk,
                     scanned: Cell::default(),
-                    cancellation,
+                    limits,
                     waiter,
                     failure: RefCell::default(),
                 };
@@ -112,12 +106,16 @@ impl Columns {
                 (done, job.failure.take())
             })
             .await;
+        self.report(failure).await;
+        done
+    }
+
+    pub(crate) async fn report(&self, failure: Option<SegmentsError>) {
         if let Some(damage @ SegmentsError::Damaged { .. }) = failure {
             // The state machine records the corruption, so that the file is fetched from another member.
             let _ = self
                 .with_store(Consistency::Stale, |_, _| Err::<(), _>(damage))
                 .await;
         }
-        done
     }
 }

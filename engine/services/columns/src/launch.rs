@@ -4,7 +4,7 @@ use crate::{
     Columns, ColumnsOptions, ColumnsSection, OwnTable, Tables,
     api::SERVICE,
     clickhouse,
-    columnar::{Sizes, StoreOptions},
+    columnar::{DETAILS_SINCE, Sizes, StoreOptions},
     postgres,
 };
 use holdfast_api::{
@@ -22,7 +22,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
     aliases: &["postgres"],
-    request_tasks: &["columns-answer", "postgres-connection"],
+    request_tasks: &["columns-answer", "columns-worker", "postgres-connection"],
     ..Manifest::new(&SERVICE)
 };
 
@@ -130,6 +130,10 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
     let system_tables: Vec<OwnTable> = context.setup.resources.remove().unwrap_or_default();
     let columns = Columns::new(context.backend(), group, options, system_tables);
 
+    let cluster = context.cluster.clone();
+    columns
+        .upgrade_check
+        .get_or_init(|| Box::new(move || cluster.supports(DETAILS_SINCE)));
     let maintained = columns.clone();
     context.spawn("columns-cleanup", columns.clear_up());
     context.spawn("columns", async move {

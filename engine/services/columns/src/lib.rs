@@ -10,6 +10,7 @@
 //! The SQL engine is in the `holdfast-sql` crate, and table storage is in `holdfast-columnar`.
 
 mod access;
+mod activity;
 mod answer;
 pub mod api;
 mod catalog;
@@ -26,6 +27,7 @@ mod machine;
 mod maintenance;
 mod output;
 pub mod postgres;
+mod query_files;
 mod session;
 mod spool;
 

@@ -1,8 +1,11 @@
 //! The background tasks of a node: merges, expiry of old versions, and cleanup.
 
-use crate::{Columns, Due, job::Cancellation, spool::BackgroundTask};
+use crate::{Columns, Due, job::JobLimits, session::Session, spool::BackgroundTask};
 use holdfast_api::Consistency;
-use holdfast_columnar::{Command, Merge, Urge, sql::Result};
+use holdfast_columnar::{
+    Command, Merge, Urge,
+    sql::{Name, Result, time::HOUR},
+};
 use holdfast_host::{BoxFuture, Disk};
 use holdfast_replica::{
     DiskHandle,
@@ -17,9 +20,13 @@ const PAUSE: Duration = Duration::from_secs(10);
 /// The store is saved if that frees at least this many bytes.
 const WORTH_SAVING: u64 = 1 << 20;
 
+/// The interval at which expired and replaced rows are deleted, in microseconds.
+const EXPIRY_INTERVAL: i64 = HOUR;
+
 struct Maintenance<'a> {
     columns: &'a Columns,
     replica: &'a DiskHandle,
+    next_row_expiry: i64,
 }
 
 impl Task for Maintenance<'_> {
@@ -29,15 +36,33 @@ impl Task for Maintenance<'_> {
             columns.merge(Urge::Usual).await?;
 
             let state = columns.with_store(Consistency::Stale, |store, _| {
-                Ok((store.next_expiry(), store.has_readers_of_old_files()))
+                let expiring = store
+                    .catalog()
+                    .tables()
+                    .filter(|(_, table)| table.schema().details.expires_rows());
+                let expiring: Vec<Name> = expiring.map(|(name, _)| name.clone()).collect();
+                Ok((
+                    store.next_expiry(),
+                    store.has_readers_of_old_files(),
+                    expiring,
+                ))
             });
-            let (expiry, has_readers) = state.await?.unwrap_or_default();
+            let (expiry, has_readers, expiring) = state.await?.unwrap_or_default();
             let leads = self.replica.standing().borrow().leads;
             if leads && expiry.is_some_and(|expiry| expiry <= columns.now()) {
                 columns.propose(&Command::Tick).await?;
             }
 
-            if expiry.is_some() || has_readers {
+            if leads && !expiring.is_empty() && self.next_row_expiry <= columns.now() {
+                self.next_row_expiry = columns.now() + EXPIRY_INTERVAL;
+                for table in &expiring {
+                    if let Err(error) = Session::expire(columns, table.clone()).await {
+                        tracing::warn!(%error, %table, "failed to delete expired rows");
+                    }
+                }
+            }
+
+            if expiry.is_some() || has_readers || !expiring.is_empty() {
                 Ok(Next::Idle)
             } else {
                 Ok(Next::OnWakeup)
@@ -96,6 +121,7 @@ impl Columns {
             let mut task = Maintenance {
                 columns: &columns,
                 replica: &replica,
+                next_row_expiry: 0,
             };
             Schedule::on_every_node("columns-maintenance", PAUSE)
                 .woken_by(due, CALM)
@@ -122,7 +148,7 @@ impl Columns {
                 Ok(store.catalog().clone())
             });
             let catalog = catalog.await?.unwrap_or_default();
-            let merged = self.job(Cancellation::default(), move |job| {
+            let merged = self.job(JobLimits::default(), move |job| {
                 Merge::plan(&catalog, urge, sizes, mutant)
                     .map(|merge| job.read(|files| merge.run(files)))
                     .transpose()

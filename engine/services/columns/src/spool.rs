@@ -61,6 +61,13 @@ impl Spool {
         }
     }
 
+    /// Creates a spool that only the free disk space limits.
+    pub fn unlimited(columns: &Columns) -> Spool {
+        let mut spool = Spool::new(columns);
+        spool.most = u64::MAX;
+        spool
+    }
+
     /// Spools the body of a request.
     pub async fn of_body(columns: &Columns, call: &mut Call<'_>) -> Result<Spool> {
         let mut spool = Spool::new(columns);

@@ -3,11 +3,14 @@
 use super::{Connection, Failure, TIMEOUT, change, decoded, rows};
 use clap::Args;
 use holdfast_api::{
-    client::{ClientError, Content, FileContent},
+    client::{Client, ClientError, Content, FileContent},
     percent_encode,
 };
 use holdfast_cli::os::files::{read_input, regular_file};
-use holdfast_columns::api::{IMPORT_PATH, ImportReply};
+use holdfast_columns::{
+    api::{IMPORT_PATH, ImportReply, Show, TableRequest},
+    sql::{Type, parse_type},
+};
 use holdfast_host::Host;
 use indicatif::ProgressBar;
 use std::{
@@ -104,9 +107,9 @@ fn in_flags(message: &str) -> String {
 }
 
 impl Import {
-    fn target(&self, table: &str, is_first: bool) -> String {
+    fn target(&self, table: &str, is_first: bool, inferred: &[String]) -> String {
         let (types, replace) = (
-            Some(self.types.join(";")).filter(|types| !types.is_empty()),
+            Some([&self.types[..], inferred].concat().join(";")).filter(|types| !types.is_empty()),
             (self.replace && is_first).then(|| "true".to_owned()),
         );
         let parameters = [
@@ -135,29 +138,89 @@ impl Import {
         )
     }
 
+    /// Returns the column types that fit all these files, if they create a table. An invalid file is left out, since its
+    /// import reports the error.
+    async fn infer(
+        &self,
+        host: &Host,
+        client: &Client,
+        table: &str,
+        files: &[&Content],
+    ) -> Result<Vec<String>, Failure> {
+        if files.len() < 2
+            || !self.replace
+                && client
+                    .ask::<Show>(&TableRequest {
+                        table: table.to_owned(),
+                    })
+                    .await
+                    .is_ok()
+        {
+            return Ok(Vec::new());
+        }
+        let mut columns: Vec<(String, Option<Type>)> = Vec::new();
+        for (number, file) in files.iter().enumerate() {
+            let mut call = change(host, self.target(table, true, &[]) + "&infer=true", None);
+            call.body = (*file).clone();
+            let Ok(reply) = client.send(&call).await else {
+                continue;
+            };
+            for column in decoded::<ImportReply>(&reply.body)?.created {
+                let ty = parse_type(&column.ty).ok();
+                match columns.iter_mut().find(|(name, _)| *name == column.name) {
+                    Some((_, known)) => {
+                        *known = known
+                            .iter()
+                            .copied()
+                            .chain(ty)
+                            .reduce(|one, other| one.common(other).unwrap_or(Type::Text))
+                    }
+                    None => columns.extend((number == 0).then_some((column.name, ty))),
+                }
+            }
+        }
+        Ok(columns
+            .into_iter()
+            .filter_map(|(name, ty)| Some(format!("{name}={}", ty?)))
+            .collect())
+    }
+
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let (client, mut tables) = (
             connection.client_for(host, Some(TIMEOUT)).await?,
             Vec::new(),
         );
-        for (number, file) in self.files.iter().enumerate() {
-            let table = self.table.clone().map_or_else(|| table_of(file), Ok)?;
-            let key = self
-                .idempotency_key
-                .as_ref()
-                .map(|key| format!("{key}/{number}"));
-            let mut call = change(
-                host,
-                self.target(&table, !tables.contains(&table)),
-                key.as_ref(),
-            );
-            call.body = match regular_file(file) {
+        let mut files = Vec::new();
+        for file in &self.files {
+            let content = match regular_file(file) {
                 Some((path, bytes)) => Content::File(FileContent { path, bytes }),
                 None => bytes::Bytes::from(read_input(file, MAX_PIPED_BYTES).map_err(|error| {
                     Failure::Incomplete(format!("{}: {error}", file.display()))
                 })?)
                 .into(),
             };
+            files.push((
+                file,
+                self.table.clone().map_or_else(|| table_of(file), Ok)?,
+                content,
+            ));
+        }
+
+        for (number, (file, table, content)) in files.iter().enumerate() {
+            let is_first = !tables.contains(&table);
+            let same_table = Vec::from_iter(
+                files
+                    .iter()
+                    .filter(|(_, other, _)| is_first && other == table)
+                    .map(|(.., content)| content),
+            );
+            let inferred = self.infer(host, &client, table, &same_table).await?;
+            let key = self
+                .idempotency_key
+                .as_ref()
+                .map(|key| format!("{key}/{number}"));
+            let mut call = change(host, self.target(table, is_first, &inferred), key.as_ref());
+            call.body = content.clone();
             let spinner =
                 ProgressBar::new_spinner().with_message(format!("importing {}", file.display()));
             spinner.enable_steady_tick(Duration::from_millis(200));
@@ -182,7 +245,7 @@ impl Import {
             })?;
             match connection.json {
                 true => writeln!(io::stdout(), "{}", String::from_utf8_lossy(&answer.body))?,
-                false => tell(file, &table, &decoded(&answer.body)?)?,
+                false => tell(file, table, &decoded(&answer.body)?)?,
             }
             tables.push(table);
         }

@@ -53,7 +53,7 @@ impl Publish {
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let at_folder =
             |fault: String| Failure::Incomplete(format!("{}: {fault}", self.folder.display()));
-        let (client, published) = (
+        let (client, mut published) = (
             connection.client_for(host, Some(TIMEOUT)).await?,
             read_log(&self.folder).map_err(at_folder)?,
         );
@@ -62,6 +62,14 @@ impl Publish {
                 table: self.table.clone(),
             })
             .await?;
+        // An earlier version of the server has no column ids.
+        if let Ok(reply) = client
+            .send(&query(&Published::column_ids_query(&table), "json"))
+            .await
+        {
+            published
+                .set_column_ids(decoded::<serde_json::Value>(&reply.body)?["rows"][0][0].take());
+        }
         let (version, mut first_row, mut kept) = (table.summary.version, 0, 0);
         if let Some(mark) = published.mark_of(&table) {
             if mark.version == version {

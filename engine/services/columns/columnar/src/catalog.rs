@@ -20,7 +20,7 @@ const MAX_TABLES: usize = 10_000;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Catalog {
     pub(crate) tables: OrdMap<Name, Table>,
-    last_id: u64,
+    pub(crate) last_id: u64,
     pub(crate) keys: OrdMap<String, (u128, Done)>,
     /// The idempotency keys with their commit times, oldest first.
     pub(crate) key_times: Vector<(i64, String)>,
@@ -29,7 +29,7 @@ pub struct Catalog {
 /// Looks up the files that a transaction references.
 pub(crate) type FindFile<'a> = &'a dyn Fn(FileName) -> Option<Arc<File>>;
 
-fn conflict(name: &Name, what: &str) -> Error {
+pub(crate) fn conflict(name: &Name, what: &str) -> Error {
     ErrorKind::Conflict.because(format!(
         "a concurrent transaction {what} table {name}; retry the transaction"
     ))
@@ -49,27 +49,51 @@ impl Catalog {
         self.tables.iter()
     }
 
-    /// Finds a table by its schema-qualified name. An exact match wins; otherwise a unique case-insensitive match is
+    /// Returns the table with exactly this name.
+    pub fn get(&self, name: &Name) -> Option<&Table> {
+        self.tables.get(name)
+    }
+
+    /// Looks up a table by its schema-qualified name. An exact match wins; otherwise a unique case-insensitive match is
     /// used.
-    pub fn find(&self, name: &Name) -> Result<(&Name, &Table)> {
-        let is_alike = |one: &str, other: &str| one.to_lowercase() == other.to_lowercase();
+    pub fn lookup(&self, name: &Name) -> Option<(&Name, &Table)> {
+        let is_alike = |one: &str, other: &str| match one.is_ascii() && other.is_ascii() {
+            true => one.eq_ignore_ascii_case(other),
+            false => one.to_lowercase() == other.to_lowercase(),
+        };
         let mut alike = self.tables().filter(|(other, _)| {
-            is_alike(&other.schema, &name.schema) && is_alike(&other.table, &name.table)
+            is_alike(&other.table, &name.table) && is_alike(&other.schema, &name.schema)
         });
         self.tables
             .get_key_value(name)
             .or_else(|| alike.next().filter(|_| alike.next().is_none()))
-            .ok_or_else(|| {
-                let others = self
-                    .tables
-                    .keys()
-                    .filter(|other| other.schema == name.schema)
-                    .map(|other| other.table.as_str());
-                ErrorKind::NoTable.because(format!(
-                    "table {name} does not exist{}",
-                    suggestion(others, &name.table)
-                ))
-            })
+    }
+
+    /// Like [`lookup`](Self::lookup), but returns an error that suggests a similar name.
+    pub fn find(&self, name: &Name) -> Result<(&Name, &Table)> {
+        self.lookup(name).ok_or_else(|| {
+            let others = self
+                .tables
+                .keys()
+                .filter(|other| other.schema == name.schema)
+                .map(|other| other.table.as_str());
+            ErrorKind::NoTable.because(format!(
+                "table {name} does not exist{}",
+                suggestion(others, &name.table)
+            ))
+        })
+    }
+
+    /// Returns the views that need a relation.
+    pub fn dependents<'a>(&'a self, name: &'a Name) -> impl Iterator<Item = (&'a Name, &'a Table)> {
+        self.tables().filter(move |(_, table)| {
+            table
+                .schema()
+                .details
+                .view
+                .as_ref()
+                .is_some_and(|view| view.dependencies().any(|own| own == name))
+        })
     }
 
     /// Returns the result of an earlier request with this idempotency key, if any.
@@ -237,6 +261,13 @@ impl Change<'_> {
             self.catalog.tables.remove(name).ok_or_else(|| {
                 ErrorKind::NoTable.because(format!("table {name} does not exist"))
             })?;
+        if matches!(step, Step::Drop(_) | Step::Rename(..))
+            && self.catalog.dependents(name).next().is_some()
+        {
+            return Err(ErrorKind::Invalid.because(format!(
+                "cannot drop or rename {name}, because a view depends on it"
+            )));
+        }
         if self.begun.insert(table.id) {
             let last = table.version();
             table.versions.push_back(Version {
@@ -258,7 +289,14 @@ impl Change<'_> {
         let version = table.version().number;
         match step {
             Step::Create(..) | Step::Drop(_) | Step::Rename(..) => {}
-            Step::Redefine(_, schema) => {
+            Step::Redefine(name, schema) => {
+                let has_unseen_rows = self
+                    .bases
+                    .iter()
+                    .any(|base| base.id == table.id && base.added > 0);
+                if has_unseen_rows && schema.details.revision != table.schema().details.revision {
+                    return Err(conflict(name, "inserted rows into"));
+                }
                 table.schemas.retain(|(since, _)| *since < version);
                 table.schemas.push((version, Arc::new(schema.clone())));
             }

@@ -75,6 +75,13 @@ impl Draft {
         self.step_with(step, None)
     }
 
+    /// Makes the transaction conflict with a concurrent change to the definition of a table.
+    pub fn observe(&mut self, name: &Name) {
+        if !self.has_changed(name) {
+            self.transaction.seen.push(self.catalog.seen(name));
+        }
+    }
+
     /// Adds the rows of an upload to a table.
     pub fn insert_files(
         &mut self,

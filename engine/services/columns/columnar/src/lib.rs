@@ -12,6 +12,7 @@
 mod arrow;
 mod catalog;
 mod command;
+mod details;
 mod differences;
 mod draft;
 mod exchange;
@@ -24,10 +25,15 @@ mod packer;
 mod statement_memory;
 mod store;
 mod table;
+mod temporary;
+mod unique;
 mod view;
 
 pub use catalog::Catalog;
 pub use command::{Command, Done, Inserted, Key, Seen, Step, Transaction};
+pub use details::{
+    ColumnDetails, DETAILS_SINCE, Details, Sequence, Source, UniqueKey, ViewDefinition,
+};
 pub use draft::Draft;
 pub use exchange::{Batches, Exchange, Exporter, Nested, import, import_parquet};
 pub use file::{DiskFiles, File};
@@ -39,3 +45,4 @@ pub use packer::Packer;
 pub use statement_memory::statement_bytes;
 pub use store::{Sizes, Store, StoreOptions};
 pub use table::{Column, Schema, Table, Version};
+pub use temporary::Temporary;

@@ -4,6 +4,7 @@ use crate::{
     Catalog, Command, DiskFiles, Done, File, Merge, Merged, Mutant, Transaction,
     file::segment_of,
     table::{Data, Part},
+    unique,
 };
 use holdfast_host::Disk;
 use holdfast_planted::planted;
@@ -284,12 +285,13 @@ impl Store {
             .retain(|_, upload| upload.time + UPLOAD_TIMEOUT > now);
         let lost = || ErrorKind::Conflict.because("the upload expired; try again");
         let done = match command {
-            Command::Commit(transaction) => self.commit(&transaction, payload.len(), now),
+            Command::Commit(transaction) => self.commit(disk, &transaction, payload.len(), now)?,
             Command::CommitUploaded(upload) => {
                 let bytes = self.uploads.remove(&upload).unwrap_or_default().unfinished;
-                postcard::from_bytes(&bytes)
-                    .map_err(|_| lost())
-                    .and_then(|transaction| self.commit(&transaction, bytes.len(), now))
+                match postcard::from_bytes(&bytes) {
+                    Ok(transaction) => self.commit(disk, &transaction, bytes.len(), now)?,
+                    Err(_) => Err(lost()),
+                }
             }
             Command::Upload {
                 upload: id,
@@ -329,7 +331,13 @@ impl Store {
         Ok(done)
     }
 
-    fn commit(&mut self, transaction: &Transaction, bytes: usize, now: i64) -> sql::Result<Done> {
+    fn commit(
+        &mut self,
+        disk: &mut dyn Disk,
+        transaction: &Transaction,
+        bytes: usize,
+        now: i64,
+    ) -> Result<sql::Result<Done>> {
         self.buffered += bytes;
         let files: Vec<Arc<File>> = transaction
             .uploads
@@ -337,12 +345,31 @@ impl Store {
             .filter_map(|upload| self.uploads.remove(upload))
             .flat_map(|upload| upload.files)
             .collect();
-        self.catalog.commit(
+        let (before, mutant) = (self.catalog.clone(), self.options.mutant);
+        let done = self.catalog.commit(
             transaction,
             now,
             &|name| files.iter().find(|file| file.name == name).cloned(),
-            self.options.mutant,
-        )
+            mutant,
+        );
+        if !done.as_ref().is_ok_and(|done| !done.is_replayed) {
+            return Ok(done);
+        }
+
+        let mut files = DiskFiles::new(disk, &self.options.directory);
+        let Err(error) = unique::check(transaction, &before, &self.catalog, &mut files) else {
+            return Ok(done);
+        };
+        self.catalog = before;
+        match files.failure {
+            // Other replicas can read their files, so rejecting the transaction would make this one diverge.
+            Some(failure)
+                if self.options.mends || !matches!(failure, SegmentsError::Damaged { .. }) =>
+            {
+                Err(failure)
+            }
+            _ => Ok(Err(error)),
+        }
     }
 
     /// Flushes the buffered rows to files.

@@ -1,6 +1,6 @@
 //! A table: its versions, which are the same on all replicas, and the parts in which this replica stores its rows.
 
-use crate::{File, Ids, Mutant, file::zone_of};
+use crate::{Details, File, Ids, Mutant, file::zone_of};
 use holdfast_planted::planted;
 use holdfast_sql::{
     Array, Batch, Bitmap, ErrorKind, Field, Files, Moment, Result, Type, Value, Zone, quote,
@@ -34,7 +34,7 @@ pub struct Column {
 }
 
 /// The definition of a table.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schema {
     /// The columns.
     pub columns: Vec<Column>,
@@ -42,7 +42,9 @@ pub struct Schema {
     pub sort_by: Vec<u32>,
     /// The time for which a version is retained after it is superseded, in microseconds.
     pub history: i64,
-    last_id: u32,
+    pub(crate) last_id: u32,
+    /// The rest of the definition.
+    pub details: Details,
 }
 
 impl Default for Schema {
@@ -52,6 +54,7 @@ impl Default for Schema {
             sort_by: Vec::new(),
             history: DAY,
             last_id: ROW,
+            details: Details::default(),
         }
     }
 }
@@ -221,7 +224,8 @@ impl Table {
         self.schema_at(u64::MAX)
     }
 
-    pub(crate) fn schema_at(&self, version: u64) -> &Arc<Schema> {
+    /// Returns the schema of a retained version.
+    pub fn schema_at(&self, version: u64) -> &Arc<Schema> {
         &self.schemas[self.schemas.partition_point(|(since, _)| *since <= version) - 1].1
     }
 

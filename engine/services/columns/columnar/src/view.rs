@@ -1,10 +1,10 @@
 //! One version of a table, as queries read it.
 
-use crate::{Column, Ids, Table, table::Part};
+use crate::{Column, Ids, Schema, Table, table::Part};
 use holdfast_sql::{
-    self as sql, Array, Bitmap, ErrorKind, Files, Moment, Name, Result, Rows, Zone, bits,
+    self as sql, Array, Bitmap, ErrorKind, Files, Moment, Name, Result, Rows, Subtype, Zone, bits,
 };
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 #[derive(Debug)]
 pub(crate) struct View {
@@ -14,6 +14,8 @@ pub(crate) struct View {
     pieces: Vec<(Part, usize)>,
     next_row: u64,
     deleted: Arc<Ids>,
+    /// The subtypes of the leading columns.
+    subtypes: Vec<Subtype>,
 }
 
 impl View {
@@ -43,7 +45,27 @@ impl View {
             pieces,
             next_row,
             deleted,
+            subtypes: Vec::new(),
         })
+    }
+
+    fn into_table(self, name: &Name, schema: &Schema) -> sql::Table {
+        let subtypes = schema
+            .columns
+            .iter()
+            .map(|column| schema.type_of(column).subtype)
+            .collect();
+        let fields = self
+            .columns
+            .iter()
+            .map(|column| column.field.clone())
+            .collect();
+        sql::Table {
+            name: name.to_string(),
+            fields,
+            hidden: 1,
+            rows: Arc::new(View { subtypes, ..self }),
+        }
     }
 
     /// Reads all columns of a row group.
@@ -67,6 +89,10 @@ impl Rows for View {
     fn rows(&self, piece: usize) -> usize {
         let (part, group) = &self.pieces[piece];
         part.rows(*group).len()
+    }
+
+    fn subtype(&self, column: usize) -> Subtype {
+        self.subtypes.get(column).copied().unwrap_or_default()
     }
 
     fn zone(&self, piece: usize, column: usize) -> Option<Zone> {
@@ -113,20 +139,38 @@ impl Table {
         )
     }
 
+    /// Returns the current rows that have these ids.
+    pub(crate) fn rows_in(&self, ids: Range<u64>) -> Result<View> {
+        let (version, earlier) = (self.version(), (ids.start > 0).then_some(0..ids.start));
+        let deleted = self
+            .deleted(version.number)
+            .ranges()
+            .chain(earlier)
+            .collect();
+        View::new(
+            self.schema().columns.clone(),
+            &self.parts,
+            ids.end.min(version.next_row),
+            Arc::new(deleted),
+        )
+    }
+
     /// Returns the table for a query, at its current version or at an earlier one.
     pub fn view(&self, name: &Name, moment: Option<Moment>) -> Result<sql::Table> {
-        let view = self
+        let at_table = |error: sql::Error| error.at(format!("table {name}"));
+        let version = moment
+            .map_or(Ok(self.version()), |moment| self.find(moment))
+            .map_err(at_table)?;
+        Ok(self
             .view_at(moment)
-            .map_err(|error| error.at(format!("table {name}")))?;
-        Ok(sql::Table {
-            name: name.to_string(),
-            fields: view
-                .columns
-                .iter()
-                .map(|column| column.field.clone())
-                .collect(),
-            hidden: 1,
-            rows: Arc::new(view),
-        })
+            .map_err(at_table)?
+            .into_table(name, self.schema_at(version.number)))
+    }
+
+    /// Returns the current rows whose ids are at least `first_row`, for a query.
+    pub fn view_since(&self, name: &Name, first_row: u64) -> Result<sql::Table> {
+        Ok(self
+            .rows_in(first_row..u64::MAX)?
+            .into_table(name, self.schema()))
     }
 }

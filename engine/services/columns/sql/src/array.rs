@@ -2,7 +2,7 @@ use crate::{Type, Value, value::order_floats};
 use polars_arrow::{
     array::{
         Array as Arrow, BinaryViewArray, BooleanArray, MutableBinaryViewArray, MutableBooleanArray,
-        MutablePrimitiveArray, PrimitiveArray,
+        MutablePrimitiveArray, PrimitiveArray, View,
     },
     bitmap::Bitmap,
     compute::concatenate::concatenate_unchecked,
@@ -264,6 +264,33 @@ pub fn bits<T>(items: &[T], mut test: impl FnMut(&T) -> bool) -> Bitmap {
     let mut bytes: Vec<u8> = whole.iter().map(|chunk| byte(chunk)).collect();
     bytes.push(byte(rest));
     Bitmap::from_u8_vec(bytes, items.len())
+}
+
+/// Remembers a result for recent strings of one array. The strings of a dictionary-encoded column share their views, so a
+/// view serves as a dictionary code.
+pub(crate) struct ViewCache<T>(Vec<Option<(u128, T)>>);
+
+impl<T> Default for ViewCache<T> {
+    fn default() -> Self {
+        ViewCache(Vec::new())
+    }
+}
+
+impl<T> ViewCache<T> {
+    const BITS: u32 = 9;
+
+    #[inline]
+    pub fn get(&mut self, view: &View, compute: impl FnOnce() -> T) -> &T {
+        if self.0.is_empty() {
+            self.0.resize_with(1 << Self::BITS, || None);
+        }
+        let view = view.as_u128();
+        let hash = (view as u64 ^ ((view >> 64) as u64).rotate_left(21))
+            .wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let slot = &mut self.0[(hash >> (64 - Self::BITS)) as usize];
+        slot.take_if(|(known, _)| *known != view);
+        &slot.get_or_insert_with(|| (view, compute())).1
+    }
 }
 
 /// An array builder.

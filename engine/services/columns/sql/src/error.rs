@@ -40,7 +40,7 @@ pub enum ErrorKind {
     Division,
     /// A scalar subquery returned more than one row.
     Cardinality,
-    /// A null violates a `NOT NULL` constraint.
+    /// A row violates a constraint, such as `NOT NULL`.
     NotNull,
     /// The query exceeds its memory limit.
     Memory,
@@ -112,6 +112,22 @@ impl Error {
     /// Creates an error for an unsupported SQL feature.
     pub fn unsupported(what: impl std::fmt::Display) -> Error {
         ErrorKind::Unsupported.because(format!("{} is not supported", excerpt(&what.to_string())))
+    }
+
+    /// Returns the SQLSTATE code. It is more specific than that of the kind for messages that PostgreSQL has too.
+    pub fn sqlstate(&self) -> &'static str {
+        let specific = [
+            (ErrorKind::NotNull, "duplicate key value", "23505"),
+            (ErrorKind::NotNull, "new row for relation", "23514"),
+            (ErrorKind::Value, "value too long", "22001"),
+            (ErrorKind::Invalid, "cannot drop", "2BP01"),
+            (ErrorKind::Invalid, "cursor ", "34000"),
+            (ErrorKind::Invalid, "prepared statement ", "26000"),
+        ];
+        let found = specific
+            .into_iter()
+            .find(|(kind, start, _)| self.kind == *kind && self.message.starts_with(start));
+        found.map_or(self.kind.sqlstate(), |(.., code)| code)
     }
 
     /// Prefixes the message with the location of the error.

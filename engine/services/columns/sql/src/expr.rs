@@ -1,6 +1,9 @@
 //! Bound expressions, with resolved names and checked types.
 
-use crate::{Batch, Type, Value, eval::Pattern, functions::Function, run::KeySet};
+use crate::{
+    Batch, ExternalFunction, SqlType, Subtype, Type, Value, eval::Pattern, functions::Function,
+    run::KeySet,
+};
 use std::{
     collections::BTreeSet,
     fmt,
@@ -16,8 +19,7 @@ pub(crate) struct Var {
     pub id: Id,
     pub ty: Type,
     pub nullable: bool,
-    /// See [`Expr::is_widened`].
-    pub is_widened: bool,
+    pub subtype: Subtype,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -26,9 +28,7 @@ pub(crate) struct Expr {
     pub ty: Type,
     /// Whether it can be null.
     pub nullable: bool,
-    /// Whether this `bigint` is an `integer` in PostgreSQL. Integer arithmetic always has 64 bits here, but the type of a
-    /// sum, and so the result of dividing it, depends on the difference.
-    pub is_widened: bool,
+    pub subtype: Subtype,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -64,6 +64,7 @@ pub(crate) enum Op {
     /// Membership in the keys of the other side of a join.
     Among(Arc<KeySet>),
     Function(&'static Function),
+    External(Arc<ExternalFunction>),
     Random(Counter),
     /// Evaluates the first argument once, and returns the second, which may use it several times.
     Let(usize),
@@ -88,6 +89,18 @@ impl Comparison {
             Self::Greater => Self::Less,
             Self::GreaterOrEqual => Self::LessOrEqual,
             same => same,
+        }
+    }
+
+    /// Returns whether it holds for operands in this order.
+    pub fn holds(self, order: std::cmp::Ordering) -> bool {
+        match self {
+            Self::Equal => order.is_eq(),
+            Self::NotEqual => order.is_ne(),
+            Self::Less => order.is_lt(),
+            Self::LessOrEqual => order.is_le(),
+            Self::Greater => order.is_gt(),
+            Self::GreaterOrEqual => order.is_ge(),
         }
     }
 
@@ -134,7 +147,7 @@ impl From<Var> for Expr {
             kind: Kind::Column(var.id),
             ty: var.ty,
             nullable: var.nullable,
-            is_widened: var.is_widened,
+            subtype: var.subtype,
         }
     }
 }
@@ -146,7 +159,7 @@ impl Expr {
             nullable: value.is_null(),
             kind: Kind::Literal(value),
             ty,
-            is_widened: false,
+            subtype: Subtype::None,
         }
     }
 
@@ -167,7 +180,7 @@ impl Expr {
     pub fn call(op: Op, ty: Type, arguments: Vec<Expr>) -> Expr {
         let nullable = match &op {
             Op::IsNull | Op::Random(_) => false,
-            Op::TryCast => true,
+            Op::TryCast | Op::External(_) => true,
             Op::Function(function) if function.makes_nulls => true,
             Op::Coalesce => arguments.iter().all(|argument| argument.nullable),
             Op::Case => arguments
@@ -175,34 +188,34 @@ impl Expr {
                 .any(|branch| branch[branch.len() - 1].nullable),
             _ => arguments.iter().any(|argument| argument.nullable),
         };
-        let is_constant = !matches!(op, Op::Random(_))
-            && arguments.iter().all(|argument| argument.value().is_some());
-        let keeps_width = match &op {
-            Op::Function(function) => {
-                function.result.is_err() || function.name().starts_with("bit")
-            }
-            _ => matches!(op, Op::Arithmetic(_) | Op::Case | Op::Coalesce | Op::Let(_)),
-        };
-        let mut numbers = arguments.iter().filter(|argument| argument.ty.is_number());
-        let is_widened = ty == Type::Int64 && keeps_width && numbers.all(Expr::fits_integer);
+        let is_constant =
+            !op.is_volatile() && arguments.iter().all(|argument| argument.value().is_some());
+        let subtype = op.subtype(ty, &arguments);
         let call = Expr {
             kind: Kind::Call(op, arguments),
             ty,
             nullable,
-            is_widened,
+            subtype,
         };
         match is_constant.then(|| call.constant()) {
-            Some(Ok(value)) => Expr {
-                is_widened,
-                ..Expr::literal(ty, value)
-            },
+            Some(Ok(value)) => Expr::literal(ty, value).refined(subtype),
             _ => call,
         }
     }
 
+    pub fn sql_type(&self) -> SqlType {
+        self.ty.with(self.subtype)
+    }
+
+    /// Changes the subtype, but not the values.
+    pub fn refined(self, subtype: Subtype) -> Expr {
+        Expr { subtype, ..self }
+    }
+
     /// Returns whether PostgreSQL's type for it is `smallint` or `integer`, or is inferred from the context.
     pub fn fits_integer(&self) -> bool {
-        self.is_widened || matches!(self.ty, Type::Int16 | Type::Int32 | Type::Text)
+        self.subtype == Subtype::Widened
+            || matches!(self.ty, Type::Int16 | Type::Int32 | Type::Text)
     }
 
     pub fn test(op: Op, arguments: Vec<Expr>) -> Expr {
@@ -229,7 +242,7 @@ impl Expr {
 
     /// Returns an expression that has this value where the condition holds, and is null elsewhere.
     pub fn only_if(self, condition: Expr) -> Expr {
-        let null = Expr::null(Type::Text).cast(self.ty);
+        let null = Expr::null(self.ty).refined(self.subtype);
         Expr::call(Op::Case, self.ty, vec![condition, self, null])
     }
 
@@ -280,6 +293,25 @@ impl Expr {
         }
     }
 
+    /// Destructures a comparison of which one operand does not use the `right` columns, and the other not the `left` ones.
+    /// The operands are returned in that order.
+    pub fn comparison_between(
+        &self,
+        left: &BTreeSet<Id>,
+        right: &BTreeSet<Id>,
+    ) -> Option<(&Expr, Comparison, &Expr)> {
+        let Kind::Call(Op::Compare(comparison), sides) = &self.kind else {
+            return None;
+        };
+        let orders = [
+            (&sides[0], *comparison, &sides[1]),
+            (&sides[1], comparison.swapped(), &sides[0]),
+        ];
+        orders
+            .into_iter()
+            .find(|(one, _, other)| !one.uses(right) && !other.uses(left))
+    }
+
     /// Returns whether the predicate holds for this expression or any subexpression.
     pub fn any(&self, test: &mut dyn FnMut(&Expr) -> bool) -> bool {
         test(self)
@@ -305,7 +337,7 @@ impl Expr {
 
     /// Returns whether each evaluation can give a different result.
     pub fn is_random(&self) -> bool {
-        self.any(&mut |part| matches!(part.kind, Kind::Call(Op::Random(_), _)))
+        self.any(&mut |part| matches!(&part.kind, Kind::Call(op, _) if op.is_volatile()))
     }
 
     /// Returns whether evaluation can fail for some input.
@@ -313,7 +345,10 @@ impl Expr {
         self.any(&mut |part| {
             matches!(
                 part.kind,
-                Kind::Call(Op::Arithmetic(_) | Op::Cast | Op::Function(_), _)
+                Kind::Call(
+                    Op::Arithmetic(_) | Op::Cast | Op::Function(_) | Op::External(_),
+                    _
+                )
             )
         })
     }
@@ -334,13 +369,17 @@ impl Expr {
         self.replace(&mut |part| {
             let id = part.column()?;
             let (_, definition) = definitions.iter().find(|(var, _)| var.id == id)?;
-            Some(definition.clone().cast(part.ty))
+            Some(definition.clone().cast(part.ty).refined(part.subtype))
         });
     }
 
     /// Casts the expression. The caller must ensure that the cast is valid.
     pub fn cast(self, ty: Type) -> Expr {
-        let is_widened = ty == Type::Int64 && self.fits_integer();
+        let subtype = match ty {
+            Type::Int64 if self.fits_integer() => Subtype::Widened,
+            _ if ty == self.ty => self.subtype,
+            _ => Subtype::None,
+        };
         let cast = match self.kind {
             _ if self.ty == ty => self,
             Kind::Literal(Value::Null) | Kind::Parameter(_) => Expr { ty, ..self },
@@ -348,7 +387,7 @@ impl Expr {
             Kind::Column(_) if self.ty.is_within(ty) => Expr { ty, ..self },
             _ => Expr::call(Op::Cast, ty, vec![self]),
         };
-        Expr { is_widened, ..cast }
+        cast.refined(subtype)
     }
 
     /// Splits the expression into the conditions that `op` combines.
@@ -391,6 +430,43 @@ impl Expr {
     }
 }
 
+impl Op {
+    fn is_volatile(&self) -> bool {
+        match self {
+            Op::External(function) => function.is_volatile,
+            other => matches!(other, Op::Random(_)),
+        }
+    }
+
+    /// Returns the subtype of a result of this type.
+    fn subtype(&self, ty: Type, arguments: &[Expr]) -> Subtype {
+        let (source, keeps_width) = match self {
+            Op::External(function) => return function.result.subtype,
+            Op::Function(function) => match function.result {
+                Ok(_) if !function.name().starts_with("bit") => return function.subtype,
+                result => (result.err().map(|at| &arguments[at]), true),
+            },
+            Op::Arithmetic(_)
+                if arguments
+                    .iter()
+                    .all(|argument| argument.subtype == Subtype::Hours) =>
+            {
+                return Subtype::Hours;
+            }
+            Op::Arithmetic(_) => (None, true),
+            Op::Case | Op::Coalesce | Op::Let(_) => (arguments.last(), true),
+            _ => (None, false),
+        };
+        let mut numbers = arguments.iter().filter(|argument| argument.ty.is_number());
+        match source.filter(|source| source.ty == ty && source.subtype != Subtype::Widened) {
+            _ if ty == Type::Int64 && keeps_width && numbers.all(Expr::fits_integer) => {
+                Subtype::Widened
+            }
+            source => source.map_or(Subtype::None, |source| source.subtype),
+        }
+    }
+}
+
 impl fmt::Display for Op {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -408,6 +484,7 @@ impl fmt::Display for Op {
             Op::Matches(pattern) => return write!(f, "MATCHES '{}'", pattern.source),
             Op::Among(_) => "IN join keys",
             Op::Function(function) => function.name(),
+            Op::External(function) => &function.name,
             Op::Random(_) => "random",
             Op::Let(_) => "let",
         })

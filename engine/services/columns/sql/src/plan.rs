@@ -7,6 +7,8 @@ use crate::{
 };
 use std::{collections::BTreeSet, sync::Arc};
 
+const UNIT: &str = "one row";
+
 #[derive(Clone, Debug)]
 pub(crate) enum Plan {
     /// Scans the rows for which all conditions hold. It has one output column per table column.
@@ -30,6 +32,7 @@ pub(crate) enum Plan {
     Shared(Arc<Shared>, Vec<Var>),
     Recursive(Box<Recursive>),
     Lateral(Box<Lateral>),
+    Unnest(Box<Unnest>),
     /// `generate_series`, with its first value, last value and step.
     Series(Var, Vec<Expr>, SessionZone),
 }
@@ -43,6 +46,28 @@ pub(crate) struct Recursive {
     pub working: Arc<WorkingTable>,
     pub is_distinct: bool,
     pub columns: Vec<Var>,
+}
+
+/// Repeats each row for the elements of its arrays. Shorter arrays are padded with nulls.
+#[derive(Clone, Debug)]
+pub(crate) struct Unnest {
+    pub input: Plan,
+    /// The column for the elements of each array.
+    pub arrays: Vec<(Var, Expr)>,
+    /// The column that numbers the elements.
+    pub number: Option<Var>,
+    /// Whether a row without elements is kept.
+    pub is_outer: bool,
+}
+
+impl Unnest {
+    pub fn added(&self) -> Vec<Var> {
+        self.arrays
+            .iter()
+            .map(|(var, _)| *var)
+            .chain(self.number)
+            .collect()
+    }
 }
 
 /// A join that runs its right side for each left row.
@@ -177,10 +202,14 @@ impl Plan {
     /// Returns a plan that produces one row with no columns.
     pub fn unit() -> Plan {
         Plan::Scan(
-            Arc::new(Table::of("one row", Vec::new(), &[Vec::new()])),
+            Arc::new(Table::of(UNIT, Vec::new(), &[Vec::new()])),
             Vec::new(),
             Vec::new(),
         )
+    }
+
+    pub fn is_unit(&self) -> bool {
+        matches!(self, Plan::Scan(table, columns, _) if table.name == UNIT && columns.is_empty())
     }
 
     pub fn filter(self, conditions: Vec<Expr>) -> Plan {
@@ -212,6 +241,7 @@ impl Plan {
             Plan::Recursive(query) => query.columns.clone(),
             Plan::Lateral(join) => [join.left.outputs(), join.right.outputs()].concat(),
             Plan::Series(var, ..) => vec![*var],
+            Plan::Unnest(unnest) => [unnest.input.outputs(), unnest.added()].concat(),
             Plan::Filter(input, _) | Plan::Sort(input, ..) | Plan::Limit(input, ..) => {
                 input.outputs()
             }
@@ -279,6 +309,10 @@ impl Plan {
             Plan::Union(inputs, _) => (inputs.iter_mut().collect(), vec![]),
             Plan::Apply(input, _, subquery) => (vec![input, subquery], vec![]),
             Plan::Shared(..) => (vec![], vec![]),
+            Plan::Unnest(unnest) => (
+                vec![&mut unnest.input],
+                unnest.arrays.iter_mut().map(|(_, array)| array).collect(),
+            ),
             Plan::Recursive(query) => (vec![&mut query.start, &mut query.step], vec![]),
             Plan::Lateral(join) => (vec![&mut join.left, &mut join.right], vec![]),
             Plan::Series(_, arguments, _) => (vec![], arguments.iter_mut().collect()),
@@ -334,6 +368,7 @@ impl Plan {
             Plan::Recursive(_) => "Recursive union".into(),
             Plan::Lateral(_) => "Lateral join".into(),
             Plan::Series(..) => "Series".into(),
+            Plan::Unnest(_) => "Unnest".into(),
             Plan::Apply(..) => "Run the subquery for each distinct set of outer values".into(),
         };
         let (inputs, exprs) = self.parts();

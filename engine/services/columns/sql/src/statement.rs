@@ -1,6 +1,6 @@
 //! Parsed statements, before name resolution.
 
-use crate::{Field, quote};
+use crate::{Command, Field, quote};
 use serde::{Deserialize, Serialize};
 use sqlparser::ast;
 use std::fmt;
@@ -91,6 +91,8 @@ pub fn suggestion<'a>(names: impl Iterator<Item = &'a str>, wanted: &str) -> Str
 pub struct Select {
     pub(crate) query: Box<ast::Query>,
     pub(crate) has_select: bool,
+    /// Whether it calls `nextval` or `setval`.
+    pub(crate) uses_sequences: bool,
 }
 
 impl Select {
@@ -105,7 +107,7 @@ impl Select {
 #[non_exhaustive]
 pub struct Parsed {
     /// The statement.
-    pub statement: Statement,
+    pub command: Command,
     /// The name in ClickHouse's `FORMAT` clause.
     pub format: Option<String>,
     /// The names and values in ClickHouse's `SETTINGS` clauses.

@@ -1,9 +1,9 @@
 //! Tables, as a query reads them.
 
-use crate::{Array, Batch, Bitmap, Field, Result, Value};
+use crate::{Array, Batch, Bitmap, Error, Field, Result, Subtype, Value};
 use polars_compute::min_max::MinMaxKernel;
 use serde::{Deserialize, Serialize};
-use std::{fmt::Debug, ops::Range, sync::Arc};
+use std::{any::Any, fmt::Debug, ops::Range, sync::Arc};
 
 /// One version of a table.
 #[derive(Clone, Debug)]
@@ -29,6 +29,38 @@ impl Table {
         }
     }
 
+    /// Refines the types of the columns.
+    #[must_use]
+    pub fn with_subtypes(self, subtypes: Vec<Subtype>) -> Table {
+        let places = (0..self.fields.len()).zip(subtypes).collect();
+        Table {
+            rows: Arc::new(Projected(self.rows, places)),
+            ..self
+        }
+    }
+
+    /// Keeps the visible columns at these indexes under new names, and all hidden columns.
+    #[must_use]
+    pub fn project(self, columns: &[(usize, String)]) -> Table {
+        let hidden = (self.fields.len() - self.hidden..self.fields.len())
+            .map(|at| (at, self.fields[at].name.clone()));
+        let column = |(at, name): (usize, String)| {
+            (
+                Field {
+                    name,
+                    ..self.fields[at].clone()
+                },
+                (at, self.rows.subtype(at)),
+            )
+        };
+        let (fields, places) = columns.iter().cloned().chain(hidden).map(column).unzip();
+        Table {
+            fields,
+            rows: Arc::new(Projected(self.rows, places)),
+            ..self
+        }
+    }
+
     /// Creates an in-memory table from rows.
     pub fn of(name: impl Into<String>, fields: Vec<Field>, rows: &[Vec<Value>]) -> Table {
         let batch = Batch::of(fields.iter().map(|field| field.ty), rows);
@@ -43,6 +75,11 @@ pub trait Rows: Debug + Send + Sync {
 
     /// Returns the number of rows in a row group, including invisible ones.
     fn rows(&self, piece: usize) -> usize;
+
+    /// Returns the refinement of a column's type.
+    fn subtype(&self, _column: usize) -> Subtype {
+        Subtype::None
+    }
 
     /// Returns the bounds of a column in a row group, if known.
     fn zone(&self, _piece: usize, _column: usize) -> Option<Zone> {
@@ -73,10 +110,40 @@ pub struct FileName {
     pub length: u64,
 }
 
-/// Reads the files of tables.
+/// A temporary file that [`Files::create_scratch`] has created. Dropping it must remove the file.
+pub type Scratch = Box<dyn Any + Send>;
+
+/// Work that can run on another thread, with that thread's access to files.
+pub type Task = Box<dyn FnOnce(&mut dyn Files) + Send>;
+
+/// Reads the files of tables. It may also provide temporary files and other threads; without them, a query runs in memory
+/// on the caller's thread.
 pub trait Files {
     /// Reads a byte range of a file.
     fn read(&mut self, file: FileName, range: Range<u64>) -> Result<Vec<u8>>;
+
+    /// Creates an empty temporary file, if that is possible.
+    fn create_scratch(&mut self) -> Option<Scratch> {
+        None
+    }
+
+    /// Appends to a temporary file.
+    fn write_scratch(&mut self, _file: &mut Scratch, _bytes: &[u8]) -> Result<()> {
+        Err(Error::unsupported("a temporary file"))
+    }
+
+    /// Reads a byte range of a temporary file.
+    fn read_scratch(&mut self, _file: &Scratch, _range: Range<u64>) -> Result<Vec<u8>> {
+        Err(Error::unsupported("a temporary file"))
+    }
+
+    /// Returns the number of other threads that a query may use. It does not affect the result.
+    fn workers(&self) -> usize {
+        0
+    }
+
+    /// Runs a task on another thread, at any later time or never. A query does not wait for a task that has not started.
+    fn spawn(&mut self, _task: Task) {}
 }
 
 /// A zone map entry: bounds on the values of a column in a row group.
@@ -141,6 +208,42 @@ impl Rows for InMemory {
     ) -> Result<Array> {
         let array = &self.0[piece].columns[column];
         Ok(mask.map_or_else(|| array.clone(), |mask| array.filter(mask)))
+    }
+}
+
+/// Some columns of other rows, each given by its index and subtype.
+#[derive(Debug)]
+struct Projected(Arc<dyn Rows>, Vec<(usize, Subtype)>);
+
+impl Rows for Projected {
+    fn pieces(&self) -> usize {
+        self.0.pieces()
+    }
+
+    fn rows(&self, piece: usize) -> usize {
+        self.0.rows(piece)
+    }
+
+    fn subtype(&self, column: usize) -> Subtype {
+        self.1[column].1
+    }
+
+    fn zone(&self, piece: usize, column: usize) -> Option<Zone> {
+        self.0.zone(piece, self.1[column].0)
+    }
+
+    fn visible(&self, files: &mut dyn Files, piece: usize) -> Result<Option<Bitmap>> {
+        self.0.visible(files, piece)
+    }
+
+    fn read(
+        &self,
+        files: &mut dyn Files,
+        piece: usize,
+        column: usize,
+        mask: Option<&Bitmap>,
+    ) -> Result<Array> {
+        self.0.read(files, piece, self.1[column].0, mask)
     }
 }
 

@@ -14,6 +14,18 @@ impl Type {
         let trimmed = text.trim_ascii();
         let value = match self {
             Type::Text => Some(text.into()),
+            _ if let Some(infinity) = self.infinity()
+                && trimmed
+                    .strip_prefix('-')
+                    .unwrap_or(trimmed)
+                    .eq_ignore_ascii_case("infinity") =>
+            {
+                Some(Value::Int(if trimmed.starts_with('-') {
+                    -infinity
+                } else {
+                    infinity
+                }))
+            }
             Type::Json => serde_json::from_str::<serde::de::IgnoredAny>(text)
                 .ok()
                 .map(|_| text.into()),
@@ -83,6 +95,9 @@ impl Type {
             }
             (Value::Text(bytes), _) => out.extend(bytes),
             (Value::Float(number), _) => write_float(*number, self, out),
+            (Value::Int(number), _) if self.is_infinite(*number) => {
+                out.extend(&b"-infinity"[usize::from(*number > 0)..])
+            }
             (Value::Int(days), Type::Date) => time::write_date(*days as i64, out),
             (Value::Int(micros), Type::Time) => time::write_time(*micros as u64, out),
             (Value::Int(micros), Type::Timestamp | Type::TimestampTz) => {

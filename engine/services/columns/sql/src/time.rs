@@ -124,7 +124,7 @@ pub fn read_timestamp(mut text: &str) -> Option<Written> {
     read_after(date(year, month, day)?, text)
 }
 
-/// Parses a timestamp in SQL. Besides the forms of [`read_timestamp`], it may begin like `Jan 31, 2025` or
+/// Parses a timestamp in SQL. Besides the forms of [`read_timestamp`], it may begin like `01/31/2025`, `Jan 31, 2025` or
 /// `31 January 2025`.
 pub(crate) fn read_literal(text: &str) -> Option<Written> {
     let mut text = text.trim_ascii();
@@ -133,6 +133,11 @@ pub(crate) fn read_literal(text: &str) -> Option<Written> {
     }
     let separators = [' ', ',', '-'];
     let leading_day = number(&mut text, 1..=2);
+    if let (Some(month), Some(())) = (leading_day, skip(&mut text, &['/'])) {
+        let day = number(&mut text, 1..=2)?;
+        skip(&mut text, &['/'])?;
+        return read_after(date(number(&mut text, 4..=4)?, month, day)?, text);
+    }
     let rest = text.trim_start_matches(separators);
     let (name, rest) = rest.split_at(rest.find(separators)?);
     let is_named =
@@ -383,6 +388,21 @@ impl Interval {
         } else {
             out.pop();
         }
+    }
+
+    /// Returns whether the text of an interval has no unit longer than an hour.
+    pub(crate) fn is_in_hours(text: &str) -> bool {
+        let mut units = text
+            .split(|letter: char| !letter.is_alphabetic())
+            .filter_map(Interval::of_unit);
+        units.all(|unit| (1..DAY).contains(&unit.micros))
+    }
+
+    /// Formats an interval without months, and without converting hours to days.
+    pub(crate) fn in_hours(self) -> String {
+        let mut text = Vec::from_iter((self.micros < 0).then_some(b'-'));
+        write_time(self.micros.unsigned_abs(), &mut text);
+        String::from_utf8_lossy(&text).into_owned()
     }
 
     /// Adds the interval to a timestamp. The day is clamped to the last day of the resulting month.

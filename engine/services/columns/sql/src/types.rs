@@ -142,6 +142,20 @@ impl Type {
             .is_some_and(|(one, two)| one.0 + spare <= two.0 && one.1 <= two.1)
     }
 
+    /// Returns the value that represents `infinity`, for dates and timestamps. Its negation is `-infinity`.
+    pub fn infinity(self) -> Option<i128> {
+        match self {
+            Type::Date => Some(i32::MAX.into()),
+            Type::Timestamp | Type::TimestampTz => Some(i64::MAX.into()),
+            _ => None,
+        }
+    }
+
+    /// Returns whether this integer represents `infinity` or `-infinity`.
+    pub fn is_infinite(self, number: i128) -> bool {
+        self.infinity() == Some(number.saturating_abs())
+    }
+
     /// Returns whether this integer is in range for the type.
     pub fn holds(self, number: i128) -> bool {
         use crate::time::{DAY, DAYS};
@@ -149,6 +163,7 @@ impl Type {
             Type::Int16 => i16::try_from(number).is_ok(),
             Type::Int32 => i32::try_from(number).is_ok(),
             Type::Decimal(precision, _) => number.unsigned_abs() < power(precision) as u128,
+            _ if self.is_infinite(number) => true,
             Type::Date => DAYS.contains(&number),
             Type::Time => (0..i128::from(DAY)).contains(&number),
             Type::Timestamp | Type::TimestampTz => DAYS.contains(&number.div_euclid(DAY.into())),

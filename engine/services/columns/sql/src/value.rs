@@ -65,6 +65,15 @@ pub(crate) fn order_floats(one: f64, other: f64) -> Ordering {
         .unwrap_or_else(|| one.is_nan().cmp(&other.is_nan()))
 }
 
+/// Returns an integer that is ordered as the number is in SQL.
+pub(crate) fn ordered_bits(number: f64) -> u64 {
+    match number + 0.0 {
+        number if number.is_nan() => u64::MAX,
+        number if number < 0.0 => !number.to_bits(),
+        number => number.to_bits() | 1 << 63,
+    }
+}
+
 /// Values of the same type compare in SQL order, with null last.
 impl Ord for Value {
     fn cmp(&self, other: &Value) -> Ordering {

@@ -147,6 +147,9 @@ impl SessionZone {
 
     /// Formats a `timestamptz` as local time with its offset.
     pub(crate) fn show(&self, utc: i64) -> String {
+        if Type::TimestampTz.is_infinite(utc.into()) {
+            return Type::TimestampTz.show(&utc.into());
+        }
         let offset = self.offset(utc);
         Type::Timestamp.show(&(utc + offset).into()) + &offset_text(offset)
     }

@@ -92,6 +92,11 @@ pub(super) const IMPORT: Operation = Operation {
             Kind::Switch,
             "Drops and recreates the table in one transaction.",
         ),
+        Parameter::query(
+            "infer",
+            Kind::Switch,
+            "Changes nothing, and returns the columns that the import would create. One without values has the type `unknown`.",
+        ),
         IDEMPOTENCY,
     ],
     types: None,
@@ -146,6 +151,7 @@ fn import_options(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
     };
     let import = Import {
         replaces: query.switch("replace")?,
+        only_infers: query.switch("infer")?,
         sort_by: query
             .text("order_by")?
             .unwrap_or_default()
@@ -192,7 +198,7 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let spool = Spool::of_body(&session.columns, &mut call)
         .await
         .map_err(problem)?;
-    session.key = key(&call, spool.fingerprint())?;
+    session.key = key(&call, spool.fingerprint())?.filter(|_| !import.only_infers);
     let input = Some(Arc::new(Input {
         spool,
         start: 0,
@@ -212,7 +218,13 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let created = report
         .created
         .iter()
-        .map(|field| ColumnReply::of(field, None))
+        .map(|field| match report.untyped.contains(&field.name) {
+            true => ColumnReply {
+                ty: "unknown".into(),
+                ..ColumnReply::of(field, None)
+            },
+            false => ColumnReply::of(field, None),
+        })
         .collect();
     let mut response = json_reply(&ImportReply {
         rows: done.rows,

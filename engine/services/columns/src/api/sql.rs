@@ -230,17 +230,19 @@ fn parameter(json: &RawValue) -> holdfast_columnar::sql::Result<(Type, Option<Va
 fn as_one_transaction(requests: &mut Vec<Request>) -> holdfast_columnar::sql::Result<()> {
     if let [first, between @ .., last] = &mut requests[..]
         && !between.is_empty()
-        && let Statement::Control(Control::Begin(modes)) = *first.statement
-        && matches!(*last.statement, Statement::Control(Control::Commit))
+        && let Some(&Statement::Control(Control::Begin(modes))) = first.statement()
+        && matches!(last.statement(), Some(Statement::Control(Control::Commit)))
     {
-        first.statement = Statement::Control(Control::SetModes(modes)).into();
+        first.command = std::sync::Arc::new(Statement::Control(Control::SetModes(modes)).into());
         requests.pop();
     }
 
     for request in requests {
         if matches!(
-            *request.statement,
-            Statement::Control(Control::Begin(_) | Control::Commit | Control::Rollback)
+            request.statement(),
+            Some(Statement::Control(
+                Control::Begin(_) | Control::Commit | Control::Rollback
+            ))
         ) {
             return Err(ErrorKind::Unsupported.because("a request runs in one transaction, so BEGIN and COMMIT may only enclose all of its statements"));
         }
@@ -276,14 +278,15 @@ async fn run(
     for request in &requests {
         session.execute(request).await?;
     }
-    let reply = if last.statement.has_rows() {
+    let reply = if last.is_streamed() {
         session.execute(&last).await?
     } else {
         session.execute_last(&last).await?
     };
     let mut response = match reply {
         Reply::Rows(answer) => {
-            let (encoder, media_type) = encoder(format, Dialect::Postgres, &answer.fields)?;
+            let (encoder, media_type) =
+                encoder(format, Dialect::Postgres, &answer.fields, &answer.types)?;
             let mut response = Response::new(answer.into_body(encoder).await?);
             // Commit only now, so that a failed query rolls back the preceding statements.
             session.end().await?;

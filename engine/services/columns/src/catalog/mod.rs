@@ -1,81 +1,108 @@
-//! The tables visible to a statement: user tables, tables of other services, and system catalogues.
+//! The relations visible to a statement: those of users, tables of other services, and system catalogues.
 
+mod functions;
+mod postgres;
+mod sequences;
+mod show;
+mod standard;
 mod system;
+mod views;
 
 use crate::{
     Columns,
     access::{check_table, visible},
+    activity::Activity,
     handle::{READS, error_of},
+    session::Settings,
 };
-use holdfast_api::auth::Identity;
+use holdfast_api::{Scope, auth::Identity};
 use holdfast_columnar::{
-    self as columnar,
+    self as columnar, Temporary,
     sql::{
-        self, Batch, Dialect, Environment, ErrorKind, Field, Moment, Name, Planner, Reservation,
-        Result, Statement, Table, Type, Value,
+        self, Batch, Dialect, Environment, ErrorKind, ExternalFunction, Moment, Name, Planner,
+        Reservation, Result, Table, View, command::RelationKind,
     },
 };
-use std::{cell::Cell, collections::BTreeMap};
+pub(crate) use sequences::{Sequences, UsedValues};
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex},
+};
+pub(crate) use system::{MAX_CHECKS, MAX_KEYS};
+pub(crate) use views::{Fixed, Recorder, Sources, plan, stored_order};
 
 /// The schema that exposes the data of other services.
 const OWN: &str = "holdfast";
-/// The base of the PostgreSQL OIDs of user tables.
-const FIRST_OID: i64 = 16_384;
 
 /// Returns whether this is a system schema, in which tables cannot be created.
 pub(crate) fn is_system(schema: &str) -> bool {
-    [OWN, "pg_catalog", "information_schema", "system"].contains(&schema.to_lowercase().as_str())
+    [OWN, "pg_catalog", "information_schema", "system"]
+        .iter()
+        .any(|system| system.eq_ignore_ascii_case(schema))
 }
 
-/// Returns the tables, without the hidden placeholders for empty schemas.
-pub(crate) fn user_tables(
+/// Returns the relations, without the hidden placeholders for empty schemas.
+pub(crate) fn user_relations(
     catalog: &columnar::Catalog,
 ) -> impl Iterator<Item = (&Name, &columnar::Table)> {
     catalog.tables().filter(|(name, _)| !name.is_schema())
 }
 
-/// Qualifies a name with the first schema in the search path that has such a table, or else with the first schema.
-pub(crate) fn qualify(catalog: &columnar::Catalog, search_path: &[String], name: &Name) -> Name {
-    let mut candidates = search_path.iter().map(|schema| name.within(schema));
-    candidates
-        .find(|name| catalog.find(name).is_ok())
-        .unwrap_or_else(|| name.within(&search_path[0]))
+/// Returns the relations that store rows.
+pub(crate) fn user_tables(
+    catalog: &columnar::Catalog,
+) -> impl Iterator<Item = (&Name, &columnar::Table)> {
+    user_relations(catalog).filter(|(_, table)| {
+        matches!(
+            table.schema().kind(),
+            RelationKind::Table | RelationKind::MaterializedView
+        )
+    })
 }
 
-pub(crate) struct Scene {
-    pub columns: Columns,
+/// Returns a name in SQL syntax, always with its schema.
+pub(crate) fn qualified(name: &Name) -> String {
+    format!("{}.{}", sql::quote(&name.schema), sql::quote(&name.table))
+}
+
+/// The relations that a client can see, and how it names them.
+#[derive(Clone)]
+pub(crate) struct Names {
     pub catalog: columnar::Catalog,
-    pub environment: Environment,
-    identity: Identity,
+    pub identity: Identity,
+    temporary: Temporary,
     search_path: Vec<String>,
-    /// The loaded tables of other services, by their index in the node's list.
-    own: BTreeMap<usize, Table>,
-    /// The index of such a table that the statement references but that is not loaded yet.
-    wanted: Cell<Option<usize>>,
 }
 
-impl Scene {
+impl Names {
     pub fn new(
-        columns: &Columns,
         identity: &Identity,
-        catalog: columnar::Catalog,
-        environment: Environment,
+        stored: columnar::Catalog,
+        temporary: &Temporary,
         search_path: Vec<String>,
-    ) -> Scene {
-        Scene {
-            columns: columns.clone(),
+    ) -> Names {
+        Names {
+            catalog: temporary.over(visible(identity, stored)),
             identity: identity.clone(),
-            catalog: visible(identity, catalog),
-            environment,
+            temporary: temporary.clone(),
             search_path,
-            own: BTreeMap::new(),
-            wanted: Cell::new(None),
         }
     }
 
-    /// Finds a user table.
+    /// Qualifies a name with the first schema that has such a relation, or else with the first schema in the search path.
+    pub fn qualify(&self, name: &Name) -> Name {
+        let temporary = Some(name.within(Temporary::SCHEMA))
+            .filter(|name| self.temporary.catalog().get(name).is_some());
+        let mut candidates = self.search_path.iter().map(|schema| name.within(schema));
+        temporary
+            .or_else(|| candidates.find(|name| self.catalog.lookup(name).is_some()))
+            .unwrap_or_else(|| name.within(&self.search_path[0]))
+    }
+
+    /// Finds a user's relation.
     pub fn stored(&self, name: &Name) -> Result<(&Name, &columnar::Table)> {
-        let name = qualify(&self.catalog, &self.search_path, name);
+        let name = self.qualify(name);
         match is_system(&name.schema) {
             true => Err(ErrorKind::Invalid.because(format!(
                 "tables in schema {} are read-only and have no history",
@@ -85,20 +112,108 @@ impl Scene {
         }
     }
 
-    /// Evaluates the default value of a column.
-    pub fn constant(&self, default: &str, field: &Field) -> Result<Value> {
-        Planner::constant(self, &self.environment, default, field)
+    /// Returns whether the relation with this qualified name is temporary, or would be if it were created.
+    pub fn is_temporary(&self, name: &Name) -> bool {
+        name.schema == Temporary::SCHEMA
+            && (self.temporary.catalog().get(name).is_some() || self.catalog.get(name).is_none())
     }
 
-    pub fn take_wanted(&mut self) -> Option<usize> {
-        self.wanted.take()
+    /// Checks that the client has a scope for a relation.
+    pub fn check(&self, scope: Scope, name: &Name) -> Result<()> {
+        if self.is_temporary(name) {
+            Ok(())
+        } else {
+            check_table(&self.identity, scope, name)
+        }
+    }
+}
+
+/// Something that a statement needs and that only its session can fetch.
+#[derive(Clone, Copy)]
+pub(crate) enum Wanted {
+    /// The table of another service, by its index in the node's list.
+    Table(usize),
+    /// Whether all nodes support [`columnar::Details`].
+    Upgrade,
+}
+
+/// A call of `set_config`: the name, the value, and whether it is local to the transaction.
+pub(crate) type ConfigCall = (String, String, bool);
+
+/// The context of one statement.
+pub(crate) struct Scene {
+    pub columns: Columns,
+    pub names: Arc<Names>,
+    /// All relations, including those that the client cannot see.
+    pub all: columnar::Catalog,
+    pub environment: Environment,
+    pub settings: Settings,
+    pub activity: Arc<Activity>,
+    pub sequences: Arc<Sequences>,
+    pub state: SceneState,
+}
+
+#[derive(Default)]
+pub(crate) struct SceneState {
+    /// Whether the statement has a call of `set_config`, and the calls that have run.
+    pub sets_config: Cell<bool>,
+    pub config_calls: Arc<Mutex<Vec<ConfigCall>>>,
+    pub wanted: Cell<Option<Wanted>>,
+    /// The loaded tables of other services.
+    own: BTreeMap<usize, Table>,
+    is_upgraded: Option<bool>,
+}
+
+impl Scene {
+    pub fn planner(&self) -> Planner<'_> {
+        Planner::new(self, &self.environment)
     }
 
-    /// Loads a table of another service.
-    pub async fn load(&mut self, wanted: usize, memory: &mut Reservation) -> Result<()> {
+    /// Finds a user's relation.
+    pub fn stored(&self, name: &Name) -> Result<(&Name, &columnar::Table)> {
+        self.names.stored(name)
+    }
+
+    /// Finds a relation, or the destination of a materialized view that has one.
+    pub fn storage(&self, name: &Name) -> Result<(&Name, &columnar::Table)> {
+        let found = self.stored(name)?;
+        let destination = found
+            .1
+            .schema()
+            .details
+            .view
+            .as_ref()
+            .and_then(|view| view.destination.as_ref());
+        destination.map_or(Ok(found), |destination| self.stored(destination))
+    }
+
+    /// Returns whether all nodes can read a definition with details.
+    pub fn is_upgraded(&self) -> Result<bool> {
+        let has_details = || {
+            self.all.tables().any(|(name, table)| {
+                !table.schema().details.is_empty() && !self.names.is_temporary(name)
+            })
+        };
+        self.state
+            .is_upgraded
+            .or_else(|| has_details().then_some(true))
+            .ok_or_else(|| self.want(Wanted::Upgrade))
+    }
+
+    /// Ends the attempt, so that the session can fetch something and try again.
+    fn want(&self, wanted: Wanted) -> sql::Error {
+        self.state.wanted.set(Some(wanted));
+        ErrorKind::Unavailable.because("the statement needs data that has not been loaded yet")
+    }
+
+    pub async fn fetch(&mut self, wanted: Wanted, memory: &mut Reservation) -> Result<()> {
         let columns = self.columns.clone();
+        let Wanted::Table(wanted) = wanted else {
+            self.state.is_upgraded = Some(columns.is_upgraded().await);
+            return Ok(());
+        };
         let (own, mut batches, mut last) = (&columns.own[wanted], Vec::new(), None);
-        self.identity.check(own.scope).map_err(error_of)?;
+        self.names.identity.check(own.scope).map_err(error_of)?;
         loop {
             let mut rows = (own.page)(last).await.map_err(error_of)?;
             let batch = Batch::of(own.fields.iter().map(|field| field.ty), &rows);
@@ -106,7 +221,7 @@ impl Scene {
             batches.push(batch);
             last = rows.pop();
             if last.is_none() {
-                self.own.insert(
+                self.state.own.insert(
                     wanted,
                     Table::in_memory(format!("{OWN}.{}", own.name), own.fields.clone(), batches),
                 );
@@ -115,126 +230,16 @@ impl Scene {
         }
     }
 
-    /// Returns the result of `SHOW`, `DESCRIBE` or `EXISTS`.
-    pub fn show(&self, statement: &Statement) -> Result<Table> {
-        let texts = |names: &[&str], rows: Vec<Vec<Value>>| {
-            Table::of(
-                "",
-                names
-                    .iter()
-                    .map(|name| Field {
-                        nullable: false,
-                        ..Field::new(*name, Type::Text)
-                    })
-                    .collect(),
-                &rows,
-            )
-        };
-        Ok(match statement {
-            Statement::ShowTables(schema) => {
-                let schema = Name::new(schema.as_deref().unwrap_or_default(), "")
-                    .within(&self.environment.schema)
-                    .schema;
-                let own = self
-                    .columns
-                    .own
-                    .iter()
-                    .map(|own| own.name)
-                    .chain(["tables", "versions"])
-                    .filter(|_| schema == OWN);
-                let stored = user_tables(&self.catalog)
-                    .filter(|(name, _)| name.schema == schema)
-                    .map(|(name, _)| name.table.as_str());
-                texts(
-                    &["name"],
-                    stored.chain(own).map(|name| vec![name.into()]).collect(),
-                )
-            }
-            Statement::Show(name) if name == "databases" || name == "schemas" => texts(
-                &["name"],
-                self.schemas()
-                    .into_iter()
-                    .map(|schema| vec![self.spelt(schema).into()])
-                    .collect(),
-            ),
-            Statement::Show(name) => {
-                let value =
-                    self.environment.settings.get(name).ok_or_else(|| {
-                        ErrorKind::Invalid.because(format!("unknown setting {name}"))
-                    })?;
-                texts(&[name], vec![vec![value.as_str().into()]])
-            }
-            Statement::Exists(name) => Table::of(
-                "",
-                vec![Field {
-                    nullable: false,
-                    ..Field::new("result", Type::Int16)
-                }],
-                &[vec![i64::from(self.stored(name).is_ok()).into()]],
-            ),
-            Statement::Describe(name) => {
-                let columns: Vec<(Field, Option<String>)> = match self.stored(name) {
-                    Ok((_, table)) => table
-                        .schema()
-                        .columns
-                        .iter()
-                        .map(|column| (column.field.clone(), column.default.clone()))
-                        .collect(),
-                    Err(_) => sql::Catalog::table(self, name, None)?
-                        .fields
-                        .into_iter()
-                        .map(|field| (field, None))
-                        .collect(),
-                };
-                let row = |(field, default): (Field, Option<String>)| match self.environment.dialect
-                {
-                    Dialect::Postgres => [
-                        field.name,
-                        field.ty.to_string(),
-                        if field.nullable { "" } else { "not null" }.into(),
-                        default.unwrap_or_default(),
-                    ]
-                    .map(Value::from)
-                    .to_vec(),
-                    Dialect::ClickHouse => [
-                        &*field.name,
-                        &crate::clickhouse::type_name(&field),
-                        default.as_ref().map_or("", |_| "DEFAULT"),
-                        &default.unwrap_or_default(),
-                        "",
-                        "",
-                        "",
-                    ]
-                    .map(Value::from)
-                    .to_vec(),
-                };
-                let names: &[&str] = match self.environment.dialect {
-                    Dialect::Postgres => &["name", "type", "nulls", "default"],
-                    Dialect::ClickHouse => &[
-                        "name",
-                        "type",
-                        "default_type",
-                        "default_expression",
-                        "comment",
-                        "codec_expression",
-                        "ttl_expression",
-                    ],
-                };
-                texts(names, columns.into_iter().map(row).collect())
-            }
-            _ => unreachable!("other statements run as queries or return no rows"),
-        })
-    }
-
     /// Returns the schemas that were created or have tables, and the default schema.
     pub fn schemas(&self) -> Vec<&str> {
-        let all: std::collections::BTreeSet<&str> = self
+        let used = self
+            .names
             .catalog
             .tables()
-            .map(|(name, _)| name.schema.as_str())
-            .chain([Name::PUBLIC])
-            .collect();
-        all.into_iter().collect()
+            .map(|(name, _)| name.schema.as_str());
+        BTreeSet::from_iter(used.chain([Name::PUBLIC]))
+            .into_iter()
+            .collect()
     }
 
     /// Returns the name of a schema in the statement's dialect.
@@ -246,59 +251,79 @@ impl Scene {
         }
     }
 
-    /// Returns the qualified name of a system table, or `None` for a user table.
-    fn system_name(&self, name: &Name) -> Option<String> {
-        match name.schema.as_str() {
-            "" if name.table.starts_with("pg_") && self.stored(name).is_err() => {
-                Some(format!("pg_catalog.{}", name.table))
-            }
-            _ => Some(qualify(&self.catalog, &self.search_path, name))
-                .filter(|name| is_system(&name.schema))
-                .map(|name| format!("{}.{}", name.schema, name.table).to_lowercase()),
+    /// Returns the qualified name of a system table, or `None` for a user's relation.
+    fn system_name(&self, name: &Name) -> Option<Name> {
+        let found = self.names.qualify(name);
+        if name.schema.is_empty()
+            && name.table.starts_with("pg_")
+            && self.names.catalog.lookup(&found).is_none()
+        {
+            return Some(name.within("pg_catalog"));
         }
+        is_system(&found.schema)
+            .then(|| Name::new(&found.schema.to_lowercase(), &found.table.to_lowercase()))
     }
 }
 
 impl sql::Catalog for Scene {
     fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table> {
         let Some(full) = self.system_name(name).filter(|_| moment.is_none()) else {
-            let (name, table) = self.stored(name)?;
-            check_table(&self.identity, READS, name)?;
-            return table.view(name, moment);
+            let (name, table) = self.storage(name)?;
+            self.names.check(READS, name)?;
+            return match table.schema().details.sequence {
+                Some(sequence) => Ok(sequences::table(name, sequence)),
+                None if table.schema().kind() == RelationKind::View => {
+                    Err(ErrorKind::Invalid.because(format!("view {name} has no versions")))
+                }
+                None => table.view(name, moment),
+            };
         };
         match self
             .columns
             .own
             .iter()
-            .position(|own| format!("{OWN}.{}", own.name) == full)
+            .position(|own| full.schema == OWN && own.name == full.table)
         {
-            Some(at) => self.own.get(&at).cloned().ok_or_else(|| {
-                self.wanted.set(Some(at));
-                ErrorKind::Unavailable.because(format!("{full} has not been loaded yet"))
-            }),
+            Some(at) => self
+                .state
+                .own
+                .get(&at)
+                .cloned()
+                .ok_or_else(|| self.want(Wanted::Table(at))),
             None => system::table(self, &full)
                 .ok_or_else(|| ErrorKind::NoTable.because(format!("table {name} does not exist"))),
         }
     }
 
     fn qualify(&self, name: &Name) -> Name {
-        match self.system_name(name) {
-            Some(full) if full.starts_with("pg_catalog.") => name.within("pg_catalog"),
-            _ => qualify(&self.catalog, &self.search_path, name),
-        }
+        self.system_name(name)
+            .unwrap_or_else(|| self.names.qualify(name))
+    }
+
+    fn view(&self, name: &Name) -> Result<Option<View<'_>>> {
+        self.view_of(name, &|column| Some(column.field.name.clone()))
+    }
+
+    fn function(&self, name: &str, arguments: usize) -> Option<ExternalFunction> {
+        functions::find(self, name, arguments)
     }
 
     fn listed(&self) -> Vec<(Name, i64, u64)> {
-        user_tables(&self.catalog)
-            .map(|(name, table)| (name.clone(), FIRST_OID + table.id as i64, table.files().1))
-            .collect()
-    }
-
-    fn is_always_empty(&self, name: &Name) -> bool {
-        self.system_name(name).is_some_and(|full| {
-            system::ALWAYS_EMPTY
-                .split_whitespace()
-                .any(|empty| full.rsplit('.').next() == Some(empty))
-        })
+        let mut listed: Vec<_> = system::listed()
+            .map(|table| (table.name.clone(), table.oid, 0))
+            .collect();
+        for relation in self.relations() {
+            listed.push((
+                relation.name.clone(),
+                relation.oid,
+                relation.table.files().1,
+            ));
+            listed.extend(
+                relation
+                    .keys()
+                    .map(|(oid, key)| (Name::new(&relation.name.schema, &key.name), oid, 0)),
+            );
+        }
+        listed
     }
 }

@@ -1,170 +1,255 @@
-//! The system catalogues: Holdfast's, PostgreSQL's, `information_schema` and ClickHouse's. They have the columns that
-//! drivers query.
+//! Builds system tables from their definitions in `tables.txt`, and fills those of Holdfast and ClickHouse.
 
-use super::{FIRST_OID, Scene, user_tables};
+use super::{Scene, postgres, standard, user_relations, user_tables};
 use crate::clickhouse::type_name;
 use holdfast_columnar::{
-    self as columnar, Column,
-    sql::{Field, Name, Table, Type, Value, time::Interval},
+    self as columnar, Column, Details, Schema, UniqueKey,
+    sql::{Field, Name, SqlType, Table, Type, Value, command::RelationKind, time::Interval},
 };
+use std::sync::LazyLock;
 
-/// The catalogue tables for kinds of objects that do not exist here.
-pub(super) const ALWAYS_EMPTY: &str = "pg_auth_members pg_collation pg_constraint pg_depend pg_enum pg_extension pg_foreign_table pg_index pg_indexes pg_inherits pg_matviews \
-    pg_policy pg_proc pg_publication pg_publication_namespace pg_publication_rel pg_range pg_rewrite pg_sequence pg_statistic_ext pg_trigger pg_views \
-    key_column_usage referential_constraints table_constraints views";
+/// The base of the OIDs of system views, of users' relations, and of the keys, checks and rules of those.
+const FIRST_VIEW_OID: i64 = 12_000;
+const FIRST_OID: i64 = 16_384;
+const FIRST_PART_OID: i64 = 1_000_000_000;
+/// The limits on the constraints of a table. Together they leave one OID for the rule of a view.
+pub(crate) const MAX_KEYS: usize = 32;
+pub(crate) const MAX_CHECKS: usize = 95;
 
 /// A row, as pairs of column name and value.
-type Row = Vec<(&'static str, Value)>;
+pub(super) type Row = Vec<(&'static str, Value)>;
 
 macro_rules! row {
-    ($($name:ident: $value:expr),* $(,)?) => { vec![$((stringify!($name), Value::from($value))),*] };
+    ($($name:ident: $value:expr),* $(,)?) => { vec![$((stringify!($name), holdfast_columnar::sql::Value::from($value))),*] };
+}
+pub(super) use row;
+
+/// The definition of a system table.
+pub(super) struct SystemTable {
+    pub name: Name,
+    pub oid: i64,
+    pub is_view: bool,
+    /// The name, type and default value of each column.
+    pub columns: Vec<(&'static str, SqlType, Value)>,
 }
 
-/// Builds a table. Each column is specified as `name:type`, optionally followed by `=value` for a default other than
-/// null.
-fn filled(name: &str, columns: &str, rows: impl IntoIterator<Item = Row>) -> Table {
-    let column = |written: &str| {
-        let (declared, usual) = written
-            .split_once('=')
-            .map_or((written, None), |(declared, usual)| (declared, Some(usual)));
-        let (name, ty) = declared.split_once(':').unwrap_or((declared, "text"));
-        let ty = Type::ALL
-            .into_iter()
-            .find(|one| one.in_postgres().1 == ty)
-            .expect("the type exists");
-        (
-            Field::new(name, ty),
-            usual.map_or(Value::Null, |usual| {
-                ty.read(usual).expect("the value has the type")
-            }),
-        )
+static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
+    let mut lines: Vec<Vec<&str>> = Vec::new();
+    for line in include_str!("tables.txt")
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+    {
+        lines.extend((!line.starts_with(' ')).then(Vec::new));
+        lines
+            .last_mut()
+            .expect("the first line is not indented")
+            .extend(line.split_whitespace());
+    }
+    let types: Vec<_> = SqlType::all().map(|ty| (ty.in_postgres().1, ty)).collect();
+    let table = |(number, words): (i64, Vec<&'static str>)| {
+        let (schema, table) = words[0].split_once('.').expect("the name is qualified");
+        let oid: i64 = words[1].parse().expect("the OID is a number");
+        let column = |written: &&'static str| {
+            let (declared, default) = written
+                .split_once('=')
+                .map_or((*written, None), |(declared, default)| {
+                    (declared, Some(default))
+                });
+            let (name, ty) = declared.split_once(':').unwrap_or((declared, "text"));
+            let ty = types
+                .iter()
+                .find(|(name, _)| name == ty)
+                .expect("the type exists")
+                .1;
+            let default =
+                default.or((ty.ty == Type::Bool || ty.ty.is_number() && oid != 0).then_some("0"));
+            (
+                name,
+                ty,
+                default.map_or(Value::Null, |default| {
+                    ty.ty.read(default).expect("the value has the type")
+                }),
+            )
+        };
+        let columns = words[2..].iter().map(column).collect();
+        SystemTable {
+            name: Name::new(schema, table),
+            oid: if oid == 0 { number } else { oid },
+            is_view: oid == 0,
+            columns,
+        }
     };
-    let columns: Vec<(Field, Value)> = columns.split_whitespace().map(column).collect();
+    (FIRST_VIEW_OID..).zip(lines).map(table).collect()
+});
+
+/// Returns the system tables that PostgreSQL's catalogue lists.
+pub(super) fn listed() -> impl Iterator<Item = &'static SystemTable> {
+    TABLES.iter().filter(|table| {
+        matches!(&*table.name.schema, "pg_catalog" | "information_schema")
+            && !table.name.table.ends_with("()")
+    })
+}
+
+pub(super) fn table(scene: &Scene, name: &Name) -> Option<Table> {
+    let definition = TABLES.iter().find(|table| table.name == *name)?;
+    let rows = match name.schema.as_str() {
+        "pg_catalog" => postgres::rows(scene, &name.table),
+        "information_schema" => standard::rows(scene, &name.table),
+        schema => rows(scene, schema, &name.table),
+    };
+
+    let mut columns = definition.columns.clone();
+    columns
+        .extend((!definition.is_view).then(|| ("tableoid", SqlType::OID, definition.oid.into())));
     let complete = |row: Row| {
-        columns
+        let mut values: Vec<Value> = columns
             .iter()
-            .map(|(field, usual)| {
-                row.iter()
-                    .find(|(name, _)| *name == field.name)
-                    .map_or(usual, |(_, value)| value)
-                    .clone()
-            })
-            .collect()
+            .map(|(.., default)| default.clone())
+            .collect();
+        for (name, value) in row {
+            values[columns
+                .iter()
+                .position(|(own, ..)| *own == name)
+                .expect("the column exists")] = value;
+        }
+        values
     };
-    let rows: Vec<Vec<Value>> = rows.into_iter().map(complete).collect();
-    Table::of(
-        name,
-        columns.into_iter().map(|(field, _)| field).collect(),
-        &rows,
-    )
+    let fields = columns
+        .iter()
+        .map(|(name, ty, _)| Field::new(*name, ty.ty))
+        .collect();
+    let table = Table::of(
+        name.to_string(),
+        fields,
+        &Vec::from_iter(rows.into_iter().map(complete)),
+    );
+    let hidden = columns
+        .iter()
+        .filter(|(name, ..)| name.starts_with('_') || *name == "tableoid")
+        .count();
+    Some(Table {
+        hidden,
+        ..table.with_subtypes(columns.iter().map(|(_, ty, _)| ty.subtype).collect())
+    })
 }
 
-fn oid(table: &columnar::Table) -> i64 {
-    FIRST_OID + table.id as i64
+/// A user's relation with its OID.
+#[derive(Clone, Copy)]
+pub(super) struct Relation<'a> {
+    pub name: &'a Name,
+    pub table: &'a columnar::Table,
+    pub schema: &'a Schema,
+    pub details: &'a Details,
+    pub oid: i64,
+}
+
+impl<'a> Relation<'a> {
+    fn part_oid(self, number: usize) -> i64 {
+        FIRST_PART_OID + self.table.id as i64 * (MAX_KEYS + MAX_CHECKS + 1) as i64 + number as i64
+    }
+
+    /// Returns the keys. A key and its index have the same OID.
+    pub fn keys(self) -> impl Iterator<Item = (i64, &'a UniqueKey)> {
+        (self.part_oid(0)..).zip(&self.details.keys)
+    }
+
+    pub fn checks(self) -> impl Iterator<Item = (i64, &'a (String, String))> {
+        (self.part_oid(MAX_KEYS)..).zip(&self.details.checks)
+    }
+
+    pub fn rule_oid(self) -> i64 {
+        self.part_oid(MAX_KEYS + MAX_CHECKS)
+    }
+
+    /// Returns the columns with their one-based positions.
+    pub fn columns(self) -> impl Iterator<Item = (i64, &'a Column)> {
+        (1..).zip(&self.schema.columns)
+    }
+
+    /// Returns the columns of a key with their positions in the table.
+    pub fn key_columns(self, key: &UniqueKey) -> impl Iterator<Item = (i64, &'a Column)> + use<'a> {
+        self.schema
+            .places(&key.columns)
+            .into_iter()
+            .map(move |at| (at as i64 + 1, &self.schema.columns[at]))
+    }
+
+    pub fn is(self, kind: RelationKind) -> bool {
+        self.schema.kind() == kind
+    }
 }
 
 impl Scene {
-    fn schema_oid(&self, schema: &str) -> i64 {
-        match schema {
-            "pg_catalog" => 11,
-            Name::PUBLIC => 2200,
-            _ => {
-                3000 + self
-                    .schemas()
-                    .iter()
-                    .position(|own| *own == schema)
-                    .unwrap_or(0) as i64
+    pub(super) fn relations(&self) -> impl Iterator<Item = Relation<'_>> {
+        user_relations(&self.names.catalog).map(|(name, table)| Relation {
+            name,
+            table,
+            schema: table.schema(),
+            details: &table.schema().details,
+            oid: FIRST_OID + table.id as i64,
+        })
+    }
+
+    pub(super) fn oid_of(&self, name: &Name) -> Option<i64> {
+        self.names
+            .catalog
+            .get(name)
+            .map(|table| FIRST_OID + table.id as i64)
+    }
+}
+
+fn rows(scene: &Scene, schema: &str, table: &str) -> Vec<Row> {
+    let (mut rows, tables) = (Vec::new(), user_tables(&scene.names.catalog));
+    let relations = scene
+        .relations()
+        .filter(|relation| !relation.is(RelationKind::Sequence));
+    match (schema, table) {
+        ("holdfast", "tables") => rows.extend(tables.map(|(name, table)| {
+            let (version, (files, bytes)) = (table.version(), table.files());
+            row![
+                schema: &*name.schema, name: &*name.table, version: version.number as i64, rows: version.rows as i64,
+                files: files as i64, bytes: bytes as i64, order_by: table.schema().sorting_key().join(", "),
+                history: Interval { months: 0, micros: table.schema().history },
+            ]
+        })),
+        ("holdfast", "versions") => {
+            for (name, table) in tables {
+                rows.extend(table.versions().map(|version| {
+                    let ids = table.schema_at(version.number).columns.iter().map(|column| column.id.to_string());
+                    row![
+                        schema: &*name.schema, name: &*name.table, version: version.number as i64, time: version.time,
+                        rows: version.rows as i64, _table_id: table.id as i64, _column_ids: Vec::from_iter(ids).join(","),
+                    ]
+                }));
+            }
+        }
+        (_, "one") => rows.push(row![]),
+        // Clients send only the settings that are listed here.
+        (_, "settings") => rows.extend(["insert_deduplication_token", "max_execution_time", "readonly"].map(|name| row![name: name])),
+        (_, "databases") => rows.extend(scene.schemas().into_iter().map(|schema| row![name: scene.spelt(schema)])),
+        (_, "tables") => rows.extend(relations.map(|Relation { name, table, schema, details, .. }| {
+            let engine = match schema.kind() {
+                RelationKind::View => "View",
+                RelationKind::MaterializedView => "MaterializedView",
+                _ => details.replacing.map_or("MergeTree", |_| "ReplacingMergeTree"),
+            };
+            row![
+                database: scene.spelt(&name.schema), name: &*name.table, engine: engine, total_rows: table.version().rows as i64,
+                total_bytes: table.files().1 as i64, sorting_key: schema.sorting_key().join(", "),
+                comment: details.comment.clone().unwrap_or_default(),
+            ]
+        })),
+        _ => {
+            for relation @ Relation { name, schema, details, .. } in relations {
+                rows.extend(relation.columns().map(|(place, column)| {
+                    row![
+                        database: scene.spelt(&name.schema), table: &*name.table, name: &*column.field.name,
+                        type: type_name(&column.field, schema.type_of(column)), position: place,
+                        comment: details.column(column.id).comment.clone().unwrap_or_default(),
+                    ]
+                }));
             }
         }
     }
-
-    fn setting(&self, name: &str) -> &str {
-        self.environment
-            .settings
-            .get(name)
-            .map_or("", String::as_str)
-    }
-
-    /// Iterates over all columns, each with its table and its one-based position.
-    fn all_columns(&self) -> impl Iterator<Item = (&Name, &columnar::Table, i64, &Column)> {
-        user_tables(&self.catalog).flat_map(|(name, table)| {
-            (1..)
-                .zip(&table.schema().columns)
-                .map(move |(place, column)| (name, table, place, column))
-        })
-    }
+    rows
 }
-
-pub(super) fn table(scene: &Scene, name: &str) -> Option<Table> {
-    let (tables, database) = (user_tables(&scene.catalog), scene.setting("database"));
-    Some(match name {
-        "holdfast.tables" => filled(name, "schema name version:int8 rows:int8 files:int8 bytes:int8 order_by history:interval", tables.map(|(name, table)| {
-            let (version, (files, bytes), history) = (table.version(), table.files(), Interval { months: 0, micros: table.schema().history });
-            row![schema: &*name.schema, name: &*name.table, version: version.number as i64, rows: version.rows as i64, files: files as i64, bytes: bytes as i64, order_by: table.schema().sorting_key().join(", "), history: history]
-        })),
-        "holdfast.versions" => filled(name, "schema name version:int8 time:timestamptz rows:int8", tables.flat_map(|(name, table)| {
-            table.versions().map(|version| row![schema: &*name.schema, name: &*name.table, version: version.number as i64, time: version.time, rows: version.rows as i64])
-        })),
-        "information_schema.schemata" => filled(name, "catalog_name schema_name", scene.schemas().into_iter().map(|schema| row![catalog_name: database, schema_name: scene.spelt(schema)])),
-        "information_schema.tables" => filled(name, "table_catalog table_schema table_name table_type is_insertable_into=YES", tables.map(|(name, _)| {
-            row![table_catalog: database, table_schema: scene.spelt(&name.schema), table_name: &*name.table, table_type: "BASE TABLE"]
-        })),
-        "information_schema.columns" => filled(
-            name,
-            "table_catalog table_schema table_name column_name ordinal_position:int4 column_default is_nullable data_type udt_name character_maximum_length:int4 numeric_precision:int4 numeric_scale:int4",
-            scene.all_columns().map(|(name, _, place, Column { field, default, .. })| {
-                let (precision, scale) = if let Type::Decimal(precision, scale) = field.ty { (Some(i64::from(precision)), Some(i64::from(scale))) } else { (None, None) };
-                let (data_type, is_nullable) = (if precision.is_some() { "numeric".into() } else { field.ty.to_string() }, if field.nullable { "YES" } else { "NO" });
-                row![table_catalog: database, table_schema: scene.spelt(&name.schema), table_name: &*name.table, column_name: &*field.name, ordinal_position: place, column_default: default.clone(),
-                    is_nullable: is_nullable, data_type: data_type, udt_name: field.ty.in_postgres().1, numeric_precision: precision, numeric_scale: scale]
-            }),
-        ),
-        "system.one" => filled(name, "dummy:int2=0", [row![]]),
-        // Clients send only the settings that are listed here.
-        "system.settings" => filled(name, "name value= readonly:int2=0", ["insert_deduplication_token", "max_execution_time", "readonly"].map(|name| row![name: name])),
-        "system.databases" => filled(name, "name engine=Atomic", scene.schemas().into_iter().map(|schema| row![name: scene.spelt(schema)])),
-        "system.tables" => filled(name, "database name engine=MergeTree total_rows:int8 total_bytes:int8 sorting_key comment=", tables.map(|(name, table)| {
-            row![database: scene.spelt(&name.schema), name: &*name.table, total_rows: table.version().rows as i64, total_bytes: table.files().1 as i64, sorting_key: table.schema().sorting_key().join(", ")]
-        })),
-        "system.columns" => filled(name, "database table name type position:int8 comment=", scene.all_columns().map(|(name, _, place, column)| {
-            vec![("database", scene.spelt(&name.schema).into()), ("table", name.table.as_str().into()), ("name", column.field.name.as_str().into()), ("type", type_name(&column.field).into()), ("position", place.into())]
-        })),
-        _ => return of_postgres(scene, name),
-    })
-}
-
-fn of_postgres(scene: &Scene, name: &str) -> Option<Table> {
-    let (tables, user) = (user_tables(&scene.catalog), scene.setting("user"));
-    Some(match name.strip_prefix("pg_catalog.")? {
-        "pg_namespace" => filled(name, "oid:int8 nspname nspowner:int8=10 nspacl", scene.schemas().into_iter().chain(["pg_catalog"]).map(|schema| row![oid: scene.schema_oid(schema), nspname: schema])),
-        "pg_class" => filled(name, CLASS, tables.map(|(name, table)| {
-            row![oid: oid(table), relname: &*name.table, relnamespace: scene.schema_oid(&name.schema), reltuples: table.version().rows as f64, relnatts: table.schema().columns.len() as i64]
-        })),
-        "pg_tables" => filled(name, "schemaname tablename tableowner tablespace hasindexes:bool=f", tables.map(|(name, _)| row![schemaname: &*name.schema, tablename: &*name.table, tableowner: user])),
-        "pg_attribute" => filled(name, ATTRIBUTE, scene.all_columns().map(|(_, table, place, Column { field, default, .. })| {
-            row![attrelid: oid(table), attname: &*field.name, attnum: place, atttypid: i64::from(field.ty.in_postgres().0), atttypmod: i64::from(field.ty.modifier()), attnotnull: !field.nullable, atthasdef: default.is_some()]
-        })),
-        "pg_attrdef" => filled(name, "oid:int8=0 adrelid:int8 adnum:int2 adbin", scene.all_columns().filter_map(|(_, table, place, column)| Some(row![adrelid: oid(table), adnum: place, adbin: column.default.clone()?]))),
-        "pg_type" => filled(name, TYPE, Type::ALL.map(|ty| row![oid: i64::from(ty.in_postgres().0), typname: ty.in_postgres().1])),
-        "pg_database" => filled(name, DATABASE, [row![datname: scene.setting("database")]]),
-        "pg_roles" => filled(name, "oid:int8=10 rolname rolsuper:bool=f rolcanlogin:bool=t", [row![rolname: user]]),
-        "pg_settings" => filled(name, "name setting", scene.environment.settings.iter().map(|(name, value)| row![name: &**name, setting: &**value])),
-        "pg_am" => filled(name, "oid:int8=2 amname=columns amtype=t", [row![]]),
-        "pg_tablespace" => filled(name, "oid:int8 spcname", []),
-        "pg_collation" => filled(name, "oid:int8 collname collnamespace:int8", []),
-        "pg_description" => filled(name, "objoid:int8 classoid:int8 objsubid:int4 description", []),
-        "pg_constraint" => filled(name, "oid:int8 conname conrelid:int8 contype conindid:int8 connamespace:int8 contypid:int8 confrelid:int8", []),
-        "pg_index" => filled(name, "indexrelid:int8 indrelid:int8 indisprimary:bool indisunique:bool", []),
-        "pg_inherits" => filled(name, "inhrelid:int8 inhparent:int8", []),
-        _ => return None,
-    })
-}
-
-const CLASS: &str = "oid:int8 relname relnamespace:int8 reltype:int8=0 reloftype:int8=0 relowner:int8=10 relam:int8=2 reltablespace:int8=0 relpages:int4=0 reltuples:float8 \
-    reltoastrelid:int8=0 relhasindex:bool=f relisshared:bool=f relpersistence=p relkind=r relnatts:int2 relchecks:int2=0 relhasrules:bool=f relhastriggers:bool=f \
-    relhassubclass:bool=f relrowsecurity:bool=f relforcerowsecurity:bool=f relreplident=d relispartition:bool=f relacl reloptions relpartbound";
-const ATTRIBUTE: &str = "attrelid:int8 attname atttypid:int8 attlen:int2=-1 attnum:int2 attndims:int4=0 atttypmod:int4 attstorage=p attcompression= attstattarget:int4=-1 \
-    attnotnull:bool atthasdef:bool attidentity= attgenerated= attisdropped:bool=f attislocal:bool=t attcollation:int8=0 attacl";
-const TYPE: &str = "oid:int8 typname typnamespace:int8=11 typowner:int8=10 typlen:int2=-1 typtype=b typcategory=U typdelim=, typrelid:int8=0 typelem:int8=0 typarray:int8=0 \
-    typinput= typnotnull:bool=f typbasetype:int8=0 typtypmod:int4=-1 typndims:int4=0 typcollation:int8=0 typdefault";
-const DATABASE: &str = "oid:int8=1 datname datdba:int8=10 encoding:int4=6 datlocprovider=c datcollate=C datctype=C daticulocale datistemplate:bool=f datallowconn:bool=t datacl";

@@ -8,7 +8,7 @@ use crate::{
     Columns,
     handle::{READS, error_of},
     input::{Input, unpacked},
-    job::Cancellation,
+    job::JobLimits,
     output::encoder,
     session::{Reply, Request as Asked, Session},
     spool::Spool,
@@ -19,7 +19,7 @@ use holdfast_api::{
 };
 use holdfast_columnar::{
     Key,
-    sql::{Dialect, Error, ErrorKind, Field, Result, Statement, Type},
+    sql::{Command, Dialect, Error, ErrorKind, Field, Result, SqlType, Statement, Subtype, Type},
 };
 use holdfast_host::BoxFuture;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
@@ -119,8 +119,22 @@ impl Handler for ClickHouseServer {
 }
 
 /// Returns the ClickHouse name of a column's type.
-pub(crate) fn type_name(field: &Field) -> String {
-    let name = match field.ty {
+pub(crate) fn type_name(field: &Field, ty: SqlType) -> String {
+    match (ty.subtype, ty.element()) {
+        (_, Some(element)) => format!("Array({})", scalar_name(element)),
+        (Subtype::Map(key, value), _) => format!(
+            "Map({}, {})",
+            scalar_name(key.into()),
+            scalar_name(value.into())
+        ),
+        _ if field.nullable => format!("Nullable({})", scalar_name(ty)),
+        _ => scalar_name(ty),
+    }
+}
+
+fn scalar_name(ty: SqlType) -> String {
+    match ty.ty {
+        _ if ty == SqlType::UINT64 => "UInt64".into(),
         Type::Decimal(precision, scale) => format!("Decimal({precision}, {scale})"),
         Type::Text | Type::Bytes | Type::Json | Type::Time | Type::Interval => "String".into(),
         Type::Uuid => "UUID".into(),
@@ -128,11 +142,6 @@ pub(crate) fn type_name(field: &Field) -> String {
         Type::Timestamp => "DateTime64(6)".into(),
         Type::TimestampTz => "DateTime64(6, 'UTC')".into(),
         same => format!("{same:?}"),
-    };
-    if field.nullable {
-        format!("Nullable({name})")
-    } else {
-        name
     }
 }
 
@@ -183,7 +192,7 @@ async fn read(
             .cloned(),
     );
     columns
-        .job(Cancellation::default(), move |job| {
+        .job(JobLimits::default(), move |job| {
             let body = match encoding.filter(|_| body.len() > 0) {
                 Some(encoding) => unpacked(job, &body, &Default::default())?.ok_or_else(|| {
                     Error::unsupported(format!(
@@ -274,22 +283,22 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
     };
     settings.apply(&mut session, parsed.settings.into_iter().collect())?;
 
-    let statement = parsed.statement;
-    if let (Statement::CopyIn(target, _) | Statement::Insert(target, _), Some(token)) =
-        (&statement, settings.deduplication_token)
-    {
+    let request = Asked::from(parsed.command);
+    let inserted = match &*request.command {
+        Command::Basic(Statement::CopyIn(target, _)) => Some(&target.table),
+        Command::Write(write) if write.tag().starts_with("INSERT") => Some(&write.table),
+        _ => None,
+    };
+    if let (Some(table), Some(token)) = (inserted, settings.deduplication_token) {
         // As in ClickHouse, the token alone identifies a duplicate insert into the table.
-        let named = format!(
-            "{}\0{token}",
-            target.table.within(&session.settings.schema())
-        );
+        let named = format!("{}\0{token}", table.within(&session.settings.schema()));
         session.key = Some(Key {
             name: format!("{:032x}", xxhash_rust::xxh3::xxh3_128(named.as_bytes())),
             fingerprint: 0,
         });
     }
-    let input = match &statement {
-        Statement::CopyIn(_, options) => Some(Arc::new(Input {
+    let input = match request.statement() {
+        Some(Statement::CopyIn(_, options)) => Some(Arc::new(Input {
             spool: body,
             start,
             options: options.clone(),
@@ -297,19 +306,13 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
             zone: Default::default(),
             import: None,
         })),
-        Statement::Control(_) => {
+        Some(Statement::Control(_)) => {
             return Err(ErrorKind::Unsupported
                 .because("sessions are not supported over HTTP: each request is independent"));
         }
         _ => None,
     };
-    let (mut response, written) = match session
-        .execute_last(&Asked {
-            input,
-            ..statement.into()
-        })
-        .await?
-    {
+    let (mut response, written) = match session.execute_last(&Asked { input, ..request }).await? {
         Reply::Done(_, rows) => (Response::new(ReplyBody::Full(None)), rows.unwrap_or(0)),
         Reply::Rows(answer) => {
             let format = parsed
@@ -317,7 +320,8 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
                 .as_deref()
                 .or(settings.default_format.as_deref())
                 .unwrap_or("TabSeparated");
-            let (encoder, media_type) = encoder(format, Dialect::ClickHouse, &answer.fields)?;
+            let (encoder, media_type) =
+                encoder(format, Dialect::ClickHouse, &answer.fields, &answer.types)?;
             let mut response = Response::new(answer.into_body(encoder).await?);
             response
                 .headers_mut()

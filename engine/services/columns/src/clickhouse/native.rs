@@ -5,8 +5,8 @@ use crate::{output::Encode, postgres::binary::exactly};
 use holdfast_columnar::{
     Batches,
     sql::{
-        Array, Batch, Budget, Builder, Error, ErrorKind, Field, Reservation, Result, Type, Value,
-        excerpt, quote,
+        Array, Batch, Budget, Builder, Error, ErrorKind, Field, Reservation, Result, SqlType,
+        Subtype, Type, Value, excerpt, list, quote,
     },
 };
 use std::io::BufRead;
@@ -37,26 +37,63 @@ fn swapped(mut uuid: [u8; 16]) -> [u8; 16] {
 
 pub(crate) struct NativeWriter {
     fields: Vec<Field>,
+    types: Vec<SqlType>,
     has_written: bool,
 }
 
 impl NativeWriter {
-    pub fn new(fields: &[Field]) -> NativeWriter {
+    pub fn new(fields: &[Field], types: &[SqlType]) -> NativeWriter {
         NativeWriter {
             fields: fields.to_vec(),
+            types: types.to_vec(),
             has_written: false,
         }
     }
 }
 
-fn write_column(array: &Array, ty: Type, out: &mut Vec<u8>) {
+/// Returns the types that alternate in the elements of an array or a map.
+fn element_types(ty: SqlType) -> Vec<SqlType> {
+    match ty.subtype {
+        Subtype::Map(key, value) => vec![key.into(), value.into()],
+        _ => ty.element().into_iter().collect(),
+    }
+}
+
+/// Writes arrays or maps: the end of each, and then the elements of each type. A null is written as an empty one.
+fn write_lists(array: &Array, types: &[SqlType], out: &mut Vec<u8>) -> Result<()> {
+    let mut elements = Vec::new();
+    for list in array.values() {
+        if !list.is_null() {
+            elements.extend(list::entries(
+                [types[0].ty, types[types.len() - 1].ty],
+                &list,
+            )?);
+        }
+        out.extend(((elements.len() / types.len()) as u64).to_le_bytes());
+    }
+    if elements.iter().any(Value::is_null) {
+        return Err(Error::unsupported("an array with nulls in Native format"));
+    }
+    for (first, ty) in types.iter().enumerate() {
+        write_values(
+            elements.iter().skip(first).step_by(types.len()).cloned(),
+            *ty,
+            out,
+        );
+    }
+    Ok(())
+}
+
+fn write_values(values: impl Iterator<Item = Value>, refined: SqlType, out: &mut Vec<u8>) {
+    let ty = refined.ty;
     let width = match ty {
+        _ if refined == SqlType::UINT64 => 8,
         Type::Int16 => 2,
         Type::Int32 | Type::Date => 4,
         Type::Decimal(precision, _) => decimal_bytes(precision),
         _ => 8,
     };
-    for value in array.values() {
+    for value in values {
         match ty {
             Type::Bool => out.push(u8::from(value == Value::Bool(true))),
             Type::Float32 => out.extend((value.float() as f32).to_le_bytes()),
@@ -75,17 +112,21 @@ impl Encode for NativeWriter {
         [self.fields.len(), batch.rows]
             .into_iter()
             .for_each(|count| write_number(count, out));
-        for (field, array) in self.fields.iter().zip(&batch.columns) {
-            [&field.name, &type_name(field)]
+        for ((field, ty), array) in self.fields.iter().zip(&self.types).zip(&batch.columns) {
+            [&field.name, &type_name(field, *ty)]
                 .into_iter()
                 .for_each(|text| write_text(text.as_bytes(), out));
+            if let types @ [_, ..] = &element_types(*ty)[..] {
+                write_lists(array, types, out)?;
+                continue;
+            }
             if field.nullable {
                 out.extend((0..batch.rows).map(|row| u8::from(array.is_null(row))));
             } else if array.validity().is_some() {
                 return Err(ErrorKind::Internal
                     .because(format!("unexpected null in column {}", quote(&field.name))));
             }
-            write_column(array, field.ty, out);
+            write_values(array.values(), *ty, out);
         }
         Ok(())
     }
@@ -147,7 +188,8 @@ fn written(name: &str) -> Option<Written> {
         ("Int8" | "UInt8", _) => (Type::Int64, 1),
         ("Int16" | "UInt16", _) => (Type::Int64, 2),
         ("Int32" | "UInt32", _) => (Type::Int64, 4),
-        ("Int64" | "UInt64", _) => (Type::Int64, 8),
+        ("Int64", _) => (Type::Int64, 8),
+        ("UInt64", _) => (SqlType::UINT64.ty, 8),
         ("Float32", _) => (Type::Float32, 4),
         ("Float64", _) => (Type::Float64, 8),
         ("String", _) => (Type::Bytes, 0),
@@ -198,7 +240,66 @@ impl Written {
     }
 }
 
+/// Reads arrays or maps, whose elements alternate between the named types, as the text that is stored.
+fn read_lists(
+    input: &mut impl BufRead,
+    names: &[&str],
+    rows: usize,
+    grow: &mut dyn FnMut(usize) -> Result<()>,
+) -> Result<Array> {
+    grow(rows * 24)?;
+    let ends = exactly(input, rows * 8)?;
+    let ends = Vec::from_iter(
+        ends.as_chunks()
+            .0
+            .iter()
+            .map(|end| u64::from_le_bytes(*end).min(u32::MAX.into()) as usize),
+    );
+    if !ends.is_sorted() {
+        return Err(ErrorKind::Value.because("the offsets of an array column do not ascend"));
+    }
+    let columns = names
+        .iter()
+        .map(|name| read_scalars(input, name.trim(), ends.last().copied().unwrap_or(0), grow));
+    let (columns, mut lists) = (
+        columns.collect::<Result<Vec<_>>>()?,
+        Builder::new(Type::Text),
+    );
+    // Strings are read as bytes, but elements are text.
+    let types = [0, columns.len() - 1].map(|at| {
+        if columns[at].0 == Type::Bytes {
+            Type::Text
+        } else {
+            columns[at].0
+        }
+    });
+    for (start, end) in [0].iter().chain(&ends).zip(&ends) {
+        let values = Vec::from_iter(
+            (*start..*end).flat_map(|at| columns.iter().map(move |(_, column)| column.get(at))),
+        );
+        let list = list::write_map(types, &values)?;
+        str::from_utf8(list.bytes())
+            .map_err(|_| ErrorKind::Value.because("an element is not valid UTF-8"))?;
+        lists.push(&list);
+    }
+    Ok(lists.finish())
+}
+
 fn read_column(
+    input: &mut impl BufRead,
+    name: &str,
+    rows: usize,
+    grow: &mut dyn FnMut(usize) -> Result<()>,
+) -> Result<(Type, Array)> {
+    let elements = match name.strip_suffix(')').and_then(|name| name.split_once('(')) {
+        Some(("Array", element)) => vec![element],
+        Some(("Map", both)) if let Some((key, value)) = both.split_once(',') => vec![key, value],
+        _ => return read_scalars(input, name, rows, grow),
+    };
+    Ok((Type::Text, read_lists(input, &elements, rows, grow)?))
+}
+
+fn read_scalars(
     input: &mut impl BufRead,
     name: &str,
     rows: usize,

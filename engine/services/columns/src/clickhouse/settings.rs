@@ -1,6 +1,6 @@
 //! ClickHouse's settings, from the URL or a `SETTINGS` clause. Each is implemented, listed here, or rejected.
 
-use crate::session::{Session, is_listed};
+use crate::session::{Session, WORKERS, is_listed};
 use holdfast_columnar::sql::{ErrorKind, Result, excerpt};
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ const NO_EFFECT: [&str; 5] = [
      max_bytes_before_external_* max_query_size max_partitions_per_insert_block priority join_algorithm optimize_* \
      use_query_cache use_uncompressed_cache use_skip_indexes enable_analyzer distributed_product_mode load_balancing \
      index_granularity index_granularity_bytes min_bytes_for_wide_part min_rows_for_wide_part storage_policy",
-    // Every write is synchronous, stored on a quorum and visible to every later read, and no table engine merges rows.
+    // Every write is synchronous, stored on a quorum and visible to every later read, and every read is `FINAL`.
     "async_insert wait_for_async_insert async_insert_busy_timeout_ms insert_quorum insert_quorum_timeout mutations_sync \
      lightweight_deletes_sync alter_sync select_sequential_consistency insert_deduplicate final",
     // These only permit more. Anything they permit that is not implemented is rejected where it is used.
@@ -80,6 +80,15 @@ pub(crate) fn check_no_effect(name: &str, value: &str) -> Result<()> {
     )))
 }
 
+fn number(name: &str, value: &str) -> Result<u64> {
+    value.parse().map_err(|_| {
+        ErrorKind::Value.because(format!(
+            "setting {name} must be a number, not '{}'",
+            excerpt(value)
+        ))
+    })
+}
+
 /// The settings that the request handler implements.
 #[derive(Default)]
 pub(super) struct RequestSettings {
@@ -103,6 +112,18 @@ impl RequestSettings {
                     .set("statement_timeout", Some(&format!("{value} s")))?,
                 "readonly" if normalized(&value) == "0" => {}
                 "readonly" => session.read_only(),
+                "limit" | "offset" => session.settings.set(
+                    &format!("clickhouse.{name}"),
+                    Some(&number(&name, &value)?.to_string()),
+                )?,
+                // 0 means all cores.
+                "max_threads" => {
+                    let workers = number(&name, &value)
+                        .unwrap_or(0)
+                        .checked_sub(1)
+                        .map(|workers| workers.min(1024).to_string());
+                    session.settings.set(WORKERS, workers.as_deref())?;
+                }
                 _ => check_no_effect(&name, &value)?,
             }
         }

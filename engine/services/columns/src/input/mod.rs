@@ -61,6 +61,8 @@ pub(crate) struct Input {
 pub(crate) struct Import {
     /// Whether the file replaces the table.
     pub replaces: bool,
+    /// Whether it only reports the columns of the table that it would create.
+    pub only_infers: bool,
     pub sort_by: Vec<String>,
     pub on_error: OnError,
     pub table: Options,
@@ -74,6 +76,8 @@ pub(crate) struct Import {
 pub(crate) struct Report {
     /// The columns of the table, if the import created it.
     pub created: Vec<Field>,
+    /// Those of them that have no value to infer a type from.
+    pub untyped: Vec<String>,
     pub skipped: u64,
     pub nulled: u64,
     pub notes: Vec<String>,

@@ -2,7 +2,7 @@
 
 use super::{Encode, Spelling};
 use crate::clickhouse::type_name;
-use holdfast_columnar::sql::{Array, Batch, Field, Result, Type};
+use holdfast_columnar::sql::{Array, Batch, Field, Result, SqlType, Type};
 use serde_json::json;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,20 +28,20 @@ pub(super) struct Json {
 }
 
 impl Json {
-    pub fn new(shape: Shape, spelling: Spelling, fields: &[Field]) -> Json {
-        let described = |ty: fn(&Field) -> String| {
-            json!(
-                fields
-                    .iter()
-                    .map(|field| json!({"name": field.name, "type": ty(field)}))
-                    .collect::<Vec<_>>()
-            )
+    pub fn new(shape: Shape, spelling: Spelling, fields: &[Field], types: &[SqlType]) -> Json {
+        let described = |name_of: fn(&Field, SqlType) -> String| {
+            let column = |(field, ty): (&Field, &SqlType)| json!({"name": field.name, "type": name_of(field, *ty)});
+            json!(Vec::from_iter(fields.iter().zip(types).map(column)))
         };
         let head = match shape {
             Shape::Lines => String::new(),
             Shape::Ours => format!(
                 "{{\"columns\":{},\"rows\":[",
-                described(|field| field.ty.to_string())
+                described(|field, ty| if ty.subtype.is_composite() {
+                    ty.to_string()
+                } else {
+                    field.ty.to_string()
+                })
             ),
             Shape::Objects | Shape::Arrays => {
                 format!("{{\"meta\":{},\"data\":[", described(type_name))
@@ -59,7 +59,17 @@ impl Json {
             spelling,
             columns: fields
                 .iter()
-                .map(|field| (field.ty, label(field)))
+                .zip(types)
+                .map(|(field, ty)| {
+                    (
+                        if ty.subtype.is_composite() {
+                            Type::Json
+                        } else {
+                            field.ty
+                        },
+                        label(field),
+                    )
+                })
                 .collect(),
             head,
             rows: 0,
@@ -81,7 +91,7 @@ impl Json {
         if ty == Type::Bool || ty.is_number() && cell.last().is_some_and(u8::is_ascii_digit) {
             return out.extend(&*cell);
         }
-        if ty.is_timestamp() && self.spelling == Spelling::Usual {
+        if ty.is_timestamp() && self.spelling == Spelling::Usual && !cell.ends_with(b"infinity") {
             cell[10] = b'T';
             if ty == Type::TimestampTz {
                 cell.splice(cell.len() - 3.., *b"Z");

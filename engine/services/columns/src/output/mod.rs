@@ -4,10 +4,10 @@ mod json;
 mod table;
 mod text;
 
-use crate::clickhouse::native::NativeWriter;
+use crate::clickhouse::{native::NativeWriter, type_name};
 use holdfast_columnar::{
     Exchange, Exporter,
-    sql::{Batch, Dialect, Error, Field, Result},
+    sql::{Batch, Builder, Dialect, Error, Field, Result, SqlType, Type, Value, list},
 };
 pub(crate) use text::{Separated, Spelling};
 
@@ -37,9 +37,12 @@ impl FileEncoder {
     /// Starts a file in `csv`, `tsv`, `jsonl` or `parquet` format. TSV uses CSV quoting, as spreadsheets expect.
     pub fn new(format: &str, fields: &[Field]) -> Result<FileEncoder> {
         if format != "tsv" {
-            return Ok(FileEncoder(encoder(format, Dialect::Postgres, fields)?.0));
+            let types = Vec::from_iter(fields.iter().map(|field| field.ty.into()));
+            return Ok(FileEncoder(
+                encoder(format, Dialect::Postgres, fields, &types)?.0,
+            ));
         }
-        let mut lines = Separated::csv(fields, Spelling::Usual, 1);
+        let mut lines = Separated::csv(fields, Spelling::Usual, true);
         lines.delimiter = b'\t';
         Ok(FileEncoder(Box::new(lines)))
     }
@@ -61,6 +64,40 @@ struct Nothing;
 impl Encode for Nothing {
     fn rows(&mut self, _: &Batch, _: &mut Vec<u8>) -> Result<()> {
         Ok(())
+    }
+}
+
+/// An encoder that formats arrays and maps before it passes rows on.
+struct WithLists<E> {
+    types: Vec<SqlType>,
+    format: fn(SqlType, &Value) -> Result<String>,
+    inner: E,
+}
+
+impl<E: Encode> Encode for WithLists<E> {
+    fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
+        let mut batch = batch.clone();
+        for (column, ty) in batch
+            .columns
+            .iter_mut()
+            .zip(&self.types)
+            .filter(|(_, ty)| ty.subtype.is_composite())
+        {
+            let mut texts = Builder::new(Type::Text);
+            for value in column.values() {
+                texts.push(&if value.is_null() {
+                    value
+                } else {
+                    (self.format)(*ty, &value)?.into()
+                });
+            }
+            *column = texts.finish();
+        }
+        self.inner.rows(&batch, out)
+    }
+
+    fn end(&mut self, out: &mut Vec<u8>) -> Result<()> {
+        self.inner.end(out)
     }
 }
 
@@ -91,6 +128,7 @@ pub(crate) fn encoder(
     format: &str,
     dialect: Dialect,
     fields: &[Field],
+    types: &[SqlType],
 ) -> Result<(Box<dyn Encode>, &'static str)> {
     const TEXT: &str = "text/plain; charset=utf-8";
     let (lower, is_ours) = (format.to_lowercase(), dialect == Dialect::Postgres);
@@ -104,14 +142,38 @@ pub(crate) fn encoder(
         .find_map(|(suffix, lines)| Some((lower.strip_suffix(suffix)?, lines)))
         .unwrap_or((&lower, usize::from(is_ours)));
     let exported = |format| Exporter::new(format, &with_unique_names(fields)).map(Box::new);
-    let json = |shape| Box::new(json::Json::new(shape, spelling, &with_unique_names(fields)));
+    let json = |shape| {
+        Box::new(WithLists {
+            types: types.to_vec(),
+            format: list::in_json,
+            inner: json::Json::new(shape, spelling, &with_unique_names(fields), types),
+        })
+    };
+    let separated = |mut lines: Separated| -> Box<dyn Encode> {
+        lines.headers.extend((headers == 2).then(|| {
+            fields
+                .iter()
+                .zip(types)
+                .map(|(field, ty)| type_name(field, *ty))
+                .collect()
+        }));
+        if is_ours {
+            return Box::new(lines);
+        }
+        lines.escaped = types.iter().map(|ty| ty.subtype.is_composite()).collect();
+        Box::new(WithLists {
+            types: types.to_vec(),
+            format: list::in_clickhouse,
+            inner: lines,
+        })
+    };
     Ok(match bare {
         "csv" => (
-            Box::new(Separated::csv(fields, spelling, headers)),
+            separated(Separated::csv(fields, spelling, headers > 0)),
             "text/csv; charset=utf-8",
         ),
         "tsv" | "tabseparated" => (
-            Box::new(Separated::tsv(fields, spelling, headers)),
+            separated(Separated::tsv(fields, spelling, headers > 0)),
             "text/tab-separated-values; charset=utf-8",
         ),
         "json" if is_ours => (json(json::Shape::Ours), "application/json"),
@@ -133,7 +195,7 @@ pub(crate) fn encoder(
             "application/vnd.apache.arrow.stream",
         ),
         "native" => (
-            Box::new(NativeWriter::new(fields)),
+            Box::new(NativeWriter::new(fields, types)),
             "application/octet-stream",
         ),
         "null" => (Box::new(Nothing), TEXT),

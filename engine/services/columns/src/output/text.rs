@@ -1,7 +1,7 @@
 //! Text formatting of values and of delimited lines.
 
 use super::Encode;
-use crate::clickhouse::type_name;
+
 use holdfast_columnar::sql::{Array, Batch, Field, Result, Type, Value};
 use holdfast_tabular::{Quoting, write_cell};
 
@@ -54,28 +54,28 @@ pub(crate) struct Separated {
     pub null: Vec<u8>,
     is_csv: bool,
     /// The header lines, until they are written.
-    headers: Vec<Vec<String>>,
+    pub headers: Vec<Vec<String>>,
+    /// For each column, whether its text already has backslash escapes.
+    pub escaped: Vec<bool>,
 }
 
 impl Separated {
-    /// Creates a TSV encoder with `headers` header lines: first the names, then the types.
-    pub fn tsv(fields: &[Field], spelling: Spelling, headers: usize) -> Separated {
-        let headers = [
-            fields.iter().map(|field| field.name.clone()).collect(),
-            fields.iter().map(type_name).collect(),
-        ][..headers]
-            .to_vec();
+    pub fn tsv(fields: &[Field], spelling: Spelling, has_header: bool) -> Separated {
+        let headers = Vec::from_iter(
+            has_header.then(|| fields.iter().map(|field| field.name.clone()).collect()),
+        );
         Separated {
             types: fields.iter().map(|field| field.ty).collect(),
             spelling,
             delimiter: b'\t',
             null: b"\\N".to_vec(),
             is_csv: false,
+            escaped: vec![false; fields.len()],
             headers,
         }
     }
 
-    pub fn csv(fields: &[Field], spelling: Spelling, headers: usize) -> Separated {
+    pub fn csv(fields: &[Field], spelling: Spelling, has_header: bool) -> Separated {
         let null = if spelling == Spelling::ClickHouse {
             b"\\N".to_vec()
         } else {
@@ -85,7 +85,7 @@ impl Separated {
             delimiter: b',',
             null,
             is_csv: true,
-            ..Separated::tsv(fields, spelling, headers)
+            ..Separated::tsv(fields, spelling, has_header)
         }
     }
 
@@ -96,6 +96,7 @@ impl Separated {
                     b'\n' => out.extend(b"\\n"),
                     b'\r' => out.extend(b"\\r"),
                     b'\t' => out.extend(b"\\t"),
+                    b'\'' if self.spelling == Spelling::ClickHouse => out.extend(b"\\'"),
                     _ if *byte == b'\\' || *byte == self.delimiter => out.extend([b'\\', *byte]),
                     _ => out.push(*byte),
                 }
@@ -132,6 +133,7 @@ impl Separated {
             out.extend((at > 0).then_some(self.delimiter));
             cell.clear();
             match self.spelling.write(array, row, *ty, cell) {
+                true if self.escaped[at] && !self.is_csv => out.extend(&*cell),
                 true => self.cell(cell, out),
                 false => out.extend(&self.null),
             }

@@ -4,7 +4,7 @@ use super::wire::{Fields, utf8};
 use holdfast_columnar::{
     Batches,
     sql::{
-        Batch, Error, ErrorKind, Field, Result, Type, Value, quote,
+        Batch, Error, ErrorKind, Field, Result, SqlType, Subtype, Type, Value, list, quote,
         time::{DAY, Interval},
     },
 };
@@ -21,7 +21,11 @@ const NEGATIVE: u16 = 0x4000;
 const JSONB: u32 = 3802;
 
 /// Returns the size of a value in bytes, or -1 for a variable-length type.
-pub(super) fn size(ty: Type) -> i16 {
+pub(crate) fn size_of(ty: SqlType) -> i16 {
+    if ty.subtype.is_oid() { 4 } else { size(ty.ty) }
+}
+
+fn size(ty: Type) -> i16 {
     match ty {
         Type::Bool => 1,
         Type::Int16 => 2,
@@ -40,7 +44,49 @@ fn epoch(ty: Type) -> i128 {
     }
 }
 
-pub(super) fn write(value: &Value, ty: Type, out: &mut Vec<u8>) {
+pub(super) fn write(value: &Value, ty: SqlType, out: &mut Vec<u8>) -> Result<()> {
+    match ty.element() {
+        Some(element) => {
+            let values = list::read(element.ty, &value.text())?;
+            let head = [
+                u32::from(!values.is_empty()),
+                values.iter().any(Value::is_null).into(),
+                element.oid(),
+                values.len() as u32,
+                1,
+            ];
+            out.extend(
+                head[..if values.is_empty() { 3 } else { 5 }]
+                    .iter()
+                    .flat_map(|word| word.to_be_bytes()),
+            );
+            for value in values {
+                out.extend((-1i32).to_be_bytes());
+                let start = out.len();
+                if !value.is_null() {
+                    write(&value, element, out)?;
+                    let length = (out.len() - start) as u32;
+                    out[start - 4..start].copy_from_slice(&length.to_be_bytes());
+                }
+            }
+        }
+        None if ty.subtype.is_oid() => out.extend((value.int() as u32).to_be_bytes()),
+        None => {
+            // `jsonb` starts with a version byte.
+            out.extend((ty.subtype == Subtype::Jsonb).then_some(1));
+            write_plain(value, ty.ty, out);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the encoding of infinity, or of minus infinity.
+fn infinity(ty: Type, is_negative: bool) -> i128 {
+    let largest = (1 << (8 * size(ty) - 1)) - 1;
+    if is_negative { -largest - 1 } else { largest }
+}
+
+fn write_plain(value: &Value, ty: Type, out: &mut Vec<u8>) {
     match ty {
         Type::Bool => out.push(u8::from(*value == Value::Bool(true))),
         Type::Float32 => out.extend((value.float() as f32).to_be_bytes()),
@@ -82,7 +128,14 @@ pub(super) fn write(value: &Value, ty: Type, out: &mut Vec<u8>) {
             ];
             out.extend(head.into_iter().chain(digits).flat_map(u16::to_be_bytes));
         }
-        _ => out.extend(&(value.int() - epoch(ty)).to_be_bytes()[16 - size(ty) as usize..]),
+        _ => {
+            let number = if ty.is_infinite(value.int()) {
+                infinity(ty, value.int() < 0)
+            } else {
+                value.int() - epoch(ty)
+            };
+            out.extend(&number.to_be_bytes()[16 - size(ty) as usize..]);
+        }
     }
 }
 
@@ -168,7 +221,12 @@ fn read(bytes: &[u8], ty: Type) -> Result<Value> {
                         .pack(),
             )
         }
-        _ => Value::Int(signed(bytes) + epoch(ty)),
+        _ => match (ty.infinity(), signed(bytes)) {
+            (Some(own), number) if number == infinity(ty, number < 0) => {
+                return Ok(Value::Int(own * number.signum()));
+            }
+            (_, number) => Value::Int(number + epoch(ty)),
+        },
     };
     match value {
         Value::Int(number) if !ty.holds(number) => {
@@ -185,8 +243,13 @@ pub(super) fn parameter(bytes: &[u8], oid: u32) -> Result<(Type, Value)> {
         (Some(ty), _) => ty,
         (None, JSONB) => Type::Json,
         (None, 18 | 19 | 1042 | 1043) => Type::Text,
-        (None, 26) => return Ok((Type::Int64, read(bytes, Type::Int32)?)),
-        (None, 1000..=1028 | 1115 | 1182 | 1185 | 1231 | 2951) => {
+        (None, 26 | 2205 | 2206) => {
+            return Ok((
+                Type::Int64,
+                Value::Int((read(bytes, Type::Int32)?.int() as u32).into()),
+            ));
+        }
+        (None, 199 | 1000..=1028 | 1115 | 1182 | 1183 | 1185 | 1187 | 1231 | 2951 | 3807) => {
             return Ok((Type::Text, array_text(Fields(bytes))?.into()));
         }
         _ => {
@@ -205,7 +268,9 @@ fn array_text(mut fields: Fields<'_>) -> Result<String> {
         fields.int()? as u32,
         Vec::new(),
     );
-    if !(0..=1).contains(&dimensions) || Type::of_oid(oid).is_none() && oid != 1043 {
+    if !(0..=1).contains(&dimensions)
+        || SqlType::of_oid(oid, -1).is_none_or(|ty| ty.element().is_some())
+    {
         return Err(Error::unsupported("this array type"));
     }
     fields.bytes(8 * dimensions as usize)?;

@@ -1,6 +1,7 @@
 //! A client connection: the simple query protocol, and the parts shared with the extended protocol.
 
 use super::{
+    cursors::Outcome,
     extended::{Portal, Prepared},
     rows::{CopyRows, DataRows, describe},
     wire::{self, Fields, Wire},
@@ -13,7 +14,7 @@ use crate::{
     spool::Spool,
 };
 use holdfast_columnar::sql::{
-    Error, ErrorKind, SessionZone, Statement,
+    Command, Error, ErrorKind, SessionZone, Statement,
     statement::{Control, CopyOptions},
 };
 use holdfast_host::race::{First, first};
@@ -55,12 +56,14 @@ pub(super) struct Connection {
     credentials: HeaderMap,
     /// The time zone that the client was last told.
     reported_zone: SessionZone,
+    /// The estimated memory of the statements that were parsed last.
+    pub text_bytes: u64,
     pub prepared: BTreeMap<String, Arc<Prepared>>,
     pub portals: BTreeMap<String, Portal>,
 }
 
 /// Awaits `work`, unless the client disconnects first.
-async fn unless_gone<T>(
+pub(super) async fn unless_gone<T>(
     wire: &mut Wire,
     work: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Stop> {
@@ -77,6 +80,7 @@ impl Connection {
             wire,
             session,
             credentials,
+            text_bytes: 0,
             prepared: BTreeMap::new(),
             portals: BTreeMap::new(),
         }
@@ -114,7 +118,7 @@ impl Connection {
                 Err(Stop::Failed(error)) => {
                     self.session.fail();
                     self.wire
-                        .tell(b'E', "ERROR", error.kind.sqlstate(), &error.message);
+                        .tell(b'E', "ERROR", error.sqlstate(), &error.message);
                     skips = true;
                 }
             }
@@ -146,8 +150,13 @@ impl Connection {
         self.session.reset_memory();
         let status = self.session.status();
         if status != b'T' {
-            self.portals.clear();
+            self.portals.retain(|_, portal| portal.is_held);
         }
+        self.session.publish(match status {
+            b'T' => "idle in transaction",
+            b'E' => "idle in transaction (aborted)",
+            _ => "idle",
+        });
         self.wire.send(b'Z', |out| out.push(status));
     }
 
@@ -169,17 +178,17 @@ impl Connection {
                 )
                 .await?
             {
-                describe(&answer.fields, &[], &mut self.wire.out);
-                answer.encode_with(Box::new(DataRows::new(&answer.fields, &[], self.zone())));
+                describe(&answer.fields, &answer.types, &[], &mut self.wire.out);
+                answer.encode_with(Box::new(DataRows::new(&answer.types, &[], self.zone())));
                 self.send_rows(&mut answer, usize::MAX).await?;
-                self.complete("SELECT", Some(answer.rows));
+                self.complete(answer.tag, Some(answer.rows));
             }
         }
         Ok(self.session.end().await?)
     }
 
     pub async fn parse(&mut self, text: &str) -> Result<Vec<Request>, Error> {
-        self.session.is_cancelled.store(false, Ordering::Relaxed);
+        self.text_bytes = holdfast_columnar::statement_bytes(text);
         self.session.reset_memory();
         self.session.parse(text.to_owned()).await
     }
@@ -208,20 +217,31 @@ impl Connection {
             .identify(&self.credentials)
             .await
             .map_err(error_of)?;
-        self.session.is_cancelled.store(false, Ordering::Relaxed);
-        let statement = request.statement.clone();
-        match &*statement {
-            Statement::CopyIn(_, options) => {
+        if let Command::Connection(command) = &*request.command.clone() {
+            self.session.check_usable()?;
+            match self.about_the_connection(command, &request).await? {
+                Outcome::Run(prepared) => request = prepared,
+                Outcome::Rows(answer) => return Ok(Some(answer)),
+                Outcome::Done => return Ok(None),
+            }
+        }
+
+        match request.clone().statement() {
+            Some(Statement::CopyIn(_, options)) => {
                 request.input = Some(Arc::new(self.copy_in(&request, options).await?))
             }
-            Statement::Control(Control::Deallocate(name)) => self
-                .prepared
-                .retain(|own, _| name.as_ref().is_some_and(|name| name != own)),
+            Some(Statement::Control(Control::Deallocate(name))) => {
+                self.prepared
+                    .retain(|own, _| name.as_ref().is_some_and(|name| name != own));
+                // Only `DISCARD ALL` has assignments.
+                self.portals
+                    .retain(|_, portal| !portal.is_held || request.assignments.is_empty());
+            }
             _ => {}
         }
         // Rows are computed as they are sent, so defer the commit: an error in them must still roll back the
         // transaction.
-        let work = if place == Place::Last && !statement.has_rows() {
+        let work = if place == Place::Last && !request.is_streamed() {
             self.session.execute_last(&request)
         } else {
             self.session.execute(&request)
@@ -230,11 +250,12 @@ impl Connection {
         for notice in std::mem::take(&mut self.session.notices) {
             self.wire.tell(b'N', "NOTICE", "00000", &notice);
         }
-        match (reply, &*statement) {
+        match (reply, request.statement()) {
             (Reply::Done(tag, rows), _) => self.complete(tag, rows),
-            (Reply::Rows(mut answer), Statement::CopyOut(_, options)) => {
+            (Reply::Rows(mut answer), Some(Statement::CopyOut(_, options))) => {
                 answer.encode_with(Box::new(CopyRows::new(
                     &answer.fields,
+                    &answer.types,
                     options,
                     self.zone(),
                 )?));

@@ -6,8 +6,11 @@ use super::{
     rows::{DataRows, describe, is_binary},
     wire::{Fields, utf8},
 };
-use crate::{answer::Answer, session::Request};
-use holdfast_columnar::sql::{Error, ErrorKind, Field, Result, SessionZone, Type, Value};
+use crate::{
+    answer::{Answer, Header},
+    session::Request,
+};
+use holdfast_columnar::sql::{Error, ErrorKind, Result, SessionZone, SqlType, Type, Value};
 use std::sync::Arc;
 
 /// The maximum number of prepared statements, and of portals, in a session.
@@ -17,23 +20,27 @@ const MAX_TEXT_BYTES: usize = 32 << 20;
 /// The estimated memory of the parsed statements that a session keeps. Others are parsed again when they are bound.
 const MAX_PARSED_BYTES: u64 = 4 << 20;
 
+#[derive(Default)]
 pub(super) struct Prepared {
-    text: String,
+    pub text: String,
     /// The parsed statement, if it is kept, and its estimated memory.
-    parsed: Option<(Request, u64)>,
+    pub parsed: Option<(Request, u64)>,
     /// For each parameter: its type OID, and whether the client declared it rather than the server inferring it.
-    parameters: Vec<(u32, bool)>,
-    fields: Option<Vec<Field>>,
+    pub parameters: Vec<(u32, bool)>,
+    pub header: Option<Header>,
 }
 
+#[derive(Default)]
 pub(super) struct Portal {
-    prepared: Arc<Prepared>,
+    /// Whether it is a cursor that outlives its transaction.
+    pub is_held: bool,
+    pub prepared: Arc<Prepared>,
     /// `None` for an empty query string, and once the statement has started executing.
     request: Option<Request>,
     parameters: Vec<(Type, Option<Value>)>,
     formats: Vec<u16>,
     /// The remaining rows of a statement that has started executing.
-    answer: Option<Box<Answer>>,
+    pub answer: Option<Box<Answer>>,
 }
 
 /// Returns the type for a declared parameter OID. Text, arrays and unknown OIDs map to text, whose type is inferred
@@ -58,22 +65,44 @@ fn parameter(
     }
 }
 
-fn missing(what: &str, name: &str) -> Error {
+pub(super) fn missing(what: &str, name: &str) -> Error {
     ErrorKind::Invalid.because(format!("{what} \"{name}\" does not exist"))
 }
 
+impl Portal {
+    /// Creates the portal of a cursor.
+    pub fn of(answer: Box<Answer>, is_held: bool) -> Portal {
+        let header = Some((answer.fields.clone(), answer.types.clone()));
+        Portal {
+            is_held,
+            prepared: Arc::new(Prepared {
+                header,
+                ..Prepared::default()
+            }),
+            answer: Some(answer),
+            ..Portal::default()
+        }
+    }
+}
+
 impl Connection {
+    /// Rejects another prepared statement or portal if the session has too many.
+    pub(super) fn check_room(&self) -> Result<()> {
+        match self.prepared.len().max(self.portals.len()) > MAX_OPEN {
+            true => Err(ErrorKind::Limit.because(format!(
+                "a session can have at most {MAX_OPEN} prepared statements or portals"
+            ))),
+            false => Ok(()),
+        }
+    }
+
     pub(super) async fn extended(
         &mut self,
         kind: u8,
         mut fields: Fields<'_>,
     ) -> std::result::Result<(), Stop> {
-        if matches!(kind, b'P' | b'B') && self.prepared.len().max(self.portals.len()) > MAX_OPEN {
-            return Err(ErrorKind::Limit
-                .because(format!(
-                    "a session can have at most {MAX_OPEN} prepared statements or portals"
-                ))
-                .into());
+        if matches!(kind, b'P' | b'B') {
+            self.check_room()?;
         }
         match kind {
             b'P' => self.prepare(fields).await?,
@@ -122,8 +151,8 @@ impl Connection {
     }
 
     fn describe(&mut self, prepared: &Prepared, formats: &[u16]) {
-        match &prepared.fields {
-            Some(fields) => describe(fields, formats, &mut self.wire.out),
+        match &prepared.header {
+            Some((fields, types)) => describe(fields, types, formats, &mut self.wire.out),
             None => self.wire.send(b'n', |_| {}),
         }
     }
@@ -141,41 +170,56 @@ impl Connection {
                 MAX_TEXT_BYTES >> 20
             )));
         }
-        let kept = others().filter_map(|(_, other)| other.parsed.as_ref());
-        let kept_bytes: u64 = kept.map(|(_, bytes)| bytes).sum();
-
         let mut statements = self.parse(text).await?;
         if statements.len() > 1 {
             return Err(ErrorKind::Syntax
                 .because("a prepared statement cannot contain multiple statements"));
         }
-        let mut prepared = Prepared {
-            text: text.to_owned(),
-            parsed: None,
-            parameters: Vec::new(),
-            fields: None,
+        let prepared = match statements.pop() {
+            Some(request) => self.prepared_of(name, request, &oids).await?,
+            None => Prepared::default(),
         };
-        if let Some(request) = statements.pop() {
-            let bytes = holdfast_columnar::statement_bytes(text);
-            if kept_bytes + bytes <= MAX_PARSED_BYTES {
-                prepared.parsed = Some((request.clone(), bytes));
-            }
-            let request = Request {
-                parameters: oids.iter().map(|oid| (declared(*oid), None)).collect(),
-                ..request
-            };
-            let types;
-            (types, prepared.fields) = self.session.describe(&request).await?;
-            let oid = |(at, ty): (usize, Type)| {
-                oids.get(at)
-                    .filter(|oid| ![0, 705].contains(*oid))
-                    .map_or((ty.in_postgres().0, false), |oid| (*oid, true))
-            };
-            prepared.parameters = types.into_iter().enumerate().map(oid).collect();
-        }
+        let prepared = Prepared {
+            text: text.to_owned(),
+            ..prepared
+        };
         self.prepared.insert(name.to_owned(), Arc::new(prepared));
         self.wire.send(b'1', |_| {});
         Ok(())
+    }
+
+    /// Describes the statement that was parsed last, and keeps it if there is room.
+    pub(super) async fn prepared_of(
+        &mut self,
+        name: &str,
+        request: Request,
+        oids: &[u32],
+    ) -> Result<Prepared> {
+        let kept = self
+            .prepared
+            .iter()
+            .filter(|(other, _)| *other != name)
+            .filter_map(|(_, other)| other.parsed.as_ref());
+        let has_room =
+            kept.map(|(_, bytes)| bytes).sum::<u64>() + self.text_bytes <= MAX_PARSED_BYTES;
+        let parsed = has_room.then(|| (request.clone(), self.text_bytes));
+
+        let request = Request {
+            parameters: oids.iter().map(|oid| (declared(*oid), None)).collect(),
+            ..request
+        };
+        let (types, header) = self.describe_request(request).await?;
+        let oid = |(at, ty): (usize, SqlType)| {
+            oids.get(at)
+                .filter(|oid| ![0, 705].contains(*oid))
+                .map_or((ty.oid(), false), |oid| (*oid, true))
+        };
+        Ok(Prepared {
+            text: String::new(),
+            parsed,
+            parameters: types.into_iter().enumerate().map(oid).collect(),
+            header,
+        })
     }
 
     async fn bind(&mut self, mut fields: Fields<'_>) -> Result<()> {
@@ -225,7 +269,7 @@ impl Connection {
                 request,
                 parameters,
                 formats: fields.list(Fields::short)?,
-                answer: None,
+                ..Portal::default()
             },
         );
         self.wire.send(b'2', |_| {});
@@ -237,8 +281,16 @@ impl Connection {
             .portals
             .remove(name)
             .ok_or_else(|| missing("portal", name))?;
+        self.session
+            .activity
+            .begin(&portal.prepared.text, self.session.columns.now());
         let mut answer = match portal.answer.take() {
-            Some(answer) => answer,
+            Some(mut answer) => {
+                if portal.prepared.text.is_empty() {
+                    answer.encode_with(Box::new(DataRows::new(&answer.types, &[], self.zone())));
+                }
+                answer
+            }
             None => {
                 let Some(request) = portal.request.take() else {
                     self.wire.send(b'I', |_| {});
@@ -261,10 +313,10 @@ impl Connection {
                 else {
                     return Ok(());
                 };
-                let told = portal.prepared.fields.as_deref().unwrap_or_default();
+                let told = portal.prepared.header.clone().unwrap_or_default();
                 answer.encode_with(Box::new(DataRows::as_told(
-                    &answer.fields,
-                    told,
+                    &answer,
+                    &told,
                     &portal.formats,
                     self.zone(),
                 )?));
@@ -281,7 +333,7 @@ impl Connection {
         )
         .await?;
         match answer.is_over() {
-            true => self.complete("SELECT", Some(answer.rows - before)),
+            true => self.complete(answer.tag, Some(answer.rows - before)),
             false => self.wire.send(b's', |_| {}),
         }
         self.portals.insert(

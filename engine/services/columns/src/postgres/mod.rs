@@ -2,6 +2,7 @@
 
 pub(crate) mod binary;
 mod connection;
+mod cursors;
 mod extended;
 mod rows;
 mod startup;
@@ -18,16 +19,7 @@ use holdfast_api::Acceptor;
 use holdfast_columnar::sql::{Dialect, Error, ErrorKind, Result};
 use holdfast_host::{BoxFuture, Listener, Stream, race::first};
 use http::{HeaderMap, HeaderValue, header};
-use std::{
-    collections::BTreeMap,
-    io,
-    net::SocketAddr,
-    sync::{
-        Arc, Mutex, Weak,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::sync::{Semaphore, watch};
 use wire::{Fields, Wire};
 
@@ -58,8 +50,6 @@ pub struct PostgresServer {
 struct Open {
     server: PostgresServer,
     sessions: Semaphore,
-    /// The cancellation flags of the sessions, by secret key.
-    cancels: Mutex<BTreeMap<u64, Weak<AtomicBool>>>,
 }
 
 impl PostgresServer {
@@ -73,7 +63,6 @@ impl PostgresServer {
         let open = Arc::new(Open {
             sessions: Semaphore::new(self.connections),
             server: self,
-            cancels: Mutex::default(),
         });
         Box::pin(async move {
             while let Ok(slot) = slots.clone().acquire_owned().await {
@@ -131,12 +120,6 @@ impl Open {
             (Ok(greeted), _) => greeted,
         };
         session.audited = Some(peer);
-        let secret = self.server.columns.draw() as u64 & !(1 << 63);
-        {
-            let mut cancels = self.cancels.lock().expect("no panic under this lock");
-            cancels.retain(|_, flag| flag.strong_count() > 0);
-            cancels.insert(secret, Arc::downgrade(&session.is_cancelled));
-        }
         wire.send(b'R', |out| out.extend(0i32.to_be_bytes()));
         for (name, _) in REPORTED {
             wire.send(b'S', |out| {
@@ -145,7 +128,13 @@ impl Open {
                     .for_each(|text| wire::text(text, out))
             });
         }
-        wire.send(b'K', |out| out.extend(secret.to_be_bytes()));
+        wire.send(b'K', |out| {
+            out.extend(
+                [session.activity.pid, session.activity.secret]
+                    .into_iter()
+                    .flat_map(i32::to_be_bytes),
+            )
+        });
         Connection::new(wire, session, credentials).serve().await
     }
 
@@ -169,18 +158,14 @@ impl Open {
                     continue;
                 }
                 (CANCEL, _) => {
-                    let secret = fields
-                        .bytes(8)
-                        .ok()
-                        .and_then(|secret| Some(u64::from_be_bytes(secret.try_into().ok()?)));
-                    let flag = secret.and_then(|secret| {
-                        self.cancels
-                            .lock()
-                            .expect("no panic under this lock")
-                            .get(&secret)?
-                            .upgrade()
-                    });
-                    flag.inspect(|flag| flag.store(true, Ordering::Relaxed));
+                    let (key, sessions) = (
+                        fields.int().ok().zip(fields.int().ok()),
+                        self.server.columns.activities.all(),
+                    );
+                    sessions
+                        .iter()
+                        .filter(|session| Some((session.pid, session.secret)) == key)
+                        .for_each(|session| session.cancel());
                     return Ok(None);
                 }
                 (_, Some(_)) => {

@@ -4,9 +4,13 @@ use super::{
     binary,
     wire::{message, text},
 };
-use crate::output::{Encode, Separated, Spelling};
+use crate::{
+    answer::{Answer, Header},
+    output::{Encode, Separated, Spelling},
+};
 use holdfast_columnar::sql::{
-    Batch, Error, ErrorKind, Field, Result, SessionZone, Type, cast, statement::CopyOptions,
+    Batch, Error, ErrorKind, Field, Result, SessionZone, SqlType, Type, cast,
+    statement::CopyOptions,
 };
 
 /// Returns whether a column uses the binary format. `formats` is empty for all text, or has one code for all columns,
@@ -15,15 +19,15 @@ pub(super) fn is_binary(formats: &[u16], column: usize) -> bool {
     formats.get(if formats.len() == 1 { 0 } else { column }) == Some(&1)
 }
 
-pub(super) fn describe(fields: &[Field], formats: &[u16], out: &mut Vec<u8>) {
+pub(super) fn describe(fields: &[Field], types: &[SqlType], formats: &[u16], out: &mut Vec<u8>) {
     message(b'T', out, |out| {
         out.extend((fields.len() as u16).to_be_bytes());
-        for (at, field) in fields.iter().enumerate() {
+        for (at, (field, ty)) in fields.iter().zip(types).enumerate() {
             text(&field.name, out);
             out.extend([0; 6]);
-            out.extend(field.ty.in_postgres().0.to_be_bytes());
-            out.extend(binary::size(field.ty).to_be_bytes());
-            out.extend(field.ty.modifier().to_be_bytes());
+            out.extend(ty.oid().to_be_bytes());
+            out.extend(binary::size_of(*ty).to_be_bytes());
+            out.extend(ty.modifier().to_be_bytes());
             out.extend([0, u8::from(is_binary(formats, at))]);
         }
     });
@@ -31,25 +35,28 @@ pub(super) fn describe(fields: &[Field], formats: &[u16], out: &mut Vec<u8>) {
 
 pub(super) struct DataRows {
     /// For each column: its actual type, the type that is sent, and whether it is sent in binary.
-    columns: Vec<(Type, Type, bool)>,
+    columns: Vec<(Type, SqlType, bool)>,
     zone: SessionZone,
 }
 
 impl DataRows {
-    pub fn new(fields: &[Field], formats: &[u16], zone: SessionZone) -> DataRows {
-        let column = |(at, field): (usize, &Field)| (field.ty, field.ty, is_binary(formats, at));
-        let columns = fields.iter().enumerate().map(column).collect();
+    pub fn new(types: &[SqlType], formats: &[u16], zone: SessionZone) -> DataRows {
+        let columns = types
+            .iter()
+            .enumerate()
+            .map(|(at, ty)| (ty.ty, *ty, is_binary(formats, at)))
+            .collect();
         DataRows { columns, zone }
     }
 
     /// Creates an encoder that casts to the types described to the client before the parameters were bound.
     pub fn as_told(
-        fields: &[Field],
-        told: &[Field],
+        answer: &Answer,
+        (told, told_types): &Header,
         formats: &[u16],
         zone: SessionZone,
     ) -> Result<DataRows> {
-        let mut rows = DataRows::new(fields, formats, zone);
+        let (fields, mut rows) = (&answer.fields, DataRows::new(&answer.types, formats, zone));
         let is_alike = |(field, told): (&Field, &Field)| {
             field.name == told.name
                 && (field.ty.common(told.ty).is_some() || field.ty == Type::Text)
@@ -61,13 +68,13 @@ impl DataRows {
         for ((ty, sent, _), told) in rows
             .columns
             .iter_mut()
-            .zip(told)
-            .filter(|((ty, ..), told)| ty.in_postgres() != told.ty.in_postgres())
+            .zip(told_types)
+            .filter(|((_, sent, _), told)| sent.oid() != told.oid())
         {
             *sent = if ty.is_integer() && matches!(told.ty, Type::Decimal(..)) {
-                Type::Decimal(Type::MAX_DIGITS, 0)
+                Type::Decimal(Type::MAX_DIGITS, 0).into()
             } else {
-                told.ty
+                *told
             };
             if told.ty.is_integer() && !ty.is_integer() && ty.is_number() {
                 return Err(
@@ -84,14 +91,15 @@ impl DataRows {
             .iter()
             .zip(&self.columns)
             .map(|(array, (ty, sent, is_binary))| {
-                let array = cast(array, *ty, *sent)?;
+                let array = cast(array, *ty, sent.ty)?;
                 Ok(if *is_binary {
                     array
                 } else {
-                    self.zone.localize(*sent, array)
+                    sent.for_output(array, &self.zone)
                 })
             })
             .collect::<Result<Vec<_>>>()?;
+        let mut written = Ok(());
         for row in 0..batch.rows {
             message(kind, out, |out| {
                 out.extend((columns.len() as u16).to_be_bytes());
@@ -100,15 +108,19 @@ impl DataRows {
                     let start = out.len();
                     match is_binary {
                         _ if array.is_null(row) => continue,
-                        true => binary::write(&array.get(row), *ty, out),
-                        false => drop(Spelling::Postgres.write(array, row, *ty, out)),
+                        true => {
+                            written = written
+                                .clone()
+                                .and(binary::write(&array.get(row), *ty, out))
+                        }
+                        false => drop(Spelling::Postgres.write(array, row, ty.ty, out)),
                     }
                     let length = (out.len() - start) as u32;
                     out[start - 4..start].copy_from_slice(&length.to_be_bytes());
                 }
             });
         }
-        Ok(())
+        written
     }
 }
 
@@ -123,20 +135,25 @@ pub(super) struct CopyRows {
     /// The header, until it is sent.
     head: Vec<u8>,
     rows: std::result::Result<Separated, DataRows>,
-    types: Vec<Type>,
+    types: Vec<SqlType>,
     zone: SessionZone,
 }
 
 impl CopyRows {
-    pub fn new(fields: &[Field], options: &CopyOptions, zone: SessionZone) -> Result<CopyRows> {
-        let types = fields.iter().map(|field| field.ty).collect();
+    pub fn new(
+        fields: &[Field],
+        types: &[SqlType],
+        options: &CopyOptions,
+        zone: SessionZone,
+    ) -> Result<CopyRows> {
+        let types = types.to_vec();
         let mut lines = match options.format.as_str() {
-            "text" => Separated::tsv(fields, Spelling::Postgres, options.header.into()),
-            "csv" => Separated::csv(fields, Spelling::Postgres, options.header.into()),
+            "text" => Separated::tsv(fields, Spelling::Postgres, options.header),
+            "csv" => Separated::csv(fields, Spelling::Postgres, options.header),
             "binary" => {
                 return Ok(CopyRows {
                     head: binary::COPY_HEAD.to_vec(),
-                    rows: Err(DataRows::new(fields, &[1], zone.clone())),
+                    rows: Err(DataRows::new(&types, &[1], zone.clone())),
                     types,
                     zone,
                 });
@@ -166,7 +183,7 @@ impl Encode for CopyRows {
                     .columns
                     .iter()
                     .zip(&self.types)
-                    .map(|(array, ty)| self.zone.localize(*ty, array.clone()));
+                    .map(|(array, ty)| ty.for_output(array.clone(), &self.zone));
                 let batch = Batch {
                     rows: batch.rows,
                     columns: columns.collect(),

@@ -14,12 +14,26 @@ pub(super) fn aborted() -> Error {
 
 impl Transaction {
     fn assign(&mut self, assignments: &[Assignment]) -> Result<()> {
+        self.assign_all(assignments.iter().map(|assignment| {
+            (
+                &*assignment.name,
+                assignment.value.as_deref(),
+                assignment.is_local,
+            )
+        }))
+    }
+
+    /// Sets each name to a value, for the session or only locally.
+    pub(super) fn assign_all<'a>(
+        &mut self,
+        assignments: impl Iterator<Item = (&'a str, Option<&'a str>, bool)>,
+    ) -> Result<()> {
         let mut settings = self.settings.clone();
-        for assignment in assignments {
-            if assignment.is_local {
-                settings.set_local(&assignment.name, assignment.value.as_deref())?;
+        for (name, value, is_local) in assignments {
+            if is_local {
+                settings.set_local(name, value)?;
             } else {
-                settings.set(&assignment.name, assignment.value.as_deref())?;
+                settings.set(name, value)?;
             }
         }
 
@@ -37,6 +51,15 @@ impl Transaction {
 }
 
 impl Session {
+    /// Returns an error if the transaction has failed.
+    pub fn check_usable(&self) -> Result<()> {
+        if self.status() == b'E' {
+            Err(aborted())
+        } else {
+            Ok(())
+        }
+    }
+
     /// Rejects all writes from now on.
     pub fn read_only(&mut self) {
         self.is_read_only = true;
@@ -71,6 +94,7 @@ impl Session {
                 transaction.savepoints.truncate(at + 1);
                 transaction.draft = transaction.savepoints[at].draft.clone();
                 transaction.settings = transaction.savepoints[at].settings.clone();
+                transaction.temporary = transaction.savepoints[at].temporary.clone();
                 transaction.has_failed = false;
                 "ROLLBACK"
             }
@@ -89,6 +113,7 @@ impl Session {
                 transaction.savepoints.push(Savepoint {
                     name: name.clone(),
                     draft: transaction.draft.clone(),
+                    temporary: transaction.temporary.clone(),
                     settings: transaction.settings.clone(),
                 });
                 // Take the snapshot now, so that rolling back to the savepoint does not restore a draft with an empty
@@ -117,7 +142,10 @@ impl Session {
             }
             Control::Deallocate(Some(_)) => "DEALLOCATE",
             Control::Deallocate(None) if assignments.is_empty() => "DEALLOCATE ALL",
-            Control::Deallocate(None) => transaction.assign(assignments).map(|()| "DISCARD ALL")?,
+            Control::Deallocate(None) => {
+                transaction.temporary = Default::default();
+                transaction.assign(assignments).map(|()| "DISCARD ALL")?
+            }
         };
         Ok(Reply::Done(tag, None))
     }

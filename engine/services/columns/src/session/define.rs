@@ -1,131 +1,508 @@
-//! Builds the transaction steps for `CREATE`, `ALTER` and `DROP`.
+//! `CREATE TABLE`, `CREATE SEQUENCE` and `CREATE SCHEMA`.
 
-use super::rows::{Changes, Effect, Filler, Sink};
+use super::{
+    changes::{Changes, Effect, Followup},
+    drop, rows,
+    sink::{Destination, Sink},
+};
 use crate::{
-    catalog::{Scene, is_system, user_tables},
+    catalog::{MAX_CHECKS, MAX_KEYS, Scene, Sequences, is_system, qualified},
+    handle::READS,
     job::Job,
 };
 use holdfast_columnar::{
-    Schema, Step,
+    Details, Schema, Sequence, Step, Temporary, UniqueKey,
     sql::{
-        ErrorKind, Field, Name, Planner, Result, Type, Value, quote,
-        statement::{Alteration, ColumnDefinition, Create, IfAbsent, IfThere},
+        Dialect, Error, ErrorKind, Field, Name, Result, SqlType, Subtype, Type, Value,
+        command::{
+            ColumnOptions, Constraint, Identity, KeyKind, Lifetime, SequenceOptions, TableOptions,
+            Write,
+        },
+        quote,
+        statement::{ColumnDefinition, Create, IfThere, Target},
     },
 };
-use std::sync::Arc;
 
-/// Qualifies and validates the name of a new table.
-pub(super) fn new_name(scene: &Scene, name: &Name) -> Result<Name> {
-    let name = name.within(&scene.environment.schema);
+/// Qualifies and validates the name of a new relation.
+pub(super) fn new_name(scene: &Scene, name: &Name, lifetime: Lifetime) -> Result<Name> {
+    let is_permanent = lifetime == Lifetime::Permanent;
+    let name = name.within(if is_permanent {
+        &scene.environment.schema
+    } else {
+        Temporary::SCHEMA
+    });
+    let invalid = |message: String| Err(ErrorKind::Invalid.because(message));
     if is_system(&name.schema) {
-        return Err(ErrorKind::Invalid.because(format!(
+        return invalid(format!(
             "schema {} is reserved for system tables",
             name.schema
-        )));
+        ));
+    }
+    if !is_permanent && !scene.names.is_temporary(&name) {
+        return invalid(format!(
+            "a temporary relation cannot be created in schema {}",
+            quote(&name.schema)
+        ));
+    }
+    if scene.names.is_temporary(&name) && scene.environment.dialect == Dialect::ClickHouse {
+        return Err(Error::unsupported(
+            "a temporary table over HTTP, which has no sessions,",
+        ));
     }
     match [&name.schema, &name.table]
         .iter()
         .all(|part| (1..=255).contains(&part.len()) && !part.contains('\0'))
     {
         true => Ok(name),
-        false => Err(ErrorKind::Invalid
-            .because("a table name must be 1 to 255 bytes long and contain no NUL bytes")),
+        false => {
+            invalid("a table name must be 1 to 255 bytes long and contain no NUL bytes".into())
+        }
     }
 }
 
-fn add(scene: &Scene, schema: &mut Schema, column: &ColumnDefinition) -> Result<Value> {
-    let missing = column.default.as_ref().map_or(Ok(Value::Null), |default| {
-        scene.constant(default, &column.field)
-    })?;
-    schema.add(
-        column.field.clone(),
-        column.default.clone(),
-        missing.clone(),
-        scene.columns.options.mutant,
-    )?;
-    Ok(missing)
+/// Returns the name under which a relation is created, after dropping the one that it replaces. Returns `None` if the
+/// statement is skipped.
+pub(super) fn claim(
+    scene: &Scene,
+    name: Name,
+    if_there: IfThere,
+    changes: &mut Changes,
+) -> Result<Option<Name>> {
+    match (scene.names.catalog.lookup(&name), if_there) {
+        (None, _) => Ok(Some(name)),
+        (Some((there, _)), IfThere::Fail) => {
+            Err(ErrorKind::Exists.because(format!("table {there} already exists")))
+        }
+        (Some(_), IfThere::Skip) => Ok(None),
+        (Some((there, _)), IfThere::Replace) => {
+            drop::relation(scene, there, changes).map(|()| Some(there.clone()))
+        }
+    }
 }
 
 /// Builds the definition of a table with these columns.
-pub(super) fn schema_of(scene: &Scene, fields: &[Field], sort_by: &[String]) -> Result<Schema> {
-    let columns: Vec<_> = fields
-        .iter()
-        .map(|field| ColumnDefinition {
-            field: Field::new(&field.name, field.ty),
-            default: None,
-        })
-        .collect();
-    defined(scene, &columns, sort_by)
+pub(super) fn schema_of(
+    scene: &Scene,
+    columns: impl IntoIterator<Item = (Field, SqlType)>,
+) -> Result<Schema> {
+    let mut schema = Schema::default();
+    columns
+        .into_iter()
+        .try_for_each(|(field, ty)| add_plain(scene, &mut schema, field, ty.subtype))?;
+    match schema.columns.is_empty() {
+        true => Err(ErrorKind::Invalid.because("a table must have at least one column")),
+        false => Ok(schema),
+    }
 }
 
-fn defined(scene: &Scene, columns: &[ColumnDefinition], sort_by: &[String]) -> Result<Schema> {
-    let mut schema = Schema::default();
-    if columns.is_empty() {
-        return Err(ErrorKind::Invalid.because("a table must have at least one column"));
-    }
-    columns
-        .iter()
-        .try_for_each(|column| add(scene, &mut schema, column).map(drop))?;
-    schema.sort_by = sort_by
+pub(super) fn add_plain(
+    scene: &Scene,
+    schema: &mut Schema,
+    field: Field,
+    subtype: Subtype,
+) -> Result<()> {
+    schema.add(field, None, Value::Null, scene.columns.options.mutant)?;
+    schema
+        .details
+        .change_column(schema.columns[schema.columns.len() - 1].id, |column| {
+            column.subtype = subtype
+        });
+    Ok(())
+}
+
+pub(super) fn ids_of(schema: &Schema, names: &[String]) -> Result<Vec<u32>> {
+    names
         .iter()
         .map(|name| Ok(schema.columns[schema.find(name)?].id))
-        .collect::<Result<_>>()?;
+        .collect()
+}
+
+/// Returns the first of `base`, `base1`, `base2` and so on that is free.
+fn numbered(base: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let base = &base[..base.floor_char_boundary(240)];
+    let mut names = (0..).map(|number| {
+        if number == 0 {
+            base.to_owned()
+        } else {
+            format!("{base}{number}")
+        }
+    });
+    names
+        .find(|name| !is_taken(name))
+        .expect("the names have no end")
+}
+
+/// The definition of a relation that a statement creates or changes.
+pub(super) struct Definition<'a> {
+    pub scene: &'a Scene,
+    pub name: Name,
+    pub schema: Schema,
+    pub changes: Changes,
+}
+
+impl Definition<'_> {
+    /// Adds a column. Returns whether existing rows need different default values.
+    pub fn add_column(
+        &mut self,
+        column: &ColumnDefinition,
+        options: &ColumnOptions,
+    ) -> Result<bool> {
+        add_plain(
+            self.scene,
+            &mut self.schema,
+            column.field.clone(),
+            options.subtype,
+        )?;
+        let at = self.schema.columns.len() - 1;
+        self.schema.columns[at].default.clone_from(&column.default);
+        self.schema
+            .details
+            .change_column(self.schema.columns[at].id, |column| {
+                column.comment.clone_from(&options.comment)
+            });
+        if let Some((identity, options)) = &options.identity {
+            self.add_identity(at, *identity, options)?;
+        }
+        let missing = self.default_value(at)?;
+        self.schema.columns[at].missing = missing.clone().unwrap_or_default();
+        Ok(missing.is_none())
+    }
+
+    /// Checks the default of a column, and returns it if it is constant.
+    pub fn default_value(&self, at: usize) -> Result<Option<Value>> {
+        match self.schema.columns[at].default {
+            None => Ok(Some(Value::Null)),
+            Some(_) => self
+                .scene
+                .planner()
+                .default_value(&self.schema.rules(&self.name).columns[at]),
+        }
+    }
+
+    pub fn add_identity(
+        &mut self,
+        at: usize,
+        identity: Identity,
+        options: &SequenceOptions,
+    ) -> Result<()> {
+        let (column, schema) = (&mut self.schema.columns[at], &self.name.schema);
+        let is_taken = |name: &str| self.scene.all.lookup(&Name::new(schema, name)).is_some();
+        let generated = || {
+            Name::new(
+                schema,
+                &numbered(
+                    &format!("{}_{}_seq", self.name.table, column.field.name),
+                    is_taken,
+                ),
+            )
+        };
+        let name = new_name(
+            self.scene,
+            &options
+                .name
+                .as_ref()
+                .map_or_else(generated, |name| name.within(schema)),
+            Lifetime::Permanent,
+        )?;
+        column.default = Some(format!(
+            "nextval('{}')",
+            qualified(&name).replace('\'', "''")
+        ));
+        self.schema.details.change_column(column.id, |column| {
+            column.identity = Some((identity, name.clone()))
+        });
+        self.changes
+            .step(Step::Create(name, sequence(self.scene, options)?));
+        Ok(())
+    }
+
+    pub fn has_constraint(&self, name: &str) -> bool {
+        let details = &self.schema.details;
+        details.keys.iter().any(|key| key.name == name)
+            || details.checks.iter().any(|(own, _)| own == name)
+    }
+
+    pub fn add_constraint(&mut self, constraint: &Constraint) -> Result<()> {
+        let named = |given: &Option<String>, suffix: &str| match given {
+            Some(name) if self.has_constraint(name) => {
+                Err(ErrorKind::Exists.because(format!("constraint {} already exists", quote(name))))
+            }
+            Some(name) => Ok(name.clone()),
+            None => Ok(numbered(&format!("{}_{suffix}", self.name.table), |name| {
+                self.has_constraint(name)
+            })),
+        };
+        match constraint {
+            Constraint::Key(name, kind, columns) => {
+                let (is_primary, places) = (
+                    *kind == KeyKind::Primary,
+                    self.schema.rules(&self.name).places(columns)?,
+                );
+                if is_primary
+                    && self
+                        .schema
+                        .details
+                        .keys
+                        .iter()
+                        .any(|key| key.kind == KeyKind::Primary)
+                {
+                    return Err(ErrorKind::Invalid
+                        .because(format!("table {} can have only one primary key", self.name)));
+                }
+                let suffix = format!(
+                    "{}_{}",
+                    columns.join("_"),
+                    if *kind == KeyKind::Index {
+                        "idx"
+                    } else {
+                        "key"
+                    }
+                );
+                let key = UniqueKey::new(
+                    named(name, if is_primary { "pkey" } else { &suffix })?,
+                    *kind,
+                    ids_of(&self.schema, columns)?,
+                );
+                places
+                    .into_iter()
+                    .for_each(|at| self.schema.columns[at].field.nullable &= !is_primary);
+                self.schema.details.keys.push(key);
+            }
+            Constraint::Check(name, sql) => {
+                self.schema
+                    .details
+                    .checks
+                    .push((named(name, "check")?, sql.clone()));
+                self.scene
+                    .planner()
+                    .checks(&self.schema.rules(&self.name))?;
+            }
+            _ => self
+                .changes
+                .notices
+                .push("foreign keys and deferrable constraints are not enforced".to_owned()),
+        }
+        match self.schema.details.keys.len() > MAX_KEYS
+            || self.schema.details.checks.len() > MAX_CHECKS
+        {
+            true => Err(ErrorKind::Limit.because(format!(
+                "a table can have at most {MAX_KEYS} keys and {MAX_CHECKS} checks"
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    /// Applies the clauses after the columns.
+    pub fn apply_options(&mut self, create: &Create, options: &TableOptions) -> Result<()> {
+        options
+            .constraints
+            .iter()
+            .try_for_each(|constraint| self.add_constraint(constraint))?;
+        if !create.sort_by.is_empty() {
+            self.schema.sort_by = ids_of(&self.schema, &create.sort_by)?;
+        }
+        self.schema.history = create.history.unwrap_or(self.schema.history);
+        if let Some(version) = &options.replacing {
+            self.schema.details.replacing = Some(ids_of(&self.schema, version.as_slice())?.pop());
+        }
+        let details = &mut self.schema.details;
+        (details.ttl, details.comment) = (options.ttl.clone(), options.comment.clone());
+        Ok(())
+    }
+
+    /// Ensures that all nodes can read the definition. During an upgrade, it drops the details that earlier versions
+    /// ignored, with a notice.
+    pub fn check_upgrade(&mut self, is_basic: bool) -> Result<()> {
+        if self.schema.details.is_empty()
+            || self.scene.names.is_temporary(&self.name)
+            || self.scene.is_upgraded()?
+        {
+            return Ok(());
+        }
+        let reason = "until all members of the cluster are upgraded and reachable";
+        if !is_basic {
+            return Err(ErrorKind::Unavailable
+                .because(format!("this definition is not available {reason}")));
+        }
+        self.schema.details = Details::default();
+        self.changes.notices.push(format!("the keys, comments and length limits of {} are not stored or enforced; they are not available {reason}", self.name));
+        Ok(())
+    }
+
+    /// Adds the step that creates the relation.
+    pub fn create(mut self, lifetime: Lifetime) -> (Destination, Changes) {
+        self.changes
+            .step(Step::Create(self.name.clone(), self.schema.clone()));
+        self.changes.effects.extend(
+            (lifetime == Lifetime::Transaction).then(|| Effect::DropOnCommit(self.name.clone())),
+        );
+        if self.schema.details.ttl.is_some() {
+            self.changes
+                .followups
+                .push(Followup::CheckRows(self.name.clone()));
+        }
+        (Destination::new(self.name, self.schema), self.changes)
+    }
+
+    /// Copies the columns of a relation, and optionally their defaults, comments and constraints.
+    fn copy(&mut self, original: &Name, copies_all: bool) -> Result<()> {
+        let (name, table) = self.scene.stored(original)?;
+        self.scene.names.check(READS, name)?;
+        let original = table.schema();
+        for column in &original.columns {
+            let (details, mut options) =
+                (original.details.column(column.id), ColumnOptions::default());
+            options.subtype = details.subtype;
+            if copies_all {
+                options.comment.clone_from(&details.comment);
+                options.identity = details
+                    .identity
+                    .as_ref()
+                    .map(|(identity, _)| (*identity, SequenceOptions::default()));
+            }
+            self.add_column(
+                &ColumnDefinition {
+                    field: column.field.clone(),
+                    default: column.default.clone().filter(|_| copies_all),
+                },
+                &options,
+            )?;
+        }
+        if copies_all {
+            let names = |ids: &[u32]| {
+                original
+                    .places(ids)
+                    .into_iter()
+                    .map(|at| original.columns[at].field.name.clone())
+                    .collect()
+            };
+            original.details.keys.iter().try_for_each(|key| {
+                self.add_constraint(&Constraint::Key(None, key.kind, names(&key.columns)))
+            })?;
+            self.schema
+                .details
+                .checks
+                .clone_from(&original.details.checks);
+            self.schema.sort_by = ids_of(&self.schema, &original.sorting_key())?;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn create(
+    job: &Job<'_, '_>,
+    scene: &Scene,
+    create: &Create,
+    options: &TableOptions,
+) -> Result<Changes> {
+    let mut changes = Changes::new("CREATE TABLE");
+    let Some(name) = claim(
+        scene,
+        new_name(scene, &create.name, options.lifetime)?,
+        create.if_there,
+        &mut changes,
+    )?
+    else {
+        return Ok(changes);
+    };
+    let mut table = Definition {
+        scene,
+        name,
+        schema: Schema::default(),
+        changes,
+    };
+    if let Some((original, copies_all)) = &options.like {
+        table.copy(original, *copies_all)?;
+    }
+    for (column, options) in create.columns.iter().zip(&options.columns) {
+        table.add_column(column, options)?;
+    }
+    let mut query = None;
+    if table.schema.columns.is_empty() {
+        query = create
+            .query
+            .as_ref()
+            .map(|select| scene.planner().stored_query(select))
+            .transpose()?;
+        let columns = query
+            .iter()
+            .flat_map(|query| query.fields.iter().zip(&query.types));
+        table.schema = schema_of(
+            scene,
+            columns.map(|(field, ty)| (Field::new(&field.name, field.ty), *ty)),
+        )?;
+    }
+    table.apply_options(create, options)?;
+    let has_arrays = table
+        .schema
+        .columns
+        .iter()
+        .any(|column| table.schema.type_of(column).subtype.is_composite());
+    table.check_upgrade(options.is_basic() && !has_arrays)?;
+
+    let (table, mut changes) = table.create(options.lifetime);
+    match (query, create.query.as_ref().filter(|_| !options.is_empty)) {
+        (_, None) => return Ok(changes),
+        (Some(query), _) => Sink::new(job, scene, table)?.drain(query, &mut changes)?,
+        (None, Some(select)) => {
+            let insert = Write::insert(
+                Target {
+                    table: table.name.clone(),
+                    columns: Vec::new(),
+                },
+                select.clone(),
+            );
+            let plan = scene
+                .planner()
+                .write(&insert, &table.schema.rules(&table.name))?;
+            rows::run(job, scene, &plan, table, &mut changes)?;
+        }
+    }
+    Ok(Changes {
+        tag: "SELECT",
+        ..changes
+    })
+}
+
+fn sequence(scene: &Scene, options: &SequenceOptions) -> Result<Schema> {
+    let mut schema = schema_of(
+        scene,
+        Sequences::fields()
+            .into_iter()
+            .map(|field| (field.clone(), field.ty.into())),
+    )?;
+    let mut sequence = Sequence::default();
+    (sequence.start, sequence.increment) =
+        (options.start.unwrap_or(1), options.increment.unwrap_or(1));
+    sequence.last = sequence.start;
+    (schema.details.sequence, schema.history) = (Some(sequence), 0);
     Ok(schema)
 }
 
-pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &Create) -> Result<Changes> {
-    let (mut name, mut changes) = (new_name(scene, &create.name)?, Changes::new("CREATE TABLE"));
-    match (scene.catalog.find(&name), create.if_there) {
-        (Err(_), _) => {}
-        (Ok((there, _)), IfThere::Fail) => {
-            return Err(ErrorKind::Exists.because(format!("table {there} already exists")));
-        }
-        (Ok(_), IfThere::Skip) => return Ok(changes),
-        (Ok((there, _)), IfThere::Replace) => {
-            name = there.clone();
-            changes
-                .effects
-                .push(Effect::Step(Step::Drop(there.clone())));
-        }
-    }
-    let mut planner = Planner::new(scene, &scene.environment);
-    let (mut schema, query) = match &create.query {
-        Some(select) if create.columns.is_empty() => planner.query(select).and_then(|query| {
-            Ok((
-                schema_of(scene, &query.fields, &create.sort_by)?,
-                Some(query),
-            ))
-        })?,
-        select => {
-            let schema = defined(scene, &create.columns, &create.sort_by)?;
-            let targets: Vec<_> = schema
-                .columns
-                .iter()
-                .map(|column| (column.field.clone(), column.missing.clone()))
-                .collect();
-            (
-                schema,
-                select
-                    .as_ref()
-                    .map(|select| planner.insertion(select, &targets))
-                    .transpose()?,
-            )
-        }
+pub(super) fn create_sequence(
+    scene: &Scene,
+    name: &Name,
+    if_there: IfThere,
+    options: &SequenceOptions,
+) -> Result<Changes> {
+    let mut changes = Changes::new("CREATE SEQUENCE");
+    let Some(name) = claim(
+        scene,
+        new_name(scene, name, Lifetime::Permanent)?,
+        if_there,
+        &mut changes,
+    )?
+    else {
+        return Ok(changes);
     };
-    schema.history = create.history.unwrap_or(schema.history);
-    changes
-        .effects
-        .push(Effect::Step(Step::Create(name.clone(), schema.clone())));
-    changes.notices.extend(create.has_keys.then(|| {
-        "key constraints are not enforced: PRIMARY KEY only sets the sort order, and duplicates are allowed".to_owned()
-    }));
-    if let Some(query) = query {
-        let filler =
-            Filler::of_schema(scene, name, Arc::new(schema), &[])?.first(query.fields.len());
-        changes.tag = "SELECT";
-        Sink::new(job, filler).drain(query, &mut changes)?;
-    }
-    Ok(changes)
+    let mut definition = Definition {
+        scene,
+        name,
+        schema: sequence(scene, options)?,
+        changes,
+    };
+    definition.check_upgrade(false)?;
+    Ok(definition.create(Lifetime::Permanent).1)
 }
 
 /// Creates a schema. A schema exists while it has tables, so this adds a hidden, unnamed table, which needs no new
@@ -133,112 +510,19 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &Create) -> Resul
 pub(super) fn create_schema(scene: &Scene, create: &Create) -> Result<Changes> {
     let schema = &create.name.schema;
     // The same rules apply as for the schema name of a new table.
-    new_name(scene, &Name::new(schema, schema))?;
+    new_name(scene, &Name::new(schema, schema), Lifetime::Permanent)?;
 
     let mut changes = Changes::new("CREATE SCHEMA");
     if !scene.schemas().contains(&schema.as_str()) {
-        let columns = schema_of(scene, &[Field::new("schema", Type::Bool)], &[])?;
-        changes
-            .effects
-            .push(Effect::Step(Step::Create(create.name.clone(), columns)));
+        changes.step(Step::Create(
+            create.name.clone(),
+            schema_of(
+                scene,
+                [(Field::new("schema", Type::Bool), Type::Bool.into())],
+            )?,
+        ));
     } else if create.if_there == IfThere::Fail {
         return Err(ErrorKind::Exists.because(format!("schema {} already exists", quote(schema))));
     }
-    Ok(changes)
-}
-
-/// Drops a schema with its tables.
-pub(super) fn drop_schema(scene: &Scene, schema: &str) -> Result<Changes> {
-    let names = scene.catalog.tables().map(|(name, _)| name.clone());
-    let names: Vec<Name> = names.filter(|name| name.schema == schema).collect();
-    Ok(Changes {
-        tag: "DROP SCHEMA",
-        ..drop_tables(scene, &names, IfAbsent::Fail)?
-    })
-}
-
-pub(super) fn drop_empty_schema(
-    scene: &Scene,
-    schema: &str,
-    if_absent: IfAbsent,
-) -> Result<Changes> {
-    if let Some((table, _)) = user_tables(&scene.catalog).find(|(name, _)| name.schema == schema) {
-        return Err(ErrorKind::Invalid.because(format!(
-            "schema {} still contains table {table}; use DROP SCHEMA ... CASCADE to drop its tables too",
-            quote(schema)
-        )));
-    }
-    if if_absent == IfAbsent::Fail && !scene.schemas().contains(&schema) {
-        return Err(ErrorKind::NoTable.because(format!("schema {} does not exist", quote(schema))));
-    }
-    drop_schema(scene, schema)
-}
-
-pub(super) fn drop_tables(scene: &Scene, names: &[Name], if_absent: IfAbsent) -> Result<Changes> {
-    let mut changes = Changes::new("DROP TABLE");
-    for name in names {
-        match scene.stored(name) {
-            Err(error) if error.kind == ErrorKind::NoTable && if_absent == IfAbsent::Skip => {}
-            found => changes
-                .effects
-                .push(Effect::Step(Step::Drop(found?.0.clone()))),
-        }
-    }
-    Ok(changes)
-}
-
-pub(super) fn alter(
-    scene: &Scene,
-    name: &Name,
-    if_absent: IfAbsent,
-    alterations: &[Alteration],
-) -> Result<Changes> {
-    let mut changes = Changes::new("ALTER TABLE");
-    let (name, table) = match scene.stored(name) {
-        Err(error) if error.kind == ErrorKind::NoTable && if_absent == IfAbsent::Skip => {
-            return Ok(changes);
-        }
-        found => found?,
-    };
-    let (mut schema, mut renamed) = (Schema::clone(table.schema()), None);
-    for alteration in alterations {
-        match alteration {
-            Alteration::Add(column, IfThere::Skip) if schema.find(&column.field.name).is_ok() => {}
-            Alteration::Add(column, _) => {
-                if add(scene, &mut schema, column)?.is_null() && !column.field.nullable {
-                    return Err(ErrorKind::NotNull.because(format!(
-                        "new column {} is NOT NULL and requires a DEFAULT",
-                        quote(&column.field.name)
-                    )));
-                }
-            }
-            Alteration::Drop(column, IfAbsent::Skip) if schema.find(column).is_err() => {}
-            Alteration::Drop(column, _) => {
-                let dropped = schema.columns.remove(schema.find(column)?);
-                if schema.sort_by.contains(&dropped.id) || schema.columns.is_empty() {
-                    return Err(ErrorKind::Invalid.because(format!(
-                        "cannot drop column {}: it is part of the sort key, or the table's only column",
-                        quote(column)
-                    )));
-                }
-            }
-            Alteration::Rename(old, new) => {
-                let at = schema.check_name(new).and_then(|()| schema.find(old))?;
-                schema.columns[at].field.name.clone_from(new);
-            }
-            Alteration::RenameTable(new) => {
-                renamed = Some(new_name(scene, &new.within(&name.schema))?)
-            }
-            Alteration::History(history) => schema.history = *history,
-        }
-    }
-    changes.effects.extend(
-        (schema != **table.schema()).then(|| Effect::Step(Step::Redefine(name.clone(), schema))),
-    );
-    changes.effects.extend(
-        renamed
-            .filter(|new| new != name)
-            .map(|new| Effect::Step(Step::Rename(name.clone(), new))),
-    );
     Ok(changes)
 }

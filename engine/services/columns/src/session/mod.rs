@@ -3,22 +3,29 @@
 //! Every statement belongs to a transaction, which is either opened by `BEGIN` or lasts until the front end
 //! [ends](Session::end) it. Each statement sees the latest state of the tables that its transaction has not changed.
 
+mod alter;
+mod changes;
 mod control;
 mod define;
+mod drop;
+mod followups;
 mod rows;
 mod settings;
+mod sink;
+mod views;
 
 use crate::{
     Columns,
-    access::{check_table, visible},
-    answer::Answer,
-    catalog::{Scene, qualify, user_tables},
+    activity::Activity,
+    answer::{Answer, Header, Returned},
+    catalog::{Names, Scene, SceneState, Sequences, UsedValues, user_tables},
     clickhouse::settings::check_no_effect,
     handle::{READS, WRITES, error_of},
     input::{Input, Report},
-    job::{Cancellation, Job},
+    job::{Job, JobLimits},
     spool::BackgroundTask,
 };
+use changes::Followup;
 use holdfast_api::{
     Consistency,
     audit::{Audit, Record},
@@ -26,52 +33,60 @@ use holdfast_api::{
     budget,
 };
 use holdfast_columnar::{
-    Done, Draft, Key, Step, Urge,
+    Catalog, Done, Draft, Key, Step, Temporary, Urge,
     sql::{
-        Dialect, Environment, ErrorKind, Field, Planner, Query, Reservation, Result, Statement,
-        Table, Type, Value,
+        Command, Dialect, Environment, ErrorKind, Field, Name, Planner, Query, Reservation, Result,
+        SqlType, Statement, Table, Type, Value,
         statement::{Assignment, Parsed},
     },
 };
 use holdfast_host::BoxFuture;
-use rows::{Changes, Effect};
-pub(crate) use settings::{REPORTED, Settings, is_listed};
-use std::{
-    net::SocketAddr,
-    sync::{Arc, atomic::AtomicBool},
-    time::Duration,
-};
+pub(crate) use settings::{REPORTED, Settings, WORKERS, is_listed};
+use std::{net::SocketAddr, sync::Arc};
 
 /// The maximum number of attempts for a single-statement transaction that hits conflicts.
 const ATTEMPTS: u32 = 20;
 /// The maximum memory of a parsed statement, as a multiple of `columns.query_bytes`, and the least that this can be.
 const STATEMENT_FACTOR: u64 = 4;
 const MIN_STATEMENT_BYTES: u64 = 64 << 20;
-/// The assumed size of the rows that a statement replicates inline.
-const INLINE_BYTES: usize = 64 << 10;
 
 /// The parameter types of a statement, and its result columns, if any.
-type Description = (Vec<Type>, Option<Vec<Field>>);
+type Description = (Vec<SqlType>, Option<Header>);
+type Parameters = Vec<(Type, Option<Value>)>;
 
 /// A statement with the parameters and data that the client sent for it.
 #[derive(Clone)]
 pub(crate) struct Request {
-    pub statement: Arc<Statement>,
+    pub command: Arc<Command>,
     /// The assignments to settings that a [`Statement::Control`] makes.
     pub assignments: Vec<Assignment>,
-    pub parameters: Vec<(Type, Option<Value>)>,
+    pub parameters: Parameters,
     /// The rows of a [`Statement::CopyIn`].
     pub input: Option<Arc<Input>>,
 }
 
-impl From<Statement> for Request {
-    fn from(statement: Statement) -> Request {
+impl<C: Into<Command>> From<C> for Request {
+    fn from(command: C) -> Request {
         Request {
-            statement: Arc::new(statement),
+            command: Arc::new(command.into()),
             assignments: Vec::new(),
             parameters: Vec::new(),
             input: None,
         }
+    }
+}
+
+impl Request {
+    pub fn statement(&self) -> Option<&Statement> {
+        match &*self.command {
+            Command::Basic(statement) => Some(statement),
+            _ => None,
+        }
+    }
+
+    /// Returns whether rows are computed as they are sent. The transaction must then end after the last of them.
+    pub fn is_streamed(&self) -> bool {
+        self.command.has_rows() && !self.command.writes()
     }
 }
 
@@ -83,6 +98,9 @@ pub(crate) enum Reply {
 
 struct Transaction {
     draft: Draft,
+    temporary: Temporary,
+    /// The ids of the temporary tables that end with it.
+    short_lived: Vec<u64>,
     /// Whether it was opened by `BEGIN`.
     is_explicit: bool,
     has_failed: bool,
@@ -101,6 +119,7 @@ struct Transaction {
 struct Savepoint {
     name: String,
     draft: Draft,
+    temporary: Temporary,
     settings: Settings,
 }
 
@@ -127,8 +146,7 @@ pub(crate) struct Session {
     pub consistency: Consistency,
     /// The idempotency key of the next transaction.
     pub key: Option<Key>,
-    /// Set to cancel the running statement.
-    pub is_cancelled: Arc<AtomicBool>,
+    pub activity: Arc<Activity>,
     /// The pending notices for the client.
     pub notices: Vec<String>,
     /// The outcome of the last import.
@@ -142,6 +160,10 @@ pub(crate) struct Session {
     pub memory: Option<budget::Reservation>,
     /// Whether all writes are rejected, regardless of the settings.
     is_read_only: bool,
+    /// The temporary tables as of the last commit.
+    temporary: Temporary,
+    temporary_memory: Reservation,
+    used_values: UsedValues,
     transaction: Option<Transaction>,
 }
 
@@ -149,12 +171,17 @@ impl Session {
     pub fn new(columns: &Columns, identity: Identity, dialect: Dialect) -> Session {
         Session {
             columns: columns.clone(),
+            activity: columns
+                .activities
+                .add(&identity, columns.draw() as u64, columns.now()),
             identity,
             dialect,
             settings: Settings::new(dialect),
             consistency: Consistency::Linearizable,
             key: None,
-            is_cancelled: Arc::default(),
+            temporary: Temporary::default(),
+            temporary_memory: Reservation::new("temporary tables"),
+            used_values: UsedValues::default(),
             notices: Vec::new(),
             report: Report::default(),
             done: None,
@@ -186,6 +213,8 @@ impl Session {
     fn transaction(&mut self) -> &mut Transaction {
         self.transaction.get_or_insert_with(|| Transaction {
             draft: Draft::default(),
+            temporary: self.temporary.clone(),
+            short_lived: Vec::new(),
             is_explicit: false,
             has_failed: false,
             has_snapshot: false,
@@ -210,6 +239,17 @@ impl Session {
                 has_failed: true,
                 ..transaction
             });
+    }
+
+    /// Publishes the session's state for `pg_stat_activity`.
+    pub fn publish(&self, status: &'static str) {
+        let (mut state, settings) = (self.activity.state(), self.current_settings());
+        (state.status, state.client) = (status, self.audited);
+        settings.get("user").clone_into(&mut state.user);
+        settings.get("database").clone_into(&mut state.database);
+        settings
+            .get("application_name")
+            .clone_into(&mut state.application);
     }
 
     /// Ends the memory reservation of the previous request, and starts an empty one.
@@ -237,11 +277,13 @@ impl Session {
 
     /// Parses statements in a job, so that long input does not block the node's other tasks.
     pub async fn parse_clauses(&self, text: String) -> Result<Vec<Parsed>> {
+        self.publish("active");
+        self.activity.begin(&text, self.columns.now());
         self.reserve_for(&text).await?;
         let dialect = self.dialect;
         let database = self.settings.get("database").to_owned();
         self.columns
-            .job(Cancellation::default(), move |_| {
+            .job(JobLimits::default(), move |_| {
                 holdfast_columnar::sql::parse_in(&text, dialect, Some(&database))
             })
             .await
@@ -260,7 +302,7 @@ impl Session {
             }
             Ok(Request {
                 assignments: parsed.assignments,
-                ..parsed.statement.into()
+                ..parsed.command.into()
             })
         };
         self.parse_clauses(text)
@@ -285,7 +327,7 @@ impl Session {
             let is_alone = self
                 .transaction
                 .as_ref()
-                .is_none_or(|transaction| !transaction.is_explicit && transaction.draft.is_empty());
+                .is_none_or(|transaction| !transaction.is_explicit && !transaction.has_written);
             // A conflict rolls back the transaction, but the next attempt needs the settings from earlier statements.
             let settings = self.transaction().settings.clone();
             for attempt in 1.. {
@@ -296,12 +338,7 @@ impl Session {
                         if error.kind == ErrorKind::Conflict && is_alone && attempt < ATTEMPTS =>
                     {
                         self.notices.clear();
-                        self.columns
-                            .host()
-                            .sleep(Duration::from_micros(
-                                self.columns.draw() as u64 % (1000 << attempt.min(8)),
-                            ))
-                            .await;
+                        self.columns.back_off(attempt).await;
                     }
                     ended => return ended.map(|()| reply),
                 }
@@ -324,8 +361,11 @@ impl Session {
     async fn commit(&mut self, mut transaction: Transaction) -> Result<()> {
         // A write that affects no rows must still record its idempotency key, so that a later retry cannot affect any.
         if transaction.draft.is_empty() && (self.key.is_none() || !transaction.has_written) {
-            self.settings = transaction.settings.committed();
-            return Ok(());
+            return self.keep(
+                transaction.settings,
+                transaction.temporary,
+                &transaction.short_lived,
+            );
         }
         let (host, used) = (self.columns.host(), transaction.draft.uploads().to_vec());
         let began = host.now();
@@ -354,15 +394,40 @@ impl Session {
             self.columns.backend.audit_log.record(&record);
         }
         self.done = Some(done?);
-        self.settings = transaction.settings.committed();
-        Ok(())
+        self.keep(
+            transaction.settings,
+            transaction.temporary,
+            &transaction.short_lived,
+        )
+    }
+
+    /// Keeps the state of a committed transaction.
+    fn keep(
+        &mut self,
+        settings: Settings,
+        mut temporary: Temporary,
+        short_lived: &[u64],
+    ) -> Result<()> {
+        let ended = temporary
+            .catalog()
+            .tables()
+            .filter(|(_, table)| short_lived.contains(&table.id));
+        for name in Vec::from_iter(ended.map(|(name, _)| name.clone())) {
+            // A table stays while a view needs it.
+            let _ = temporary.step(Step::Drop(name));
+        }
+        (self.settings, self.temporary) = (settings.committed(), temporary);
+        self.temporary_memory
+            .resize(&self.columns.budget, self.temporary.size())
     }
 
     /// Checks the caller's scopes and the transaction state, and takes the snapshot for a statement.
-    async fn begin(&mut self, statement: &Statement) -> Result<()> {
+    async fn begin(&mut self, statement: &Command) -> Result<()> {
         // An insert of literal rows reveals no table data, so it needs no read scope.
-        let reads = !matches!(statement, Statement::CopyIn(..))
-            && !matches!(statement, Statement::Insert(_, rows) if rows.is_plain_values());
+        let reads = match statement {
+            Command::Write(write) => !write.is_blind(),
+            other => !matches!(other, Command::Basic(Statement::CopyIn(..))),
+        };
         let scopes = [(reads, READS), (statement.writes(), WRITES)];
         scopes
             .into_iter()
@@ -381,7 +446,7 @@ impl Session {
         // A batch of inserts does not need a linearizable read for each statement.
         let keeps_snapshot = modes.is_repeatable
             || !reads
-                && matches!(statement, Statement::Insert(target, _) if transaction.draft.has_changed(&target.table.within(&transaction.settings.schema())));
+                && matches!(statement, Command::Write(write) if transaction.draft.has_changed(&write.table.within(&transaction.settings.schema())));
         if !(transaction.has_snapshot && keeps_snapshot) {
             let snapshot = self
                 .columns
@@ -394,7 +459,7 @@ impl Session {
             let transaction = self.transaction();
             transaction.draft.refresh(snapshot);
             // The modes can still be set after `SHOW`.
-            transaction.has_snapshot |= !matches!(statement, Statement::Show(_));
+            transaction.has_snapshot |= !matches!(statement, Command::Basic(Statement::Show(_)));
         }
         Ok(())
     }
@@ -406,9 +471,13 @@ impl Session {
             .map_or(&self.settings, |transaction| &transaction.settings)
     }
 
-    fn cancellation(&self) -> Cancellation {
-        Cancellation {
-            is_cancelled: self.is_cancelled.clone(),
+    pub fn limits(&self) -> JobLimits {
+        JobLimits {
+            activity: self.activity.clone(),
+            workers: self
+                .current_settings()
+                .workers()
+                .min(self.columns.host().parallelism() - 1),
             deadline: self
                 .current_settings()
                 .timeout()
@@ -416,94 +485,147 @@ impl Session {
         }
     }
 
-    /// Runs `work` with the tables visible to the statement. If it references another service's table, loads that table
-    /// and runs it again.
+    /// Returns the context of a job. `is_own` gives it access to all tables, and `latest` has newer states of sequences.
+    fn scene(&mut self, parameters: Parameters, is_own: bool, latest: Option<Catalog>) -> Scene {
+        let identity = if is_own {
+            Identity::of_the_node()
+        } else {
+            self.identity.clone()
+        };
+        let (columns, activity, dialect, used) = (
+            self.columns.clone(),
+            self.activity.clone(),
+            self.dialect,
+            self.used_values.clone(),
+        );
+        let Transaction {
+            draft,
+            temporary,
+            settings,
+            now,
+            ..
+        } = self.transaction();
+        let names_in = |catalog| Names::new(&identity, catalog, temporary, settings.search_path());
+        let names = names_in(draft.catalog().clone());
+        Scene {
+            sequences: Arc::new(Sequences::new(
+                latest.map_or_else(|| names.clone(), names_in),
+                used,
+            )),
+            names: Arc::new(names),
+            all: temporary.over(draft.catalog().clone()),
+            environment: Environment {
+                dialect,
+                now: *now,
+                seed: columns.draw() as u64,
+                schema: settings.schema(),
+                settings: settings.all(),
+                parameters,
+            },
+            settings: settings.clone(),
+            state: SceneState::default(),
+            columns,
+            activity,
+        }
+    }
+
+    /// Runs `work` in a job. If it needs something that has not been fetched yet, fetches that and runs it again.
     async fn in_scene<T: Send + 'static>(
         &mut self,
-        request: &Request,
-        work: fn(&Job<'_, '_>, &Scene, &Request) -> Result<T>,
-    ) -> Result<(T, Arc<Reservation>)> {
-        let (now, catalog) = (
-            self.transaction().now,
-            self.transaction().draft.catalog().clone(),
-        );
-        let (dialect, seed, parameters) = (
-            self.dialect,
-            self.columns.draw() as u64,
-            request.parameters.clone(),
-        );
-        let settings = &self.transaction().settings;
-        let search_path = settings.search_path();
-        let environment = Environment {
-            dialect,
-            now,
-            seed,
-            schema: settings.schema(),
-            settings: settings.all(),
-            parameters,
-        };
-        let (mut scene, mut memory, cancellation) = (
-            Scene::new(
-                &self.columns,
-                &self.identity,
-                catalog,
-                environment,
-                search_path,
-            ),
+        mut scene: Scene,
+        work: impl Fn(&Job<'_, '_>, &Scene) -> Result<T> + Clone + Send + 'static,
+    ) -> Result<(T, Scene, Reservation)> {
+        let (mut memory, limits) = (
             Reservation::new("loading data from another service"),
-            self.cancellation(),
+            self.limits(),
         );
         loop {
-            let request = request.clone();
+            let work = work.clone();
             let done;
             (done, scene) = self
                 .columns
-                .job(cancellation.clone(), move |job| {
-                    Ok((work(job, &scene, &request), scene))
-                })
+                .job(limits.clone(), move |job| Ok((work(job, &scene), scene)))
                 .await?;
-            match scene.take_wanted() {
-                Some(wanted) if done.is_err() => scene.load(wanted, &mut memory).await?,
-                _ => return Ok((done?, Arc::new(memory))),
+            if let Some(wanted) = scene.state.wanted.take().filter(|_| done.is_err()) {
+                scene.fetch(wanted, &mut memory).await?;
+                continue;
             }
+            let calls = std::mem::take(
+                &mut *scene
+                    .state
+                    .config_calls
+                    .lock()
+                    .expect("no panic under this lock"),
+            );
+            if !calls.is_empty() && done.is_ok() {
+                self.transaction().assign_all(
+                    calls
+                        .iter()
+                        .map(|(name, value, is_local)| (&**name, Some(&**value), *is_local)),
+                )?;
+            }
+            return Ok((done?, scene, memory));
         }
+    }
+
+    /// Runs `work` for a request that does not write.
+    async fn read<T: Send + 'static>(
+        &mut self,
+        request: &Request,
+        work: fn(&Job<'_, '_>, &Scene, &Command) -> Result<T>,
+    ) -> Result<(T, Reservation)> {
+        self.begin(&request.command).await?;
+        let (scene, command) = (
+            self.scene(request.parameters.clone(), false, None),
+            request.command.clone(),
+        );
+        let (done, _, memory) = self
+            .in_scene(scene, move |job, scene| work(job, scene, &command))
+            .await?;
+        Ok((done, memory))
     }
 
     /// Plans a statement without running it.
     pub fn describe<'a>(&'a mut self, request: &'a Request) -> BoxFuture<'a, Result<Description>> {
         Box::pin(async move {
             if matches!(
-                *request.statement,
-                Statement::Control(_) | Statement::Nothing(..)
+                *request.command,
+                Command::Connection(_)
+                    | Command::Basic(Statement::Control(_) | Statement::Nothing(..))
             ) {
-                return Ok((request.parameters.iter().map(|(ty, _)| *ty).collect(), None));
+                return Ok((
+                    request
+                        .parameters
+                        .iter()
+                        .map(|(ty, _)| (*ty).into())
+                        .collect(),
+                    None,
+                ));
             }
-            self.begin(&request.statement).await?;
-            let described = self.in_scene(request, |_, scene, request| {
-                let mut planner = Planner::new(scene, &scene.environment);
-                let fields = match &*request.statement {
-                    Statement::Insert(target, rows) => planner
-                        .insertion(rows, &rows::Filler::new(scene, target)?.targets())
-                        .map(|_| None)?,
-                    Statement::Change(change) => planner
-                        .change(
-                            change,
-                            &rows::Filler::of_all(scene, &change.table)?.targets(),
-                        )
-                        .map(|_| None)?,
-                    Statement::Create(create) => create
+            let described = self.read(request, |_, scene, command| {
+                let mut planner = scene.planner();
+                let header = match command {
+                    Command::Write(write) => {
+                        let table = rows::writable(scene, &write.table)?;
+                        let plan = planner.write(write, &table.schema.rules(&table.name))?;
+                        command
+                            .has_rows()
+                            .then(|| plan.returned.into_iter().unzip())
+                    }
+                    Command::CreateTable(create, _) => create
                         .query
                         .iter()
-                        .try_for_each(|query| planner.query(query).map(drop))
+                        .try_for_each(|query| planner.query(query).map(|_| ()))
                         .map(|()| None)?,
-                    statement
-                        if statement.writes() || matches!(statement, Statement::CopyOut(..)) =>
+                    Command::Basic(statement)
+                        if statement.has_rows() && !matches!(statement, Statement::CopyOut(..)) =>
                     {
-                        None
+                        query_of(statement, scene, &mut planner)
+                            .map(|query| Some((query.fields, query.types)))?
                     }
-                    statement => Some(query_of(statement, scene, &mut planner)?.fields),
+                    _ => None,
                 };
-                Ok((planner.parameters().to_vec(), fields))
+                Ok((planner.parameter_types(), header))
             });
             Ok(described.await?.0)
         })
@@ -511,71 +633,90 @@ impl Session {
 
     /// Returns the columns that a client sends for `COPY`.
     pub async fn copied_fields(&mut self, request: &Request) -> Result<Vec<Field>> {
-        self.begin(&request.statement).await?;
-        let fields = self.in_scene(request, |_, scene, request| match &*request.statement {
-            Statement::CopyIn(target, _) => Ok(rows::Filler::new(scene, target)?.fields()),
+        let fields = self.read(request, |_, scene, command| match command {
+            Command::Basic(Statement::CopyIn(target, _)) => rows::copied_fields(scene, target),
             _ => Ok(Vec::new()),
         });
         Ok(fields.await?.0)
     }
 
     async fn carry_out(&mut self, request: &Request) -> Result<Reply> {
-        match &*request.statement {
-            Statement::Control(control) => {
-                return self.control(control, &request.assignments).await;
+        match &*request.command {
+            Command::Connection(_) => Err(ErrorKind::Unsupported
+                .because("cursors and prepared statements need a PostgreSQL connection")),
+            Command::Basic(Statement::Control(control)) => {
+                self.control(control, &request.assignments).await
             }
-            Statement::Nothing(tag, notice) => {
+            Command::Basic(Statement::Nothing(tag, notice)) => {
                 self.notices.extend(notice.map(str::to_owned));
-                return Ok(Reply::Done(tag, None));
+                Ok(Reply::Done(tag, None))
             }
-            statement => self.begin(statement).await?,
-        }
-        match &*request.statement {
-            Statement::Optimize(name) => self.optimize(name.as_ref()).await,
-            statement if statement.writes() => self.change(request).await,
+            command if command.writes() => {
+                self.begin(command).await?;
+                match command {
+                    Command::Basic(Statement::Optimize(name)) => self.optimize(name.as_ref()).await,
+                    _ => self.change(Followup::Run(request.clone())).await,
+                }
+            }
             _ => {
-                let ((fields, cursor), memory) = self
-                    .in_scene(request, |job, scene, request| {
-                        let query = match &*request.statement {
-                            Statement::Analyze(select) => analyzed(
-                                job,
-                                Planner::new(scene, &scene.environment).query(select)?,
-                            )?,
-                            statement => query_of(
-                                statement,
-                                scene,
-                                &mut Planner::new(scene, &scene.environment),
-                            )?,
+                let (rows, memory) = self
+                    .read(request, |job, scene, command| {
+                        let query = match command {
+                            Command::Basic(Statement::Analyze(select)) => {
+                                analyzed(job, scene.planner().query(select)?)?
+                            }
+                            Command::Basic(statement) => {
+                                query_of(statement, scene, &mut scene.planner())?
+                            }
+                            _ => unreachable!("other commands write"),
                         };
-                        Ok((query.fields.clone(), query.run()))
+                        // The settings must have changed before the next statement.
+                        Ok(if scene.state.sets_config.get() {
+                            Err(Returned::of(job, query)?)
+                        } else {
+                            Ok(query)
+                        })
                     })
                     .await?;
-                Ok(Reply::Rows(Box::new(Answer::new(
-                    &self.columns,
-                    self.cancellation(),
-                    fields,
-                    cursor,
-                    memory,
-                ))))
+                Ok(Reply::Rows(Box::new(match rows {
+                    Ok(query) => Answer::new(&self.columns, self.limits(), query, memory),
+                    Err(returned) => {
+                        Answer::of_rows(&self.columns, self.limits(), returned, "SELECT")
+                    }
+                })))
             }
         }
     }
 
-    async fn optimize(&mut self, name: Option<&holdfast_columnar::sql::Name>) -> Result<Reply> {
-        let identity = self.identity.clone();
-        let transaction = self.transaction();
-        let search_path = transaction.settings.search_path();
-        let catalog = visible(&identity, transaction.draft.catalog().clone());
+    /// Deletes the expired and the replaced rows of a table, in a transaction of its own.
+    pub async fn expire(columns: &Columns, table: Name) -> Result<()> {
+        let mut session = Session::new(columns, Identity::of_the_node(), Dialect::Postgres);
+        session.begin(&Statement::Optimize(None).into()).await?;
+        session.change(Followup::Expire(table)).await?;
+        session.end().await
+    }
+
+    async fn optimize(&mut self, name: Option<&Name>) -> Result<Reply> {
+        let names = self.scene(Vec::new(), false, None).names;
         let found = match name {
-            Some(name) => vec![catalog.find(&qualify(&catalog, &search_path, name))?],
-            None => user_tables(&catalog).collect(),
+            Some(name) => vec![names.catalog.find(&names.qualify(name))?],
+            None => user_tables(&names.catalog).collect(),
         };
-        let id = |(name, table): (_, &holdfast_columnar::Table)| {
-            check_table(&identity, WRITES, name).map(|()| table.id)
-        };
-        let tables: Vec<u64> = found.into_iter().map(id).collect::<Result<_>>()?;
-        drop(catalog);
+        let mut tables = Vec::new();
+        for (name, table) in found
+            .into_iter()
+            .filter(|(name, _)| !names.is_temporary(name))
+        {
+            names.check(WRITES, name)?;
+            if table.schema().details.expires_rows() && !self.transaction().draft.has_changed(name)
+            {
+                Box::pin(Session::expire(&self.columns, name.clone())).await?;
+            }
+            tables.push(table.id);
+        }
         // Drop the snapshot, which would keep the old files on disk.
+        std::mem::drop(names);
+        let transaction = self.transaction();
         if !transaction.is_explicit && transaction.draft.is_empty() {
             transaction.draft = Draft::default();
             transaction.has_snapshot = false;
@@ -589,71 +730,6 @@ impl Session {
             self.columns.merge(Urge::Optimize(table)).await?;
         }
         Ok(Reply::Done("VACUUM", None))
-    }
-
-    /// Checks a statement's effects against the client's scope and the disk budget. Files are checked as they are uploaded.
-    async fn admit(&self, effects: &[Effect]) -> Result<()> {
-        let mut adds_data = false;
-        for effect in effects {
-            let names = match effect {
-                Effect::Step(step) => step.names(),
-                Effect::Files(table, ..) => vec![table],
-            };
-            names
-                .into_iter()
-                .try_for_each(|name| check_table(&self.identity, WRITES, name))?;
-            adds_data |= matches!(effect, Effect::Step(Step::Create(..) | Step::Insert(..)));
-        }
-        if adds_data {
-            self.columns.admit_write(INLINE_BYTES).await?;
-        }
-        Ok(())
-    }
-
-    async fn change(&mut self, request: &Request) -> Result<Reply> {
-        let key = self.key.clone();
-        if let Some(done) = key
-            .map(|key| self.transaction().draft.catalog().replay(&key))
-            .transpose()?
-            .flatten()
-        {
-            self.done = Some(done);
-            return Ok(Reply::Done("REPLAYED", Some(done.rows)));
-        }
-        let (
-            Changes {
-                tag,
-                rows,
-                effects,
-                notices,
-                report,
-            },
-            _,
-        ) = self.in_scene(request, rows::changes).await?;
-        self.admit(&effects).await?;
-        let columns = self.columns.clone();
-        let transaction = self.transaction();
-        for effect in effects {
-            match effect {
-                Effect::Step(step) => transaction.draft.step(step)?,
-                Effect::Files(table, spool, ends) => {
-                    let upload = columns.draw();
-                    transaction.uploads.1.push(upload);
-                    transaction.draft.insert_files(
-                        &table,
-                        upload,
-                        columns.upload(upload, spool, &ends).await?,
-                    )?;
-                }
-            }
-        }
-        (transaction.rows, transaction.has_written) = (transaction.rows + rows.unwrap_or(0), true);
-        transaction
-            .memory
-            .resize(&columns.budget, transaction.draft.size())?;
-        self.notices.extend(notices);
-        self.report = report;
-        Ok(Reply::Done(tag, rows))
     }
 }
 

@@ -66,6 +66,8 @@ const NO_EFFECT: [&str; 4] = [
 ];
 /// The transaction modes. Each is initialized from the setting with the prefix `default_`.
 const MODES: [&str; 2] = ["transaction_isolation", "transaction_read_only"];
+/// The setting that limits the number of threads that help a query.
+pub(crate) const WORKERS: &str = "max_parallel_workers_per_gather";
 const MAX_SETTINGS: usize = 200;
 const MAX_BYTES: usize = 1024;
 /// The ClickHouse version whose interface is emulated.
@@ -235,6 +237,10 @@ impl Settings {
                     .map(|zone| zone.name().to_owned())
                     .map_err(|error| error.at(name)),
             },
+            WORKERS => value
+                .parse::<u16>()
+                .map(|_| value.to_owned())
+                .map_err(|_| unsupported("use a number")),
             "statement_timeout" => timeout_of(value).map(|_| value.to_owned()),
             _ if is_free => Ok(value.to_owned()),
             _ => Err(unsupported("remove it")),
@@ -282,6 +288,10 @@ impl Settings {
 
     pub fn zone(&self) -> SessionZone {
         SessionZone::parse(self.get("timezone")).unwrap_or_default()
+    }
+
+    pub fn workers(&self) -> usize {
+        self.get(WORKERS).parse().unwrap_or(usize::MAX)
     }
 
     pub fn timeout(&self) -> Option<Duration> {

@@ -59,6 +59,55 @@ fn clickhouse_connect_works() {
 }
 
 #[test]
+fn analysts_tools_work() {
+    python("with_tools.py", &[], None);
+}
+
+#[test]
+fn results_are_those_of_clickhouse() {
+    python("with_chdb.py", &[], None);
+}
+
+#[test]
+fn a_dump_restores_the_same_definitions_and_rows() {
+    let (Some(old), Some(new)) = (
+        Node::start("columns-dump", &[]),
+        Node::start("columns-restore", &[]),
+    ) else {
+        return;
+    };
+    old.engine.out(&["sql", "create schema shop; \
+        create table shop.books (id serial primary key, isbn varchar(13) unique, tags text[], price numeric(6,2) check (price > 0)); \
+        create table sales (id bigint generated always as identity, book int not null, facts jsonb default '{}'); \
+        create unique index sales_id on sales (id); comment on column sales.book is 'it''s sold'; \
+        insert into shop.books (tags, price) values (array['a b', null], 1.5); insert into sales (book) values (1); \
+        create view a_total as select sum(price) from shop.books"]);
+    let url = |node: &Node| format!("postgresql://ada@127.0.0.1:{}/shop", node.postgres);
+    // Recent versions enclose a dump in commands with a random key.
+    let dump = |node| {
+        output(Command::new("pg_dump").arg(url(node))).map(|sql| {
+            Vec::from_iter(
+                sql.lines()
+                    .filter(|line| !line.contains("restrict "))
+                    .map(str::to_owned),
+            )
+            .join("\n")
+        })
+    };
+    let Some(sql) = dump(&old) else { return };
+    let file = new.engine.folder().join("dump.sql");
+    std::fs::write(&file, &sql).unwrap();
+    output(
+        Command::new("psql")
+            .args(["-X", "-v", "ON_ERROR_STOP=1", &url(&new), "-f"])
+            .arg(file),
+    );
+    assert_eq!(dump(&new), Some(sql));
+    let next = "insert into shop.books (price) values (2); insert into sales (book) values (2); select max(id), (select * from a_total) from sales";
+    assert_eq!(rows(&new.engine, next), "2,3.50");
+}
+
+#[test]
 fn answers_are_those_of_duckdb() {
     // Small files, so that there are many row groups to skip and to merge.
     python("with_duckdb.py", &["columns.part_bytes=16KiB"], None);

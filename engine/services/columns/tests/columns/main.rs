@@ -2,6 +2,7 @@
 
 mod clients;
 mod cluster;
+mod definitions;
 mod files;
 mod honoured;
 mod importers;

@@ -2,13 +2,15 @@
 
 use super::{
     Planner,
-    calls::{arguments_of, name_of, planned, wrong_count},
+    arrays::{element_text, enclosed},
+    calls::{arguments_of, planned, wrong_count},
     invalid,
+    json::{flavor, json_key},
     numbers::{numbers, quotient},
     refuse,
 };
 use crate::{
-    Error, Result, Type, Value,
+    Error, Result, Subtype, Type, Value,
     expr::{Arithmetic, Expr, Op},
     functions::Takes,
     plan::{Aggregate, Fold, SortKey, Window, WindowFunction},
@@ -18,7 +20,7 @@ use sqlparser::ast::{self, FunctionArgumentClause, FunctionArguments};
 /// The names of the aggregate functions. With the suffix `If`, each takes a condition as its last argument.
 pub(super) const NAMES: &str = "count sum avg min max bool_and bool_or every any any_value uniq uniqexact approx_count_distinct var_samp variance varsamp var_pop varpop \
     stddev stddev_samp stddevsamp stddev_pop stddevpop corr covar_pop covar_samp string_agg median quantile quantileexact quantile_cont quantile_disc percentile_cont \
-    percentile_disc arg_min argmin min_by arg_max argmax max_by mode regr_slope regr_intercept regr_r2";
+    percentile_disc arg_min argmin min_by arg_max argmax max_by mode array_agg grouparray groupuniqarray json_agg jsonb_agg json_object_agg jsonb_object_agg quantiles regr_slope regr_intercept regr_r2";
 
 const WHOLE_SUM: Type = Type::Decimal(Type::MAX_DIGITS, 0);
 
@@ -31,13 +33,6 @@ fn aggregate_name(name: &str) -> Option<(&str, bool)> {
         .filter(|bare| known(bare));
     bare.map(|bare| (bare, true))
         .or(known(name).then_some((name, false)))
-}
-
-/// Returns whether a select item is an aggregate call or contains a call to `count`.
-pub(super) fn is_aggregate_item(item: &ast::SelectItem) -> bool {
-    let text = item.to_string().to_lowercase();
-    matches!(item, ast::SelectItem::UnnamedExpr(ast::Expr::Function(function)) | ast::SelectItem::ExprWithAlias { expr: ast::Expr::Function(function), .. } if aggregate_name(&name_of(function)).is_some())
-        || text.contains("count(")
 }
 
 /// The clauses that select and order the input rows of an aggregate.
@@ -73,6 +68,7 @@ impl<'a> Planner<'a> {
         }
         // Arguments are evaluated before the aggregate, so they cannot contain another aggregate.
         let scope = self.scope();
+        let sets = scope.sets.take();
         let (windows, aggregates, before) = (
             scope.windows.take(),
             scope.aggregates.take_if(|_| window.is_none()),
@@ -80,7 +76,7 @@ impl<'a> Planner<'a> {
         );
         let (mut over, mut arguments) = self.over(function, window)?;
         let scope = self.scope();
-        scope.windows = windows;
+        (scope.windows, scope.sets) = (windows, sets);
         if aggregates.is_some() {
             scope.aggregates = aggregates;
             scope
@@ -173,6 +169,18 @@ impl<'a> Planner<'a> {
                     over,
                 )
             }
+            ("array_agg" | "grouparray" | "groupuniqarray" | "json_agg" | "jsonb_agg", 1)
+            | ("json_object_agg" | "jsonb_object_agg", 2) => self.collection(name, arguments, over),
+            ("quantiles", 2..) => {
+                let values = arguments.remove(0);
+                over.order = vec![SortKey::ascending(values.clone())];
+                let quantiles = arguments
+                    .into_iter()
+                    .map(|share| self.percentile(name, values.clone(), share, over));
+                quantiles
+                    .collect::<Result<_>>()
+                    .and_then(|quantiles| self.array(quantiles))
+            }
             ("avg", 1) => self.average(arguments.remove(0), over),
             ("mode", 0) if over.order.len() == 1 => {
                 let values = over.order[0].expr.clone();
@@ -199,10 +207,16 @@ impl<'a> Planner<'a> {
                 )
             }
             ("min" | "max" | "any" | "any_value", 1) => {
-                refuse([(
-                    name.starts_with("any") && !over.order.is_empty(),
-                    "any_value with ORDER BY",
-                )])?;
+                refuse([
+                    (
+                        name.starts_with("any") && !over.order.is_empty(),
+                        "any_value with ORDER BY",
+                    ),
+                    (
+                        !name.starts_with("any") && arguments[0].subtype.is_composite(),
+                        "min or max of arrays",
+                    ),
+                ])?;
                 self.folded(
                     if name == "max" { Fold::Max } else { Fold::Min },
                     arguments[0].clone(),
@@ -266,6 +280,52 @@ impl<'a> Planner<'a> {
             }
             (_, count) => Err(wrong_count(name, count)),
         }
+    }
+
+    /// Binds an aggregate that builds an array or JSON, by joining the texts of its elements.
+    fn collection(
+        &mut self,
+        name: &str,
+        mut arguments: Vec<Expr>,
+        over: &mut Over,
+    ) -> Result<Expr> {
+        let value = arguments.pop().expect("the arguments were counted");
+        over.distinct |= name == "groupuniqarray";
+        if over.distinct && over.order.is_empty() && value.subtype != Subtype::Record {
+            over.order.push(SortKey::ascending(value.clone()));
+        }
+        if name.contains("json") {
+            let is_row = value.subtype.is_composite();
+            let (mut text, mut brackets) = (self.json_of(value)?.cast(Type::Text), ["[", "]"]);
+            if let Some(key) = arguments.pop() {
+                let key = json_key(self.convert(key, Type::Text)?);
+                (text, brackets) = (
+                    planned("concat", Type::Text, vec![key, Expr::text(" : "), text]),
+                    ["{ ", " }"],
+                );
+            }
+            let separator = if is_row && brackets[0] == "[" {
+                ", \n "
+            } else {
+                ", "
+            };
+            let json = enclosed(
+                brackets,
+                self.folded(Fold::Joined(separator.into()), text, Type::Text, over)?,
+            );
+            return self.convert(json, flavor(name));
+        }
+
+        // ClickHouse skips nulls, and returns an empty array for no rows.
+        let skips_nulls = name != "array_agg";
+        over.condition
+            .extend(skips_nulls.then(|| value.clone().is_null().not()));
+        let (text, ty) = element_text(value)?;
+        let mut elements = self.folded(Fold::Joined(b",".into()), text, Type::Text, over)?;
+        if skips_nulls {
+            elements = self.coalesce(vec![elements, Expr::text("")])?;
+        }
+        Ok(enclosed(["{", "}"], elements).refined(ty.subtype))
     }
 
     /// Binds a sum. `whole` is the result type for integer arguments.
@@ -409,7 +469,12 @@ impl<'a> Planner<'a> {
         }
         let is_simple = matches!(fold, Fold::Count | Fold::Sum | Fold::Min | Fold::Max);
         let mut var = self.var("", ty, fold != Fold::Count);
-        var.is_widened = argument.is_widened && !matches!(fold, Fold::Count | Fold::Sum);
+        var.subtype = match fold {
+            Fold::First => over.order[over.order.len() - 1].expr.subtype,
+            Fold::Sum if argument.subtype == Subtype::Hours => Subtype::Hours,
+            Fold::Min | Fold::Max | Fold::Mode | Fold::DiscretePercentile(_) => argument.subtype,
+            _ => Subtype::None,
+        };
         if let Some(window) = &over.window {
             refuse([
                 (!is_simple, "using this aggregate as a window function"),

@@ -6,7 +6,7 @@ use super::{
     coerce::{is_open, narrowest},
 };
 use crate::{
-    Error, ErrorKind, Result, Type, Value,
+    Error, ErrorKind, ExternalFunction, Result, SqlType, Subtype, Type, Value,
     expr::{Arithmetic, Comparison, Counter, Expr, Op},
     functions::{Function, Takes},
     statement::suggestion,
@@ -42,7 +42,7 @@ pub(super) fn arguments_of(arguments: &FunctionArguments) -> Result<Vec<&ast::Ex
         FunctionArguments::None => Ok(Vec::new()),
         FunctionArguments::List(list) => unnamed(&list.args),
         FunctionArguments::Subquery(_) => {
-            Err(Error::unsupported("an array constructed from a subquery"))
+            Err(Error::unsupported("a subquery as the argument list"))
         }
     }
 }
@@ -53,6 +53,25 @@ pub(super) fn planned(name: &str, ty: Type, arguments: Vec<Expr>) -> Expr {
         Op::Function(Function::find(name).expect("the planner names functions that exist")),
         ty,
         arguments,
+    )
+}
+
+/// Returns one unit of time as a literal.
+pub(super) fn unit_interval(unit: Interval) -> Expr {
+    let is_hours = (1..crate::time::DAY).contains(&unit.micros);
+    Expr::literal(Type::Interval, unit).refined(if is_hours {
+        Subtype::Hours
+    } else {
+        Subtype::None
+    })
+}
+
+/// Builds `random()` with this seed.
+pub(super) fn random_from(seed: u64) -> Expr {
+    Expr::call(
+        Op::Random(Counter(Arc::new(AtomicU64::new(seed)))),
+        Type::Float64,
+        Vec::new(),
     )
 }
 
@@ -75,13 +94,17 @@ impl<'a> Planner<'a> {
         if let ("make_interval", FunctionArguments::List(list)) = (&*name, &function.args) {
             return self.make_interval(&list.args);
         }
+        if let ("array", FunctionArguments::Subquery(query)) = (&*name, &function.args) {
+            return self.array_of_query(query);
+        }
         let arguments = self.exprs(arguments_of(&function.args)?)?;
-        self.call(&name, arguments)
+        self.set_in_select(&name, &arguments)?
+            .map_or_else(|| self.call(&name, arguments), Ok)
     }
 
     fn make_interval(&mut self, arguments: &'a [FunctionArg]) -> Result<Expr> {
         const UNITS: [&str; 7] = ["years", "months", "weeks", "days", "hours", "mins", "secs"];
-        let mut sum = Expr::literal(Type::Interval, 0);
+        let mut sum = Expr::literal(Type::Interval, 0).refined(Subtype::Hours);
         for (at, argument) in arguments.iter().enumerate() {
             let (unit, amount) = match argument {
                 FunctionArg::Unnamed(amount) => (UNITS.get(at), amount),
@@ -98,29 +121,58 @@ impl<'a> Planner<'a> {
                 return Err(Error::unsupported(format!("argument {argument}")));
             };
             let amount = self.expr(amount)?;
-            let part = self.arithmetic(
-                Arithmetic::Multiply,
-                Expr::literal(Type::Interval, unit),
-                amount,
-            )?;
+            let part = self.arithmetic(Arithmetic::Multiply, unit_interval(unit), amount)?;
             sum = self.arithmetic(Arithmetic::Add, sum, part)?;
         }
         Ok(sum)
     }
 
+    /// Binds a call to a function of the catalogue.
+    pub(super) fn external(
+        &mut self,
+        function: ExternalFunction,
+        arguments: Vec<Expr>,
+    ) -> Result<Expr> {
+        let argument = |(argument, ty): (Expr, &SqlType)| match ty.subtype.is_oid()
+            || argument.subtype.is_object_name()
+        {
+            true => self.convert(argument, *ty),
+            false => self.coerce(argument, *ty),
+        };
+        let arguments: Result<_> = arguments
+            .into_iter()
+            .zip(&function.parameters)
+            .map(argument)
+            .collect();
+        let (ty, arguments) = (
+            function.result.ty,
+            arguments.map_err(|error| error.at(&function.name))?,
+        );
+        Ok(Expr::call(Op::External(Arc::new(function)), ty, arguments))
+    }
+
     fn random(&mut self) -> Expr {
         let call_site = self.var("", Type::Float64, false).id as u64;
-        let start = self.environment.seed.wrapping_add(call_site << 44);
-        Expr::call(
-            Op::Random(Counter(Arc::new(AtomicU64::new(start)))),
-            Type::Float64,
-            Vec::new(),
-        )
+        random_from(self.environment.seed.wrapping_add(call_site << 44))
     }
 
     pub(super) fn call(&mut self, name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
-        if let Some(value) = self.system_function(name, &arguments)? {
+        if let Some(function) = self.catalog.function(name, arguments.len()) {
+            return self.external(function, arguments);
+        }
+        if self.is_clickhouse()
+            && let Some(value) = self.clickhouse_function(name, &arguments)?
+        {
             return Ok(value);
+        }
+        for family in [
+            Self::system_function,
+            Self::array_function,
+            Self::json_function,
+        ] {
+            if let Some(value) = family(self, name, &arguments)? {
+                return Ok(value);
+            }
         }
         match (name, arguments.len()) {
             ("coalesce" | "ifnull" | "nvl", 1..) => self.coalesce(arguments),
@@ -133,6 +185,27 @@ impl<'a> Planner<'a> {
                 let is_same = planner.compare(Comparison::Equal, value.clone(), other)?;
                 planner.case(vec![(is_same, null)], value)
             }),
+            ("row", _) => self.row(arguments),
+            ("num_nulls" | "num_nonnulls", 1..) => {
+                arguments
+                    .into_iter()
+                    .try_fold(Expr::literal(Type::Int32, 0), |sum, value| {
+                        let counts = if name == "num_nulls" {
+                            value.is_null()
+                        } else {
+                            value.is_null().not()
+                        };
+                        self.arithmetic(Arithmetic::Add, sum, counts.cast(Type::Int32))
+                    })
+            }
+            ("quote_nullable", 1) => self
+                .listed("quote_literal", arguments)
+                .and_then(|quoted| self.coalesce(vec![quoted, Expr::text("NULL")])),
+            ("greatest" | "least", 1..)
+                if arguments.iter().any(|value| value.subtype.is_composite()) =>
+            {
+                Err(Error::unsupported(format!("{name} of arrays")))
+            }
             ("grouping", _) => self.grouping_call(arguments),
             ("if" | "multiif", count @ 3..) if count % 2 == 1 => {
                 let otherwise = arguments.remove(count - 1);
@@ -279,10 +352,15 @@ impl<'a> Planner<'a> {
             "string" => Type::Text,
             "float32" | "float64" | "uuid" => crate::parse_type(bare)?,
             "int8" | "int16" | "int32" | "int64" | "uint8" | "uint16" | "uint32" | "uint64" => {
-                let whole = if argument.ty.is_number() {
-                    self.listed("trunc", vec![argument])?
-                } else {
-                    argument
+                let whole = match argument.ty {
+                    ty if ty.is_number() => self.listed("trunc", vec![argument])?,
+                    ty if ty.is_timestamp() => self.call("tounixtimestamp", vec![argument])?,
+                    Type::Date => self.arithmetic(
+                        Arithmetic::Subtract,
+                        argument,
+                        Expr::literal(Type::Date, 0),
+                    )?,
+                    _ => argument,
                 };
                 return self.convert(whole, Type::Int64).map(Some);
             }
@@ -302,6 +380,15 @@ impl<'a> Planner<'a> {
                 return self
                     .call("to_char", vec![argument, Expr::text(bare)])
                     .map(|digits| Some(digits.cast(Type::Int32)));
+            }
+            // Weeks begin on Sunday.
+            "startofweek" => {
+                let day = self.convert(argument, Type::Date)?;
+                let next = self.arithmetic(Arithmetic::Add, day, Expr::int(1))?;
+                let monday = self.call("tomonday", vec![next])?;
+                return self
+                    .arithmetic(Arithmetic::Subtract, monday, Expr::int(1))
+                    .map(Some);
             }
             "startofyear" | "startofquarter" | "startofmonth" | "monday" | "startofday"
             | "startofhour" | "startofminute" => {
@@ -398,6 +485,8 @@ impl<'a> Planner<'a> {
 
     pub(super) fn argument(&mut self, argument: Expr, takes: Takes) -> Result<Expr> {
         match takes {
+            // An interval keeps its subtype, which `:times` passes on.
+            Takes::Type(Type::Interval) if argument.ty == Type::Interval => Ok(argument),
             Takes::Type(ty) => self.coerce(argument, ty),
             Takes::Number if argument.ty.is_number() => Ok(argument),
             Takes::Number => self.coerce(argument, Type::Float64),
@@ -405,6 +494,8 @@ impl<'a> Planner<'a> {
             Takes::Moment => self.coerce(argument, Type::Timestamp),
             Takes::Shown => self.convert(argument, Type::Text),
             Takes::Any => Ok(argument),
+            Takes::Array => super::arrays::element_of(&argument).map(|_| argument),
+            Takes::Texts => self.coerce(argument, SqlType::TEXTS),
         }
     }
 }

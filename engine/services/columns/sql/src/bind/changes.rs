@@ -1,11 +1,16 @@
-//! Plans the queries that produce the rows for `INSERT`, `UPDATE` and `DELETE`.
+//! Plans `INSERT`, `UPDATE` and `DELETE` for a table without rules. See [`Planner::write`] for the general case.
 
-use super::{Planner, Query, clauses::check_query, invalid, query::with_constants, scope::Reach};
+use super::{
+    Bound, Planner, Query,
+    clauses::check_query,
+    invalid,
+    query::with_constants,
+    rules::{TableRules, Target},
+};
 use crate::{
-    ErrorKind, Field, Name, Result, Value,
+    Field, Result, Value,
     expr::Expr,
-    quote,
-    statement::{Change, Select, find_name, suggestion},
+    statement::{Change, Select},
 };
 use sqlparser::ast;
 
@@ -13,6 +18,12 @@ impl<'a> Planner<'a> {
     /// Plans the rows of an `INSERT` into these columns, given with their defaults. The result has the types of the
     /// leading target columns.
     pub fn insertion(&mut self, rows: &'a Select, targets: &[(Field, Value)]) -> Result<Query> {
+        let targets: Vec<_> = targets.iter().map(Target::constant).collect();
+        self.inserted(rows, &targets)
+            .map(|bound| self.finish(bound))
+    }
+
+    pub(super) fn inserted(&mut self, rows: &'a Select, targets: &[Target]) -> Result<Bound> {
         let query = &rows.query;
         check_query(query)?;
         if let ast::SetExpr::Values(values) = &*query.body
@@ -22,10 +33,9 @@ impl<'a> Planner<'a> {
             && query.fetch.is_none()
         {
             let width = values.rows[0].content.len().min(targets.len());
-            return self
-                .values(values, Some(&targets[..width]))
-                .map(|bound| self.finish(bound));
+            return self.values(values, Some(&targets[..width]));
         }
+
         let bound = self.bind_query(query)?;
         if bound.columns.len() > targets.len() {
             return invalid(format!(
@@ -34,74 +44,44 @@ impl<'a> Planner<'a> {
                 targets.len()
             ));
         }
+        let item = |(value, target): (Expr, &Target)| {
+            Ok((
+                target.column.field.name.clone(),
+                self.assign_to(value, &target.column)?,
+            ))
+        };
         let items = with_constants(&bound)
             .into_iter()
             .zip(targets)
-            .map(|(value, (field, _))| Ok((field.name.clone(), self.assign(value, field)?)))
+            .map(item)
             .collect::<Result<_>>()?;
-        let bound = self.select_from(bound.plan, items);
-        Ok(self.finish(bound))
-    }
-
-    /// Binds the value for a column, which may be `DEFAULT`.
-    pub(super) fn assigned(
-        &mut self,
-        written: &'a ast::Expr,
-        (field, default): &(Field, Value),
-    ) -> Result<Expr> {
-        match written {
-            ast::Expr::Identifier(word)
-                if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("default") =>
-            {
-                Ok(Expr::literal(field.ty, default.clone()))
-            }
-            _ => self
-                .expr(written)
-                .and_then(|value| self.assign(value, field)),
-        }
+        Ok(self.select_from(bound.plan, items))
     }
 
     /// Plans an `UPDATE` or `DELETE` of a table with these columns and defaults. Each result row has the new values,
     /// for an update, followed by the hidden row id.
     pub fn change(&mut self, change: &'a Change, targets: &[(Field, Value)]) -> Result<Query> {
-        let table = self.scan(self.catalog.table(&change.table, None)?);
-        let mut entries = table.entries(&match &change.alias {
-            Some(alias) => Name::new("", alias),
-            None => self.qualified(&change.table),
-        });
-        entries
-            .iter_mut()
-            .skip(targets.len())
-            .for_each(|entry| entry.reach = Reach::Hidden);
-        let mut items: Vec<(String, Expr)> = entries
+        let targets: Vec<_> = targets.iter().map(Target::constant).collect();
+        let rules = TableRules::new(
+            self.qualified(&change.table),
+            targets.iter().map(|target| target.column.clone()).collect(),
+        );
+        let table = self.changed_table(&change.table, change.alias.as_deref(), &rules)?;
+        let rows = self.updated(
+            table,
+            &change.assignments,
+            &[],
+            change.condition.as_deref(),
+            &targets,
+        )?;
+
+        let names = targets
             .iter()
-            .map(|entry| (entry.name.clone(), entry.expr.clone()))
-            .collect();
-        let names = || targets.iter().map(|(field, _)| field.name.as_str());
-        let (plan, scope) = self.within(entries, |planner| {
-            let (plan, mut is_set) = (
-                planner.filtered(table.plan, change.condition.as_deref())?,
-                vec![false; targets.len()],
-            );
-            for (name, value) in &change.assignments {
-                let at = find_name(names(), name).ok_or_else(|| {
-                    ErrorKind::NoColumn.because(format!(
-                        "column {} does not exist{}",
-                        quote(name),
-                        suggestion(names(), name)
-                    ))
-                })?;
-                if std::mem::replace(&mut is_set[at], true) {
-                    return invalid(format!("multiple assignments to column {}", quote(name)));
-                }
-                items[at].1 = planner.assigned(value, &targets[at])?;
-            }
-            Ok(plan)
-        })?;
-        let plan = self.attach(plan, scope.subqueries);
+            .map(|target| target.column.field.name.clone());
+        let values = names.zip(rows.values).filter(|_| !change.deletes());
         let bound = self.select_from(
-            plan,
-            items.split_off(if change.deletes() { targets.len() } else { 0 }),
+            rows.plan,
+            values.chain([("_row".to_owned(), rows.deleted)]).collect(),
         );
         Ok(self.finish(bound))
     }

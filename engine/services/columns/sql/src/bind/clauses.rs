@@ -65,7 +65,7 @@ pub(super) fn check_query(query: &ast::Query) -> Result<()> {
 
 /// Checks a `WITH` query. A data-modifying one is rejected: PostgreSQL always runs it, but this planner plans it only
 /// where it is used.
-fn check_cte(cte: &ast::Cte) -> Result<()> {
+pub(super) fn check_cte(cte: &ast::Cte) -> Result<()> {
     let ast::Cte {
         alias: _,
         query,

@@ -2,15 +2,16 @@
 
 use super::{Planner, calls::planned};
 use crate::{
-    ErrorKind, Field, Result, Type, Value,
-    eval::{can_cast, cast_value},
+    ErrorKind, Field, Result, SqlType, Subtype, Type, Value,
+    eval::cast_value,
     expr::{Comparison, Expr, Kind, Op},
     quote,
 };
 
 /// Returns whether an expression is a null, string literal or parameter, whose type is inferred from context.
 pub(super) fn is_open(expr: &Expr) -> bool {
-    expr.ty == Type::Text && matches!(expr.kind, Kind::Literal(_) | Kind::Parameter(_))
+    expr.sql_type() == Type::Text.into()
+        && matches!(expr.kind, Kind::Literal(_) | Kind::Parameter(_))
 }
 
 /// Returns the narrowest type of an exact number. An integer constant gets only as many digits as it needs.
@@ -27,86 +28,95 @@ pub(super) fn narrowest(expr: &Expr) -> Type {
     }
 }
 
-impl Planner<'_> {
-    /// Converts as `CAST` does.
-    pub(super) fn convert(&mut self, expr: Expr, ty: Type) -> Result<Expr> {
-        match &expr.kind {
-            Kind::Parameter(number) if is_open(&expr) => self.parameters[*number] = ty,
-            Kind::Literal(Value::Null) => {}
-            _ if !can_cast(expr.ty, ty) => {
-                return Err(ErrorKind::Type.because(format!("cannot cast {} to {ty}", expr.ty)));
-            }
-            _ if let Some(cast) = self.zoned_cast(&expr, ty) => {
-                return match expr.value() {
-                    Some(_) => Ok(Expr::literal(ty, cast.constant()?)),
-                    None => Ok(cast),
-                };
-            }
-            Kind::Literal(value) => {
-                let cast = Expr::literal(ty, cast_value(value.clone(), expr.ty, ty)?);
-                let is_widened = ty == Type::Int64 && expr.fits_integer();
-                return Ok(Expr { is_widened, ..cast });
-            }
-            _ => {}
-        }
-        Ok(expr.cast(ty))
+/// Returns the type that can hold the values of both types.
+fn common(one: SqlType, other: SqlType) -> Option<SqlType> {
+    use Subtype::{Char, Jsonb, Oid, Varchar};
+    if let (Some(one), Some(other)) = (one.element(), other.element()) {
+        return common(one, other).map(SqlType::array);
     }
+    let ty = one.ty.common(other.ty)?;
+    Some(ty.with(match (one.subtype, other.subtype) {
+        (one, other) if one == other => one,
+        (one, other) if one.is_composite() || other.is_composite() => return None,
+        (one, other) if one.is_oid() && other.is_oid() => Oid,
+        (Jsonb, _) | (_, Jsonb) if ty == Type::Json => Jsonb,
+        (Char(_), Varchar(_)) | (Varchar(_), Char(_)) => Char(0),
+        _ => Subtype::None,
+    }))
+}
 
+impl Planner<'_> {
     /// Converts implicitly to a type that is at least as wide.
-    pub(super) fn coerce(&mut self, expr: Expr, ty: Type) -> Result<Expr> {
+    pub(super) fn coerce(&mut self, expr: Expr, to: impl Into<SqlType>) -> Result<Expr> {
+        let (from, to) = (expr.sql_type(), to.into());
+        let ty = to.ty;
         // Functions such as `floor` and `date_part` return whole numbers as floats.
         if expr.ty.is_float() && ty == Type::Int64 {
             return Ok(planned(":whole", ty, vec![expr]));
         }
         let is_whole = expr.ty.digits().is_some_and(|(_, scale)| scale == 0);
         let is_allowed = is_open(&expr)
-            || expr.ty.common(ty).is_some() && (!ty.is_integer() || is_whole)
+            || common(from, to).is_some() && (!ty.is_integer() || is_whole)
             || expr.value().is_some_and(Value::is_null);
         match is_allowed {
-            true => self.convert(expr, ty),
+            true => self.convert(expr, to),
             false => Err(ErrorKind::Type.because(format!(
-                "type mismatch: found {}, expected {ty}; use CAST",
-                expr.ty
+                "type mismatch: found {from}, expected {to}; use CAST"
             ))),
         }
     }
 
     /// Converts a value for assignment to a column.
-    pub(super) fn assign(&mut self, expr: Expr, field: &Field) -> Result<Expr> {
-        self.convert(expr, field.ty)
-            .map_err(|error| error.at(format!("column {}", quote(&field.name))))
+    pub(super) fn assign(&mut self, expr: Expr, field: &Field, subtype: Subtype) -> Result<Expr> {
+        let to = field.ty.with(subtype);
+        let expr = match subtype {
+            // Unlike a cast, an assignment does not truncate.
+            Subtype::Varchar(length @ 1..) | Subtype::Char(length @ 1..) => {
+                self.convert(expr, Type::Text).map(|text| {
+                    planned(
+                        ":fit",
+                        Type::Text,
+                        vec![text, Expr::int(length.into()), Expr::text(&to.to_string())],
+                    )
+                })
+            }
+            _ => Ok(expr),
+        };
+        let converted = expr.and_then(|expr| self.convert(expr, to.unbounded()));
+        Ok(converted
+            .map_err(|error| error.at(format!("column {}", quote(&field.name))))?
+            .refined(subtype))
     }
 
     /// Returns the type that can hold all these values.
     pub(super) fn common_type<'e>(
         &self,
         values: impl Iterator<Item = &'e Expr> + Clone,
-    ) -> Result<Type> {
+    ) -> Result<SqlType> {
         let typed = || values.clone().filter(|value| !is_open(value));
         let has_fractions = typed().any(|value| matches!(value.ty, Type::Decimal(..)));
-        let mut types = typed().map(|value| {
-            if has_fractions {
-                narrowest(value)
-            } else {
-                value.ty
-            }
+        let mut types = typed().map(|value| match value.subtype {
+            Subtype::None | Subtype::Widened if has_fractions => narrowest(value).into(),
+            Subtype::Widened => value.ty.into(),
+            _ => value.sql_type().unbounded(),
         });
-        let first = types.next().unwrap_or(Type::Text);
-        let common = types.try_fold(first, |common, ty| {
-            common.common(ty).ok_or_else(|| {
+        let first = types.next().unwrap_or(Type::Text.into());
+        let mut all = types.try_fold(first, |all, ty| {
+            common(all, ty).ok_or_else(|| {
                 ErrorKind::Type.because(format!(
-                    "types {common} and {ty} cannot be compared or combined; use CAST"
+                    "types {all} and {ty} cannot be compared or combined; use CAST"
                 ))
             })
         })?;
+        if all.subtype == Subtype::Hours && values.clone().any(is_open) {
+            all.subtype = Subtype::None;
+        }
         // A number in a string literal must not be rounded to the scale of the other values.
         let written = values
             .filter(|value| has_fractions && is_open(value))
             .filter_map(|value| Type::read_number(&value.value()?.text()).ok());
-        Ok(written.fold(common, |common, (ty, value)| {
-            common
-                .common(narrowest(&Expr::literal(ty, value)))
-                .unwrap_or(common)
+        Ok(written.fold(all, |all, (ty, value)| {
+            common(all, narrowest(&Expr::literal(ty, value)).into()).unwrap_or(all)
         }))
     }
 
@@ -115,7 +125,15 @@ impl Planner<'_> {
         let ty = self.common_type(values.iter())?;
         values
             .into_iter()
-            .map(|value| self.convert(value, ty))
+            .map(|value| {
+                self.convert(value, ty).map(|value| {
+                    if value.subtype == Subtype::Hours {
+                        value.refined(ty.subtype)
+                    } else {
+                        value
+                    }
+                })
+            })
             .collect()
     }
 
@@ -143,8 +161,17 @@ impl Planner<'_> {
             (Some(one), _) => vec![one, other],
             _ => self.unify(vec![one, other])?,
         };
+        if sides[0].subtype == Subtype::Record {
+            return Err(crate::Error::unsupported(format!(
+                "this comparison of {} values",
+                sides[0].sql_type()
+            )));
+        }
         let by_value = |side: Expr| match side.ty {
             Type::Json => planned(":canonical_json", Type::Text, vec![side]),
+            _ if side.sql_type().element().is_some() => {
+                planned(":array_key", Type::Bytes, vec![side])
+            }
             _ => side,
         };
         Ok(Expr::test(

@@ -1,15 +1,10 @@
 //! Binds expressions.
 
 use super::{
-    Planner,
-    calls::planned,
-    coerce::{is_open, narrowest},
-    invalid,
-    operators::comparison_of,
-    refuse,
+    Planner, calls::unit_interval, coerce::narrowest, invalid, operators::comparison_of, refuse,
 };
 use crate::{
-    Error, ErrorKind, Result, Type, Value,
+    Error, ErrorKind, Result, SqlType, Type, Value,
     eval::{Syntax, can_cast},
     expr::{Arithmetic, Comparison, Expr, Kind, Op},
     parse::type_of,
@@ -97,11 +92,17 @@ impl<'a> Planner<'a> {
                 array: false,
                 format: None,
             } => match (self.expr(expr)?, type_of(data_type)?.0) {
-                (expr, ty) if expr.ty == Type::Text && self.is_zoned(ty) => {
+                (_, to) if to.subtype.is_composite() => {
+                    Err(Error::unsupported(format!("TRY_CAST to {to}")))
+                }
+                (expr, to) if to.ty == Type::Text => self.convert(expr, to),
+                (expr, SqlType { ty, .. }) if expr.ty == Type::Text && self.is_zoned(ty) => {
                     Ok(self.in_zone(":try_read_local", ty, vec![expr]))
                 }
-                (expr, ty) if can_cast(expr.ty, ty) && self.zoned_cast(&expr, ty).is_none() => {
-                    Ok(Expr::call(Op::TryCast, ty, vec![expr]))
+                (expr, to @ SqlType { ty, .. })
+                    if can_cast(expr.ty, ty) && self.zoned_cast(&expr, ty).is_none() =>
+                {
+                    self.convert(Expr::call(Op::TryCast, ty, vec![expr]), to)
                 }
                 (expr, ty) => self.convert(expr, ty),
             },
@@ -276,16 +277,40 @@ impl<'a> Planner<'a> {
             } if let Some(comparison) = comparison_of(compare_op) => {
                 self.any_of(left, comparison.negated(), right)?.not()
             }
+            AnyOp {
+                left,
+                compare_op: op,
+                right,
+                is_some: _,
+            }
+            | AllOp {
+                left,
+                compare_op: op,
+                right,
+            } if let BinaryOperator::PGRegexMatch | BinaryOperator::PGRegexNotMatch = op => {
+                let joint = if matches!(written, AnyOp { .. }) {
+                    Op::Or
+                } else {
+                    Op::And
+                };
+                self.quantified_match(
+                    left,
+                    right,
+                    Syntax::Regex,
+                    &(*op == BinaryOperator::PGRegexNotMatch),
+                    joint,
+                )?
+            }
             Like {
                 negated,
-                any: false,
+                any: _,
                 expr,
                 pattern,
                 escape_char,
             }
             | ILike {
                 negated,
-                any: false,
+                any: _,
                 expr,
                 pattern,
                 escape_char,
@@ -304,6 +329,15 @@ impl<'a> Planner<'a> {
                     ILike { .. } => Syntax::LikeIgnoringCase(escape),
                     _ => Syntax::Similar(escape),
                 };
+                if let Like { any: true, .. } | ILike { any: true, .. } = written {
+                    return self.quantified_match(expr, pattern, syntax, negated, Op::Or);
+                }
+                if let Function(all) = &**pattern
+                    && super::calls::name_of(all) == "all"
+                    && let [patterns] = super::calls::arguments_of(&all.args)?[..]
+                {
+                    return self.quantified_match(expr, patterns, syntax, negated, Op::And);
+                }
                 let (text, pattern) = (self.expr(expr)?, self.expr(pattern)?);
                 negated_if(negated, self.matches(text, pattern, syntax)?)
             }
@@ -395,17 +429,26 @@ impl<'a> Planner<'a> {
                         .collect(),
                 )
             }
-            // The first schema in the search path, which JDBC drivers query.
-            CompoundFieldAccess { root, access_chain }
-                if root.to_string().contains("current_schemas(")
-                    && matches!(&access_chain[..], [index] if index.to_string() == "[1]") =>
-            {
-                return Ok(Expr::text(match root.to_string().contains("true") {
-                    true => "pg_catalog",
-                    false => &self.environment.schema,
-                }));
+            Overlay {
+                expr,
+                overlay_what,
+                overlay_from,
+                overlay_for,
+            } => (
+                "overlay",
+                [expr, overlay_what, overlay_from]
+                    .into_iter()
+                    .chain(overlay_for)
+                    .map(|argument| &**argument)
+                    .collect(),
+            ),
+            CompoundFieldAccess { root, access_chain } => return self.access(root, access_chain),
+            Array(array) => {
+                return self
+                    .exprs(&array.elem)
+                    .and_then(|elements| self.array(elements));
             }
-            Array(_) => return Err(Error::unsupported("an array outside ANY or ALL")),
+            Tuple(values) => ("row", values.iter().collect()),
             other => return Err(Error::unsupported(format!("expression {other}"))),
         };
         self.exprs(arguments)
@@ -443,7 +486,7 @@ impl<'a> Planner<'a> {
                         kind: Kind::Parameter(number),
                         ty,
                         nullable: true,
-                        is_widened: false,
+                        subtype: crate::Subtype::None,
                     },
                 }
             }
@@ -494,39 +537,6 @@ impl<'a> Planner<'a> {
         }
     }
 
-    fn cast(&mut self, expr: Expr, written: &ast::DataType) -> Result<Expr> {
-        if let Some(cast) = self.catalog_cast(&expr, written)? {
-            return Ok(cast);
-        }
-        let (ty, text) = (type_of(written)?.0, written.to_string().to_lowercase());
-        let length = text
-            .split_once('(')
-            .filter(|(name, _)| name.contains("char"))
-            .and_then(|(_, length)| length.trim_end_matches(')').parse().ok());
-        match expr.value() {
-            _ if let Some(length) = length => self
-                .convert(expr, ty)
-                .map(|text| planned("left", Type::Text, vec![text, Expr::int(length)])),
-            _ if self.is_clickhouse() && ty.is_integer() && expr.ty.is_number() => self
-                .call("trunc", vec![expr])
-                .and_then(|whole| self.convert(whole, ty)),
-            // A cast to `numeric` without a precision keeps the digits of the value.
-            _ if ty != Type::NUMERIC || text.contains('(') => Ok(Expr {
-                is_widened: false,
-                ..self.convert(expr, ty)?
-            }),
-            Some(text @ Value::Text(_)) if is_open(&expr) => Type::read_number(&text.text())
-                .and_then(|(ty, value)| self.cast(Expr::literal(ty, value), written)),
-            _ => {
-                let own = expr
-                    .ty
-                    .digits()
-                    .map_or(ty, |(whole, scale)| Type::decimal(whole, scale));
-                self.convert(expr, own)
-            }
-        }
-    }
-
     fn interval(&mut self, interval: &'a ast::Interval) -> Result<Expr> {
         let ast::Interval {
             value,
@@ -548,7 +558,9 @@ impl<'a> Planner<'a> {
         let Some(unit) = leading_field else {
             return self.coerce(amount, Type::Interval);
         };
-        let unit = Expr::literal(Type::Interval, Type::Interval.read(&format!("1 {unit}"))?);
+        let unit = unit_interval(crate::time::Interval::unpack(
+            Type::Interval.read(&format!("1 {unit}"))?.int(),
+        ));
         self.arithmetic(Arithmetic::Multiply, unit, amount)
     }
 
@@ -595,6 +607,12 @@ impl<'a> Planner<'a> {
     /// Binds `IN` with a list.
     pub(super) fn among(&mut self, value: Expr, list: Vec<Expr>) -> Result<Expr> {
         let mut all = self.unify([value].into_iter().chain(list).collect())?;
+        if all[0].ty == Type::Json {
+            all = all
+                .into_iter()
+                .map(|json| super::calls::planned(":canonical_json", Type::Text, vec![json]))
+                .collect();
+        }
         let value = all.remove(0);
         let mut constants: Vec<Value> = all
             .extract_if(.., |item| {
@@ -630,59 +648,25 @@ impl<'a> Planner<'a> {
             _ => {}
         }
 
-        let list = self.elements(right)?;
-        let value = self.expr(left)?;
-        match comparison {
-            Comparison::Equal => self.among(value, list),
-            _ => Ok(Expr::joined(
-                Op::Or,
-                list.into_iter()
-                    .map(|item| self.compare(comparison, value.clone(), item))
-                    .collect::<Result<_>>()?,
-            )),
-        }
+        let (value, array) = (self.expr(left)?, self.expr(right)?);
+        self.any_element(value, comparison, array)
     }
 
-    /// Binds the elements of a constant array.
-    fn elements(&mut self, array: &'a ast::Expr) -> Result<Vec<Expr>> {
-        Ok(match array {
-            ast::Expr::Nested(inner) => self.deeper(|planner| planner.elements(inner))?,
-            ast::Expr::Cast {
-                kind: CastKind::Cast | CastKind::DoubleColon,
-                expr,
-                data_type:
-                    ast::DataType::Array(
-                        ast::ArrayElemTypeDef::SquareBracket(ty, _)
-                        | ast::ArrayElemTypeDef::AngleBracket(ty)
-                        | ast::ArrayElemTypeDef::Parenthesis(ty),
-                    ),
-                array: false,
-                format: None,
-            } => {
-                let elements = self.deeper(|planner| planner.elements(expr))?;
-                elements
-                    .into_iter()
-                    .map(|element| self.cast(element, ty))
-                    .collect::<Result<_>>()?
-            }
-            ast::Expr::Array(array) => self.exprs(&array.elem)?,
-            ast::Expr::Function(function)
-                if super::calls::name_of(function) == "current_schemas" =>
-            {
-                vec![Expr::text(&self.environment.schema)]
-            }
-            other => match self.expr(other)? {
-                Expr {
-                    kind: Kind::Literal(text @ Value::Text(_)),
-                    ..
-                } => array_elements(&text.text())?,
-                Expr {
-                    kind: Kind::Literal(Value::Null) | Kind::Parameter(_),
-                    ..
-                } => vec![Expr::null(Type::Text)],
-                _ => return Err(Error::unsupported("ANY over a column")),
-            },
-        })
+    /// Binds a pattern match with `ANY` or `ALL`, whose tests `joint` combines.
+    fn quantified_match(
+        &mut self,
+        text: &'a ast::Expr,
+        patterns: &'a ast::Expr,
+        syntax: Syntax,
+        is_negated: &bool,
+        joint: Op,
+    ) -> Result<Expr> {
+        let (text, patterns) = (self.expr(text)?, self.expr(patterns)?);
+        let tests = self.match_each(text, patterns, syntax)?.into_iter();
+        Ok(Expr::joined(
+            joint,
+            tests.map(|test| negated_if(is_negated, test)).collect(),
+        ))
     }
 }
 
@@ -695,37 +679,4 @@ fn escape_character(written: &ast::Value) -> Result<Option<char>> {
             crate::excerpt(&written.to_string())
         )),
     }
-}
-
-/// Parses a PostgreSQL array literal, such as `{1,"a b",NULL}`.
-fn array_elements(text: &str) -> Result<Vec<Expr>> {
-    let inner = text
-        .trim()
-        .strip_prefix('{')
-        .and_then(|rest| rest.strip_suffix('}'))
-        .ok_or_else(|| {
-            ErrorKind::Value.because("an array literal must be enclosed in braces, such as '{1,2}'")
-        })?;
-    let (mut elements, mut element, mut quotes) = (Vec::new(), String::new(), 0);
-    let mut letters = inner
-        .trim()
-        .chars()
-        .chain((!inner.trim().is_empty()).then_some(','));
-    while let Some(letter) = letters.next() {
-        match letter {
-            '\\' => element.extend(letters.next()),
-            '"' => quotes += 1,
-            ',' if quotes % 2 == 0 => {
-                elements.push(match element.trim() {
-                    _ if quotes > 0 => Expr::text(&element),
-                    bare if bare.eq_ignore_ascii_case("null") => Expr::null(Type::Text),
-                    bare => Expr::text(bare),
-                });
-                (element, quotes) = (String::new(), 0);
-            }
-            ' ' if quotes % 2 == 0 && (quotes > 0 || element.is_empty()) => {}
-            _ => element.push(letter),
-        }
-    }
-    Ok(elements)
 }

@@ -2,6 +2,7 @@
 
 use super::{
     Bound, Moment, Planner,
+    calls::unnamed,
     clauses::{check_alias, check_function_name},
     invalid, refuse,
     scope::{Entry, Reach, lookup},
@@ -9,11 +10,14 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Name, Result, Type, Value,
-    expr::{Comparison, Expr},
-    plan::{JoinKind, Lateral, Plan},
+    expr::{Comparison, Expr, Kind, Op},
+    parse::Strictness,
+    plan::{JoinKind, Lateral, Plan, Unnest},
     quote,
 };
-use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor, TableVersion};
+use sqlparser::ast::{
+    self, JoinConstraint, JoinOperator, TableFactor, TableSampleKind, TableVersion,
+};
 
 /// The maximum number of tables joined in one `FROM` clause.
 const MAX_JOINED: usize = 64;
@@ -26,7 +30,15 @@ pub(super) struct From {
 }
 
 impl From {
-    fn join(mut self, kind: JoinKind, mut right: From, on: Vec<Expr>) -> Result<From> {
+    pub fn new(plan: Plan, entries: Vec<Entry>) -> From {
+        From {
+            plan,
+            entries,
+            tables: 1,
+        }
+    }
+
+    pub fn join(mut self, kind: JoinKind, mut right: From, on: Vec<Expr>) -> Result<From> {
         let tables = self.tables + right.tables;
         if tables > MAX_JOINED {
             return Err(ErrorKind::Limit.because(format!(
@@ -52,6 +64,13 @@ impl From {
                 right.plan.join(JoinKind::Left, self.plan, on)
             }
             _ if outer.is_disjoint(&self.plan.ids()) => self.plan.join(kind, right.plan, on),
+            JoinKind::Inner | JoinKind::Left
+                if is_unnest(&right.plan)
+                    && (kind == JoinKind::Inner
+                        || on.iter().all(|on| on.value() == Some(&true.into()))) =>
+            {
+                unnest_each(self.plan, right.plan, kind == JoinKind::Left).filter(on)
+            }
             JoinKind::Inner | JoinKind::Left => match untie(right.plan.clone(), &outer) {
                 Some((plan, conditions)) => self.plan.join(kind, plan, [conditions, on].concat()),
                 None => Plan::Lateral(Box::new(Lateral {
@@ -68,6 +87,43 @@ impl From {
             tables,
         })
     }
+}
+
+/// Returns whether a plan is that of a set-returning function.
+fn is_unnest(plan: &Plan) -> bool {
+    let Plan::Project(input, columns) = plan else {
+        return false;
+    };
+    // A value must be null if its element is.
+    let is_strict = |value: &Expr| match &value.kind {
+        Kind::Call(Op::Function(function), arguments) => {
+            !function.takes_nulls && arguments.iter().all(|argument| argument.column().is_some())
+        }
+        _ => value.column().is_some(),
+    };
+    let is_own = |value: &Expr| {
+        is_strict(value) && value.uses(&input.ids()) && value.columns().is_subset(&input.ids())
+    };
+    matches!(&**input, Plan::Unnest(unnest) if unnest.input.is_unit())
+        && columns.iter().all(|(_, value)| is_own(value))
+}
+
+/// Runs a set-returning function for each row of `left`.
+fn unnest_each(left: Plan, function: Plan, is_outer: bool) -> Plan {
+    let Plan::Project(input, columns) = function else {
+        unreachable!("it has been checked")
+    };
+    let Plan::Unnest(unnest) = *input else {
+        unreachable!("it has been checked")
+    };
+    let kept = left.outputs().into_iter().map(|var| (var, var.into()));
+    let columns = kept.chain(columns).collect();
+    Plan::Unnest(Box::new(Unnest {
+        input: left,
+        is_outer,
+        ..*unnest
+    }))
+    .project(columns)
 }
 
 impl<'a> Planner<'a> {
@@ -87,59 +143,25 @@ impl<'a> Planner<'a> {
         }))
     }
 
-    /// Returns whether the result is empty regardless of the data. Drivers query catalogue tables that are always empty
-    /// here, using SQL that is not supported.
-    pub(super) fn has_no_rows(&self, select: &ast::Select) -> bool {
-        let mut items = select.projection.iter();
-        self.needs_empty_table(&select.from) && !items.any(super::aggregates::is_aggregate_item)
-    }
-
-    /// Returns whether every result row requires a row from a table that is always empty.
-    fn needs_empty_table(&self, list: &[ast::TableWithJoins]) -> bool {
-        let joins = || list.iter().flat_map(|joined| &joined.joins);
-        let is_inner = |join: &&ast::Join| {
-            matches!(
-                join.join_operator,
-                JoinOperator::Join(_) | JoinOperator::Inner(_)
-            )
-        };
-        let is_empty = |factor: &TableFactor| match factor {
-            TableFactor::Table { name, .. } => {
-                let name = self.object_name(name);
-                name.is_ok_and(|name| {
-                    self.named_query(&name).is_none() && self.catalog.is_always_empty(&name)
-                })
-            }
-            TableFactor::Derived { subquery, .. } if subquery.with.is_none() => {
-                matches!(&*subquery.body, ast::SetExpr::Select(select) if self.has_no_rows(select))
-            }
-            _ => false,
-        };
-        joins().all(|join| {
-            is_inner(&join)
-                || matches!(
-                    join.join_operator,
-                    JoinOperator::Left(_) | JoinOperator::LeftOuter(_)
-                )
-        }) && list
-            .iter()
-            .map(|joined| &joined.relation)
-            .chain(joins().filter(is_inner).map(|join| &join.relation))
-            .any(is_empty)
-    }
-
     /// Binds a table and its joins. `LATERAL` subqueries and functions can reference the columns `before` them.
-    fn joined(&mut self, joined: &'a ast::TableWithJoins, before: &[Entry]) -> Result<From> {
+    pub(super) fn joined(
+        &mut self,
+        joined: &'a ast::TableWithJoins,
+        before: &[Entry],
+    ) -> Result<From> {
         use JoinOperator::*;
         let ast::TableWithJoins { relation, joins } = joined;
         let mut left = self.factor(relation, [before, &[]])?;
         for join in joins {
-            // `GLOBAL` matters only with shards, and every node has all rows.
             let ast::Join {
                 relation,
                 global: _,
                 join_operator,
             } = join;
+            if let ArrayJoin | InnerArrayJoin | LeftArrayJoin = join_operator {
+                left = self.array_join(left, relation, *join_operator == LeftArrayJoin)?;
+                continue;
+            }
             let (kind, constraint) = match join_operator {
                 Join(constraint) | Inner(constraint) | CrossJoin(constraint) => {
                     (JoinKind::Inner, constraint)
@@ -152,9 +174,15 @@ impl<'a> Planner<'a> {
                 _ => return Err(Error::unsupported(join)),
             };
             let right = self.factor(relation, [before, &left.entries])?;
+            let strictness = if self.is_clickhouse() {
+                Strictness::of(join)
+            } else {
+                Strictness::All
+            };
+            let kind = (kind, strictness);
             left = match constraint {
                 JoinConstraint::None if matches!(join_operator, CrossJoin(_)) => {
-                    left.join(kind, right, Vec::new())?
+                    left.join(kind.0, right, Vec::new())?
                 }
                 JoinConstraint::None => {
                     return Err(ErrorKind::Syntax.because("JOIN requires ON or USING"));
@@ -180,10 +208,10 @@ impl<'a> Planner<'a> {
         Ok(left)
     }
 
-    fn join_on(
+    pub(super) fn join_on(
         &mut self,
         mut left: From,
-        kind: JoinKind,
+        kind: (JoinKind, Strictness),
         mut right: From,
         condition: &'a ast::Expr,
     ) -> Result<From> {
@@ -210,13 +238,13 @@ impl<'a> Planner<'a> {
                 vec![subquery],
             );
         }
-        left.join(kind, right, vec![condition])
+        self.join_strictly(left, kind, right, vec![condition])
     }
 
     fn join_using(
         &mut self,
         mut left: From,
-        kind: JoinKind,
+        kind: (JoinKind, Strictness),
         mut right: From,
         names: &[String],
     ) -> Result<From> {
@@ -234,7 +262,7 @@ impl<'a> Planner<'a> {
             };
             let (one, other) = (side(&mut left)?, side(&mut right)?);
             on.push(self.compare(Comparison::Equal, one.expr.clone(), other.expr.clone())?);
-            let expr = match kind {
+            let expr = match kind.0 {
                 JoinKind::Right => other.expr,
                 JoinKind::Full => Expr {
                     nullable: true,
@@ -249,7 +277,8 @@ impl<'a> Planner<'a> {
                 reach: Reach::Usual,
             });
         }
-        let mut joined = left.join(kind, right, on)?;
+        refuse([(kind.1 == Strictness::AsOf, "ASOF JOIN with USING")])?;
+        let mut joined = self.join_strictly(left, kind, right, on)?;
         joined.entries.splice(..0, merged);
         Ok(joined)
     }
@@ -270,8 +299,10 @@ impl<'a> Planner<'a> {
                 index_hints,
             } => {
                 refuse([
-                    (*with_ordinality, "WITH ORDINALITY"),
-                    (sample.is_some(), "TABLESAMPLE"),
+                    (
+                        *with_ordinality && args.is_none(),
+                        "WITH ORDINALITY after a table",
+                    ),
                     (!partitions.is_empty(), "PARTITION after a table"),
                     (
                         !with_hints.is_empty() || !index_hints.is_empty(),
@@ -283,25 +314,58 @@ impl<'a> Planner<'a> {
                         "AS OF after a function",
                     ),
                 ])?;
-                let (bound, hidden, name) = match args {
+                let (mut bound, hidden, name) = match args {
                     None => self.relation(name, version.as_ref())?,
                     Some(ast::TableFunctionArgs { args, settings }) => {
                         refuse([(settings.is_some(), "SETTINGS in a table function")])?;
-                        self.function_in_from(name, args, alias.as_ref(), before)?
+                        return self.function_in_from(
+                            name,
+                            unnamed(args)?,
+                            alias.as_ref(),
+                            *with_ordinality,
+                            before,
+                        );
                     }
                 };
+                if let Some(
+                    TableSampleKind::BeforeTableAlias(sample)
+                    | TableSampleKind::AfterTableAlias(sample),
+                ) = sample
+                {
+                    bound.plan = bound.plan.filter(vec![self.sample(sample)?]);
+                }
                 (bound, hidden, name, alias)
             }
             TableFactor::Function {
                 lateral: _,
                 name,
                 args,
-                with_ordinality: false,
+                with_ordinality,
                 alias,
             } => {
-                let (bound, hidden, name) =
-                    self.function_in_from(name, args, alias.as_ref(), before)?;
-                (bound, hidden, name, alias)
+                return self.function_in_from(
+                    name,
+                    unnamed(args)?,
+                    alias.as_ref(),
+                    *with_ordinality,
+                    before,
+                );
+            }
+            TableFactor::UNNEST {
+                alias,
+                array_exprs,
+                with_offset: false,
+                with_offset_alias: None,
+                with_ordinality,
+            } => {
+                let name = ast::Ident::new("unnest").into();
+                return self.function_in_from(
+                    &name,
+                    array_exprs.iter().collect(),
+                    alias.as_ref(),
+                    *with_ordinality,
+                    before,
+                );
             }
             TableFactor::Derived {
                 lateral: false,
@@ -346,16 +410,66 @@ impl<'a> Planner<'a> {
     fn function_in_from(
         &mut self,
         written: &ast::ObjectName,
-        arguments: &'a [ast::FunctionArg],
+        arguments: Vec<&'a ast::Expr>,
         alias: Option<&ast::TableAlias>,
+        is_numbered: bool,
         before: [&[Entry]; 2],
-    ) -> Result<(Bound, usize, Name)> {
+    ) -> Result<From> {
         check_function_name(written)?;
-        let name = self.object_name(written)?;
+        let function = self.object_name(written)?.table;
+        let name = alias.map_or(function.clone(), |alias| self.fold(&alias.name));
         let (bound, _) = self.within(before.concat(), |planner| {
-            planner.table_function(&name.table, arguments, alias)
+            planner.table_function(&function.to_lowercase(), arguments, &name, is_numbered)
         })?;
-        Ok((bound, 0, name))
+        let bound = self.renamed(bound, alias)?;
+
+        let mut entries = bound.entries(&Name::new("", &name));
+        // The name of a function with one column also refers to that column.
+        if let [only] = &entries[..]
+            && only.name != name
+            && lookup(&before.concat(), None, &name).is_empty()
+        {
+            entries.push(Entry {
+                name,
+                reach: Reach::Hidden,
+                ..only.clone()
+            });
+        }
+        Ok(From::new(bound.plan, entries))
+    }
+
+    /// Returns the condition that selects the rows of `TABLESAMPLE`. Both methods choose rows independently.
+    fn sample(&mut self, sample: &'a ast::TableSample) -> Result<Expr> {
+        use ast::TableSampleMethod::{Bernoulli, System};
+        let ast::TableSample {
+            modifier: _,
+            name: Some(Bernoulli | System),
+            quantity: Some(quantity @ ast::TableSampleQuantity { unit: None, .. }),
+            seed,
+            bucket: None,
+            offset: None,
+        } = sample
+        else {
+            return Err(Error::unsupported(sample));
+        };
+        let percent = self
+            .alone(&quantity.value)
+            .and_then(|percent| self.known(percent, Type::Float64))?
+            .float();
+        if !(0.0..=100.0).contains(&percent) {
+            return invalid("the sample percentage must be between 0 and 100");
+        }
+        let draw = match seed {
+            Some(seed) => super::calls::random_from(xxhash_rust::xxh3::xxh3_64(
+                seed.value.to_string().as_bytes(),
+            )),
+            None => self.call("random", Vec::new())?,
+        };
+        self.compare(
+            Comparison::Less,
+            draw,
+            Expr::literal(Type::Float64, percent / 100.0),
+        )
     }
 
     /// Plans a table or a `WITH` query. Also returns its number of hidden columns and its name.
@@ -369,6 +483,11 @@ impl<'a> Planner<'a> {
             return Ok((self.use_named(at)?, 0, name));
         }
 
+        if version.is_none()
+            && let Some(view) = self.catalog.view(&name)?
+        {
+            return Ok((self.expand(&view)?, 0, self.qualified(&name)));
+        }
         let moment = version.map(|version| self.moment(version)).transpose()?;
         let table = self.catalog.table(&name, moment.flatten())?;
         let hidden = table.hidden;

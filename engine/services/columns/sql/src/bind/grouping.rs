@@ -48,7 +48,7 @@ impl<'a> Planner<'a> {
                 id,
                 ty: key.ty,
                 nullable,
-                is_widened: key.is_widened,
+                subtype: key.subtype,
             },
             None => Var {
                 nullable,

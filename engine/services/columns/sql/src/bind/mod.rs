@@ -1,35 +1,47 @@
 //! Turns statements into plans: resolves names, checks types, and rewrites subqueries as joins.
 
 mod aggregates;
+mod arrays;
 mod calls;
+mod casts;
 mod changes;
 mod clauses;
+mod clickhouse;
 mod coerce;
 mod expr;
 mod from;
 mod grouping;
+mod json;
 mod numbers;
 mod operators;
 mod query;
+mod rules;
 mod scope;
 mod select;
 mod series;
+mod sets;
 mod subquery;
 mod system;
+mod views;
 mod windows;
 mod with;
+mod writes;
 mod zones;
 
 use crate::{
-    Cursor, Dialect, ErrorKind, Field, Name, Result, SessionZone, Table, Type, Value,
+    Cursor, Dialect, ErrorKind, ExternalFunction, Field, Name, Result, SessionZone, SqlType,
+    Subtype, Table, Type, Value,
     expr::{Expr, Var},
     optimize::optimize,
     plan::Plan,
     statement::Select,
 };
+pub use rules::{Checks, ColumnRules, Completion, TableRules};
 use scope::Scope;
 use sqlparser::ast;
 use std::collections::BTreeMap;
+pub use views::View;
+pub use writes::{WritePlan, Written};
 
 /// The maximum number of tables and subqueries in a statement, counting every use.
 const MAX_RELATIONS: usize = 1000;
@@ -47,13 +59,23 @@ pub trait Catalog {
         name.clone()
     }
 
-    /// Lists the tables with their PostgreSQL OIDs and their sizes on disk in bytes.
+    /// Returns the definition of a view, or `None` for any other name.
+    fn view(&self, _name: &Name) -> Result<Option<View<'_>>> {
+        Ok(None)
+    }
+
+    /// Returns the function with this lowercase name and number of arguments, if the catalogue provides one.
+    fn function(&self, _name: &str, _arguments: usize) -> Option<ExternalFunction> {
+        None
+    }
+
+    /// Lists the relations with their PostgreSQL OIDs and their sizes on disk in bytes.
     fn listed(&self) -> Vec<(Name, i64, u64)> {
         Vec::new()
     }
 
-    /// Returns whether this is a PostgreSQL catalogue table that is always empty, such as the table of triggers. A
-    /// query that requires its rows is also empty, and its expressions are not bound.
+    /// Not used.
+    #[deprecated(note = "catalogue tables are planned like any other table")]
     fn is_always_empty(&self, _name: &Name) -> bool {
         false
     }
@@ -91,6 +113,8 @@ pub struct Environment {
 pub struct Query {
     /// The result columns.
     pub fields: Vec<Field>,
+    /// The refined type of each result column.
+    pub types: Vec<SqlType>,
     plan: Plan,
     columns: Vec<Var>,
     /// The name of each column of the plan.
@@ -104,7 +128,7 @@ impl Query {
             id,
             ty: field.ty,
             nullable: field.nullable,
-            is_widened: false,
+            subtype: table.rows.subtype(id),
         };
         let (fields, columns): (_, Vec<Var>) = (
             table.fields.clone(),
@@ -112,6 +136,7 @@ impl Query {
         );
         Query {
             fields,
+            types: columns.iter().map(|var| var.ty.with(var.subtype)).collect(),
             plan: Plan::Scan(table.into(), columns.clone(), Vec::new()),
             columns,
             names: Vec::new(),
@@ -156,6 +181,10 @@ pub struct Planner<'a> {
     named: Vec<with::Named<'a>>,
     zone: SessionZone,
     parameters: Vec<Type>,
+    /// The subtypes that were inferred for parameters, by index.
+    parameter_subtypes: BTreeMap<usize, Subtype>,
+    /// Whether the query is that of a view, which may have been created under any database name.
+    is_in_view: bool,
     relations: usize,
     depth: usize,
 }
@@ -175,6 +204,8 @@ impl<'a> Planner<'a> {
                 .and_then(|name| SessionZone::parse(name).ok())
                 .unwrap_or_default(),
             parameters,
+            parameter_subtypes: BTreeMap::new(),
+            is_in_view: false,
             relations: 0,
             depth: 0,
         }
@@ -185,8 +216,53 @@ impl<'a> Planner<'a> {
         &self.parameters
     }
 
-    /// Plans a query.
+    /// Returns [`parameters`](Self::parameters) with their refinements.
+    pub fn parameter_types(&self) -> Vec<SqlType> {
+        let refined = |(at, ty): (usize, &Type)| {
+            ty.with(
+                self.parameter_subtypes
+                    .get(&at)
+                    .copied()
+                    .unwrap_or_default(),
+            )
+        };
+        self.parameters.iter().enumerate().map(refined).collect()
+    }
+
+    /// Plans a query whose rows are sent to a client.
     pub fn query(&mut self, select: &'a Select) -> Result<Query> {
+        let mut bound = self.bind_query(&select.query)?;
+        let count = |name| {
+            self.environment
+                .settings
+                .get(name)
+                .and_then(|count| count.parse().ok())
+                .filter(|count| *count > 0)
+        };
+        let ending = query::Ending {
+            skipped: count("clickhouse.offset").unwrap_or(0),
+            most: count("clickhouse.limit"),
+            ..Default::default()
+        };
+        bound.plan = ending.apply(bound.plan, Vec::new());
+
+        if bound
+            .columns
+            .iter()
+            .any(|(_, var)| !matches!(var.subtype, Subtype::None | Subtype::Widened))
+        {
+            let items = bound
+                .columns
+                .into_iter()
+                .map(|(name, var)| Ok((name, self.for_client(var.into())?)));
+            let items = items.collect::<Result<_>>()?;
+            bound = self.select_from(bound.plan, items);
+        }
+        Ok(self.finish(bound))
+    }
+
+    /// Plans a query whose rows are stored, or are those of a view.
+    pub fn stored_query(&mut self, select: &'a Select) -> Result<Query> {
         self.bind_query(&select.query)
             .map(|bound| self.finish(bound))
     }
@@ -206,10 +282,20 @@ impl<'a> Planner<'a> {
         if value.is_random() {
             return Err(crate::Error::unsupported("a random default value"));
         }
-        planner.assign(value, field)?.constant()
+        planner.assign(value, field, Subtype::None)?.constant()
     }
 
     fn finish(&self, Bound { plan, columns }: Bound) -> Query {
+        let types = columns
+            .iter()
+            .map(|(_, var)| {
+                var.ty.with(if var.subtype == Subtype::Widened {
+                    Subtype::None
+                } else {
+                    var.subtype
+                })
+            })
+            .collect();
         let (fields, columns) = columns
             .into_iter()
             .map(|(name, var)| {
@@ -225,6 +311,7 @@ impl<'a> Planner<'a> {
             .unzip();
         Query {
             fields,
+            types,
             plan,
             columns,
             names: self.names.clone(),
@@ -237,14 +324,14 @@ impl<'a> Planner<'a> {
             id: self.names.len() - 1,
             ty,
             nullable,
-            is_widened: false,
+            subtype: Subtype::None,
         }
     }
 
     /// Creates a column for the values of an expression.
     fn var_for(&mut self, name: &str, expr: &Expr) -> Var {
         Var {
-            is_widened: expr.is_widened,
+            subtype: expr.subtype,
             ..self.var(name, expr.ty, expr.nullable)
         }
     }
@@ -290,7 +377,11 @@ impl<'a> Planner<'a> {
     }
 
     fn table_name<'i>(&self, parts: impl IntoIterator<Item = &'i ast::Ident>) -> Result<Name> {
-        let database = self.environment.settings.get("database");
+        let database = self
+            .environment
+            .settings
+            .get("database")
+            .filter(|_| !self.is_in_view);
         self.environment
             .dialect
             .table_name(parts, database.map(String::as_str))

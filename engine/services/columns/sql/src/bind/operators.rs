@@ -2,7 +2,7 @@
 
 use super::{Planner, calls::planned, coerce::is_open, numbers::numbers};
 use crate::{
-    Error, ErrorKind, Result, Type, Value,
+    Error, ErrorKind, Result, Subtype, Type, Value,
     eval::{Pattern, Syntax},
     expr::{Arithmetic, Comparison, Expr, Kind, Op},
     parse::{DISTINCT, NOT_DISTINCT},
@@ -39,6 +39,12 @@ impl Planner<'_> {
         let (is_negated, symbol) = symbol
             .strip_prefix('!')
             .map_or((false, &*symbol), |symbol| (true, symbol));
+        if let Some(result) = self
+            .json_operator(symbol, &left, &right)?
+            .or(self.array_operator(symbol, &left, &right)?)
+        {
+            return Ok(result);
+        }
         let result = match symbol {
             "+" => self.arithmetic(Arithmetic::Add, left, right),
             "-" => self.arithmetic(Arithmetic::Subtract, left, right),
@@ -57,16 +63,8 @@ impl Planner<'_> {
             "&" => self.call("bitand", vec![left, right]),
             "|" => self.call("bitor", vec![left, right]),
             "||" => self.call(":concatenation", vec![left, right]),
-            "->" | "->>" => self.convert(left, Type::Json).and_then(|json| {
-                self.call(
-                    if symbol == "->" {
-                        ":member"
-                    } else {
-                        ":member_text"
-                    },
-                    vec![json, right],
-                )
-            }),
+            "<>" => self.compare(Comparison::NotEqual, left, right),
+            "^@" => self.call("starts_with", vec![left, right]),
             "~" => self.matches(left, right, Syntax::Regex),
             "~*" => self
                 .call(":concatenation", vec![Expr::text("(?i)"), right])
@@ -178,6 +176,11 @@ impl Planner<'_> {
         use {Arithmetic::*, Type::*};
         let left = self.operand(left, op, right.ty)?;
         let right = self.operand(right, op, left.ty)?;
+        if self.is_clickhouse()
+            && let Some(result) = self.in_seconds(op, &left, &right)?
+        {
+            return Ok(result);
+        }
         let plain = |ty, left, right| Expr::call(Op::Arithmetic(op), ty, vec![left, right]);
         let is_moment = |ty: Type| ty == Date || ty.is_timestamp();
         Ok(match (left.ty, op, right.ty) {
@@ -186,11 +189,13 @@ impl Planner<'_> {
                 plain(Date, left, self.coerce(right, Int64)?)
             }
             (Date, Subtract, Date) => plain(Int64, left, right),
-            (one, Add, Interval) if self.is_zoned(one) => {
+            (one, Add, Interval) if self.is_zoned(one) && right.subtype != Subtype::Hours => {
                 self.in_zone(":after_local", one, vec![left, right])
             }
             (Interval, Add | Subtract, Interval) => plain(Interval, left, right),
-            (Time, Subtract, Time) => planned(":since", Interval, vec![left, right]),
+            (Time, Subtract, Time) => {
+                planned(":since", Interval, vec![left, right]).refined(Subtype::Hours)
+            }
             (one, Subtract, other) if is_moment(one) && is_moment(other) => {
                 planned(":since", Interval, self.unify(vec![left, right])?)
             }
@@ -203,7 +208,7 @@ impl Planner<'_> {
                 let earlier = Expr::call(
                     Op::Arithmetic(Subtract),
                     Interval,
-                    vec![Expr::literal(Interval, 0), right],
+                    vec![Expr::literal(Interval, 0).refined(Subtype::Hours), right],
                 );
                 self.arithmetic(Add, left, earlier)?
             }

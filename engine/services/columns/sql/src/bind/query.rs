@@ -4,10 +4,11 @@ use super::{
     Bound, Planner,
     clauses::check_query,
     invalid, refuse,
+    rules::Target,
     scope::{Entry, Reach},
 };
 use crate::{
-    Error, Field, Name, Result, Table, Type, Value,
+    Error, Field, Name, Result, Subtype, Table, Type, Value,
     expr::{Comparison, Expr, Kind, Op, Var},
     plan::{Aggregate, Fold, Plan, SortKey, Window},
 };
@@ -47,6 +48,8 @@ pub(super) struct Ending<'a> {
     pub order: Option<&'a ast::OrderBy>,
     pub skipped: usize,
     pub most: Option<usize>,
+    /// ClickHouse's `LIMIT BY`: the keys, and the rows to skip and to keep for each.
+    pub per_group: Option<(&'a [ast::Expr], usize, usize)>,
 }
 
 impl Ending<'_> {
@@ -111,7 +114,22 @@ impl<'a> Planner<'a> {
                 offset,
                 limit_by,
             }) => {
-                refuse([(!limit_by.is_empty(), "LIMIT BY")])?;
+                if !limit_by.is_empty() {
+                    refuse([(query.body.as_select().is_none(), "LIMIT BY after a UNION")])?;
+                    let skipped = self
+                        .count(offset.as_ref().map(|offset| &offset.value))?
+                        .unwrap_or(0);
+                    let per_group = Some((
+                        &limit_by[..],
+                        skipped,
+                        self.count(limit.as_ref())?.unwrap_or(0),
+                    ));
+                    return Ok(Ending {
+                        order: query.order_by.as_ref(),
+                        per_group,
+                        ..Ending::default()
+                    });
+                }
                 (limit.as_ref(), offset.as_ref().map(|offset| &offset.value))
             }
         };
@@ -123,6 +141,7 @@ impl<'a> Planner<'a> {
             order: query.order_by.as_ref(),
             skipped: self.count(offset)?.unwrap_or(0),
             most,
+            per_group: None,
         })
     }
 
@@ -212,13 +231,13 @@ impl<'a> Planner<'a> {
     /// Builds the `UNION ALL` of inputs that have the same column types.
     fn stacked(&mut self, sides: Vec<(Plan, Vec<Expr>)>, names: &[String]) -> Bound {
         let column = |(at, name): (usize, &String)| {
-            let mut values = sides.iter().map(|(_, row)| &row[at]);
+            let values = sides.iter().map(|(_, row)| &row[at]);
             let mut var = self.var(
                 name,
                 sides[0].1[at].ty,
                 values.clone().any(|value| value.nullable),
             );
-            var.is_widened = values.all(|value| value.is_widened);
+            var.subtype = common_subtype(values);
             (name.clone(), var)
         };
         let columns: Vec<(String, Var)> = names.iter().enumerate().map(column).collect();
@@ -312,7 +331,7 @@ impl<'a> Planner<'a> {
     pub(super) fn values(
         &mut self,
         values: &'a ast::Values,
-        targets: Option<&[(Field, Value)]>,
+        targets: Option<&[Target]>,
     ) -> Result<Bound> {
         let ast::Values {
             explicit_row: _,
@@ -344,7 +363,11 @@ impl<'a> Planner<'a> {
             );
             rows.push(row);
         }
-        let rows = self.aligned(rows, "all rows in VALUES")?;
+        let rows = if targets.is_some() {
+            rows
+        } else {
+            self.aligned(rows, "all rows in VALUES")?
+        };
         let names: Vec<String> = (1..=rows[0].len())
             .map(|number| format!("column{number}"))
             .collect();
@@ -367,21 +390,32 @@ impl<'a> Planner<'a> {
             ty: rows[0][at].ty,
             nullable: rows.iter().any(|row| row[at].nullable),
         };
-        Ok(self.scan(Table::of(
-            "VALUES",
-            names.into_iter().enumerate().map(field).collect(),
-            &constants,
-        )))
+        Ok(self.scan(
+            Table::of(
+                "VALUES",
+                names.into_iter().enumerate().map(field).collect(),
+                &constants,
+            )
+            .with_subtypes(
+                (0..rows[0].len())
+                    .map(|at| common_subtype(rows.iter().map(|row| &row[at])))
+                    .collect(),
+            ),
+        ))
     }
 
     pub(super) fn scan(&mut self, table: Table) -> Bound {
         let columns: Vec<(String, Var)> = table
             .fields
             .iter()
-            .map(|field| {
+            .enumerate()
+            .map(|(at, field)| {
                 (
                     field.name.clone(),
-                    self.var(&field.name, field.ty, field.nullable),
+                    Var {
+                        subtype: table.rows.subtype(at),
+                        ..self.var(&field.name, field.ty, field.nullable)
+                    },
                 )
             })
             .collect();
@@ -413,4 +447,12 @@ pub(super) fn with_constants(bound: &Bound) -> Vec<Expr> {
         .iter()
         .map(|(_, var)| constant(var).unwrap_or((*var).into()))
         .collect()
+}
+
+/// Returns the subtype that all values have, if they have the same.
+fn common_subtype<'e>(values: impl Iterator<Item = &'e Expr>) -> Subtype {
+    let subtypes = values.map(|value| value.subtype);
+    subtypes
+        .reduce(|one, other| if one == other { one } else { Subtype::None })
+        .unwrap_or_default()
 }

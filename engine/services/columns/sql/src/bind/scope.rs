@@ -1,6 +1,6 @@
 //! Name resolution for the expressions of a query.
 
-use super::{Planner, invalid, subquery::Subquery};
+use super::{Planner, invalid, sets::PendingSet, subquery::Subquery};
 use crate::{
     ErrorKind, Name, Result, excerpt,
     expr::{Expr, Var},
@@ -49,6 +49,8 @@ pub(super) struct Scope<'a> {
     pub grouping_calls: Vec<(Var, Vec<Expr>)>,
     /// `None` where window functions are not allowed.
     pub windows: Option<Vec<(Var, Window)>>,
+    /// `None` where set-returning functions are not allowed.
+    pub sets: Option<Vec<PendingSet>>,
     /// The subqueries that are not yet part of the plan.
     pub subqueries: Vec<Subquery>,
     /// The pending subqueries that must be evaluated before grouping.
@@ -113,6 +115,12 @@ impl<'a> Planner<'a> {
     pub(super) fn column(&mut self, table: Option<&Name>, written: &ast::Ident) -> Result<Expr> {
         let name = &self.fold(written);
         let shown = || table.map_or(quote(name), |table| format!("{table}.{}", quote(name)));
+        if table.is_none()
+            && self.is_clickhouse()
+            && let Some(value) = self.alias_value(name)?
+        {
+            return Ok(value);
+        }
         for level in (0..self.scopes.len()).rev() {
             let scope = &self.scopes[level];
             match lookup(&scope.entries, table, name)[..] {
@@ -142,6 +150,11 @@ impl<'a> Planner<'a> {
             && let Some(value) = self.session_value(name)
         {
             return Ok(value);
+        }
+        if table.is_none()
+            && let Some(row) = self.whole_row(name)?
+        {
+            return Ok(row);
         }
         let entries = || self.scopes.iter().flat_map(|scope| &scope.entries);
         Err(match table {

@@ -9,14 +9,14 @@ use super::{
     scope::{Entry, Reach},
 };
 use crate::{
-    Error, ErrorKind, Field, Name, Result, Table, Type,
+    Error, ErrorKind, Name, Result, Type,
     expr::{Comparison, Expr, Id, Op, Var},
     plan::{Plan, SortKey, Window},
     quote,
     statement::find_name,
 };
 use sqlparser::ast::{self, SelectItem, SelectItemQualifiedWildcardKind};
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::Range};
 
 /// The maximum number of result columns, as in PostgreSQL.
 const MAX_COLUMNS: usize = 1664;
@@ -28,30 +28,20 @@ struct Late {
     qualify: Vec<Expr>,
     order: Vec<SortKey>,
     distinct_on: Vec<Expr>,
+    /// The keys of `LIMIT BY`.
+    limit_by: Vec<Expr>,
 }
 
 impl<'a> Planner<'a> {
     pub(super) fn select(&mut self, select: &'a ast::Select, ending: &Ending<'a>) -> Result<Bound> {
         check_select(select)?;
-        if self.has_no_rows(select) {
-            return Ok(self.without_rows(select));
-        }
+
         let from = self.from(&select.from)?;
         Ok(self
             .within(from.entries, |planner| {
                 planner.clauses(from.plan, select, ending)
             })?
             .0)
-    }
-
-    fn without_rows(&mut self, select: &ast::Select) -> Bound {
-        let items = select
-            .projection
-            .iter()
-            .map(|item| (self.item_name(item), Expr::null(Type::Text)))
-            .collect();
-        let none = self.scan(Table::in_memory("no rows", Vec::<Field>::new(), Vec::new()));
-        self.select_from(none.plan, items)
     }
 
     fn clauses(
@@ -68,6 +58,7 @@ impl<'a> Planner<'a> {
         self.scope().named_windows = &select.named_window;
         let mut plan = self.filtered(plan, select.prewhere.iter().chain(&select.selection))?;
         (self.scope().aggregates, self.scope().windows) = (Some(Vec::new()), Some(Vec::new()));
+        self.scope().sets = Some(Vec::new());
         let mut late = self.late(select, ending)?;
         let (aggregates, mut windows) = (
             self.scope().aggregates.take().unwrap_or_default(),
@@ -81,6 +72,7 @@ impl<'a> Planner<'a> {
             .chain(self.scope().grouping_calls.iter().map(|(var, _)| var.id))
             .collect();
         let grouping = self.grouping(&select.group_by, &late.items, &computed)?;
+        let mut sets = self.scope().sets.take().unwrap_or_default();
         let has_aggregates = !aggregates.is_empty() || !self.scope().grouping_calls.is_empty();
         if !grouping.keys.is_empty() || has_aggregates || !late.having.is_empty() {
             let is_in_key = |var: Var| grouping.keys.iter().any(|key| key.uses(&[var.id].into()));
@@ -94,6 +86,9 @@ impl<'a> Planner<'a> {
             ]
             .concat();
             plan = self.attach(plan, early);
+            // A set that is grouped by is expanded first.
+            let is_early = sets.iter().any(|set| is_in_key(set.result()));
+            plan = self.with_sets(plan, sets.extract_if(.., |_| is_early).collect())?;
             let rows = plan.ids();
             let keys: Vec<(Var, Expr)> = (0..grouping.keys.len())
                 .map(|at| {
@@ -112,7 +107,7 @@ impl<'a> Planner<'a> {
                             key == part || key.column().is_some() && key.column() == part.column()
                         })
                         .map(|(var, _)| Expr {
-                            is_widened: part.is_widened,
+                            subtype: part.subtype,
                             ..Expr::from(*var).cast(part.ty)
                         })
                 });
@@ -126,6 +121,7 @@ impl<'a> Planner<'a> {
             };
             late.exprs()
                 .chain(windows.iter_mut().flat_map(|(_, window)| window.exprs()))
+                .chain(sets.iter_mut().flat_map(|set| set.exprs()))
                 .for_each(&mut regroup);
             subqueries
                 .iter_mut()
@@ -138,6 +134,22 @@ impl<'a> Planner<'a> {
             }
             plan = self.grouped(plan, &keys, &grouping.sets, aggregates)?;
         }
+        let set_ids: BTreeSet<Id> = sets.iter().map(|set| set.result().id).collect();
+        let uses_set = windows
+            .iter_mut()
+            .any(|(_, window)| window.exprs().any(|expr| expr.uses(&set_ids)))
+            || subqueries
+                .iter_mut()
+                .any(|subquery| !subquery.plan.outer_columns().is_disjoint(&set_ids))
+            || late
+                .having
+                .iter()
+                .chain(&late.qualify)
+                .any(|condition| condition.uses(&set_ids));
+        refuse([(
+            uses_set,
+            "a set-returning function in a window, a subquery or HAVING",
+        )])?;
         refuse([(
             subqueries.iter_mut().any(|subquery| {
                 windows
@@ -159,12 +171,33 @@ impl<'a> Planner<'a> {
         plan = windows.into_iter().fold(plan, |plan, (var, window)| {
             Plan::Window(Box::new(plan), var, Box::new(window))
         });
-        self.ended(
-            plan.filter(std::mem::take(&mut late.qualify)),
-            late,
-            select,
-            ending,
-        )
+        plan = self.with_sets(plan.filter(std::mem::take(&mut late.qualify)), sets)?;
+        self.ended(plan, late, select, ending)
+    }
+
+    /// Keeps the rows at these zero-based positions in each partition.
+    pub(super) fn first_of_each(
+        &mut self,
+        plan: Plan,
+        partition: Vec<Expr>,
+        order: Vec<SortKey>,
+        kept: Range<usize>,
+    ) -> Plan {
+        let number = self.var("", Type::Int64, false);
+        let test = |comparison, bound: usize| {
+            Expr::test(
+                Op::Compare(comparison),
+                vec![
+                    number.into(),
+                    Expr::int(bound.try_into().unwrap_or(i64::MAX)),
+                ],
+            )
+        };
+        let window = Window::row_number(partition, order);
+        Plan::Window(Box::new(plan), number, Box::new(window)).filter(vec![
+            test(Comparison::Greater, kept.start),
+            test(Comparison::LessOrEqual, kept.end),
+        ])
     }
 
     /// Applies `DISTINCT`, `ORDER BY` and `LIMIT`.
@@ -176,12 +209,19 @@ impl<'a> Planner<'a> {
         ending: &Ending<'a>,
     ) -> Result<Bound> {
         if !late.distinct_on.is_empty() {
-            let number = self.var("", Type::Int64, false);
-            let window = Window::row_number(late.distinct_on, late.order.clone());
-            plan = Plan::Window(Box::new(plan), number, Box::new(window)).filter(vec![Expr::test(
-                Op::Compare(Comparison::Equal),
-                vec![number.into(), Expr::int(1)],
-            )]);
+            plan = self.first_of_each(plan, late.distinct_on, late.order.clone(), 0..1);
+        }
+        if let Some((_, skipped, kept)) = ending.per_group {
+            refuse([(
+                select.distinct == Some(ast::Distinct::Distinct),
+                "DISTINCT with LIMIT BY",
+            )])?;
+            plan = self.first_of_each(
+                plan,
+                late.limit_by,
+                late.order.clone(),
+                skipped..skipped.saturating_add(kept),
+            );
         }
         // Sort keys are projected as extra columns, so that each is evaluated only once.
         let (shown, mut places) = (late.items.len(), Vec::new());
@@ -227,12 +267,13 @@ impl<'a> Planner<'a> {
         })
     }
 
-    fn late(&mut self, select: &'a ast::Select, ending: &Ending<'a>) -> Result<Late> {
+    /// Binds a select list.
+    pub(super) fn items(&mut self, projection: &'a [SelectItem]) -> Result<Vec<(String, Expr)>> {
         let mut items = Vec::new();
-        for item in &select.projection {
+        for item in projection {
             match item {
                 SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => {
-                    let bound = self.expr(expr)?;
+                    let bound = self.without_own_alias(expr)?;
                     let is_column = matches!(
                         item,
                         SelectItem::UnnamedExpr(
@@ -258,6 +299,15 @@ impl<'a> Planner<'a> {
                     .because(format!("a query can select at most {MAX_COLUMNS} columns")));
             }
         }
+        Ok(items)
+    }
+
+    fn late(&mut self, select: &'a ast::Select, ending: &Ending<'a>) -> Result<Late> {
+        let items = self.items(&select.projection)?;
+        let limit_by = ending.per_group.iter().flat_map(|(keys, ..)| *keys);
+        let limit_by = limit_by
+            .map(|key| self.item_or_expr(key, &items))
+            .collect::<Result<_>>()?;
         let distinct_on = match &select.distinct {
             Some(ast::Distinct::On(keys)) => keys
                 .iter()
@@ -277,6 +327,7 @@ impl<'a> Planner<'a> {
             having: having?,
             qualify: qualify?,
             distinct_on,
+            limit_by,
         })
     }
 
@@ -298,6 +349,26 @@ impl<'a> Planner<'a> {
                     continue;
                 }
                 ast::Expr::Function(function) => super::calls::name_of(function),
+                ast::Expr::CompoundFieldAccess { root, access_chain } => {
+                    let mut fields = access_chain.iter().rev();
+                    expr = fields
+                        .find_map(|access| {
+                            if let ast::AccessExpr::Dot(field) = access {
+                                Some(field)
+                            } else {
+                                None
+                            }
+                        })
+                        .unwrap_or(root);
+                    continue;
+                }
+                ast::Expr::Subquery(query)
+                    if let Some([only]) =
+                        query.body.as_select().map(|select| &select.projection[..]) =>
+                {
+                    self.item_name(only)
+                }
+                ast::Expr::Array(_) => "array".into(),
                 ast::Expr::Case { .. } => "case".into(),
                 ast::Expr::Extract { .. } => "extract".into(),
                 ast::Expr::Exists { .. } => "exists".into(),
@@ -399,7 +470,13 @@ impl<'a> Planner<'a> {
             options: ast::OrderByOptions { asc, nulls_first },
             with_fill,
         } = key;
-        refuse([(with_fill.is_some(), "WITH FILL")])?;
+        refuse([
+            (with_fill.is_some(), "WITH FILL"),
+            (
+                expr.subtype == crate::Subtype::Record,
+                "sorting by a row value",
+            ),
+        ])?;
 
         let descending = *asc == Some(false);
         Ok(SortKey {
@@ -445,5 +522,6 @@ impl Late {
             .chain(&mut self.having)
             .chain(&mut self.qualify)
             .chain(&mut self.distinct_on)
+            .chain(&mut self.limit_by)
     }
 }

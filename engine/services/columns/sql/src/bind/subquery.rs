@@ -72,13 +72,18 @@ impl<'a> Planner<'a> {
         let [(_, column)] = bound.columns[..] else {
             return invalid("a scalar subquery must return exactly one column");
         };
+        self.scalar_of(bound.plan, column)
+    }
+
+    /// Returns the value of a plan with this one column, and at most one row.
+    pub(super) fn scalar_of(&mut self, plan: Plan, column: Var) -> Result<Expr> {
         let result = Var {
             nullable: true,
             ..self.var_for("", &column.into())
         };
         self.pending(Subquery {
             result,
-            plan: bound.plan,
+            plan,
             is_test: false,
         })
     }

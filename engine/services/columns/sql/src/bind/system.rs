@@ -2,12 +2,13 @@
 
 use super::Planner;
 use crate::{
-    ErrorKind, Result, Type, Value,
-    expr::{Comparison, Expr},
-    parse_name, parse_type,
-    time::DAY,
+    Error, ErrorKind, ExternalFunction, Name, Result, SqlType, Subtype, Type, Value, expr::Expr,
+    parse_name, parse_sql_type, quote, time::DAY,
 };
-use sqlparser::ast::DataType;
+use std::collections::BTreeMap;
+
+/// The OID of the result type of trigger functions, which clients use to filter the list of functions.
+const TRIGGER_OID: i64 = 2279;
 
 impl Planner<'_> {
     fn setting(&self, name: &str) -> Expr {
@@ -60,116 +61,143 @@ impl Planner<'_> {
                 let name = self.known(name.clone(), Type::Text)?;
                 self.setting(&name.text().to_lowercase())
             }
-            ("pg_typeof" | "totypename", [value]) => Expr::text(&value.ty.to_string()),
+            ("pg_typeof" | "totypename", [value]) => {
+                Expr::text(&value.sql_type().unbounded().to_string())
+            }
             ("pg_encoding_to_char", [_]) => Expr::text("UTF8"),
             ("pg_get_expr", [text, ..]) => text.clone(),
-            (
-                "obj_description"
-                | "col_description"
-                | "shobj_description"
-                | "pg_get_indexdef"
-                | "pg_get_constraintdef"
-                | "pg_get_serial_sequence",
-                _,
-            ) => Expr::null(Type::Text),
-            ("array_to_string", [array, ..]) if array.ty == Type::Text => array.clone(),
-            (
-                "pg_type_is_visible"
-                | "has_table_privilege"
-                | "has_schema_privilege"
-                | "has_database_privilege",
-                _,
-            ) => Expr::literal(Type::Bool, true),
-            ("pg_table_is_visible", [oid]) => {
-                let visible = self.catalog.listed().into_iter().filter(|(name, ..)| {
-                    *name == self.qualified(&crate::Name::new("", &name.table))
-                });
-                self.among(
-                    oid.clone(),
-                    visible.map(|(_, oid, _)| Expr::int(oid)).collect(),
+            ("current_schemas", [includes_implicit]) => {
+                let implicit = self.known(includes_implicit.clone(), Type::Bool)? == true.into();
+                let path = self
+                    .environment
+                    .settings
+                    .get("search_path")
+                    .map_or("", String::as_str);
+                let path = path
+                    .split(',')
+                    .map(|schema| schema.trim().trim_matches('"'))
+                    .filter(|schema| !["", "$user"].contains(schema));
+                self.array(
+                    implicit
+                        .then_some("pg_catalog")
+                        .into_iter()
+                        .chain(path)
+                        .map(Expr::text)
+                        .collect(),
                 )?
             }
-            ("pg_table_size" | "pg_relation_size" | "pg_total_relation_size", [table]) => {
-                let oid = self.oid_of(table)?;
-                self.by_oid(oid, &|_, bytes| Expr::int(bytes as i64))?
+            // Access is granted by API keys, which hide the tables that they do not cover.
+            (
+                "pg_type_is_visible"
+                | "pg_function_is_visible"
+                | "pg_collation_is_visible"
+                | "pg_has_role",
+                _,
+            ) => Expr::literal(Type::Bool, true),
+            _ if name.starts_with("has_") && name.ends_with("_privilege") => {
+                Expr::literal(Type::Bool, true)
             }
-            ("to_regclass", [name]) if name.value().is_some() => {
-                self.oid_of(name).unwrap_or(Expr::null(Type::Int64))
+            ("pg_table_is_visible", [_]) => {
+                let is_visible = |name: &Name, _| Value::from(self.is_visible(name));
+                let function = self.by_oid(name, Type::Bool, is_visible);
+                self.external(function, arguments.to_vec())?
             }
-            ("to_regtype", [name]) => {
-                let name = self.known(name.clone(), Type::Text)?;
-                Expr::literal(
-                    Type::Int64,
-                    parse_type(&name.text())
-                        .ok()
-                        .map(|ty| i64::from(ty.in_postgres().0)),
-                )
+            ("pg_table_size" | "pg_relation_size" | "pg_total_relation_size", [_]) => {
+                let function = self.by_oid(name, Type::Int64, |_, bytes| Value::Int(bytes.into()));
+                self.external(function, arguments.to_vec())?
+            }
+            ("to_regclass" | "to_regtype" | "to_regnamespace", [text]) => {
+                let subtype = parse_sql_type(&name["to_".len()..])?.subtype;
+                let mut function = self.object_lookup(subtype)?;
+                let run = function.run;
+                function.run = Box::new(move |name| Ok(run(name).unwrap_or_default()));
+                self.external(function, vec![text.clone()])?
             }
             _ => return Ok(None),
         }))
     }
 
-    /// Returns the OID of a table given by name or OID.
-    fn oid_of(&mut self, table: &Expr) -> Result<Expr> {
-        let Some(text @ Value::Text(_)) = table
-            .value()
-            .filter(|text| text.text().parse::<i64>().is_err())
-        else {
-            return self.coerce(table.clone(), Type::Int64);
-        };
-        let name = self.qualified(&parse_name(&text.text())?);
-        // Drivers look this up to find table comments.
-        if name.table == "pg_class" {
-            return Ok(Expr::int(1259));
-        }
-        let found = self
-            .catalog
-            .listed()
-            .into_iter()
-            .find(|(listed, ..)| *listed == name);
-        found
-            .map(|(_, oid, _)| Expr::int(oid))
-            .ok_or_else(|| ErrorKind::NoTable.because(format!("table {name} does not exist")))
+    /// Returns whether the search path finds a relation without its schema.
+    fn is_visible(&self, name: &Name) -> bool {
+        self.qualified(&Name::new("", &name.table)) == *name
     }
 
-    fn by_oid(&mut self, oid: Expr, fact: &dyn Fn(&crate::Name, u64) -> Expr) -> Result<Expr> {
-        let listed = self.catalog.listed();
-        let branch = |(name, own, bytes)| {
-            Ok((
-                self.compare(Comparison::Equal, oid.clone(), Expr::int(own))?,
-                fact(&name, bytes),
-            ))
-        };
-        let branches = listed.into_iter().map(branch).collect::<Result<_>>()?;
-        self.case(branches, Expr::null(Type::Text))
+    /// Creates a function from the OID of a relation to a property of its name and size.
+    fn by_oid(
+        &self,
+        name: &str,
+        result: Type,
+        property: impl Fn(&Name, u64) -> Value,
+    ) -> ExternalFunction {
+        let listed = self.catalog.listed().into_iter();
+        let values: BTreeMap<i128, Value> = listed
+            .map(|(name, oid, bytes)| (oid.into(), property(&name, bytes)))
+            .collect();
+        ExternalFunction::new(name, &[SqlType::REGCLASS], result.into(), move |oid| {
+            Ok(values.get(&oid[0].int()).cloned().into())
+        })
     }
 
-    /// Binds casts to `regclass` and `regtype`. A name is converted to its OID, and an OID to its name.
-    pub(super) fn catalog_cast(
-        &mut self,
-        value: &Expr,
-        written: &DataType,
-    ) -> Result<Option<Expr>> {
-        if !matches!(written, DataType::Regclass | DataType::Custom(..)) {
-            return Ok(None);
-        }
-        Some(
-            match (
-                written
-                    .to_string()
-                    .to_lowercase()
-                    .trim_start_matches("pg_catalog."),
-                value.ty,
-            ) {
-                ("regclass", Type::Text) => self.oid_of(value),
-                ("regclass", _) => {
-                    self.by_oid(value.clone(), &|name, _| Expr::text(&name.to_string()))
+    /// Returns the function that finds the OID of a named object.
+    fn object_lookup(&self, subtype: Subtype) -> Result<ExternalFunction> {
+        let ty = Type::Int64.with(subtype);
+        let function = |run: Box<dyn Fn(&str) -> Result<i64> + Send + Sync>| {
+            ExternalFunction::new(&ty.to_string(), &[Type::Text.into()], ty, move |name| {
+                let name = name[0].text();
+                name.parse().or_else(|_| run(&name)).map(Value::from)
+            })
+        };
+        match subtype {
+            Subtype::RegType => Ok(function(Box::new(|name| match name {
+                "trigger" => Ok(TRIGGER_OID),
+                _ => Ok(parse_sql_type(name)?.oid().into()),
+            }))),
+            Subtype::RegClass => {
+                let mut oids = BTreeMap::new();
+                for (name, oid, _) in self.catalog.listed() {
+                    oids.extend(
+                        self.is_visible(&name)
+                            .then(|| (Name::new("", &name.table), oid)),
+                    );
+                    oids.insert(name, oid);
                 }
-                ("regtype", Type::Text) => self.call("to_regtype", vec![value.clone()]),
-                ("regtype", _) => self.call("format_type", vec![value.clone(), Expr::int(-1)]),
-                _ => return Ok(None),
-            },
-        )
-        .transpose()
+                Ok(function(Box::new(move |name| {
+                    let name = parse_name(name)?;
+                    oids.get(&name).copied().ok_or_else(|| {
+                        ErrorKind::NoTable.because(format!("table {name} does not exist"))
+                    })
+                })))
+            }
+            _ => self
+                .catalog
+                .function(&format!("{ty}in"), 1)
+                .ok_or_else(|| Error::unsupported(format!("type {ty}"))),
+        }
+    }
+
+    /// Converts the name of an object to its OID.
+    pub(super) fn object_id_of(&mut self, name: Expr, subtype: Subtype) -> Result<Expr> {
+        self.external(self.object_lookup(subtype)?, vec![name])
+    }
+
+    /// Converts the OID of an object to its name. An unknown OID is shown as a number.
+    pub(super) fn object_name_of(&mut self, oid: Expr) -> Result<Expr> {
+        let (ty, oid) = (oid.sql_type(), oid.refined(Subtype::Oid));
+        let name = match ty.subtype {
+            Subtype::RegType => {
+                self.call("format_type", vec![oid.clone(), Expr::null(Type::Int64)])?
+            }
+            Subtype::RegClass => {
+                let function = self.by_oid("regclassout", Type::Text, |name, _| {
+                    match self.is_visible(name) {
+                        true => quote(&name.table).into(),
+                        false => format!("{}.{}", quote(&name.schema), quote(&name.table)).into(),
+                    }
+                });
+                self.external(function, vec![oid.clone()])?
+            }
+            _ => self.call(&format!("{ty}out"), vec![oid.clone()])?,
+        };
+        self.coalesce(vec![name, oid.cast(Type::Text)])
     }
 }

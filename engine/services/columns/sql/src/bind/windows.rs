@@ -189,7 +189,9 @@ impl<'a> Planner<'a> {
             arguments = self.unify(arguments)?;
         }
         let mut var = self.var("", ty.unwrap_or_else(|| arguments[0].ty), ty.is_none());
-        var.is_widened = ty.is_none() && arguments[0].is_widened;
+        if ty.is_none() {
+            var.subtype = arguments[0].subtype;
+        }
         self.add_window(var, window.with(function, arguments))
     }
 

@@ -4,6 +4,7 @@ use super::{Bound, MAX_DEPTH, Planner, clauses::check_query, invalid, query::wit
 use crate::{
     ErrorKind, Field, Name, Result, Table, Type,
     expr::{Expr, Var},
+    parse::SCALAR_QUOTE,
     plan::{Plan, Recursive},
     quote,
     shared::{Shared, WorkingTable},
@@ -47,11 +48,29 @@ impl<'a> Planner<'a> {
     }
 
     pub(super) fn named_query(&self, name: &Name) -> Option<usize> {
-        let matches = |named: &Named| self.fold(&named.cte.alias.name) == name.table;
+        let matches = |named: &Named| {
+            self.fold(&named.cte.alias.name) == name.table
+                && named.cte.alias.name.quote_style != Some(SCALAR_QUOTE)
+        };
         self.named
             .iter()
             .rposition(matches)
             .filter(|_| name.schema.is_empty())
+    }
+
+    /// Returns the expression that ClickHouse's `WITH expression AS name` defines.
+    pub(super) fn named_scalar(&self, name: &str) -> Option<&'a ast::Expr> {
+        let is_wanted = |name_of: &ast::Ident| {
+            name_of.quote_style == Some(SCALAR_QUOTE) && name_of.value == name
+        };
+        let named = self
+            .named
+            .iter()
+            .rfind(|named| is_wanted(&named.cte.alias.name))?;
+        match &named.cte.query.body.as_select()?.projection[..] {
+            [ast::SelectItem::UnnamedExpr(value)] => Some(value),
+            _ => None,
+        }
     }
 
     /// Plans one use of a `WITH` query.
@@ -64,7 +83,7 @@ impl<'a> Planner<'a> {
                 let (table, columns) = (table.clone(), columns.clone());
                 let mut bound = self.scan(table);
                 for ((_, var), column) in bound.columns.iter_mut().zip(columns) {
-                    var.is_widened = column.is_widened;
+                    var.subtype = column.subtype;
                 }
                 return Ok(bound);
             }
@@ -162,6 +181,7 @@ impl<'a> Planner<'a> {
             let column = self.var_for(name, &Expr::from(*var).cast(roomy(var.ty)));
             Var {
                 nullable: true,
+                subtype: column.ty.with(column.subtype).unbounded().subtype,
                 ..column
             }
         };
@@ -229,8 +249,12 @@ impl<'a> Planner<'a> {
 
     fn with_types(&mut self, term: Bound, columns: &[Var]) -> Result<Plan> {
         let values = with_constants(&term).into_iter().zip(columns);
-        let items =
-            values.map(|(value, column)| Ok((String::new(), self.coerce(value, column.ty)?)));
+        let items = values.map(|(value, column)| {
+            Ok((
+                String::new(),
+                self.coerce(value, column.ty.with(column.subtype).unbounded())?,
+            ))
+        });
         let items = items.collect::<Result<_>>()?;
         Ok(self.select_from(term.plan, items).plan)
     }

@@ -35,7 +35,7 @@ pub fn cast(array: &Array, from: Type, to: Type) -> Result<Array> {
         id: 0,
         ty: from,
         nullable: true,
-        is_widened: false,
+        subtype: crate::Subtype::None,
     })
     .cast(to)
     .eval(&batch)
@@ -78,6 +78,9 @@ pub(crate) fn cast_value(value: Value, from: Type, to: Type) -> Result<Value> {
         (Value::Text(_), Type::Bytes) if !value.bytes().starts_with(b"\\x") => return Ok(value),
         (_, Type::Text) => return Ok(from.show(&value).into()),
         (Value::Text(_), _) => return to.read(&value.text()),
+        (Value::Int(number), _) if from.is_infinite(*number) => {
+            to.infinity().map(|infinity| infinity * number.signum())
+        }
         (Value::Bool(truth), _) => return cast_value(i64::from(*truth).into(), Type::Int16, to),
         (Value::Int(number), Type::Bool) => return Ok((*number != 0).into()),
         (Value::Float(number), Type::Bool) => return Ok((*number != 0.0).into()),

@@ -5,7 +5,7 @@ mod cast;
 mod pattern;
 
 use crate::{
-    Array, Batch, Bitmap, Builder, ErrorKind, Result, Type, Value, bits,
+    Array, Batch, Bitmap, Builder, ErrorKind, ExternalFunction, Result, Type, Value, bits,
     expr::{Comparison, Expr, Kind, Op},
     functions::{Call, Function},
 };
@@ -89,12 +89,18 @@ impl Expr {
                 &first()?,
                 &arguments[1].compute(batch)?,
             )),
-            Op::Arithmetic(op) => arithmetic::compute(
-                *op,
-                &arguments[0].compute_narrow(batch)?,
-                &arguments[1].compute_narrow(batch)?,
-                self.ty,
-            ),
+            Op::Arithmetic(op) => {
+                let operand = |argument: &Expr| {
+                    let array = argument.compute_narrow(batch)?;
+                    check_finite(&array, argument.ty, op.symbol()).map(|()| array)
+                };
+                arithmetic::compute(
+                    *op,
+                    &operand(&arguments[0])?,
+                    &operand(&arguments[1])?,
+                    self.ty,
+                )
+            }
             Op::Cast => cast::cast_narrow(
                 &arguments[0].compute_narrow(batch)?,
                 arguments[0].ty,
@@ -114,6 +120,7 @@ impl Expr {
             Op::Matches(pattern) => first().map(|array| tested(&array, pattern.matches(&array))),
             Op::Among(keys) => first().map(|array| tested(&array, keys.contains(&array))),
             Op::Function(function) => call(function, arguments, self.ty, batch),
+            Op::External(function) => call_external(function, arguments, batch),
             Op::Let(number) => {
                 let (mut batch, mut body) = (batch.clone(), arguments[1].clone());
                 body.replace(&mut |part| {
@@ -324,9 +331,15 @@ fn call(function: &Function, arguments: &[Expr], ty: Type, batch: &Batch) -> Res
         .collect::<Result<Vec<_>>>()?;
     let mut call = Call::new(
         arrays.iter().map(|array| array.get(0)).collect(),
-        arguments.iter().map(|argument| argument.ty).collect(),
+        &arguments.iter().map(Expr::sql_type).collect::<Vec<_>>(),
         ty,
     );
+    if !function.takes_nulls {
+        arguments
+            .iter()
+            .zip(&arrays)
+            .try_for_each(|(argument, array)| check_finite(array, argument.ty, function.name()))?;
+    }
     let (mut results, mut bytes) = (Builder::new(ty), 0);
     for row in 0..arrays.iter().map(Array::len).max().unwrap_or(1) {
         for (value, array) in call
@@ -357,6 +370,42 @@ fn call(function: &Function, arguments: &[Expr], ty: Type, batch: &Batch) -> Res
             )));
         }
         results.push(&result);
+    }
+    Ok(results.finish())
+}
+
+/// Rejects infinite dates and timestamps, which can only be stored, compared and cast.
+fn check_finite(array: &Array, ty: Type, operation: &str) -> Result<()> {
+    match (array, ty.infinity()) {
+        (Array::Int(numbers), Some(infinity))
+            if numbers
+                .non_null_values_iter()
+                .any(|number| i128::from(number).abs() == infinity) =>
+        {
+            Err(crate::Error::unsupported(format!(
+                "{operation} of an infinite {ty}"
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn call_external(function: &ExternalFunction, arguments: &[Expr], batch: &Batch) -> Result<Array> {
+    let columns = arguments
+        .iter()
+        .map(|argument| argument.eval(batch))
+        .collect::<Result<_>>()?;
+    let arguments = Batch {
+        rows: batch.rows,
+        columns,
+    };
+    let mut results = Builder::new(function.result.ty);
+    for values in (0..batch.rows).map(|row| arguments.row(row)) {
+        results.push(&if values.iter().any(Value::is_null) {
+            Value::Null
+        } else {
+            (function.run)(&values)?
+        });
     }
     Ok(results.finish())
 }

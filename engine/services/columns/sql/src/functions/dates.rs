@@ -2,7 +2,7 @@
 
 use super::{Call, FLOAT, Function, INT, INTERVAL, TEXT, Takes, function, invalid};
 use crate::{
-    Error, Result,
+    Error, Result, Subtype,
     Type::{self, Date, Int64, Text, Timestamp, TimestampTz},
     Value, excerpt,
     time::{self, DAY, HOUR, Interval, MINUTE, MONTHS, SECOND, civil, first_of},
@@ -107,8 +107,38 @@ pub(super) const ALL: &[Function] = &[
                 .times(c.float(1))
                 .map_or(i128::MAX, Interval::pack),
         ))
+    })
+    .typed_as(0),
+    function(":hours_text", &[INTERVAL], Text, |c| {
+        Ok(Interval::unpack(c.values[0].int()).in_hours().into())
     }),
+    function("make_time", &[INT, INT, FLOAT], Type::Time, |c| {
+        time_of_day(c, 0).map(Value::from)
+    }),
+    function(
+        "make_timestamp",
+        &[INT, INT, INT, INT, INT, FLOAT],
+        Timestamp,
+        |c| match time::date(c.int(0), c.int(1), c.int(2)) {
+            Some(date) => Ok((date * DAY + time_of_day(c, 3)?).into()),
+            None => invalid(format!(
+                "invalid date {}-{}-{}",
+                c.int(0),
+                c.int(1),
+                c.int(2)
+            )),
+        },
+    ),
 ];
+
+/// Combines the hours, minutes and seconds that start at this argument.
+fn time_of_day(call: &Call, first: usize) -> Result<i64> {
+    let (hour, minute, second) = (call.int(first), call.int(first + 1), call.float(first + 2));
+    if !(0..24).contains(&hour) || !(0..60).contains(&minute) || !(0.0..=60.0).contains(&second) {
+        return invalid(format!("invalid time {hour}:{minute}:{second}"));
+    }
+    Ok(hour * HOUR + minute * MINUTE + (second * 1e6).round() as i64)
+}
 
 fn no_unit<T>(unit: &str, ty: Type) -> Result<T> {
     Err(Error::unsupported(format!(
@@ -141,6 +171,7 @@ fn micros(call: &Call) -> i64 {
 fn whole_part(call: &Call) -> Result<i64> {
     let (unit, ty, micros) = (call.text(0), call.types[1], micros(call));
     let (date, time) = match ty {
+        Type::Interval if call.subtypes[1] == Subtype::Hours => (0, micros),
         Type::Interval => (micros / DAY, micros % DAY),
         _ => (micros.div_euclid(DAY), micros.rem_euclid(DAY)),
     };
@@ -256,7 +287,7 @@ fn date_bin(call: &mut Call) -> Result<Value> {
 }
 
 /// Returns the text of a `to_char` field, and the width to which it is padded.
-fn field(name: &str, micros: i64) -> Option<(String, usize)> {
+pub(super) fn field(name: &str, micros: i64) -> Option<(String, usize)> {
     let (date, time) = (micros.div_euclid(DAY), micros.rem_euclid(DAY));
     let (year, month, day) = civil(date);
     let (month_name, day_name) = (MONTHS[month as usize - 1], WEEKDAYS[weekday(date) as usize]);

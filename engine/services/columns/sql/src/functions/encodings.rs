@@ -3,7 +3,7 @@
 use super::{Call, FLOAT, Function, TEXT, Takes, function, invalid, texts::bounded};
 use crate::{
     Error, ErrorKind, Result,
-    Type::{Bytes, Json, Text, Uuid},
+    Type::{Bytes, Text, Uuid},
     Value,
 };
 use data_encoding::{BASE64, Encoding, HEXLOWER_PERMISSIVE};
@@ -56,15 +56,6 @@ pub(super) const ALL: &[Function] = &[
         Ok(Value::uuid(bytes))
     })
     .repeating(),
-    function(
-        ":canonical_json",
-        &[Takes::Type(Json)],
-        Text,
-        |c| match serde_json::from_slice(c.values[0].bytes()) {
-            Ok(json) => Ok(canonical(json).to_string().into()),
-            Err(error) => invalid(format!("cannot compare JSON values: {error}")),
-        },
-    ),
 ];
 
 fn encoding(call: &Call) -> Result<Encoding> {
@@ -72,25 +63,5 @@ fn encoding(call: &Call) -> Result<Encoding> {
         "hex" => Ok(HEXLOWER_PERMISSIVE),
         "base64" => Ok(BASE64),
         other => Err(Error::unsupported(format!("encoding \"{other}\""))),
-    }
-}
-
-/// Sorts the members of objects, and writes `1.0` as `1`.
-fn canonical(json: serde_json::Value) -> serde_json::Value {
-    use serde_json::Value::{Array, Number, Object};
-    match json {
-        Array(elements) => elements.into_iter().map(canonical).collect(),
-        Object(mut members) => {
-            members.sort_keys();
-            let members = members.into_iter();
-            members
-                .map(|(name, json)| (name, canonical(json)))
-                .collect()
-        }
-        Number(number) if number.is_f64() => match number.as_f64() {
-            Some(whole) if whole.fract() == 0.0 && whole.abs() < 1e15 => (whole as i64).into(),
-            _ => Number(number),
-        },
-        other => other,
     }
 }

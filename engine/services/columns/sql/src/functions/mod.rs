@@ -1,23 +1,33 @@
 //! Scalar functions.
 
+mod arrays;
+mod clickhouse;
 mod dates;
 mod decimals;
 mod encodings;
+mod external;
+mod json;
 mod numbers;
 mod templates;
 mod texts;
 mod zones;
 
-use crate::{ErrorKind, Result, SessionZone, Type, Value, eval::regex};
+use crate::{ErrorKind, Result, SessionZone, SqlType, Subtype, Type, Value, eval::regex};
+pub use external::ExternalFunction;
 use jiff::tz::TimeZone;
 use regex::bytes::Regex;
 use std::{borrow::Cow, cell::OnceCell};
+pub(crate) use texts::bounded;
 
 /// The type that a function accepts for one parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Takes {
     /// This type, or one that converts to it implicitly.
     Type(Type),
+    /// Any array.
+    Array,
+    /// `text[]`.
+    Texts,
     /// Any number, without conversion.
     Number,
     /// A timestamp, or a date converted to midnight.
@@ -29,6 +39,9 @@ pub(crate) enum Takes {
 }
 
 const TEXT: Takes = Takes::Type(Type::Text);
+const ANY: Takes = Takes::Any;
+const ARRAY: Takes = Takes::Array;
+const TEXTS: Takes = Takes::Texts;
 const INT: Takes = Takes::Type(Type::Int64);
 const FLOAT: Takes = Takes::Type(Type::Float64);
 const INTERVAL: Takes = Takes::Type(Type::Interval);
@@ -44,6 +57,8 @@ pub(crate) struct Function {
     pub repeats: bool,
     /// The result type, or the index of the argument whose type the result has.
     pub result: std::result::Result<Type, usize>,
+    /// The refinement of the result type.
+    pub subtype: Subtype,
     /// Whether the function is called with null arguments. Otherwise, any null argument makes the result null.
     pub takes_nulls: bool,
     /// Whether the result can be null even if no argument is.
@@ -71,6 +86,7 @@ const fn function(
         optional: 0,
         repeats: false,
         result: Ok(result),
+        subtype: Subtype::None,
         takes_nulls: false,
         makes_nulls: false,
         run,
@@ -85,6 +101,9 @@ impl Function {
     pub fn all() -> impl Iterator<Item = &'static Function> {
         [
             texts::ALL,
+            arrays::ALL,
+            json::ALL,
+            clickhouse::ALL,
             numbers::ALL,
             dates::ALL,
             decimals::ALL,
@@ -122,6 +141,10 @@ impl Function {
         }
     }
 
+    const fn refined(self, subtype: Subtype) -> Function {
+        Function { subtype, ..self }
+    }
+
     const fn taking_nulls(self) -> Function {
         Function {
             takes_nulls: true,
@@ -141,6 +164,7 @@ impl Function {
 pub(crate) struct Call {
     pub values: Vec<Value>,
     types: Vec<Type>,
+    subtypes: Vec<Subtype>,
     result: Type,
     regex: Option<(String, Regex)>,
     session_zone: OnceCell<Result<SessionZone>>,
@@ -148,15 +172,20 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    pub fn new(values: Vec<Value>, types: Vec<Type>, result: Type) -> Call {
+    pub fn new(values: Vec<Value>, types: &[SqlType], result: Type) -> Call {
         Call {
             values,
-            types,
+            types: types.iter().map(|ty| ty.ty).collect(),
+            subtypes: types.iter().map(|ty| ty.subtype).collect(),
             result,
             regex: None,
             session_zone: OnceCell::new(),
             zone: None,
         }
+    }
+
+    fn sql_type(&self, at: usize) -> SqlType {
+        self.types[at].with(self.subtypes[at])
     }
 
     fn text(&self, at: usize) -> Cow<'_, str> {

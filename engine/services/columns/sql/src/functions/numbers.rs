@@ -105,6 +105,23 @@ pub(super) const ALL: &[Function] = &[
     function("bitor", &[INT, INT], Int64, |c| {
         Ok((c.int(0) | c.int(1)).into())
     }),
+    function(":unsigned", &[NUMBER], Int64, |c| {
+        match u64::try_from(c.values[0].int()) {
+            Ok(_) => Ok(c.values[0].clone()),
+            Err(_) => Err(crate::ErrorKind::Range
+                .because(format!("{} is out of range for UInt64", c.values[0].int()))),
+        }
+    }),
+    function("bitxor", &[INT, INT], Int64, |c| {
+        Ok((c.int(0) ^ c.int(1)).into())
+    }),
+    function("gcd", &[INT, INT], Int64, |c| {
+        let (mut one, mut other) = (c.values[0].int().abs(), c.values[1].int().abs());
+        while other != 0 {
+            (one, other) = (other, one % other);
+        }
+        Ok(Value::Int(one))
+    }),
     function(":whole", &[FLOAT], Int64, |c| {
         match c.float(0).fract() == 0.0 {
             true => cast_value(c.values[0].clone(), Float64, Int64),

@@ -2,7 +2,7 @@
 
 use super::{
     Call, Function, INT, TEXT, Takes, function, invalid,
-    texts::{bounded, quote_ident},
+    texts::{bounded, quote_ident, quote_literal},
 };
 use crate::{
     Error, Result,
@@ -26,6 +26,7 @@ pub(super) const ALL: &[Function] = &[
             )),
         }
     }),
+    function("to_number", &[TEXT, TEXT], Type::NUMERIC, to_number),
     function("format", &[TEXT, Takes::Shown], Text, format)
         .optional(1)
         .repeating()
@@ -62,15 +63,7 @@ fn format(call: &mut Call) -> Result<Value> {
             ('I', Some(Some(Value::Null))) => return invalid("an identifier must not be null"),
             ('I', Some(Some(value))) => quote_ident(&value.text()),
             ('L', Some(Some(Value::Null))) => "NULL".into(),
-            ('L', Some(Some(value))) => {
-                let prefix = if value.bytes().contains(&b'\\') {
-                    "E"
-                } else {
-                    ""
-                };
-                let escaped = value.text().replace('\\', "\\\\").replace('\'', "''");
-                format!("{prefix}'{escaped}'")
-            }
+            ('L', Some(Some(value))) => quote_literal(&value.text()),
             _ => return Err(Error::unsupported(format!("format specifier %{kind}"))),
         };
         bounded(result.len())?;
@@ -128,6 +121,46 @@ fn number_to_char(call: &mut Call) -> Result<Value> {
     };
     let width = if is_trimmed { 0 } else { template.len() + 1 };
     Ok(format!("{:>width$}{suffix}", sign.to_owned() + &number).into())
+}
+
+/// Supports `9`, `0`, separators, signs and a currency symbol.
+fn to_number(call: &mut Call) -> Result<Value> {
+    let (text, written) = (call.text(0), call.text(1));
+    let template = written
+        .to_uppercase()
+        .replace("FM", "")
+        .replace("MI", "S")
+        .replace('D', ".");
+    if !template.chars().all(|letter| "90,.GSL$ ".contains(letter)) {
+        return Err(Error::unsupported(format!(
+            "to_number format \"{written}\""
+        )));
+    }
+
+    let number: String = text
+        .chars()
+        .filter(|letter| letter.is_ascii_digit() || *letter == '.')
+        .collect();
+    let digits = |text: &str| {
+        let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+        [whole, fraction].map(|part| part.matches(char::is_numeric).count())
+    };
+    let (found, allowed) = (digits(&number), digits(&template));
+    // PostgreSQL would drop the digits that do not fit.
+    if found[0] > allowed[0]
+        || found[1] > allowed[1]
+        || text.contains(char::is_alphabetic)
+        || text.contains(',') && !template.contains([',', 'G'])
+    {
+        return invalid(format!(
+            "\"{}\" is not a valid number in the format \"{written}\"",
+            excerpt(&text)
+        ));
+    }
+    Type::NUMERIC.read(&format!(
+        "{}{number}",
+        if text.contains('-') { "-" } else { "" }
+    ))
 }
 
 /// Writes digits into a template from the right. Its first `0` and all places after it are filled with zeros.

@@ -2,7 +2,7 @@
 
 use super::{Call, Function, INT, TEXT, Takes, function, invalid};
 use crate::{
-    ErrorKind, Result,
+    ErrorKind, Result, SqlType,
     Type::{self, Bool, Int32, Text},
     Value,
     eval::{Pattern, Syntax},
@@ -140,20 +140,19 @@ pub(super) const ALL: &[Function] = &[
         regexp_replace,
     )
     .optional(1),
-    function(
-        ":member",
-        &[Takes::Type(Type::Json), Takes::Any],
-        Type::Json,
-        |c| Ok(member(c).map(|json| json.to_string()).into()),
-    )
-    .making_nulls(),
-    function(
-        ":member_text",
-        &[Takes::Type(Type::Json), Takes::Any],
-        Text,
-        member_text,
-    )
-    .making_nulls(),
+    function("overlay", &[TEXT, TEXT, INT, INT], Text, overlay).optional(1),
+    function("regexp_count", &[TEXT, TEXT], Int32, |c| {
+        let (regex, values) = c.regex(&flagged(c, 2)?)?;
+        Ok((regex.find_iter(values[0].bytes()).count() as i64).into())
+    }),
+    function("quote_literal", &[Takes::Shown], Text, |c| {
+        Ok(quote_literal(&c.text(0)).into())
+    }),
+    function("to_hex", &[INT], Text, |c| match c.int(0) {
+        number @ 0.. => Ok(format!("{number:x}").into()),
+        _ => Err(crate::Error::unsupported("to_hex of a negative number")),
+    }),
+    function(":fit", &[TEXT, INT, TEXT], Text, fit),
     function("format_type", &[INT, INT], Text, format_type)
         .taking_nulls()
         .making_nulls(),
@@ -202,7 +201,7 @@ fn count(text: &str) -> i64 {
     text.chars().count() as i64
 }
 
-pub(super) fn bounded(bytes: usize) -> Result<()> {
+pub(crate) fn bounded(bytes: usize) -> Result<()> {
     match bytes <= MAX_BYTES {
         true => Ok(()),
         false => Err(ErrorKind::Limit.because(format!(
@@ -326,7 +325,7 @@ fn like(call: &Call, syntax: Syntax) -> Result<Value> {
 }
 
 /// Returns the regular expression in the second argument, with the flags from argument `flags` applied.
-fn flagged(call: &Call, flags: usize) -> Result<String> {
+pub(super) fn flagged(call: &Call, flags: usize) -> Result<String> {
     match call.text_or(flags, "").replace(['g', 'c'], "").as_str() {
         "" => Ok(call.text(1).into_owned()),
         "i" => Ok(format!("(?i){}", call.text(1))),
@@ -383,47 +382,54 @@ fn regexp_replace(call: &mut Call) -> Result<Value> {
     Ok(String::from_utf8_lossy(&result).into_owned().into())
 }
 
-/// Returns the raw JSON of an object member or an array element.
-fn member(call: &Call) -> Option<&serde_json::value::RawValue> {
-    let json = call.values[0].bytes();
-    match &call.values[1] {
-        Value::Int(place) => {
-            let elements: Vec<_> = serde_json::from_slice(json).ok()?;
-            elements
-                .get(
-                    usize::try_from(if *place < 0 {
-                        elements.len() as i128 + place
-                    } else {
-                        *place
-                    })
-                    .ok()?,
-                )
-                .copied()
-        }
-        name => serde_json::from_slice::<BTreeMap<String, _>>(json)
-            .ok()?
-            .remove(&*name.text()),
+fn overlay(call: &mut Call) -> Result<Value> {
+    let (text, new, start) = (call.text(0), call.text(1), call.int(2));
+    if start < 1 {
+        return invalid("the position of overlay must be positive");
+    }
+    let end = (start - 1)
+        .saturating_add(call.int_or(3, count(&new)))
+        .max(0);
+    let before = text.chars().take(start as usize - 1);
+    Ok(before
+        .chain(new.chars())
+        .chain(text.chars().skip(end as usize))
+        .collect::<String>()
+        .into())
+}
+
+/// Fits text to a maximum length. Only spaces may be removed. The third argument names the type.
+fn fit(call: &mut Call) -> Result<Value> {
+    let text = call.text(0);
+    match text.char_indices().nth(call.int(1) as usize) {
+        None => Ok(call.values[0].clone()),
+        Some((end, _)) if text[end..].bytes().all(|byte| byte == b' ') => Ok(text[..end].into()),
+        Some(_) => invalid(format!("value too long for type {}", call.text(2))),
     }
 }
 
-fn member_text(call: &mut Call) -> Result<Value> {
-    let json = member(call)
-        .map(|json| json.get())
-        .filter(|json| *json != "null");
-    Ok(json
-        .map(|json| serde_json::from_str::<String>(json).unwrap_or_else(|_| json.to_owned()))
-        .into())
+/// Quotes text as a string literal.
+pub(super) fn quote_literal(text: &str) -> String {
+    let prefix = if text.contains('\\') { "E" } else { "" };
+    format!(
+        "{prefix}'{}'",
+        text.replace('\\', "\\\\").replace('\'', "''")
+    )
 }
 
 fn format_type(call: &mut Call) -> Result<Value> {
-    let digits = call.int(1).saturating_sub(4);
-    Ok(Type::of_oid(call.int(0) as u32)
-        .map(|ty| match ty {
-            Type::Decimal(..) if digits > 0 => {
-                format!("numeric({},{})", digits >> 16, digits & 0xffff)
-            }
-            Type::Decimal(..) => "numeric".to_owned(),
-            other => other.to_string(),
-        })
-        .into())
+    let modifier = if call.values[1].is_null() {
+        -1
+    } else {
+        call.int(1) as i32
+    };
+    Ok(match SqlType::of_oid(call.int(0) as u32, modifier) {
+        Some(ty) if modifier < 0 => ty
+            .to_string()
+            .replace(&Type::NUMERIC.to_string(), "numeric")
+            .into(),
+        Some(ty) => ty.to_string().into(),
+        None if call.values[0] == Value::Int(0) => "-".into(),
+        None => Value::Null,
+    })
 }

@@ -27,6 +27,11 @@ pub(super) const ALL: &[Function] = &[
     function(":show_local", &[TEXT, MOMENT], Text, |c| {
         Ok(c.session_zone()?.show(c.int(1)).into())
     }),
+    function(":json_local", &[TEXT, MOMENT], Text, |c| {
+        let text = c.session_zone()?.show(c.int(1)).replacen(' ', "T", 1);
+        let lacks_minutes = text.rfind(['+', '-']) == Some(text.len() - 3);
+        Ok((text + if lacks_minutes { ":00" } else { "" }).into())
+    }),
     function(
         ":after_local",
         &[TEXT, MOMENT, INTERVAL],

@@ -57,6 +57,7 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
         Plan::Recursive(query) => rows(&query.start) * GENERATED,
         Plan::Lateral(join) => rows(&join.left),
         Plan::Series(..) => GENERATED,
+        Plan::Unnest(unnest) => rows(&unnest.input) / USUAL,
         Plan::Aggregate(input, keys, _) => {
             let rows = rows(input);
             let distinct = |key: &Expr| {
@@ -164,6 +165,7 @@ pub(super) fn origin(plan: &Plan, id: Id) -> Option<Origin> {
         | Plan::Apply(input, ..) => origin(input, id),
         Plan::Join(join) => origin(&join.left, id).or_else(|| origin(&join.right, id)),
         Plan::Lateral(join) => origin(&join.left, id),
+        Plan::Unnest(unnest) => origin(&unnest.input, id),
         Plan::Shared(shared, columns) => {
             let at = columns.iter().position(|column| column.id == id)?;
             origin(&shared.plan, shared.columns[at].id)

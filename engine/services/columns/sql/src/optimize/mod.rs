@@ -80,6 +80,14 @@ fn push(plan: Plan, conditions: Vec<Expr>) -> Plan {
             join.left = push(join.left, below);
             Plan::Lateral(join).filter(above)
         }
+        Plan::Unnest(mut unnest) => {
+            let of_input = unnest.input.ids();
+            let (below, above) = conditions
+                .into_iter()
+                .partition(|condition| condition.columns().is_subset(&of_input));
+            unnest.input = push(unnest.input, below);
+            Plan::Unnest(unnest).filter(above)
+        }
         Plan::Join(join) if join.kind == JoinKind::Inner => {
             joins::order(Plan::Join(join), conditions)
         }

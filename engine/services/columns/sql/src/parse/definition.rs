@@ -1,21 +1,22 @@
-//! `CREATE`, `ALTER` and `DROP`.
+//! `CREATE`.
 
-use super::{Dialect, Reader, type_of, whole};
+use super::{Dialect, Reader, type_of};
 use crate::{
-    Error, ErrorKind, Field, Name, Result, Statement, Type,
-    statement::{Alteration, ColumnDefinition, Create, IfAbsent, IfThere},
+    Command, Error, ErrorKind, Field, Name, Result, SqlType, Statement, Type,
+    command::{
+        ColumnOptions, Constraint, Identity, KeyKind, Lifetime, SequenceOptions, TableChange,
+        TableOptions,
+    },
+    statement::{ColumnDefinition, Create, IfAbsent, IfThere, Select},
     time::Interval,
 };
 use sqlparser::{
-    ast::{
-        ColumnDef, ColumnOption, ColumnOptionDef, Expr, ForeignKeyConstraint, ReferentialAction,
-        TableConstraint,
-    },
+    ast::{Expr, SetExpr},
     tokenizer::Token,
 };
 
 impl Reader<'_> {
-    fn if_there(&mut self) -> IfThere {
+    pub(super) fn if_there(&mut self) -> IfThere {
         if self.takes("IF NOT EXISTS") {
             IfThere::Skip
         } else {
@@ -23,7 +24,7 @@ impl Reader<'_> {
         }
     }
 
-    fn if_absent(&mut self) -> IfAbsent {
+    pub(super) fn if_absent(&mut self) -> IfAbsent {
         if self.takes("IF EXISTS") {
             IfAbsent::Skip
         } else {
@@ -38,7 +39,7 @@ impl Reader<'_> {
     }
 
     /// Rejects a statement as unsupported, naming its first words.
-    fn refuse_object<T>(&self, verb: &str) -> Result<T> {
+    pub(super) fn refuse_object<T>(&self, verb: &str) -> Result<T> {
         Err(Error::unsupported(format!(
             "{verb} {}",
             self.parser
@@ -49,63 +50,141 @@ impl Reader<'_> {
         )))
     }
 
-    pub(super) fn create(&mut self) -> Result<Statement> {
+    pub(super) fn create(&mut self) -> Result<Command> {
         let replaces = self.takes("OR REPLACE");
         if !replaces && self.takes_schema("CREATE")? {
-            return self.create_schema();
+            return self.create_schema().map(Command::Basic);
         }
         if self.takes("INDEX") {
             self.skip_the_rest();
-            return Ok(Statement::Nothing(
+            let notice =
+                "no index was created: queries skip rows using the table's ORDER BY and zone maps";
+            return Ok(Command::Basic(Statement::Nothing(
                 "CREATE INDEX",
-                Some(
-                    "no index was created: queries skip rows using the table's ORDER BY and zone maps",
-                ),
-            ));
+                Some(notice),
+            )));
         }
-        if !self.takes("TABLE") {
+        if self.takes("UNIQUE INDEX") {
+            return self.create_unique_index();
+        }
+
+        // An unlogged table is an ordinary one, which is at least as durable.
+        let is_temporary = !self.takes("UNLOGGED")
+            && ["TEMP", "TEMPORARY", "LOCAL TEMP", "LOCAL TEMPORARY"]
+                .iter()
+                .any(|words| self.takes(words));
+        let lifetime = if is_temporary {
+            Lifetime::Session
+        } else {
+            Lifetime::Permanent
+        };
+        let kinds = ["TABLE", "VIEW", "MATERIALIZED VIEW", "SEQUENCE"];
+        let Some(kind) = kinds.into_iter().find(|kind| self.takes(kind)) else {
             return self.refuse_object("CREATE");
-        }
+        };
         let if_there = if replaces {
             IfThere::Replace
         } else {
             self.if_there()
         };
+        match kind {
+            "TABLE" => self.create_table(if_there, lifetime),
+            "SEQUENCE" if is_temporary || replaces => {
+                Err(Error::unsupported("a temporary or replaced sequence"))
+            }
+            "SEQUENCE" => Ok(Command::CreateSequence(
+                self.name()?,
+                if_there,
+                self.sequence_options()?,
+            )),
+            _ => self.create_view(if_there, lifetime, kind != "VIEW"),
+        }
+    }
+
+    fn create_unique_index(&mut self) -> Result<Command> {
+        self.takes("CONCURRENTLY");
+        let if_there = self.if_there();
+        let name = (!self.sees("ON")).then(|| self.word()).transpose()?;
+        self.expect("ON")?;
+        self.takes("ONLY");
+        let table = self.name()?;
+        self.takes("USING btree");
+        let key = Constraint::Key(name, KeyKind::Index, self.key_columns()?);
+        self.refuse(&["WHERE", "NULLS NOT DISTINCT"])?;
+        Ok(Command::Alter(
+            table,
+            IfAbsent::Fail,
+            vec![TableChange::AddConstraint(key, if_there)],
+        ))
+    }
+
+    fn create_table(&mut self, if_there: IfThere, lifetime: Lifetime) -> Result<Command> {
         let mut create = without_columns(self.name()?, if_there);
-        let (columns, constraints) = self.columns()?;
-        for column in &columns {
-            let definition = self.column(column)?;
-            for option in &column.options {
-                create.sort_by.extend(
-                    matches!(option.option, ColumnOption::PrimaryKey(_))
-                        .then(|| definition.field.name.clone()),
-                );
-                create.has_keys |= is_key(&option.option);
-            }
-            create.columns.push(definition);
+        let mut options = TableOptions {
+            lifetime,
+            ..TableOptions::default()
+        };
+        if self.parser.consume_token(&Token::LParen) && !self.parser.consume_token(&Token::RParen) {
+            self.list(|reader| reader.table_element(&mut create, &mut options))?;
+            self.parser.expect_token(&Token::RParen)?;
         }
-        for constraint in constraints {
-            create.has_keys = true;
-            match constraint {
-                TableConstraint::PrimaryKey(key) => {
-                    create.sort_by =
-                        self.sorting_key(key.columns.into_iter().map(|column| column.column.expr))?;
-                    for column in &mut create.columns {
-                        column.field.nullable &= self.dialect == Dialect::ClickHouse
-                            || !create.sort_by.contains(&column.field.name);
-                    }
+        while self.table_option(&mut create, &mut options)? {}
+        if self.takes("AS") {
+            create.query = Some(self.select()?);
+            options.is_empty = !self.takes("WITH DATA") && self.takes("WITH NO DATA");
+        }
+
+        create.has_keys = options
+            .constraints
+            .iter()
+            .any(|constraint| !matches!(constraint, Constraint::Check(..)));
+        for constraint in &mut options.constraints {
+            if let Constraint::Key(_, KeyKind::Primary, columns) = constraint {
+                if create.sort_by.is_empty() {
+                    create.sort_by.clone_from(columns);
                 }
-                TableConstraint::ForeignKey(key) => check_foreign_key(&key)?,
-                TableConstraint::Unique(_) => {}
-                other => return Err(Error::unsupported(other)),
+                for column in &mut create.columns {
+                    column.field.nullable &= self.dialect == Dialect::ClickHouse
+                        || !columns.contains(&column.field.name);
+                }
             }
         }
-        while self.table_option(&mut create)? {}
-        Ok(Statement::Create(create))
+        // ClickHouse's primary key is only a sort order.
+        options.constraints.retain(|constraint| {
+            self.dialect == Dialect::Postgres || !matches!(constraint, Constraint::Key(..))
+        });
+        Ok(Command::CreateTable(create, options))
+    }
+
+    /// Turns a query into a command. `SELECT INTO` creates a table.
+    pub(super) fn query_command(mut select: Select) -> Result<Command> {
+        let SetExpr::Select(body) = &mut *select.query.body else {
+            return Ok(Statement::Query(select).into());
+        };
+        let Some(into) = body.into.take() else {
+            return Ok(Statement::Query(select).into());
+        };
+        let name = Dialect::Postgres.table_name(super::identifiers(&into.name), None)?;
+        let lifetime = if into.temporary {
+            Lifetime::Session
+        } else {
+            Lifetime::Permanent
+        };
+        let create = Create {
+            query: Some(select),
+            ..without_columns(name, IfThere::Fail)
+        };
+        Ok(Command::CreateTable(
+            create,
+            TableOptions {
+                lifetime,
+                ..TableOptions::default()
+            },
+        ))
     }
 
     /// Consumes the keyword for a schema, which is `DATABASE` in ClickHouse.
-    fn takes_schema(&mut self, verb: &str) -> Result<bool> {
+    pub(super) fn takes_schema(&mut self, verb: &str) -> Result<bool> {
         if self.dialect == Dialect::Postgres && self.sees("DATABASE") {
             return Err(ErrorKind::Unsupported.because(format!(
                 "{verb} DATABASE is not supported: all database names refer to the same tables; use {verb} SCHEMA"
@@ -114,7 +193,7 @@ impl Reader<'_> {
         Ok(self.takes("SCHEMA") || self.takes("DATABASE"))
     }
 
-    fn schema_name(&mut self) -> Result<Name> {
+    pub(super) fn schema_name(&mut self) -> Result<Name> {
         let schema = self
             .dialect
             .table_name([&self.parser.parse_identifier()?], None)?;
@@ -143,52 +222,142 @@ impl Reader<'_> {
         Ok(Statement::Create(without_columns(name, if_there)))
     }
 
-    /// Parses the columns and constraints, if any. `key` and `index` are column names here, not MySQL constraints.
-    fn columns(&mut self) -> Result<(Vec<ColumnDef>, Vec<TableConstraint>)> {
-        let (mut columns, mut constraints) = (Vec::new(), Vec::new());
-        if self.parser.consume_token(&Token::LParen) && !self.parser.consume_token(&Token::RParen) {
-            self.list(|reader| {
-                let words = [
-                    "CONSTRAINT",
-                    "PRIMARY KEY",
-                    "UNIQUE",
-                    "FOREIGN KEY",
-                    "CHECK",
-                ];
-                match words.into_iter().any(|word| reader.sees(word)) {
-                    true => constraints.extend(reader.parser.parse_optional_table_constraint()?),
-                    false => columns.push(reader.parser.parse_column_def()?),
-                }
-                Ok(())
-            })?;
-            self.parser.expect_token(&Token::RParen)?;
+    /// Parses a column, a constraint or `LIKE`. `key` and `index` are column names here, not MySQL constraints.
+    fn table_element(&mut self, create: &mut Create, options: &mut TableOptions) -> Result<()> {
+        if self.takes("LIKE") {
+            if !create.columns.is_empty() || options.like.is_some() {
+                return Err(Error::unsupported("LIKE after other columns"));
+            }
+            options.like = Some((self.name()?, self.takes("INCLUDING ALL")));
+            return self
+                .refuse(&["INCLUDING", "EXCLUDING"])
+                .map_err(|error| error.at("LIKE supports only INCLUDING ALL"));
         }
-        Ok((columns, constraints))
+        if self.sees_constraint() {
+            options.constraints.push(self.constraint(None)?);
+            return Ok(());
+        }
+        let (column, column_options) = self.column(&mut options.constraints)?;
+        create.columns.push(column);
+        options.columns.push(column_options);
+        Ok(())
     }
 
-    /// Parses a table option after the columns. Returns whether more options may follow.
-    fn table_option(&mut self, create: &mut Create) -> Result<bool> {
+    pub(super) fn sees_constraint(&self) -> bool {
+        [
+            "CONSTRAINT",
+            "PRIMARY KEY",
+            "UNIQUE",
+            "FOREIGN KEY",
+            "CHECK",
+            "REFERENCES",
+        ]
+        .iter()
+        .any(|words| self.sees(words))
+    }
+
+    /// Parses a constraint of a table, or of the given column.
+    pub(super) fn constraint(&mut self, column: Option<&str>) -> Result<Constraint> {
+        let name = self.takes("CONSTRAINT").then(|| self.word()).transpose()?;
+        let columns = |reader: &mut Self| {
+            column.map_or_else(
+                || reader.key_columns(),
+                |column| Ok(vec![column.to_owned()]),
+            )
+        };
+        let constraint = if self.takes("PRIMARY KEY") {
+            Constraint::Key(name, KeyKind::Primary, columns(self)?)
+        } else if self.takes("UNIQUE") {
+            self.refuse(&["NULLS NOT DISTINCT"])?;
+            Constraint::Key(name, KeyKind::Unique, columns(self)?)
+        } else if self.takes("CHECK") {
+            let mut condition =
+                self.parser
+                    .parse_subexpr(if self.dialect == Dialect::Postgres {
+                        u8::MAX
+                    } else {
+                        0
+                    })?;
+            while let Expr::Nested(inner) = condition {
+                condition = *inner;
+            }
+            Constraint::Check(name, format!("({condition})"))
+        } else {
+            if column.is_none() {
+                self.expect("FOREIGN KEY")?;
+                self.key_columns()?;
+            }
+            self.references()?;
+            Constraint::Unenforced
+        };
+
+        let mut is_enforced = true;
+        let timing = [
+            "DEFERRABLE",
+            "INITIALLY DEFERRED",
+            "INITIALLY IMMEDIATE",
+            "NOT VALID",
+        ];
+        if !matches!(constraint, Constraint::Unenforced) {
+            // A deferred key can hold duplicates between statements, so it is not checked.
+            is_enforced = !self.sees("DEFERRABLE") && !self.sees("INITIALLY DEFERRED");
+            self.refuse(&["NOT VALID"])?;
+        }
+        while timing
+            .iter()
+            .chain(&["NOT DEFERRABLE"])
+            .any(|words| self.takes(words))
+        {}
+        Ok(if !self.takes("NOT ENFORCED") && is_enforced {
+            constraint
+        } else {
+            Constraint::Unenforced
+        })
+    }
+
+    /// Parses the target of a foreign key. Actions that change other rows are rejected, because it is not enforced.
+    fn references(&mut self) -> Result<()> {
+        self.expect("REFERENCES")?;
+        self.target()?;
+        let _ = self.takes("MATCH FULL") || self.takes("MATCH SIMPLE");
+        while let Some(event) = ["ON DELETE", "ON UPDATE"]
+            .into_iter()
+            .find(|event| self.takes(event))
+        {
+            if !self.takes("NO ACTION") && !self.takes("RESTRICT") {
+                let actions = ["CASCADE", "SET NULL", "SET DEFAULT"];
+                let action = actions.into_iter().find(|action| self.sees(action));
+                return Err(action.map_or_else(
+                    || self.unexpected("an action"),
+                    |action| Error::unsupported(format!("{event} {action}")),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn key_columns(&mut self) -> Result<Vec<String>> {
+        self.enclosed(|reader| {
+            reader.list(|reader| {
+                let column = reader.word()?;
+                if reader.sees_parenthesis() {
+                    return Err(Error::unsupported("a key on an expression"));
+                }
+                let _ = reader.takes("ASC") || reader.takes("DESC");
+                Ok(column)
+            })
+        })
+    }
+
+    /// Parses a table option after the columns. Returns whether there was one.
+    pub(super) fn table_option(
+        &mut self,
+        create: &mut Create,
+        options: &mut TableOptions,
+    ) -> Result<bool> {
+        let is_clickhouse = self.dialect == Dialect::ClickHouse;
         if self.takes("ENGINE") {
-            let _ = self.parser.consume_token(&Token::Eq);
-            let engine = self.word()?;
-            if ![
-                "mergetree",
-                "replicatedmergetree",
-                "memory",
-                "log",
-                "tinylog",
-                "stripelog",
-            ]
-            .contains(&engine.to_lowercase().as_str())
-            {
-                return Err(Error::unsupported(format!("table engine {engine}")));
-            }
-            if self.parser.consume_token(&Token::LParen)
-                && !self.parser.consume_token(&Token::RParen)
-            {
-                self.list(Reader::setting)?;
-                self.parser.expect_token(&Token::RParen)?;
-            }
+            self.engine(options)?;
         } else if self.takes("ORDER BY") || self.takes("PRIMARY KEY") {
             let is_empty = self.parser.consume_tokens(&[Token::LParen, Token::RParen]);
             let keys = if is_empty {
@@ -197,15 +366,21 @@ impl Reader<'_> {
                 self.list(|reader| Ok(reader.parser.parse_expr()?))?
             };
             create.sort_by = self.sorting_key(keys)?;
-        } else if self.dialect == Dialect::ClickHouse && self.takes("PARTITION BY") {
+        } else if is_clickhouse && self.takes("PARTITION BY") {
             // Ignored: partitions do not affect results, and zone maps skip the same rows.
             self.parser.parse_expr()?;
+        } else if is_clickhouse && self.takes("TTL") {
+            options.ttl = Some(self.with_text(|reader| Ok(reader.parser.parse_expr()?))?.1);
+            self.takes("DELETE");
+        } else if is_clickhouse && self.sees("SETTINGS") {
+            self.settings()?;
+        } else if is_clickhouse && self.takes("COMMENT") {
+            options.comment = Some(self.setting()?);
+        } else if options.lifetime == Lifetime::Session && self.takes("ON COMMIT DROP") {
+            options.lifetime = Lifetime::Transaction;
         } else if self.takes("WITH") {
             create.history = Some(self.history()?);
-        } else if self.takes("AS") {
-            create.query = Some(self.select()?);
-            return Ok(false);
-        } else {
+        } else if !self.takes("ON COMMIT PRESERVE ROWS") {
             self.refuse(&[
                 "TTL",
                 "PARTITION BY",
@@ -213,10 +388,29 @@ impl Reader<'_> {
                 "INHERITS",
                 "ON CLUSTER",
                 "SAMPLE BY",
+                "ON COMMIT DELETE ROWS",
             ])?;
             return Ok(false);
         }
         Ok(true)
+    }
+
+    fn engine(&mut self, options: &mut TableOptions) -> Result<()> {
+        let _ = self.parser.consume_token(&Token::Eq);
+        let engine = self.word()?;
+        let mut arguments = Vec::new();
+        if self.parser.consume_token(&Token::LParen) && !self.parser.consume_token(&Token::RParen) {
+            arguments = self.list(Reader::setting)?;
+            self.parser.expect_token(&Token::RParen)?;
+        }
+        match engine.to_lowercase().as_str() {
+            "mergetree" | "replicatedmergetree" | "memory" | "log" | "tinylog" | "stripelog" => {}
+            "replacingmergetree" if arguments.len() <= 1 => {
+                options.replacing = Some(arguments.pop())
+            }
+            _ => return Err(Error::unsupported(format!("table engine {engine}"))),
+        }
+        Ok(())
     }
 
     fn sorting_key(&self, keys: impl IntoIterator<Item = Expr>) -> Result<Vec<String>> {
@@ -238,7 +432,7 @@ impl Reader<'_> {
     }
 
     /// Parses `(history = '7 days')`.
-    fn history(&mut self) -> Result<i64> {
+    pub(super) fn history(&mut self) -> Result<i64> {
         self.enclosed(|reader| {
             reader.expect("history")?;
             reader.parser.expect_token(&Token::Eq)?;
@@ -255,137 +449,103 @@ impl Reader<'_> {
         })
     }
 
-    fn column(&self, column: &ColumnDef) -> Result<ColumnDefinition> {
-        let ColumnDef {
-            name,
-            data_type,
-            options,
-        } = column;
-        let (ty, is_nullable) = type_of(data_type)?;
-        let (mut nullable, mut default) = (is_nullable || self.dialect == Dialect::Postgres, None);
-        for ColumnOptionDef { name: _, option } in options {
-            match option {
-                ColumnOption::Null => nullable = true,
-                ColumnOption::NotNull | ColumnOption::PrimaryKey(_) => nullable = false,
-                ColumnOption::Default(expression) => default = Some(expression.to_string()),
-                ColumnOption::Comment(_) => {}
-                ColumnOption::ForeignKey(key) => check_foreign_key(key)?,
-                ColumnOption::Unique(_) => {}
-                other => {
-                    return Err(Error::unsupported(format!("column option {other}")));
-                }
+    /// Parses a column definition, and adds its constraints to `constraints`.
+    pub(super) fn column(
+        &mut self,
+        constraints: &mut Vec<Constraint>,
+    ) -> Result<(ColumnDefinition, ColumnOptions)> {
+        let (name, mut options) = (self.word()?, ColumnOptions::default());
+        let serials = [
+            ("smallserial", Type::Int16),
+            ("serial", Type::Int32),
+            ("serial4", Type::Int32),
+            ("bigserial", Type::Int64),
+            ("serial8", Type::Int64),
+        ];
+        let (ty, is_nullable) = match serials.into_iter().find(|(serial, _)| self.takes(serial)) {
+            Some((_, ty)) => {
+                options.identity = Some((Identity::Serial, SequenceOptions::default()));
+                (ty.into(), false)
             }
+            None => self.column_type()?,
+        };
+        options.subtype = ty.subtype;
+
+        let (mut nullable, mut default) = (is_nullable || self.dialect == Dialect::Postgres, None);
+        loop {
+            if self.takes("NULL") {
+                nullable = true;
+            } else if self.takes("NOT NULL") {
+                nullable = false;
+            } else if self.takes("DEFAULT") {
+                default = Some(self.default_value()?);
+            } else if self.takes("COMMENT") {
+                options.comment = Some(self.setting()?);
+            } else if self.takes("GENERATED") {
+                options.identity = Some(self.identity()?);
+            } else if self.sees_constraint() {
+                let constraint = self.constraint(Some(&name))?;
+                nullable &= !matches!(constraint, Constraint::Key(_, KeyKind::Primary, _));
+                constraints.push(constraint);
+            } else {
+                self.refuse(&[
+                    "COLLATE",
+                    "MATERIALIZED",
+                    "ALIAS",
+                    "EPHEMERAL",
+                    "TTL",
+                    "AUTO_INCREMENT",
+                ])
+                .map_err(|error| error.at("column option"))?;
+                break;
+            }
+        }
+
+        if options.identity.is_some() && (default.is_some() || !ty.ty.is_integer()) {
+            return Err(ErrorKind::Invalid
+                .because("an identity column must have an integer type and no DEFAULT"));
         }
         if self.dialect == Dialect::ClickHouse && !nullable {
             default = default.or_else(|| zero(ty).map(|zero| format!("'{zero}'")));
         }
-        Ok(ColumnDefinition {
-            field: Field {
-                name: self.dialect.fold(name),
-                ty,
-                nullable,
-            },
-            default,
-        })
-    }
-
-    pub(super) fn alter(&mut self) -> Result<Statement> {
-        if !self.takes("TABLE") {
-            return self.refuse_object("ALTER");
-        }
-        let (if_absent, table) = (self.if_absent(), self.name()?);
-        if self.takes("UPDATE") {
-            return self.update(whole(table));
-        }
-        if self.takes("DELETE") {
-            return if self.sees("WHERE") {
-                self.condition(whole(table))
-            } else {
-                Err(self.unexpected("WHERE"))
-            };
-        }
-        Ok(Statement::Alter(
-            table,
-            if_absent,
-            self.list(Reader::alteration)?,
-        ))
-    }
-
-    fn alteration(&mut self) -> Result<Alteration> {
-        self.refuse(&[
-            "ADD CONSTRAINT",
-            "ADD PRIMARY KEY",
-            "ADD FOREIGN KEY",
-            "ADD INDEX",
-            "DROP CONSTRAINT",
-            "DROP PARTITION",
-            "ALTER COLUMN",
-            "MODIFY COLUMN",
-        ])?;
-        if self.takes("RENAME TO") {
-            return self.name().map(Alteration::RenameTable);
-        }
-        if self.takes("SET") {
-            return self.history().map(Alteration::History);
-        }
-        let Some(verb) = ["ADD", "DROP", "RENAME"]
-            .into_iter()
-            .find(|verb| self.takes(verb))
-        else {
-            return self.refuse_object("ALTER TABLE ...");
+        let field = Field {
+            name,
+            ty: ty.ty,
+            nullable: nullable && options.identity.is_none(),
         };
-        self.takes("COLUMN");
-        Ok(match verb {
-            "ADD" => {
-                let (if_there, column) = (self.if_there(), self.parser.parse_column_def()?);
-                if column.options.iter().any(|option| is_key(&option.option)) {
-                    return Err(Error::unsupported("adding a key"));
-                }
-                Alteration::Add(self.column(&column)?, if_there)
-            }
-            "DROP" => {
-                let if_absent = self.if_absent();
-                Alteration::Drop(self.word()?, if_absent)
-            }
-            _ => {
-                let old = self.word()?;
-                self.expect("TO")?;
-                Alteration::Rename(old, self.word()?)
-            }
-        })
+        Ok((ColumnDefinition { field, default }, options))
     }
 
-    pub(super) fn rename(&mut self) -> Result<Statement> {
-        self.expect("TABLE")?;
-        let old = self.name()?;
-        self.expect("TO")?;
-        Ok(Statement::Alter(
-            old,
-            IfAbsent::Fail,
-            vec![Alteration::RenameTable(self.name()?)],
-        ))
+    pub(super) fn column_type(&mut self) -> Result<(SqlType, bool)> {
+        type_of(&self.parser.parse_data_type()?)
     }
 
-    pub(super) fn drop(&mut self) -> Result<Statement> {
-        if self.takes_schema("DROP")? {
-            let if_absent = self.if_absent();
-            let name = self.schema_name()?;
-            if self.takes("CASCADE") || self.dialect == Dialect::ClickHouse {
-                return Ok(Statement::DropSchema(name.schema));
-            }
-            self.takes("RESTRICT");
-            return Ok(Statement::Drop(vec![name], if_absent));
+    /// Parses the expression after `DEFAULT`, which ends before `NOT NULL`.
+    pub(super) fn default_value(&mut self) -> Result<String> {
+        Ok(self
+            .parser
+            .parse_subexpr(super::precedence::above_predicates())?
+            .to_string())
+    }
+
+    /// Parses the rest of `GENERATED ... AS IDENTITY`.
+    pub(super) fn identity(&mut self) -> Result<(Identity, SequenceOptions)> {
+        let identity = if self.takes("ALWAYS") {
+            Identity::Always
+        } else {
+            self.expect("BY DEFAULT").map(|()| Identity::ByDefault)?
+        };
+        if !self.takes("AS IDENTITY") {
+            return Err(Error::unsupported("a generated column"));
         }
-        if !self.takes("TABLE") {
-            return self.refuse_object("DROP");
-        }
-        let (if_absent, tables) = (self.if_absent(), self.list(Reader::name)?);
-        let _ = self.takes("CASCADE") || self.takes("RESTRICT") || self.takes("SYNC");
-        Ok(Statement::Drop(tables, if_absent))
+        let options = self
+            .sees_parenthesis()
+            .then(|| self.enclosed(Reader::sequence_options));
+        Ok((identity, options.transpose()?.unwrap_or_default()))
     }
 }
 
-fn without_columns(name: Name, if_there: IfThere) -> Create {
+pub(super) fn without_columns(name: Name, if_there: IfThere) -> Create {
     Create {
         name,
         if_there,
@@ -397,41 +557,12 @@ fn without_columns(name: Name, if_there: IfThere) -> Create {
     }
 }
 
-/// Rejects referential actions that change other rows. Options that only affect checking are accepted, since a notice
-/// reports that keys are not enforced.
-fn check_foreign_key(key: &ForeignKeyConstraint) -> Result<()> {
-    let ForeignKeyConstraint {
-        name: _,
-        index_name: _,
-        columns: _,
-        foreign_table: _,
-        referred_columns: _,
-        on_delete,
-        on_update,
-        match_kind: _,
-        characteristics: _,
-    } = key;
-    for (event, action) in [("DELETE", on_delete), ("UPDATE", on_update)] {
-        match action {
-            None | Some(ReferentialAction::NoAction | ReferentialAction::Restrict) => {}
-            Some(action) => return Err(Error::unsupported(format!("ON {event} {action}"))),
-        }
-    }
-    Ok(())
-}
-
-fn is_key(option: &ColumnOption) -> bool {
-    matches!(
-        option,
-        ColumnOption::PrimaryKey(_) | ColumnOption::Unique(_) | ColumnOption::ForeignKey(_)
-    )
-}
-
 /// Returns the default value that ClickHouse uses for an omitted column.
-fn zero(ty: Type) -> Option<&'static str> {
-    match ty {
+pub(crate) fn zero(ty: SqlType) -> Option<&'static str> {
+    match ty.ty {
+        _ if ty.subtype.is_composite() => Some("{}"),
         Type::Text | Type::Bytes => Some(""),
         Type::Date | Type::Timestamp | Type::TimestampTz => Some("1970-01-01"),
-        _ => (ty.is_number() || ty == Type::Bool).then_some("0"),
+        _ => (ty.ty.is_number() || ty.ty == Type::Bool).then_some("0"),
     }
 }

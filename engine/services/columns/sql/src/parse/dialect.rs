@@ -9,7 +9,7 @@ use sqlparser::{
 use std::any::TypeId;
 
 /// The SQL dialect, which determines behaviour where PostgreSQL and ClickHouse differ.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Dialect {
     /// Unquoted names are folded to lowercase, `/` on integers truncates, and nulls sort as the largest values.
     #[default]
@@ -100,11 +100,12 @@ impl sqlparser::dialect::Dialect for Dialect {
 
     fn is_table_alias(&self, keyword: &Keyword, _: &mut Parser<'_>) -> bool {
         // If `ANY` could be an alias, `ANY JOIN` would be parsed as an ordinary join.
-        *keyword != Keyword::ANY && !RESERVED_FOR_TABLE_ALIAS.contains(keyword)
+        !matches!(keyword, Keyword::ANY | Keyword::ARRAY)
+            && !RESERVED_FOR_TABLE_ALIAS.contains(keyword)
     }
 
     supports! {
-        allow_extract_custom allow_extract_single_quotes supports_array_typedef_with_brackets supports_comma_separated_trim
+        allow_extract_custom allow_extract_single_quotes supports_array_join_syntax supports_array_typedef_with_brackets supports_bitwise_shift_operators supports_comma_separated_trim
         supports_filter_during_aggregation supports_group_by_expr supports_group_by_with_modifier supports_limit_by supports_limit_comma
         supports_nested_comments supports_notnull_operator supports_numeric_literal_underscores supports_prewhere supports_select_wildcard_exclude
         supports_string_escape_constant supports_table_versioning supports_unicode_string_literal

@@ -1,24 +1,31 @@
 //! Parses statements. The `sqlparser` crate parses queries and expressions. The enclosing statements are parsed here,
 //! so that no clause is accepted and then silently ignored.
 
+mod alter;
+mod clickhouse;
+mod connection;
 mod definition;
 mod dialect;
 mod precedence;
 mod session;
 mod tokens;
 mod types;
+mod views;
+mod writes;
 
 use crate::{
-    Error, ErrorKind, Name, Result, Statement, Type,
+    Command, Error, ErrorKind, Name, Result, SqlType, Statement, Type,
     statement::{Assignment, Change, CopyOptions, Parsed, Select, Target},
 };
+pub(crate) use clickhouse::{SCALAR_QUOTE, Strictness};
+pub(crate) use definition::zero;
 pub use dialect::Dialect;
 pub(crate) use precedence::{DISTINCT, NOT_DISTINCT};
 use sqlparser::{
     ast::{self, Ident},
     keywords::Keyword,
     parser::{Parser, ParserError},
-    tokenizer::{Span, Token, TokenWithSpan},
+    tokenizer::{Location, Span, Token, TokenWithSpan},
 };
 pub(crate) use types::type_of;
 
@@ -62,12 +69,12 @@ fn too_deep() -> Error {
 }
 
 /// Parses semicolon-separated statements, each with the name in its `FORMAT` clause, if any. To execute them, use
-/// [`parse_in`], which also returns their settings.
+/// [`parse_in`], which also returns their settings, and the commands that a [`Statement`] cannot represent.
 pub fn parse(text: &str, dialect: Dialect) -> Result<Vec<(Statement, Option<String>)>> {
     let statements = parse_in(text, dialect, None)?.into_iter();
-    Ok(statements
-        .map(|parsed| (parsed.statement, parsed.format))
-        .collect())
+    statements
+        .map(|parsed| Ok((parsed.command.into_statement()?, parsed.format)))
+        .collect()
 }
 
 /// Parses semicolon-separated statements. If a database is given, tables in any other database are rejected.
@@ -81,7 +88,7 @@ pub fn parse_in(text: &str, dialect: Dialect, database: Option<&str>) -> Result<
         if reader.is_at_end() {
             return Ok(statements);
         }
-        let statement = reader.statement()?;
+        let command = reader.command()?;
         reader.settings()?;
         let format = if reader.takes("FORMAT") {
             Some(reader.word()?)
@@ -93,7 +100,7 @@ pub fn parse_in(text: &str, dialect: Dialect, database: Option<&str>) -> Result<
             return Err(reader.unexpected("the end of the statement"));
         }
         statements.push(Parsed {
-            statement,
+            command,
             format,
             settings: std::mem::take(&mut reader.settings),
             assignments: std::mem::take(&mut reader.assignments),
@@ -108,13 +115,61 @@ pub fn parse_name(text: &str) -> Result<Name> {
 
 /// Parses a type name.
 pub fn parse_type(text: &str) -> Result<Type> {
+    parse_sql_type(text).map(|ty| ty.ty)
+}
+
+/// Parses a type name, and keeps its refinement.
+pub fn parse_sql_type(text: &str) -> Result<SqlType> {
     Reader::whole(text, |reader| {
         Ok(type_of(&reader.parser.parse_data_type()?)?.0)
     })
 }
 
+/// Parses the parts of a qualified name.
+pub(crate) fn parse_identifiers(text: &str) -> Result<Vec<String>> {
+    let name = Reader::whole(text, |reader| Ok(reader.parser.parse_object_name(false)?))?;
+    Ok(identifiers(&name)
+        .map(|part| Dialect::Postgres.fold(part))
+        .collect())
+}
+
+pub(crate) fn parse_query(text: &str, dialect: Dialect) -> Result<Select> {
+    Reader::new(text, &dialect)?.select()
+}
+
+/// Renames a column in the text of an expression.
+pub fn rename_column(text: &str, dialect: Dialect, old: &str, new: &str) -> Result<String> {
+    let reader = Reader::new(text, &dialect)?;
+    let (mut renamed, mut copied) = (String::new(), 0);
+    for at in (0..).take_while(|at| reader.parser.token_at(*at).token != Token::EOF) {
+        let TokenWithSpan { token, span } = reader.parser.token_at(at);
+        let is_name =
+            matches!(token, Token::Word(word) if dialect.fold(&word.to_ident(*span)) == old);
+        let is_type = at > 0 && reader.parser.token_at(at - 1).token == Token::DoubleColon;
+        if is_name
+            && !is_type
+            && !matches!(
+                reader.parser.token_at(at + 1).token,
+                Token::LParen | Token::SingleQuotedString(_)
+            )
+        {
+            renamed += &text[copied..reader.offset(span.start)];
+            renamed += &quote(new);
+            copied = reader.offset(span.end);
+        }
+    }
+    Ok(renamed + &text[copied..])
+}
+
 pub(crate) fn parse_expression(text: &str) -> Result<ast::Expr> {
     Reader::whole(text, |reader| Ok(reader.parser.parse_expr()?))
+}
+
+/// Returns the keywords of the parser, in lowercase.
+pub fn keywords() -> impl Iterator<Item = String> {
+    sqlparser::keywords::ALL_KEYWORDS
+        .iter()
+        .map(|word| word.to_lowercase())
 }
 
 /// Quotes a name if needed, so that it parses back unchanged.
@@ -210,6 +265,7 @@ fn check_depth(tokens: &[TokenWithSpan]) -> Result<()> {
 
 struct Reader<'a> {
     parser: Parser<'a>,
+    text: &'a str,
     dialect: Dialect,
     database: Option<&'a str>,
     /// The settings and assignments of the current statement. See [`Parsed`].
@@ -218,19 +274,21 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn new(text: &str, dialect: &'a Dialect) -> Result<Reader<'a>> {
+    fn new(text: &'a str, dialect: &'a Dialect) -> Result<Reader<'a>> {
         if text.len() > MAX_BYTES {
             return Err(ErrorKind::Limit.because(format!(
                 "the SQL text exceeds {MAX_BYTES} bytes; load large numbers of rows with COPY or a file import"
             )));
         }
-        let mut tokens = tokens::tokenize(text.trim_start_matches('\u{feff}'), *dialect)?;
+        let text = text.trim_start_matches('\u{feff}');
+        let mut tokens = tokens::tokenize(text, *dialect)?;
         check_depth(&tokens)?;
         types::respell(&mut tokens);
         Ok(Reader {
             parser: Parser::new(dialect)
                 .with_recursion_limit(MAX_NESTING)
                 .with_tokens_with_locations(tokens),
+            text,
             dialect: *dialect,
             database: None,
             settings: Vec::new(),
@@ -238,13 +296,48 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn whole<T>(text: &str, read: impl FnOnce(&mut Reader<'a>) -> Result<T>) -> Result<T> {
+    fn whole<T>(text: &'a str, read: impl FnOnce(&mut Reader<'a>) -> Result<T>) -> Result<T> {
         let mut reader = Reader::new(text, &Dialect::Postgres)?;
         let read = read(&mut reader)?;
         match reader.parser.peek_token_ref().token {
             Token::EOF => Ok(read),
             _ => Err(reader.unexpected("end of input")),
         }
+    }
+
+    /// Returns the byte offset of a location in the text.
+    fn offset(&self, location: Location) -> usize {
+        let lines = self
+            .text
+            .split_inclusive('\n')
+            .take(location.line.saturating_sub(1) as usize);
+        let start: usize = lines.map(str::len).sum();
+        let before = self.text[start..]
+            .chars()
+            .take(location.column.saturating_sub(1) as usize);
+        start + before.map(char::len_utf8).sum::<usize>()
+    }
+
+    /// Runs `read`, and also returns the text that it consumed.
+    fn with_text<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<(T, String)> {
+        let start = self.offset(self.parser.peek_token_ref().span.start);
+        let read = read(self)?;
+        let end = self.offset(self.parser.token_at(self.parser.index() - 1).span.end);
+        Ok((
+            read,
+            self.text.get(start..end).unwrap_or_default().to_owned(),
+        ))
+    }
+
+    fn integer(&mut self) -> Result<i64> {
+        Ok(Type::Int64.read(&self.setting()?)?.int() as i64)
+    }
+
+    fn sees_number(&self) -> bool {
+        matches!(
+            self.parser.peek_token_ref().token,
+            Token::Number(..) | Token::Minus
+        )
     }
 
     fn is_at_end(&self) -> bool {
@@ -313,6 +406,7 @@ impl<'a> Reader<'a> {
             Token::Number(text, _)
             | Token::SingleQuotedString(text)
             | Token::EscapedStringLiteral(text) => text.clone(),
+            Token::DollarQuotedString(text) => text.value.clone(),
             _ => return Err(self.unexpected("a value")),
         };
         self.parser.advance_token();
@@ -353,86 +447,83 @@ impl<'a> Reader<'a> {
 
     fn select(&mut self) -> Result<Select> {
         let (first, query) = (self.parser.index(), self.parser.parse_query()?);
-        let is_select = |at| matches!(&self.parser.token_at(at).token, Token::Word(word) if word.keyword == Keyword::SELECT);
+        let has_word = |wanted: &str| {
+            (first..self.parser.index())
+                .any(|at| precedence::is_word(&self.parser.token_at(at).token, wanted))
+        };
         Ok(Select {
             query,
-            has_select: (first..self.parser.index()).any(is_select),
+            has_select: has_word("SELECT"),
+            uses_sequences: has_word("nextval") || has_word("setval"),
         })
     }
 
-    fn statement(&mut self) -> Result<Statement> {
+    fn command(&mut self) -> Result<Command> {
+        if self.sees("WITH") && self.sees_write_after_with() {
+            return self.write_after_with();
+        }
         if ["SELECT", "WITH", "VALUES"]
             .iter()
             .any(|word| self.sees(word))
             || self.sees_parenthesis()
         {
-            return self.select().map(Statement::Query);
+            return self.select().map(Reader::query_command)?;
         }
         let Token::Word(first) = self.parser.peek_token().token else {
             return Err(self.unexpected("a statement, such as SELECT"));
         };
         self.parser.advance_token();
+
         let first = first.value.to_uppercase();
-        Ok(match first.as_str() {
+        let statement = match first.as_str() {
+            "INSERT" => return self.insert(),
+            "UPDATE" => return self.update(),
+            "DELETE" => return self.delete(),
+            "MERGE" => return self.merge(),
+            "CREATE" => return self.create(),
+            "ALTER" => return self.alter(),
+            "RENAME" => return self.rename(),
+            "DROP" => return self.drop(),
+            "COMMENT" => return self.comment(),
+            "REFRESH" => return self.refresh(),
+            "DECLARE" | "FETCH" | "MOVE" | "CLOSE" | "PREPARE" | "EXECUTE" => {
+                return self.connection_command(&first).map(Command::Connection);
+            }
             "TABLE" => Statement::Query(everything(&Target {
                 table: self.name()?,
                 columns: Vec::new(),
             })?),
             "EXPLAIN" if self.takes("ANALYZE") => Statement::Analyze(self.select()?),
             "EXPLAIN" => Statement::Explain(self.select()?),
-            "INSERT" => self.insert()?,
             "COPY" => self.copy()?,
-            "UPDATE" => {
-                let change = self.changed()?;
-                self.expect("SET")?;
-                self.update(change)?
-            }
-            "DELETE" => {
-                self.expect("FROM")?;
-                let change = self.changed()?;
-                self.condition(change)?
-            }
             "TRUNCATE" => {
                 self.takes("TABLE");
-                Statement::Truncate(self.list(|reader| reader.name().map(whole))?)
+                self.takes("ONLY");
+                let tables = self.list(|reader| reader.name().map(whole))?;
+                let _ = self.takes("RESTRICT") || self.takes("CONTINUE IDENTITY");
+                Statement::Truncate(tables)
             }
-            "CREATE" => self.create()?,
-            "ALTER" => self.alter()?,
-            "RENAME" => self.rename()?,
-            "DROP" => self.drop()?,
             _ => self.about_the_session(&first)?,
-        })
+        };
+        Ok(Command::Basic(statement))
     }
 
     fn target(&mut self) -> Result<Target> {
         let table = self.name()?;
-        let opens_query = matches!(&self.parser.peek_nth_token_ref(1).token, Token::Word(word) if matches!(word.keyword, Keyword::SELECT | Keyword::WITH));
-        let columns = if self.sees_parenthesis() && !opens_query {
-            self.enclosed(|reader| reader.list(Reader::word))?
-        } else {
-            Vec::new()
-        };
-        Ok(Target { table, columns })
+        Ok(Target {
+            table,
+            columns: self.column_list()?,
+        })
     }
 
-    fn insert(&mut self) -> Result<Statement> {
-        self.expect("INTO")?;
-        self.takes("TABLE");
-        let target = self.target()?;
-        self.settings()?;
-        if self.takes("FORMAT") && !self.sees("VALUES") {
-            return Ok(Statement::CopyIn(
-                target,
-                CopyOptions {
-                    format: self.word()?.to_lowercase(),
-                    ..CopyOptions::default()
-                },
-            ));
+    /// Parses column names in parentheses, if they come next.
+    fn column_list(&mut self) -> Result<Vec<String>> {
+        let opens_query = matches!(&self.parser.peek_nth_token_ref(1).token, Token::Word(word) if matches!(word.keyword, Keyword::SELECT | Keyword::WITH | Keyword::VALUES));
+        if self.sees_parenthesis() && !opens_query {
+            self.enclosed(|reader| reader.list(Reader::word))
+        } else {
+            Ok(Vec::new())
         }
-        self.refuse(&["DEFAULT VALUES"])?;
-        let rows = self.select()?;
-        self.refuse(&["ON CONFLICT", "ON DUPLICATE KEY", "RETURNING"])?;
-        Ok(Statement::Insert(target, rows))
     }
 
     fn copy(&mut self) -> Result<Statement> {
@@ -509,56 +600,6 @@ impl<'a> Reader<'a> {
 
         check_copy_options(&options, &given)?;
         Ok(options)
-    }
-
-    fn changed(&mut self) -> Result<Change> {
-        let table = self.name()?;
-        let has_alias = self.takes("AS")
-            || !self.is_at_end()
-                && !["SET", "WHERE", "USING", "RETURNING"]
-                    .iter()
-                    .any(|word| self.sees(word));
-        // If a string could be an alias, `DELETE FROM t 'id = 1'` would delete all rows.
-        let is_name = matches!(self.parser.peek_token_ref().token, Token::Word(_))
-            && !RESERVED.split(' ').any(|word| self.sees(word));
-        if has_alias && !is_name {
-            return Err(self.unexpected("an alias, SET or WHERE"));
-        }
-
-        Ok(Change {
-            alias: has_alias.then(|| self.word()).transpose()?,
-            ..whole(table)
-        })
-    }
-
-    fn update(&mut self, change: Change) -> Result<Statement> {
-        let assignments = self.list(|reader| {
-            let column = reader.word()?;
-            reader.parser.expect_token(&Token::Eq)?;
-            Ok((column, reader.parser.parse_expr()?))
-        })?;
-        self.condition(Change {
-            assignments,
-            ..change
-        })
-    }
-
-    fn condition(&mut self, change: Change) -> Result<Statement> {
-        if self.sees("FROM") || self.sees("USING") {
-            return Err(ErrorKind::Unsupported.because(
-                "UPDATE ... FROM and DELETE ... USING are not supported; use a subquery",
-            ));
-        }
-        let condition = self
-            .takes("WHERE")
-            .then(|| self.parser.parse_expr())
-            .transpose()?
-            .map(Box::new);
-        self.refuse(&["RETURNING"])?;
-        Ok(Statement::Change(Change {
-            condition,
-            ..change
-        }))
     }
 }
 

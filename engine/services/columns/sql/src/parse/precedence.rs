@@ -18,6 +18,11 @@ fn level(precedence: Precedence) -> u8 {
     PostgreSqlDialect {}.prec_value(precedence)
 }
 
+/// Returns the precedence at which an expression ends before `IS`, `LIKE`, `NOT NULL` or a comparison.
+pub(super) fn above_predicates() -> u8 {
+    level(Precedence::Between)
+}
+
 pub(super) fn is_word(token: &Token, wanted: &str) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted))
 }
@@ -71,6 +76,7 @@ pub(super) fn of_next(parser: &Parser<'_>) -> Option<Result<u8>> {
         | Token::DoubleTildeAsterisk
         | Token::ExclamationMarkDoubleTilde
         | Token::ExclamationMarkDoubleTildeAsterisk => Precedence::PgOther,
+        Token::QuestionPipe => Precedence::PgOther,
         token if is_word(token, "OPERATOR") => Precedence::PgOther,
         Token::CustomBinaryOperator(symbol) if symbol == DISTINCT || symbol == NOT_DISTINCT => {
             Precedence::Is

@@ -8,7 +8,7 @@ use crate::{
 use sqlparser::tokenizer::Token;
 
 /// The first keywords of unsupported statements that other systems have.
-const LACKING: &str = "CALL CLOSE COMMENT DECLARE DO EXECUTE FETCH GRANT KILL LISTEN LOCK MERGE NOTIFY PREPARE REFRESH REINDEX REPLACE REVOKE SYSTEM UPSERT";
+const LACKING: &str = "CALL DO GRANT KILL LISTEN NOTIFY REINDEX REPLACE REVOKE SYSTEM UPSERT";
 
 impl Reader<'_> {
     /// Parses the rest of a statement that begins with this keyword.
@@ -35,6 +35,16 @@ impl Reader<'_> {
                     },
                     None,
                 )
+            }
+            "LOCK" => {
+                self.takes("TABLE");
+                self.list(Reader::name)?;
+                // A snapshot keeps its tables readable, which is all that this mode guarantees.
+                if !self.takes("IN ACCESS SHARE MODE") {
+                    return Err(Error::unsupported("LOCK in a mode other than ACCESS SHARE"));
+                }
+                self.takes("NOWAIT");
+                Statement::Nothing("LOCK TABLE", None)
             }
             "SHOW" if self.takes("TABLES") => Statement::ShowTables(
                 (self.takes("FROM") || self.takes("IN"))

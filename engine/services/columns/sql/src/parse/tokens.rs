@@ -3,6 +3,7 @@
 use super::{Dialect, precedence};
 use crate::{Error, ErrorKind, Result, excerpt};
 use sqlparser::{
+    keywords::{Keyword, RESERVED_FOR_COLUMN_ALIAS},
     parser::ParserError,
     tokenizer::{Token, TokenWithSpan, Tokenizer},
 };
@@ -37,7 +38,88 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan
             pair[1].span.start
         ))));
     }
-    Ok(precedence::rewrite(without_hints(tokens), dialect))
+    let tokens = match dialect {
+        Dialect::Postgres => with_plain_operators(with_key_operators(tokens)),
+        Dialect::ClickHouse => super::clickhouse::rewrite(tokens),
+    };
+    Ok(precedence::rewrite(
+        with_aliases(without_hints(tokens)),
+        dialect,
+    ))
+}
+
+/// Recognizes the `jsonb` operators `?`, `?|` and `?&`, which `sqlparser` reads as placeholders.
+fn with_key_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    for token in tokens {
+        if let Some(last) = kept
+            .last_mut()
+            .filter(|last| matches!(&last.token, Token::Placeholder(text) if text == "?"))
+        {
+            match &token.token {
+                Token::Pipe | Token::Ampersand => {
+                    last.token = if token.token == Token::Pipe {
+                        Token::QuestionPipe
+                    } else {
+                        Token::QuestionAnd
+                    };
+                    continue;
+                }
+                Token::SingleQuotedString(_) | Token::Placeholder(_) | Token::LParen => {
+                    last.token = Token::Question
+                }
+                Token::Word(word)
+                    if !RESERVED_FOR_COLUMN_ALIAS.contains(&word.keyword)
+                        && !matches!(word.keyword, Keyword::AND | Keyword::OR) =>
+                {
+                    last.token = Token::Question
+                }
+                _ => {}
+            }
+        }
+        kept.push(token);
+    }
+    kept
+}
+
+/// Unwraps `OPERATOR(pg_catalog.=)` before `ANY` or `ALL`, where `sqlparser` accepts only plain operators.
+fn with_plain_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    for token in tokens {
+        if let [.., word, _, schema, _, operator, close] = &kept[..]
+            && ["ANY", "ALL"]
+                .iter()
+                .any(|word| precedence::is_word(&token.token, word))
+            && precedence::is_word(&word.token, "OPERATOR")
+            && precedence::is_word(&schema.token, "pg_catalog")
+            && close.token == Token::RParen
+        {
+            let operator = operator.clone();
+            kept.splice(kept.len() - 6.., [operator]);
+        }
+        kept.push(token);
+    }
+    kept
+}
+
+/// Turns `at`, `before` and `changes` into ordinary names, unless they start a clause. After a table, `sqlparser` would
+/// take them for a version.
+fn with_aliases(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    for at in 0..tokens.len() {
+        let starts_clause = tokens.get(at + 1).is_some_and(|next| {
+            next.token == Token::LParen || precedence::is_word(&next.token, "TIME")
+        });
+        if let Token::Word(word) = &mut tokens[at].token
+            && !starts_clause
+            && matches!(
+                word.keyword,
+                Keyword::AT | Keyword::BEFORE | Keyword::CHANGES
+            )
+        {
+            word.keyword = Keyword::NoKeyword;
+        }
+    }
+    tokens
 }
 
 /// Removes `[NOT] MATERIALIZED` from `WITH` queries. It cannot change a result, and `sqlparser` does not parse it here.

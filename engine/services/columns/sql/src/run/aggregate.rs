@@ -1,25 +1,29 @@
 //! Hash aggregation: groups rows by key, and folds each group.
+//!
+//! If the groups are few, each part of the input is aggregated separately, and the results are merged in order. If they do
+//! not fit in memory, the rows of new groups are divided into partitions on disk, which are aggregated afterwards.
 
 use super::{
-    Context, Input, KeySet, Reservation, Step, fold::Folder, keys::Keys, memory::check_rows,
+    Context, Input, KeySet, Reservation, Step, eval_all,
+    groups::{Grouping, Groups},
+    keys::ABSENT,
+    parallel::{Part, Pool, drain},
     placed, placed_keys,
+    spill::{Partitions, SpillFile},
 };
 use crate::{
-    Batch, Result,
+    Batch, Result, bits,
     expr::{Expr, Var},
-    plan,
+    plan::{self, Fold},
 };
-use std::{collections::VecDeque, sync::Arc};
+use std::sync::Arc;
 
 struct Aggregate {
-    input: Input,
-    keys: Vec<Expr>,
-    folders: Vec<Folder>,
-    /// The number of rows in each group.
-    sizes: Vec<u64>,
-    /// The keys of the groups that have not been emitted yet. `None` until the input is consumed.
-    groups: Option<VecDeque<Batch>>,
-    put_out: usize,
+    grouping: Arc<Grouping>,
+    /// The rows that remain, in sets of whole groups, each with the number of times that it has been divided.
+    inputs: Vec<(Input, u64)>,
+    /// The groups that are being returned.
+    groups: Option<Groups>,
     memory: Reservation,
 }
 
@@ -33,8 +37,8 @@ pub(super) fn build(
         .map(|(var, key)| (var, placed(key, &input.columns)))
         .unzip();
     columns.extend(calls.iter().map(|(var, _)| *var));
-    let folder = |(var, call): (Var, plan::Aggregate)| {
-        Folder::new(
+    let call = |(var, call): (Var, plan::Aggregate)| {
+        (
             var.ty,
             plan::Aggregate {
                 argument: placed(call.argument, &input.columns),
@@ -43,94 +47,177 @@ pub(super) fn build(
             },
         )
     };
-    let (folders, memory) = (
-        calls.into_iter().map(folder).collect(),
-        Reservation::new("grouping"),
-    );
+    let grouping = Arc::new(Grouping {
+        keys,
+        calls: calls.into_iter().map(call).collect(),
+    });
+    let step = Aggregate {
+        grouping,
+        inputs: vec![(input.gathered(), 0)],
+        groups: None,
+        memory: Reservation::new("grouping"),
+    };
     Input {
-        step: Box::new(Aggregate {
-            input,
-            keys,
-            folders,
-            sizes: Vec::new(),
-            groups: None,
-            put_out: 0,
-            memory,
-        }),
+        step: Box::new(step),
         columns,
     }
 }
 
 impl Aggregate {
-    fn consume(&mut self, context: &mut Context<'_>) -> Result<VecDeque<Batch>> {
-        let (mut known, mut groups, mut key_bytes) = (Keys::default(), VecDeque::new(), 0);
-        while let Some(batch) = self.input.next(context)? {
-            let keys = Batch {
-                rows: batch.rows,
-                columns: self
-                    .keys
-                    .iter()
-                    .map(|key| key.eval(&batch))
-                    .collect::<Result<_>>()?,
+    fn has_random_key(&self) -> bool {
+        self.grouping.keys.iter().any(Expr::is_random)
+    }
+
+    fn is_mergeable(&self) -> bool {
+        let is_mergeable = |(_, call): &(_, plan::Aggregate)| {
+            matches!(
+                call.fold,
+                Fold::Count | Fold::Sum | Fold::Min | Fold::Max | Fold::Variance(_)
+            ) && !call.distinct
+                && !call.argument.is_random()
+        };
+        !self.has_random_key() && self.grouping.calls.iter().all(is_mergeable)
+    }
+
+    /// Aggregates parts separately, for as long as that condenses them and memory suffices.
+    fn merge_parts(
+        &mut self,
+        input: &mut Input,
+        groups: &mut Groups,
+        context: &mut Context<'_>,
+    ) -> Result<()> {
+        let mut pool: Pool<(Groups, Option<Part>)> = Pool::default();
+        // Only the first part decides, so that the result does not depend on the number of parts in flight.
+        let (mut is_first, mut continues) = (true, true);
+        loop {
+            pool.fill(context, |context| {
+                let (part, mut partial) = (
+                    continues.then(|| input.step.next_part(context))??,
+                    Groups::new(&self.grouping),
+                );
+                Some(Box::new(move |context| {
+                    let unfinished = drain(part, context, |batch| {
+                        partial.add(&batch).map(|()| batch.rows)
+                    })?;
+                    Ok((partial, unfinished))
+                }))
+            });
+            let Some((partial, unfinished)) = pool.pop(context)? else {
+                return Ok(());
             };
-            let (numbers, new) = known.insert(&keys.columns, batch.rows);
-            if !new.is_empty() {
-                let new = keys.take(&new).compact();
-                key_bytes += new.size();
-                groups.push_back(new);
-            }
-            self.sizes.resize(known.count(), 0);
-            match &mut self.sizes[..] {
-                [only] => *only += batch.rows as u64,
-                sizes => numbers.iter().for_each(|group| sizes[*group as usize] += 1),
-            }
-            for folder in &mut self.folders {
-                folder.add(&batch, &numbers, known.count())?;
-            }
-            check_rows(known.count())?;
-            let bytes = key_bytes
-                + known.size()
-                + self.sizes.len() * 8
-                + self.folders.iter().map(Folder::size).sum::<usize>();
-            self.memory.resize(context.budget, bytes)?;
-        }
-        if self.keys.is_empty() && groups.is_empty() {
-            self.sizes.push(0);
-            groups.push_back(Batch {
-                rows: 1,
+            continues &= !std::mem::take(&mut is_first) || partial.is_condensed();
+            groups.merge(partial)?;
+
+            let mut rest = unfinished.map(|step| Input {
+                step,
                 columns: Vec::new(),
             });
+            while let Some(batch) = rest.as_mut().map_or(Ok(None), |rest| rest.next(context))? {
+                groups.add(&batch)?;
+                self.memory.resize(context.budget, groups.size())?;
+            }
+            self.memory.resize(context.budget, groups.size())?;
+            continues &= !self.memory.should_spill(context.budget);
         }
-        self.folders
+    }
+
+    fn consume(
+        &mut self,
+        mut input: Input,
+        level: u64,
+        context: &mut Context<'_>,
+    ) -> Result<Groups> {
+        let mut groups = Groups::new(&self.grouping);
+        if self.is_mergeable() && input.step.fork(context)? {
+            self.merge_parts(&mut input, &mut groups, context)?;
+        }
+
+        let mut overflow: Option<Partitions> = None;
+        while let Some(batch) = input.next(context)? {
+            match &mut overflow {
+                None => groups.add(&batch)?,
+                Some(partitions) => self.add_or_spill(&batch, &mut groups, partitions, context)?,
+            }
+            groups
+                .folders
+                .iter_mut()
+                .try_for_each(|folder| folder.flush(context))?;
+            self.memory.resize(context.budget, groups.size())?;
+
+            if overflow.is_none()
+                && self.memory.should_spill(context.budget)
+                && !self.has_random_key()
+                && let Some(file) = SpillFile::create(context)
+            {
+                groups.known.finish();
+                groups
+                    .folders
+                    .iter_mut()
+                    .for_each(|folder| folder.spill_to(&file));
+                overflow = Some(Partitions::new(&file, level));
+            }
+        }
+
+        let runs = overflow
+            .into_iter()
+            .flat_map(|partitions| partitions.runs)
+            .filter(|run| !run.is_empty());
+        self.inputs
+            .extend(runs.map(|run| (run.into_input(&input.columns), level + 1)));
+        groups
+            .folders
             .iter_mut()
-            .try_for_each(|folder| folder.end(self.sizes.len()))?;
-        Ok(groups)
+            .for_each(|folder| folder.forget_seen());
+        self.memory.resize(context.budget, groups.size())?;
+        groups.end(context).map(|()| groups)
+    }
+
+    /// Adds the rows of the groups that are in memory, and writes the others to disk.
+    fn add_or_spill(
+        &self,
+        batch: &Batch,
+        groups: &mut Groups,
+        partitions: &mut Partitions,
+        context: &mut Context<'_>,
+    ) -> Result<()> {
+        let keys = Batch {
+            rows: batch.rows,
+            columns: eval_all(&self.grouping.keys, batch)?,
+        };
+        let mut numbers = groups.known.find_with_nulls(&keys.columns, batch.rows);
+        let is_new = bits(&numbers, |number| *number == ABSENT);
+        partitions.add(
+            &batch.filter(&is_new),
+            &keys.filter(&is_new).columns,
+            context,
+        )?;
+        numbers.retain(|number| *number != ABSENT);
+        groups.add_to(&batch.filter(&!&is_new), &numbers)
     }
 }
 
 impl Step for Aggregate {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        if self.groups.is_none() {
-            self.groups = Some(self.consume(context)?);
+        if let Some(groups) = &mut self.groups
+            && let Some(batch) = groups.next()?
+        {
+            return Ok(Some(batch));
         }
-        let Some(mut batch) = self.groups.as_mut().and_then(VecDeque::pop_front) else {
-            (self.folders, self.sizes, self.memory) =
-                (Vec::new(), Vec::new(), Reservation::new("grouping"));
+        self.groups = None;
+        self.memory.clear();
+        let Some((input, level)) = self.inputs.pop() else {
             return Ok(None);
         };
-        let groups = self.put_out..self.put_out + batch.rows;
-        self.put_out = groups.end;
-        for folder in &mut self.folders {
-            batch
-                .columns
-                .push(folder.results(groups.clone(), &self.sizes)?);
-        }
-        Ok(Some(batch))
+        self.groups = Some(self.consume(input, level, context)?);
+        Ok(Some(Batch::default()))
     }
 
     fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
-        if let Some(column) = self.keys.get(column).and_then(Expr::column) {
-            self.input.step.restrict(column, keys);
+        if let (Some(column), [(input, 0)]) = (
+            self.grouping.keys.get(column).and_then(Expr::column),
+            &mut self.inputs[..],
+        ) {
+            input.step.restrict(column, keys);
         }
     }
 }

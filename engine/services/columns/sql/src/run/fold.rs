@@ -1,8 +1,15 @@
 //! The state of one aggregate, for all groups.
 
-use super::{keys::Keys, memory::check_rows, sort::Order};
+use super::{
+    Context, Input, aggregate,
+    keys::{ABSENT, Keys},
+    memory::check_rows,
+    sort::Order,
+    spill::{Run, SpillFile},
+};
 use crate::{
-    Array, Batch, Builder, Result, Type, Value,
+    Array, Batch, Builder, Result, Subtype, Type, Value,
+    expr::Var,
     plan::{Aggregate, Fold},
 };
 use std::{cmp::Ordering, ops::Range};
@@ -12,6 +19,8 @@ pub(super) struct Folder {
     ty: Type,
     /// For `DISTINCT`: the (group, value) pairs seen so far.
     seen: Keys,
+    /// Once `seen` must not grow: the file for the pairs that it lacks, and those that have not been written yet.
+    unseen: Option<(Run, Vec<Batch>)>,
     /// The number of skipped rows in each group. Trailing groups with none may be absent.
     left_out: Vec<u64>,
     state: State,
@@ -80,6 +89,7 @@ impl Folder {
             call,
             ty,
             seen: Keys::default(),
+            unseen: None,
             left_out: Vec::new(),
             state,
             bytes: 0,
@@ -117,12 +127,30 @@ impl Folder {
         };
         let numbered = || Array::ints(groups.iter().map(|group| i64::from(*group)).collect());
         if self.call.distinct {
-            let mut is_new = vec![false; batch.rows];
-            self.seen
-                .insert(&[numbered(), values.clone()], batch.rows)
-                .1
-                .into_iter()
-                .for_each(|row| is_new[row as usize] = !values.is_null(row as usize));
+            let (pairs, mut is_new) = (
+                Batch {
+                    rows: batch.rows,
+                    columns: vec![numbered(), values.clone()],
+                },
+                vec![false; batch.rows],
+            );
+            if let Some((_, unseen)) = &mut self.unseen {
+                let is_unseen =
+                    crate::bits(&self.seen.find(&pairs.columns, batch.rows), |number| {
+                        *number == ABSENT
+                    });
+                unseen.push(
+                    pairs.filter(
+                        &values
+                            .validity()
+                            .map_or(is_unseen.clone(), |valid| valid & &is_unseen),
+                    ),
+                );
+            } else {
+                for row in self.seen.insert(&pairs.columns, batch.rows).1 {
+                    is_new[row as usize] = !values.is_null(row as usize);
+                }
+            }
             values = values.with_validity(Some(crate::bits(&is_new, |is_new| *is_new)));
             check_rows(self.seen.count())?;
         }
@@ -225,9 +253,107 @@ impl Folder {
         Ok(())
     }
 
-    /// Finishes the input, which had `count` groups.
-    pub fn end(&mut self, count: usize) -> Result<()> {
+    /// Adds the state of later rows. `groups` has the group here for each group of `other`.
+    pub fn merge(&mut self, mut other: Folder, groups: &[u32], count: usize) -> Result<()> {
+        self.grow(count);
+        other.grow(groups.len());
+        self.left_out.resize(
+            if other.left_out.is_empty() {
+                self.left_out.len()
+            } else {
+                count
+            },
+            0,
+        );
+        let places = || groups.iter().map(|group| *group as usize);
+        places()
+            .zip(other.left_out)
+            .for_each(|(group, left_out)| self.left_out[group] += left_out);
+
+        match (&mut self.state, other.state) {
+            (State::Count, _) => {}
+            (State::Sum(_), State::Sum(sums)) => self.fold(
+                &Array::Wide(polars_arrow::array::PrimitiveArray::from_vec(sums)),
+                groups,
+                count,
+            )?,
+            (State::FloatSum(sums), State::FloatSum(others)) => places()
+                .zip(others)
+                .for_each(|(group, other)| sums[group] = sums[group].plus(other)),
+            (State::Moments(sums), State::Moments(others)) => {
+                places().zip(others).for_each(|(group, other)| {
+                    sums[group] = [0, 1].map(|at| sums[group][at].plus(other[at]))
+                });
+            }
+            (State::Values(_), State::Values(mut values)) => {
+                let groups: Vec<u32> = groups
+                    .iter()
+                    .zip(&values)
+                    .filter(|(_, value)| !value.is_null())
+                    .map(|(group, _)| *group)
+                    .collect();
+                values.retain(|value| !value.is_null());
+                self.fold(&Array::of(self.ty, &values), &groups, count)?;
+            }
+            _ => unreachable!("only these folds are merged"),
+        }
+        Ok(())
+    }
+
+    /// Keeps the distinct values from growing in memory.
+    pub fn spill_to(&mut self, file: &SpillFile) {
+        if self.call.distinct && !matches!(self.state, State::Rows(_)) {
+            self.seen.finish();
+            self.unseen = Some((file.run(), Vec::new()));
+        }
+    }
+
+    /// Writes the values that are waiting to be spilled.
+    pub fn flush(&mut self, context: &mut Context<'_>) -> Result<()> {
+        let Some((run, unseen)) = &mut self.unseen else {
+            return Ok(());
+        };
+        unseen
+            .drain(..)
+            .filter(|pairs| pairs.rows > 0)
+            .try_for_each(|pairs| run.write(&pairs, context))
+    }
+
+    pub fn forget_seen(&mut self) {
         self.seen = Keys::default();
+    }
+
+    /// Adds the distinct ones among the spilled values, which have all been counted as skipped.
+    fn add_unseen(&mut self, run: Run, count: usize, context: &mut Context<'_>) -> Result<()> {
+        let columns = [(0, Type::Int64), (1, self.call.argument.ty)].map(|(id, ty)| Var {
+            id,
+            ty,
+            nullable: false,
+            subtype: Subtype::None,
+        });
+        let mut pairs: Input = aggregate::build(
+            run.into_input(&columns),
+            columns.map(|var| (var, var.into())).into(),
+            Vec::new(),
+        );
+        while let Some(pairs) = pairs.next(context)? {
+            let groups: Vec<u32> = pairs.columns[0]
+                .values()
+                .map(|group| group.int() as u32)
+                .collect();
+            groups
+                .iter()
+                .for_each(|group| self.left_out[*group as usize] -= 1);
+            self.fold(&pairs.columns[1], &groups, count)?;
+        }
+        Ok(())
+    }
+
+    /// Finishes the input, which had `count` groups.
+    pub fn end(&mut self, count: usize, context: &mut Context<'_>) -> Result<()> {
+        if let Some((run, _)) = self.unseen.take() {
+            self.add_unseen(run, count, context)?;
+        }
         if let State::Rows(batches) = &mut self.state {
             let mut results = vec![Value::Null; count];
             if !batches.is_empty() {
@@ -238,10 +364,10 @@ impl Folder {
                     .zip(&self.call.order)
                     .map(|(array, key)| Order::key(array.clone(), key));
                 let order = Order(
-                    [Order::ascending(all.columns[0].clone())]
+                    [Ok(Order::ascending(all.columns[0].clone()))]
                         .into_iter()
                         .chain(keys)
-                        .collect(),
+                        .collect::<Result<_>>()?,
                 );
                 for rows in order.sort(all.rows).chunk_by(|one, other| {
                     all.columns[0]

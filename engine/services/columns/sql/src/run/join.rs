@@ -1,53 +1,42 @@
 //! Hash joins of all kinds. In a join without equality conditions, all rows share one key.
+//!
+//! If the right side does not fit in memory, both sides are divided into partitions on disk, which are joined one by one.
 
 use super::{
-    BATCH_ROWS, Context, Input, KeySet, Reservation, Step,
-    keys::{ABSENT, Keys},
+    BATCH_ROWS, Context, Input, KeySet, Reservation, Step, eval_all,
+    parallel::Part,
     placed,
-    steps::several_rows,
+    probe::{Held, Prober, Spec, paired},
+    ranges::Inequalities,
+    spill::{MAX_LEVELS, Partitions},
 };
 use crate::{
-    Array, Batch, Result, bits,
+    Array, Batch, Result,
     expr::{Comparison, Expr, Id, Op, Var},
     plan::{self, JoinKind},
 };
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::Ordering::Relaxed},
+};
+
+/// The memory of the hash table and its chains per right row, besides the words of its key.
+const BYTES_PER_ROW: usize = 24;
 
 struct Join {
-    kind: JoinKind,
-    left: Input,
-    right: Input,
-    left_keys: Vec<Expr>,
-    right_keys: Vec<Expr>,
-    /// The residual filter, and the indexes of its columns among those of both sides.
-    residue: Option<(Expr, Vec<usize>)>,
-    /// The indexes of the output columns among those of both sides.
-    outputs: Vec<usize>,
-    held: Option<Held>,
-    probe: Option<Probe>,
-    /// The right rows that remain to be emitted after the left side is exhausted.
+    spec: Arc<Spec>,
+    /// The pairs of left and right rows that remain, each with the number of times that it has been divided.
+    inputs: Vec<(Input, Input, u64)>,
+    /// The pair that is being joined.
+    running: Option<Running>,
+}
+
+struct Running {
+    held: Arc<Held>,
+    /// The rows that the left side produces.
+    probed: Input,
+    /// The right rows that remain to be returned after those.
     rest: Option<std::vec::IntoIter<u32>>,
-    memory: Reservation,
-}
-
-/// The build (right) side.
-struct Held {
-    rows: Batch,
-    keys: Keys,
-    /// The first row with each key.
-    first: Vec<u32>,
-    /// For each row, the next row with the same key.
-    next: Vec<u32>,
-    has_partner: Vec<bool>,
-}
-
-/// A batch of the probe (left) side.
-struct Probe {
-    batch: Batch,
-    /// For each row, the next candidate row on the right side.
-    candidates: Vec<u32>,
-    at: usize,
-    has_partner: Vec<bool>,
 }
 
 pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>) -> Input {
@@ -59,21 +48,15 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
     let both = [&left.columns[..], &right.columns].concat();
     let (mut left_keys, mut right_keys, mut others) = (Vec::new(), Vec::new(), Vec::new());
     for condition in join.on {
-        let sides = condition
-            .arguments_of(&Op::Compare(Comparison::Equal))
-            .map(|sides| [(&sides[0], &sides[1]), (&sides[1], &sides[0])]);
-        let keys = sides
-            .into_iter()
-            .flatten()
-            .find(|(one, other)| !one.uses(&of_right) && !other.uses(&of_left));
-        match keys {
-            Some((one, other)) => {
+        match condition.comparison_between(&of_left, &of_right) {
+            Some((one, Comparison::Equal, other)) => {
                 left_keys.push(placed(one.clone(), &left.columns));
                 right_keys.push(placed(other.clone(), &right.columns));
             }
-            None => others.push(condition),
+            _ => others.push(condition),
         }
     }
+    let inequalities = Inequalities::among(&others, &left.columns, &right.columns);
     let among = |wanted: &BTreeSet<Id>| -> (Vec<usize>, Vec<Var>) {
         both.iter()
             .copied()
@@ -97,19 +80,19 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
     if let JoinKind::Mark(mark) = join.kind {
         columns.push(mark);
     }
-    let memory = Reservation::new("a join");
-    let step = Join {
+    let spec = Spec {
         kind: join.kind,
-        left,
-        right,
         left_keys,
         right_keys,
+        inequalities,
         residue,
         outputs,
-        held: None,
-        probe: None,
-        rest: None,
-        memory,
+        no_left_rows: left.empty(),
+    };
+    let step = Join {
+        spec: Arc::new(spec),
+        inputs: vec![(left, right, 0)],
+        running: None,
     };
     Input {
         step: Box::new(step),
@@ -117,241 +100,149 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
     }
 }
 
-fn eval_all(exprs: &[Expr], batch: &Batch) -> Result<Vec<Array>> {
-    exprs.iter().map(|expr| expr.eval(batch)).collect()
-}
-
-/// Combines rows of two batches pairwise, keeping the columns at these indexes among those of both.
-fn paired(left: (&Batch, &[u32]), right: (&Batch, &[u32]), places: &[usize]) -> Batch {
-    let column = |place: &usize| match place.checked_sub(left.0.columns.len()) {
-        None => left.0.columns[*place].take(left.1),
-        Some(place) => right.0.columns[place].take(right.1),
-    };
-    Batch {
-        rows: left.1.len(),
-        columns: places.iter().map(column).collect(),
-    }
-}
-
 impl Join {
-    /// Returns whether unmatched left rows have no effect on the result.
-    fn drops_lone_rows(&self) -> bool {
-        use JoinKind::*;
-        matches!(self.kind, Inner | Right | Semi | RightSemi | RightAnti)
-    }
-
-    fn hold(&mut self, context: &mut Context<'_>) -> Result<Held> {
-        let rows = self.right.collect(context, &mut self.memory, 13)?;
-        let (mut keys, mut numbers, mut memory) = (
-            Keys::default(),
-            Vec::with_capacity(rows.rows),
-            Reservation::new("a join"),
-        );
-        let columns = Batch {
-            rows: rows.rows,
-            columns: eval_all(&self.right_keys, &rows)?,
-        };
-        for slice in super::Slices::of(columns.clone()) {
-            numbers.extend(keys.insert(&slice.columns, slice.rows).0);
-            memory.resize(context.budget, keys.size())?;
-        }
-        drop(memory);
-        self.memory.grow(context.budget, keys.size())?;
-        let mut first = vec![ABSENT; keys.count()];
-        for (row, number) in numbers.iter_mut().enumerate().rev() {
-            *number = std::mem::replace(&mut first[*number as usize], row as u32);
-        }
-        for (key, column) in self.left_keys.iter().zip(&columns.columns) {
-            if self.drops_lone_rows()
-                && let Some(place) = key.column()
-                && let Some(set) = KeySet::of(column)
-            {
-                self.left.step.restrict(place, &Arc::new(set));
-            }
-        }
-        Ok(Held {
-            has_partner: vec![false; rows.rows],
-            rows,
-            keys,
-            first,
-            next: numbers,
-        })
-    }
-
-    /// Produces the next matching pairs for a left batch.
-    fn pairs(&self, held: &mut Held, probe: &mut Probe) -> Result<Batch> {
-        let (mut lefts, mut rights) = (Vec::new(), Vec::new());
-        let needs_one = !self.kind.shows_right() && self.residue.is_none();
-        let marks_only = !self.kind.shows_left() && self.residue.is_none();
-        while probe.at < probe.batch.rows && lefts.len() < BATCH_ROWS {
-            let candidate = &mut probe.candidates[probe.at];
-            if *candidate == ABSENT || !self.kind.shows_right() && probe.has_partner[probe.at] {
-                probe.at += 1;
+    /// Reads right sides until one fits in memory, and starts to join it. Returns false if none remains.
+    fn start(&mut self, context: &mut Context<'_>) -> Result<bool> {
+        let spec = &self.spec;
+        while let Some((mut left, right, level)) = self.inputs.pop() {
+            let (mut right, mut memory) = (right.gathered(), Reservation::new("a join"));
+            let may_spill = level < MAX_LEVELS && !spec.right_keys.is_empty() && !spec.is_random();
+            let (batches, file) = right.read_all(
+                context,
+                &mut memory,
+                BYTES_PER_ROW + 8 * spec.right_keys.len(),
+                may_spill,
+            )?;
+            if let Some(file) = file {
+                let rights = right.partition(
+                    batches,
+                    &spec.right_keys,
+                    Partitions::new(&file, level),
+                    context,
+                )?;
+                memory.clear();
+                let lefts = left.gathered().partition(
+                    Vec::new(),
+                    &spec.left_keys,
+                    Partitions::new(&file, level),
+                    context,
+                )?;
+                self.inputs.extend(
+                    lefts
+                        .into_iter()
+                        .zip(rights)
+                        .map(|(left, right)| (left, right, level + 1)),
+                );
                 continue;
             }
-            if marks_only {
-                // All rows with the same key are marked together, so stop at the first marked one.
-                let is_marked = std::mem::replace(&mut held.has_partner[*candidate as usize], true);
-                *candidate = if is_marked {
-                    ABSENT
-                } else {
-                    held.next[*candidate as usize]
-                };
-                continue;
+
+            let held = Arc::new(Held::new(spec, Batch::concat(batches), memory, context)?);
+            if spec.drops_lone_rows() {
+                restrict_left(spec, &held, &mut left)?;
             }
-            lefts.push(probe.at as u32);
-            rights.push(*candidate);
-            *candidate = if needs_one {
-                ABSENT
-            } else {
-                held.next[*candidate as usize]
-            };
-        }
-        if let Some((condition, places)) = &self.residue {
-            let holds = condition.truths(&paired(
-                (&probe.batch, &lefts),
-                (&held.rows, &rights),
-                places,
-            ))?;
-            (lefts, rights) = holds
-                .true_idx_iter()
-                .map(|pair| (lefts[pair], rights[pair]))
-                .unzip();
-        }
-        if self.kind != JoinKind::Inner {
-            for (left, right) in lefts.iter().zip(&rights) {
-                if std::mem::replace(&mut probe.has_partner[*left as usize], true)
-                    && self.kind == JoinKind::Single
-                {
-                    return Err(several_rows());
+            let step = Box::new(Prober::new(spec.clone(), held.clone(), left.step));
+            self.running = Some(Running {
+                held,
+                probed: Input {
+                    step,
+                    columns: Vec::new(),
                 }
-                held.has_partner[*right as usize] = true;
-            }
+                .gathered(),
+                rest: None,
+            });
+            return Ok(true);
         }
-        Ok(match self.kind.shows_left() && self.kind.shows_right() {
-            true => paired((&probe.batch, &lefts), (&held.rows, &rights), &self.outputs),
-            false => Batch::default(),
-        })
+        Ok(false)
     }
 
-    /// Returns the remaining output for a left batch once all its matches are known.
-    fn settle(&self, held: &Held, probe: &Probe) -> Batch {
-        let rows = |wanted: bool| -> Vec<u32> {
-            (0..)
-                .zip(&probe.has_partner)
-                .filter(|(_, has)| **has == wanted)
-                .map(|(row, _)| row)
-                .collect()
-        };
-        let lefts = match self.kind {
-            JoinKind::Semi => rows(true),
-            JoinKind::Left | JoinKind::Full | JoinKind::Single | JoinKind::Anti => rows(false),
-            JoinKind::Mark(_) => {
-                let columns = self
-                    .outputs
-                    .iter()
-                    .map(|place| probe.batch.columns[*place].clone());
-                return Batch {
-                    rows: probe.batch.rows,
-                    columns: columns
-                        .chain([Array::bools(bits(&probe.has_partner, |has| *has))])
-                        .collect(),
-                };
-            }
-            _ => return Batch::default(),
-        };
-        paired(
-            (&probe.batch, &lefts),
-            (&held.rows, &vec![Array::NO_ROW; lefts.len()]),
-            &self.outputs,
-        )
+    /// Returns whether the result has the right rows with a partner, or those without one, after all others.
+    fn final_rows(&self) -> Option<bool> {
+        match self.spec.kind {
+            JoinKind::RightSemi => Some(true),
+            JoinKind::Right | JoinKind::Full | JoinKind::RightAnti => Some(false),
+            _ => None,
+        }
     }
+}
 
-    fn step(&mut self, held: &mut Held, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        if let Some(rest) = &mut self.rest {
-            let rights: Vec<u32> = rest.take(BATCH_ROWS).collect();
-            return Ok((!rights.is_empty()).then(|| {
-                paired(
-                    (&self.left.empty(), &vec![Array::NO_ROW; rights.len()]),
-                    (&held.rows, &rights),
-                    &self.outputs,
-                )
-            }));
-        }
-        if let Some(mut probe) = self.probe.take() {
-            if probe.at == probe.batch.rows {
-                return Ok(Some(self.settle(held, &probe)));
-            }
-            let pairs = self.pairs(held, &mut probe)?;
-            self.probe = Some(probe);
-            return Ok(Some(pairs));
-        }
-        let is_hopeless = held.rows.rows == 0 && self.drops_lone_rows();
-        match if is_hopeless {
-            None
-        } else {
-            self.left.next(context)?
-        } {
-            Some(batch) => {
-                let mut candidates = held
-                    .keys
-                    .find(&eval_all(&self.left_keys, &batch)?, batch.rows);
-                candidates.iter_mut().for_each(|number| {
-                    *number = held.first.get(*number as usize).copied().unwrap_or(ABSENT)
-                });
-                self.probe = Some(Probe {
-                    has_partner: vec![false; batch.rows],
-                    batch,
-                    candidates,
-                    at: 0,
-                });
-            }
-            None => {
-                let wanted = match self.kind {
-                    JoinKind::RightSemi => Some(true),
-                    JoinKind::Right | JoinKind::Full | JoinKind::RightAnti => Some(false),
-                    _ => None,
-                };
-                let rest: Vec<u32> = (0..)
-                    .zip(&held.has_partner)
-                    .filter(|(_, has)| Some(**has) == wanted)
-                    .map(|(row, _)| row)
-                    .collect();
-                self.rest = Some(rest.into_iter());
-            }
-        }
-        Ok(Some(Batch::default()))
+/// Lets the left side omit the rows that cannot match.
+fn restrict_left(spec: &Spec, held: &Held, left: &mut Input) -> Result<()> {
+    if held.rows.rows == 0 {
+        drop(left.take());
     }
+    for (key, column) in spec
+        .left_keys
+        .iter()
+        .zip(eval_all(&spec.right_keys, &held.rows)?)
+    {
+        if let Some(place) = key.column().filter(|_| !spec.is_random())
+            && let Some(set) = KeySet::of(&column)
+        {
+            left.step.restrict(place, &Arc::new(set));
+        }
+    }
+    Ok(())
 }
 
 impl Step for Join {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        let mut held = match self.held.take() {
-            Some(held) => held,
-            None if self.rest.is_some() => return Ok(None),
-            None => self.hold(context)?,
+        let wanted = self.final_rows();
+        let Some(Running { held, probed, rest }) = &mut self.running else {
+            return Ok(self.start(context)?.then(Batch::default));
         };
-        let batch = self.step(&mut held, context)?;
-        match batch {
-            Some(_) => self.held = Some(held),
-            None => self.memory = Reservation::new("a join"),
+        if rest.is_none()
+            && let Some(batch) = probed.step.next(context)?
+        {
+            return Ok(Some(batch));
         }
-        Ok(batch)
+
+        let rest = rest.get_or_insert_with(|| {
+            let rows = (0..)
+                .zip(&held.has_partner)
+                .filter(|(_, has)| Some(has.load(Relaxed)) == wanted);
+            rows.map(|(row, _)| row).collect::<Vec<u32>>().into_iter()
+        });
+        let rights: Vec<u32> = rest.take(BATCH_ROWS).collect();
+        let batch = paired(
+            (&self.spec.no_left_rows, &vec![Array::NO_ROW; rights.len()]),
+            (&held.rows, &rights),
+            &self.spec.outputs,
+        );
+        if batch.rows == 0 {
+            self.running = None;
+        }
+        Ok(Some(batch))
+    }
+
+    fn fork(&mut self, context: &mut Context<'_>) -> Result<bool> {
+        if self.running.is_none() {
+            self.start(context)?;
+        }
+        let can_fork = self.final_rows().is_none() && self.inputs.is_empty();
+        match &mut self.running {
+            Some(running) if can_fork => running.probed.step.fork(context),
+            _ => Ok(false),
+        }
+    }
+
+    fn next_part(&mut self, context: &mut Context<'_>) -> Option<Part> {
+        let part = self.running.as_mut()?.probed.step.next_part(context);
+        self.running.take_if(|_| part.is_none());
+        part
     }
 
     fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
         // A row whose match is filtered out is padded with nulls, which are not in the key set either. Only `Single`
         // must see all matches.
-        match self
-            .outputs
-            .get(column)
-            .map(|place| (*place, place.checked_sub(self.left.columns.len())))
-        {
-            Some((place, None)) => self.left.step.restrict(place, keys),
-            Some((_, Some(place))) if self.kind != JoinKind::Single => {
-                self.right.step.restrict(place, keys)
-            }
-            _ => {}
+        let (Some(place), [(left, right, 0)]) =
+            (self.spec.outputs.get(column), &mut self.inputs[..])
+        else {
+            return;
+        };
+        match place.checked_sub(left.columns.len()) {
+            None => left.step.restrict(*place, keys),
+            Some(place) if self.spec.kind != JoinKind::Single => right.step.restrict(place, keys),
+            Some(_) => {}
         }
     }
 }

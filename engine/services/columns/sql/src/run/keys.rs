@@ -1,7 +1,7 @@
 //! Assigns dense ids to the distinct keys of groups and joins in order of first appearance, so that results never
 //! depend on hash values.
 
-use crate::Array;
+use crate::{Array, array::ViewCache};
 use hashbrown::HashTable;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -31,31 +31,26 @@ struct Texts {
 }
 
 impl Texts {
-    /// Returns the word for a long string. Its low byte is 0xff, which never occurs for a short string.
-    fn word(&mut self, text: &[u8], mode: Mode) -> u64 {
-        let (hash, bytes) = (xxh3_64(text), &mut self.bytes);
-        let start = match self
+    /// Returns the word for a long string, if it is known. Its low byte is 0xff, which never occurs for a short string.
+    fn find(&self, text: &[u8], hash: u64) -> Option<u64> {
+        let (start, _) = self
             .places
-            .find(hash, |(start, end)| bytes[*start..*end] == *text)
-        {
-            Some((start, _)) => *start,
-            None if mode == Mode::Find => return u64::MAX,
-            None => {
-                bytes.extend(text);
-                let place = (bytes.len() - text.len(), bytes.len());
-                self.places
-                    .insert_unique(hash, place, |(start, end)| xxh3_64(&bytes[*start..*end]));
-                place.0
-            }
-        };
-        (start as u64) << 8 | 0xff
+            .find(hash, |(start, end)| self.bytes[*start..*end] == *text)?;
+        Some((*start as u64) << 8 | 0xff)
     }
-}
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
-    Insert,
-    Find,
+    fn insert(&mut self, text: &[u8]) -> u64 {
+        let hash = xxh3_64(text);
+        self.find(text, hash).unwrap_or_else(|| {
+            let (start, bytes) = (self.bytes.len(), &mut self.bytes);
+            bytes.extend_from_slice(text);
+            self.places
+                .insert_unique(hash, (start, bytes.len()), |(start, end)| {
+                    xxh3_64(&bytes[*start..*end])
+                });
+            (start as u64) << 8 | 0xff
+        })
+    }
 }
 
 #[inline(always)]
@@ -77,10 +72,12 @@ impl Keys {
 
     /// Returns the memory used, including what is needed for growth.
     pub fn size(&self) -> usize {
-        self.words.len() * 8
-            + self.slots.len().max(2 * self.count) * 4
-            + self.texts.bytes.len()
-            + self.texts.places.capacity() * 17
+        self.words.len() * 8 + self.slots.len().max(2 * self.count) * 4 + self.text_size()
+    }
+
+    /// Returns the memory used by long strings.
+    pub fn text_size(&self) -> usize {
+        self.texts.bytes.len() + self.texts.places.capacity() * 17
     }
 
     /// Inserts keys. Returns the key id of each row, and the rows whose keys are new. Nulls compare equal.
@@ -89,7 +86,10 @@ impl Keys {
             let is_new = rows > 0 && std::mem::replace(&mut self.count, 1) == 0;
             return (vec![0; rows], if is_new { vec![0] } else { Vec::new() });
         }
-        let (words, width) = self.encode(columns, rows, Mode::Insert);
+        self.prepare_for_nulls(columns);
+        let (words, width) = encode(columns, rows, self.marks_nulls, |text| {
+            self.texts.insert(text)
+        });
         if width == 1
             && self.slots.is_empty()
             && self.words.last().into_iter().chain(&words).is_sorted()
@@ -115,26 +115,41 @@ impl Keys {
         }
     }
 
+    /// Builds the hash table, if it has not been needed yet. Must be called before a lookup.
+    pub fn finish(&mut self) {
+        if self.slots.is_empty() && !self.words.is_empty() {
+            self.rehash(
+                (2 * self.count).next_power_of_two(),
+                self.words.len() / self.count,
+            );
+        }
+    }
+
     /// Looks up the key id of each row. A key that contains a null never matches.
-    pub fn find(&mut self, columns: &[Array], rows: usize) -> Vec<u32> {
+    pub fn find(&self, columns: &[Array], rows: usize) -> Vec<u32> {
+        without_nulls(self.lookup(columns, rows), columns)
+    }
+
+    /// Looks up the key id of each row. Nulls compare equal.
+    pub fn find_with_nulls(&self, columns: &[Array], rows: usize) -> Vec<u32> {
+        without_nulls(
+            self.lookup(columns, rows),
+            if self.marks_nulls { &[] } else { columns },
+        )
+    }
+
+    fn lookup(&self, columns: &[Array], rows: usize) -> Vec<u32> {
         if columns.is_empty() || self.count == 0 {
             return vec![if self.count == 0 { ABSENT } else { 0 }; rows];
         }
-        let (words, width) = self.encode(columns, rows, Mode::Find);
-        if self.slots.is_empty() {
-            self.rehash((2 * self.count).next_power_of_two(), width);
-        }
-        let mut numbers = match width {
+        let (words, width) = encode(columns, rows, self.marks_nulls, |text| {
+            self.texts.find(text, xxh3_64(text)).unwrap_or(u64::MAX)
+        });
+        match width {
             1 => self.find_words(&words, 1),
             2 => self.find_words(&words, 2),
             _ => self.find_words(&words, width),
-        };
-        for valid in columns.iter().filter_map(Array::validity) {
-            (!valid)
-                .true_idx_iter()
-                .for_each(|row| numbers[row] = ABSENT);
         }
-        numbers
     }
 
     /// Returns the slot that holds a key, or the empty slot where it would be inserted.
@@ -208,16 +223,10 @@ impl Keys {
         }
     }
 
-    /// Returns the encoded keys of all rows, and the number of words per row.
-    fn encode(&mut self, columns: &[Array], rows: usize, mode: Mode) -> (Vec<u64>, usize) {
-        let (values, marks): (usize, usize) = (
-            columns.iter().map(words_of).sum(),
-            columns.len().div_ceil(64),
-        );
-        if mode == Mode::Insert
-            && !self.marks_nulls
-            && columns.iter().any(|column| column.validity().is_some())
-        {
+    /// Extends all keys by a null mask, once a null arrives.
+    fn prepare_for_nulls(&mut self, columns: &[Array]) {
+        let (values, marks) = widths(columns);
+        if !self.marks_nulls && columns.iter().any(|column| column.validity().is_some()) {
             self.marks_nulls = true;
             self.words = self
                 .words
@@ -226,47 +235,75 @@ impl Keys {
                 .collect();
             self.rehash((2 * self.count + 1).next_power_of_two(), values + marks);
         }
-        let width = values + if self.marks_nulls { marks } else { 0 };
-        let (mut words, mut at) = (vec![0u64; rows * width], 0);
-        for (number, column) in columns.iter().enumerate() {
-            let keys = words.chunks_exact_mut(width);
-            match column {
-                Array::Bool(array) => keys
-                    .zip(array.values())
-                    .for_each(|(key, value)| key[at] = value.into()),
-                Array::Int(array) => keys
-                    .zip(array.values().iter())
-                    .for_each(|(key, value)| key[at] = *value as u64),
-                Array::Wide(array) => keys.zip(array.values().iter()).for_each(|(key, value)| {
-                    (key[at], key[at + 1]) = (*value as u64, (*value >> 64) as u64)
-                }),
-                Array::Float(array) => keys.zip(array.values().iter()).for_each(|(key, value)| {
-                    key[at] = if value.is_nan() {
-                        u64::MAX
-                    } else {
-                        (value + 0.0).to_bits()
-                    }
-                }),
-                Array::Text(array) => {
-                    for (row, (key, view)) in keys.zip(array.views().iter()).enumerate() {
-                        key[at] = match view.length {
-                            // A view stores a short string inline, padded with zeros.
-                            length @ ..=SHORT => {
-                                ((view.as_u128() >> 32) as u64) << 8 | u64::from(length)
-                            }
-                            _ => self.texts.word(array.value(row), mode),
-                        };
-                    }
-                }
-            }
-            if let Some(valid) = column.validity().filter(|_| self.marks_nulls) {
-                for row in (!valid).true_idx_iter() {
-                    words[row * width + at..][..words_of(column)].fill(0);
-                    words[row * width + values + number / 64] |= 1 << (number % 64);
-                }
-            }
-            at += words_of(column);
-        }
-        (words, width)
     }
+}
+
+fn without_nulls(mut numbers: Vec<u32>, columns: &[Array]) -> Vec<u32> {
+    for valid in columns.iter().filter_map(Array::validity) {
+        (!valid)
+            .true_idx_iter()
+            .for_each(|row| numbers[row] = ABSENT);
+    }
+    numbers
+}
+
+/// Returns the number of words for the values of a key, and for its null mask.
+fn widths(columns: &[Array]) -> (usize, usize) {
+    (
+        columns.iter().map(words_of).sum(),
+        columns.len().div_ceil(64),
+    )
+}
+
+/// Returns the encoded keys of all rows, and the number of words per row.
+fn encode(
+    columns: &[Array],
+    rows: usize,
+    marks_nulls: bool,
+    mut word_of: impl FnMut(&[u8]) -> u64,
+) -> (Vec<u64>, usize) {
+    let (values, marks) = widths(columns);
+    let width = values + if marks_nulls { marks } else { 0 };
+    let (mut words, mut at) = (vec![0u64; rows * width], 0);
+    for (number, column) in columns.iter().enumerate() {
+        let keys = words.chunks_exact_mut(width);
+        match column {
+            Array::Bool(array) => keys
+                .zip(array.values())
+                .for_each(|(key, value)| key[at] = value.into()),
+            Array::Int(array) => keys
+                .zip(array.values().iter())
+                .for_each(|(key, value)| key[at] = *value as u64),
+            Array::Wide(array) => keys.zip(array.values().iter()).for_each(|(key, value)| {
+                (key[at], key[at + 1]) = (*value as u64, (*value >> 64) as u64)
+            }),
+            Array::Float(array) => keys.zip(array.values().iter()).for_each(|(key, value)| {
+                key[at] = if value.is_nan() {
+                    u64::MAX
+                } else {
+                    (value + 0.0).to_bits()
+                }
+            }),
+            Array::Text(array) => {
+                let mut known = ViewCache::default();
+                for (row, (key, view)) in keys.zip(array.views().iter()).enumerate() {
+                    key[at] = match view.length {
+                        // A view stores a short string inline, padded with zeros.
+                        length @ ..=SHORT => {
+                            ((view.as_u128() >> 32) as u64) << 8 | u64::from(length)
+                        }
+                        _ => *known.get(view, || word_of(array.value(row))),
+                    };
+                }
+            }
+        }
+        if let Some(valid) = column.validity().filter(|_| marks_nulls) {
+            for row in (!valid).true_idx_iter() {
+                words[row * width + at..][..words_of(column)].fill(0);
+                words[row * width + values + number / 64] |= 1 << (number % 64);
+            }
+        }
+        at += words_of(column);
+    }
+    (words, width)
 }

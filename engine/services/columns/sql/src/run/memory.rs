@@ -49,6 +49,16 @@ impl Reservation {
         }
     }
 
+    /// Returns whether the holder should move data to disk: memory is scarce, and it has enough to make a difference.
+    pub(super) fn should_spill(&self, budget: &Budget) -> bool {
+        budget.used() > budget.most / 5 * 3 && self.bytes > budget.most / 32
+    }
+
+    /// Releases all bytes.
+    pub(super) fn clear(&mut self) {
+        *self = Reservation::new(self.purpose);
+    }
+
     /// Reserves `bytes` more bytes.
     pub fn grow(&mut self, budget: &Budget, bytes: usize) -> Result<()> {
         self.resize(budget, self.bytes.saturating_add(bytes))

@@ -1,20 +1,26 @@
-//! Executes plans. Each operator pulls batches from its inputs, on the caller's thread.
+//! Executes plans. Each operator pulls batches from its inputs.
 
 mod aggregate;
 mod fold;
+mod groups;
 mod join;
 mod key_set;
 mod keys;
 mod lateral;
 mod memory;
+mod parallel;
+mod probe;
+mod ranges;
 mod scan;
 mod sort;
+mod spill;
 mod steps;
+mod unnest;
 mod window;
 mod with;
 
 use crate::{
-    Batch, ErrorKind, Files, Result,
+    Array, Batch, ErrorKind, Files, Result,
     expr::{Expr, Id, Kind, Var},
     plan::{Plan, SortKey},
 };
@@ -67,6 +73,20 @@ trait Step: Send {
     /// Hints that rows whose value in a column is not among these keys will be dropped later, so the operator may omit
     /// them.
     fn restrict(&mut self, _column: usize, _keys: &Arc<KeySet>) {}
+
+    /// Hints that only the first rows in this order are needed, so the operator may omit the others.
+    fn keep_first(&mut self, _order: Vec<SortKey>, _rows: usize) {}
+
+    /// Prepares to produce the remaining rows in parts, and returns whether that is possible. If so, the caller must use
+    /// `next_part` instead of `next`.
+    fn fork(&mut self, _context: &mut Context<'_>) -> Result<bool> {
+        Ok(false)
+    }
+
+    /// Returns an operator that produces the next rows, and can run on any thread.
+    fn next_part(&mut self, _context: &mut Context<'_>) -> Option<parallel::Part> {
+        None
+    }
 }
 
 /// An operator and its output columns.
@@ -98,19 +118,71 @@ impl Input {
         memory: &mut Reservation,
         bytes_per_row: usize,
     ) -> Result<Batch> {
-        let mut batches = vec![self.empty()];
+        let (batches, _) = self.read_all(context, memory, bytes_per_row, false)?;
+        Ok(Batch::concat(batches))
+    }
+
+    /// Reads rows into memory. If `may_spill`, stops once memory is scarce, and returns a file for all rows.
+    fn read_all(
+        &mut self,
+        context: &mut Context<'_>,
+        memory: &mut Reservation,
+        bytes_per_row: usize,
+        may_spill: bool,
+    ) -> Result<(Vec<Batch>, Option<spill::SpillFile>)> {
+        let (mut batches, mut rows) = (vec![self.empty()], 0);
         while let Some(batch) = self.next(context)? {
+            rows += batch.rows;
+            memory::check_rows(rows)?;
             memory.grow(context.budget, batch.size() + batch.rows * bytes_per_row)?;
             batches.push(batch.compact());
+            if may_spill
+                && memory.should_spill(context.budget)
+                && let Some(file) = spill::SpillFile::create(context)
+            {
+                return Ok((batches, Some(file)));
+            }
         }
-        let all = Batch::concat(batches);
-        memory::check_rows(all.rows)?;
-        Ok(all)
+        Ok((batches, None))
+    }
+
+    /// Divides some batches, and then the remaining rows, by the hash of their keys.
+    fn partition(
+        &mut self,
+        batches: Vec<Batch>,
+        keys: &[Expr],
+        mut partitions: spill::Partitions,
+        context: &mut Context<'_>,
+    ) -> Result<Vec<Input>> {
+        let mut batches = batches.into_iter();
+        while let Some(batch) = batches
+            .next()
+            .map_or_else(|| self.next(context), |batch| Ok(Some(batch)))?
+        {
+            partitions.add(&batch, &eval_all(keys, &batch)?, context)?;
+        }
+        Ok(partitions
+            .runs
+            .into_iter()
+            .map(|run| run.into_input(&self.columns))
+            .collect())
+    }
+
+    /// Takes the operator, and leaves one without rows.
+    fn take(&mut self) -> Input {
+        Input {
+            step: std::mem::replace(&mut self.step, Box::new(Empty)),
+            columns: self.columns.clone(),
+        }
     }
 }
 
+fn eval_all(exprs: &[Expr], batch: &Batch) -> Result<Vec<Array>> {
+    exprs.iter().map(|expr| expr.eval(batch)).collect()
+}
+
 /// Replaces the column ids in an expression with column indexes.
-fn placed(mut expr: Expr, columns: &[Var]) -> Expr {
+pub(crate) fn placed(mut expr: Expr, columns: &[Var]) -> Expr {
     expr.replace(&mut |part| {
         Some(Expr {
             kind: Kind::Column(place(part.column()?, columns)),
@@ -161,17 +233,27 @@ fn build(mut plan: Plan, needed: &BTreeSet<Id>) -> Input {
         Plan::Window(input, var, _) | Plan::Apply(input, var, _) if !needed.contains(&var.id) => {
             build(*input, needed)
         }
-        Plan::Window(input, var, call) => window::build(build(*input, &used), var, *call),
+        Plan::Window(input, var, call) => {
+            window::build(build(*input, &used).gathered(), var, *call)
+        }
         Plan::Sort(input, keys, most) => sort::build(build(*input, &used), keys, most),
-        Plan::Limit(input, skipped, most) => steps::limit(build(*input, &used), skipped, most),
+        Plan::Limit(input, skipped, most) => {
+            steps::limit(build(*input, &used).gathered(), skipped, most)
+        }
         Plan::Union(inputs, columns) => steps::union(inputs, &columns, needed),
         Plan::Shared(shared, columns) => with::shared(shared, columns),
         Plan::Recursive(query) => with::recursive(*query),
         Plan::Lateral(join) => lateral::join(*join, needed),
+        Plan::Unnest(unnest) => unnest::build(*unnest, needed, &used),
         Plan::Series(column, arguments, zone) => lateral::series(column, arguments, zone),
         Plan::Apply(input, var, mut subquery) => {
             let outer = subquery.outer_columns();
-            steps::apply(build(*input, &(&used | &outer)), var, *subquery, &outer)
+            steps::apply(
+                build(*input, &(&used | &outer)).gathered(),
+                var,
+                *subquery,
+                &outer,
+            )
         }
     }
 }
@@ -183,6 +265,7 @@ fn with_columns(plan: Plan, columns: &[Var]) -> Input {
         input,
         columns.iter().map(|var| (*var, Expr::from(*var))).collect(),
     )
+    .gathered()
 }
 
 /// A running query.
@@ -219,5 +302,14 @@ impl Iterator for Slices {
         let slice = (self.at < self.all.rows).then(|| self.all.slice(self.at, BATCH_ROWS))?;
         self.at += slice.rows;
         Some(slice)
+    }
+}
+
+/// An operator without rows.
+struct Empty;
+
+impl Step for Empty {
+    fn next(&mut self, _: &mut Context<'_>) -> Result<Option<Batch>> {
+        Ok(None)
     }
 }

@@ -1,20 +1,31 @@
 //! Table scans. Zone maps prune row groups, and each condition reduces the rows for which further columns are decoded.
 
-use super::{Context, Input, KeySet, Slices, Step, placed};
+use super::{Context, Input, KeySet, Reservation, Slices, Step, parallel::Part, placed, sort};
 use crate::{
-    Array, Batch, Bitmap, Result, Table, Value, Zone,
+    Array, Batch, Bitmap, Result, Table, Type, Value, Zone,
     expr::{Comparison, Expr, Id, Kind, Op, Var},
+    plan::SortKey,
 };
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 struct Scan {
     table: Arc<Table>,
     conditions: Vec<Expr>,
     /// The indexes of the output columns in the table.
     outputs: Vec<usize>,
-    next_piece: usize,
+    /// The row groups that remain.
+    pieces: Range<usize>,
     ready: Slices,
+    /// The order and the number of the rows that are needed, until they have been found.
+    first: Option<(Vec<SortKey>, usize)>,
+    /// The positions of those rows, in ascending order.
+    chosen: Option<Arc<[i64]>>,
 }
+
+/// The index of the pseudo-column that holds a row's position: its row group in the upper 32 bits, and its offset.
+const POSITION: usize = usize::MAX;
+/// The maximum number of rows that are found before their other columns are read.
+const MAX_CHOSEN: usize = 10_000;
 
 pub(super) fn build(
     table: Arc<Table>,
@@ -42,11 +53,13 @@ pub(super) fn build(
         .unzip();
     Input {
         step: Box::new(Scan {
+            pieces: 0..table.rows.pieces(),
             table,
             conditions,
             outputs,
-            next_piece: 0,
             ready: Slices::default(),
+            first: None,
+            chosen: None,
         }),
         columns,
     }
@@ -161,7 +174,16 @@ impl Piece<'_> {
 impl Scan {
     fn read(&self, number: usize, context: &mut Context<'_>) -> Result<Batch> {
         let (rows, width) = (&self.table.rows, self.table.fields.len());
-        let mask = rows.visible(context.files, number)?;
+        let mask = match &self.chosen {
+            None => rows.visible(context.files, number)?,
+            Some(chosen) => {
+                let mut is_chosen = vec![false; rows.rows(number)];
+                chosen_in(chosen, number)
+                    .iter()
+                    .for_each(|position| is_chosen[*position as u32 as usize] = true);
+                Some(crate::bits(&is_chosen, |is_chosen| *is_chosen))
+            }
+        };
         let batch = Batch {
             rows: mask.as_ref().map_or(rows.rows(number), Bitmap::set_bits),
             columns: vec![Array::ints(Vec::new()); width],
@@ -195,18 +217,111 @@ impl Scan {
             );
         }
         piece.narrow(&|place| self.outputs.contains(&place));
-        if piece.batch.rows > 0 {
-            piece.read(self.outputs.iter().copied(), context)?;
+        if piece.batch.rows == 0 {
+            return Ok(Batch::default());
         }
+        piece.read(
+            self.outputs
+                .iter()
+                .copied()
+                .filter(|place| *place != POSITION),
+            context,
+        )?;
+        let column = |place: &usize| match *place {
+            POSITION => {
+                let all = Array::ints(
+                    (0..rows.rows(number))
+                        .map(|row| (number << 32 | row) as i64)
+                        .collect(),
+                );
+                piece
+                    .mask
+                    .as_ref()
+                    .map_or(all.clone(), |mask| all.filter(mask))
+            }
+            place => piece.batch.columns[place].clone(),
+        };
         Ok(Batch {
             rows: piece.batch.rows,
-            columns: self
-                .outputs
-                .iter()
-                .map(|place| piece.batch.columns[*place].clone())
-                .collect(),
+            columns: self.outputs.iter().map(column).collect(),
         })
     }
+
+    /// Returns the next row group that may have rows.
+    fn next_piece(&mut self, context: &mut Context<'_>) -> Option<usize> {
+        self.pieces.find(|number| {
+            let may_match =
+                |condition| may_hold(condition, &|column| self.table.rows.zone(*number, column));
+            let is_needed = self.conditions.iter().all(may_match);
+            context.scanned.skipped += u64::from(!is_needed);
+            is_needed
+                && self
+                    .chosen
+                    .as_ref()
+                    .is_none_or(|chosen| !chosen_in(chosen, *number).is_empty())
+        })
+    }
+
+    fn of_pieces(&self, pieces: Range<usize>) -> Scan {
+        Scan {
+            table: self.table.clone(),
+            conditions: self.conditions.clone(),
+            outputs: self.outputs.clone(),
+            pieces,
+            ready: Slices::default(),
+            first: None,
+            chosen: self.chosen.clone(),
+        }
+    }
+
+    /// Finds the first rows by reading only their sort keys (late materialization).
+    fn choose(&mut self, context: &mut Context<'_>) -> Result<()> {
+        let Some((order, rows)) = self.first.take() else {
+            return Ok(());
+        };
+        let keys: BTreeSet<usize> = order.iter().flat_map(|key| key.expr.columns()).collect();
+        let var = |id, ty| Var {
+            id,
+            ty,
+            nullable: true,
+            subtype: crate::Subtype::None,
+        };
+        let columns = keys
+            .iter()
+            .map(|at| var(*at, self.table.fields[self.outputs[*at]].ty));
+        let outputs = keys
+            .iter()
+            .map(|at| self.outputs[*at])
+            .chain([POSITION])
+            .collect();
+        let scan = Scan {
+            outputs,
+            ..self.of_pieces(self.pieces.clone())
+        };
+        let input = Input {
+            columns: columns.chain([var(POSITION, Type::Int64)]).collect(),
+            step: Box::new(scan),
+        };
+
+        let first = sort::build(input, order, Some(rows)).collect(
+            context,
+            &mut Reservation::new("sorting"),
+            0,
+        )?;
+        let mut positions: Vec<i64> = first.columns[keys.len()]
+            .values()
+            .map(|position| position.int() as i64)
+            .collect();
+        positions.sort_unstable();
+        (self.chosen, self.conditions) = (Some(positions.into()), Vec::new());
+        Ok(())
+    }
+}
+
+fn chosen_in(chosen: &[i64], piece: usize) -> &[i64] {
+    let start_of =
+        |piece: usize| chosen.partition_point(|position| *position < (piece as i64) << 32);
+    &chosen[start_of(piece)..start_of(piece + 1)]
 }
 
 impl Step for Scan {
@@ -215,20 +330,32 @@ impl Step for Scan {
             return Ok(Some(batch));
         }
         self.ready = Slices::default();
-        while self.next_piece < self.table.rows.pieces() {
-            let number = self.next_piece;
-            self.next_piece += 1;
-            if self.conditions.iter().all(|condition| {
-                may_hold(condition, &|column| self.table.rows.zone(number, column))
-            }) {
-                context.scanned.pieces += 1;
-                context.scanned.rows += self.table.rows.rows(number) as u64;
-                self.ready = Slices::of(self.read(number, context)?);
-                return Ok(Some(self.ready.next().unwrap_or_default()));
-            }
-            context.scanned.skipped += 1;
-        }
-        Ok(None)
+        self.choose(context)?;
+        let Some(number) = self.next_piece(context) else {
+            return Ok(None);
+        };
+        context.scanned.pieces += 1;
+        context.scanned.rows += self.table.rows.rows(number) as u64;
+        self.ready = Slices::of(self.read(number, context)?);
+        Ok(Some(self.ready.next().unwrap_or_default()))
+    }
+
+    fn keep_first(&mut self, order: Vec<SortKey>, rows: usize) {
+        let keys: BTreeSet<usize> = order.iter().flat_map(|key| key.expr.columns()).collect();
+        let saves_work = self.outputs.len() > keys.len() + 1
+            && self.pieces.len() > 1
+            && !self.outputs.contains(&POSITION);
+        self.first = (saves_work && rows <= MAX_CHOSEN).then_some((order, rows));
+    }
+
+    fn fork(&mut self, context: &mut Context<'_>) -> Result<bool> {
+        self.choose(context)?;
+        Ok(self.table.rows.pieces() > 1 && !self.conditions.iter().any(Expr::is_random))
+    }
+
+    fn next_part(&mut self, context: &mut Context<'_>) -> Option<Part> {
+        let number = self.next_piece(context)?;
+        Some(Box::new(self.of_pieces(number..number + 1)))
     }
 
     fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
@@ -240,7 +367,7 @@ impl Step for Scan {
                     id,
                     ty: self.table.fields[id].ty,
                     nullable: true,
-                    is_widened: false,
+                    subtype: crate::Subtype::None,
                 }
                 .into(),
             ],

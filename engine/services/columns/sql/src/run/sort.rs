@@ -1,8 +1,20 @@
-//! Stable in-memory sorting.
+//! Stable sorting, in memory or by merging runs in a temporary file.
 
-use super::{BATCH_ROWS, Context, Input, Reservation, Step, memory::check_rows, placed_keys};
-use crate::{Array, Batch, Result, plan::SortKey};
+use super::{
+    BATCH_ROWS, Context, Input, Reservation, Step,
+    memory::check_rows,
+    placed_keys,
+    spill::{Run, SpillFile},
+};
+use crate::{
+    Array, Batch, Result,
+    expr::{Comparison, Expr, Op},
+    plan::SortKey,
+};
 use std::cmp::Ordering;
+
+/// The number of rows of a run that are written and read at once.
+const RUN_BLOCK_ROWS: usize = 1024;
 
 pub(super) struct Key {
     array: Array,
@@ -17,12 +29,18 @@ impl Order {
     /// The memory overhead of sorting, per row.
     pub const BYTES_PER_ROW: usize = 20;
 
-    pub fn key(array: Array, key: &SortKey) -> Key {
-        Key {
+    pub fn key(mut array: Array, key: &SortKey) -> Result<Key> {
+        if let Some(element) = key.expr.sql_type().element() {
+            let keys = array
+                .values()
+                .map(|value| crate::list::sort_key(element.ty, &value));
+            array = Array::of(crate::Type::Bytes, &keys.collect::<Result<Vec<_>>>()?);
+        }
+        Ok(Key {
             array,
             descending: key.descending,
             nulls_first: key.nulls_first,
-        }
+        })
     }
 
     pub fn ascending(array: Array) -> Key {
@@ -36,7 +54,7 @@ impl Order {
     pub fn of(keys: &[SortKey], batch: &Batch) -> Result<Order> {
         Ok(Order(
             keys.iter()
-                .map(|key| Ok(Order::key(key.expr.eval(batch)?, key)))
+                .map(|key| Order::key(key.expr.eval(batch)?, key))
                 .collect::<Result<_>>()?,
         ))
     }
@@ -75,11 +93,7 @@ impl Order {
             Array::Wide(array) => {
                 array.value(row).clamp(i64::MIN.into(), i64::MAX.into()) as u64 ^ 1 << 63
             }
-            Array::Float(array) => match array.value(row) + 0.0 {
-                number if number.is_nan() => u64::MAX,
-                number if number < 0.0 => !number.to_bits(),
-                number => number.to_bits() | 1 << 63,
-            },
+            Array::Float(array) => crate::value::ordered_bits(array.value(row)),
             Array::Text(array) => array
                 .value(row)
                 .iter()
@@ -123,24 +137,31 @@ struct Sort {
     input: Input,
     keys: Vec<SortKey>,
     most: usize,
-    sorted: Option<(Batch, std::vec::IntoIter<u32>)>,
+    output: Option<Output>,
     memory: Reservation,
 }
 
-pub(super) fn build(input: Input, keys: Vec<SortKey>, most: Option<usize>) -> Input {
-    let (keys, columns, memory) = (
-        placed_keys(keys, &input.columns),
-        input.columns.clone(),
-        Reservation::new("sorting"),
-    );
+enum Output {
+    /// All rows, and the order in which the remaining ones are returned.
+    Sorted(Batch, std::vec::IntoIter<u32>),
+    /// Sorted runs, each with the rows that have been read from it but not yet returned.
+    Merged(Vec<(Run, Batch)>),
+}
+
+pub(super) fn build(mut input: Input, keys: Vec<SortKey>, most: Option<usize>) -> Input {
+    let (keys, columns) = (placed_keys(keys, &input.columns), input.columns.clone());
+    if let Some(rows) = most {
+        input.step.keep_first(keys.clone(), rows);
+    }
+    let step = Sort {
+        input: input.gathered(),
+        keys,
+        most: most.unwrap_or(usize::MAX),
+        output: None,
+        memory: Reservation::new("sorting"),
+    };
     Input {
-        step: Box::new(Sort {
-            input,
-            keys,
-            most: most.unwrap_or(usize::MAX),
-            sorted: None,
-            memory,
-        }),
+        step: Box::new(step),
         columns,
     }
 }
@@ -153,39 +174,140 @@ impl Sort {
         Ok((all, first))
     }
 
-    fn consume(&mut self, context: &mut Context<'_>) -> Result<(Batch, Vec<u32>)> {
+    /// Returns a condition that holds only for rows that come after the last of these sorted rows.
+    fn cutoff(&self, kept: &Batch) -> Result<Option<Expr>> {
+        let SortKey {
+            expr, descending, ..
+        } = &self.keys[0];
+        if kept.rows == 0 || expr.subtype.is_composite() {
+            return Ok(None);
+        }
+        let last = expr.eval(&kept.slice(kept.rows - 1, 1))?.get(0);
+        let comparison = if *descending {
+            Comparison::GreaterOrEqual
+        } else {
+            Comparison::LessOrEqual
+        };
+        let is_before = Expr::test(
+            Op::Compare(comparison),
+            vec![expr.clone(), Expr::literal(expr.ty, last)],
+        );
+        Ok(Some(Expr::test(Op::Not, vec![is_before])))
+    }
+
+    fn consume(&mut self, context: &mut Context<'_>) -> Result<Output> {
         let (mut batches, mut rows) = (vec![self.input.empty()], 0);
-        while let Some(batch) = self.input.next(context)? {
+        let (mut is_too_late, mut file, mut runs) = (None::<Expr>, None, Vec::new());
+        while let Some(mut batch) = self.input.next(context)? {
+            if let Some(is_too_late) = &is_too_late {
+                batch = batch.filter(&!&is_too_late.truths(&batch)?);
+            }
             rows += batch.rows;
             self.memory.grow(
                 context.budget,
                 batch.size() + batch.rows * Order::BYTES_PER_ROW,
             )?;
-            if rows / 2 <= self.most {
+
+            if rows / 2 > self.most {
+                batches.push(batch);
+                let (all, first) = self.first(batches)?;
+                let kept = all.take(&first).compact();
+                self.memory.resize(
+                    context.budget,
+                    kept.size() + kept.rows * Order::BYTES_PER_ROW,
+                )?;
+                (is_too_late, rows, batches) = (self.cutoff(&kept)?, kept.rows, vec![kept]);
+            } else if batch.rows > 0 {
                 batches.push(batch.compact());
-                continue;
             }
-            batches.push(batch);
-            let (all, first) = self.first(batches)?;
-            let kept = all.take(&first).compact();
-            self.memory.resize(
-                context.budget,
-                kept.size() + kept.rows * Order::BYTES_PER_ROW,
-            )?;
-            (rows, batches) = (kept.rows, vec![kept]);
+            if self.memory.should_spill(context.budget) {
+                file = file.or_else(|| SpillFile::create(context));
+                if let Some(file) = &file {
+                    runs.push(self.write_run(
+                        std::mem::replace(&mut batches, vec![self.input.empty()]),
+                        file,
+                        context,
+                    )?);
+                    rows = 0;
+                }
+            }
         }
-        self.first(batches)
+
+        let Some(file) = file else {
+            return self
+                .first(batches)
+                .map(|(all, order)| Output::Sorted(all, order.into_iter()));
+        };
+        runs.push(self.write_run(batches, &file, context)?);
+        Ok(Output::Merged(
+            runs.into_iter()
+                .map(|run| (run, self.input.empty()))
+                .collect(),
+        ))
+    }
+
+    fn write_run(
+        &mut self,
+        batches: Vec<Batch>,
+        file: &SpillFile,
+        context: &mut Context<'_>,
+    ) -> Result<Run> {
+        let ((all, order), mut run) = (self.first(batches)?, file.run());
+        for rows in order.chunks(RUN_BLOCK_ROWS) {
+            run.write(&all.take(rows), context)?;
+        }
+        self.memory.clear();
+        Ok(run)
+    }
+
+    /// Returns the rows that no unread row of any run can precede.
+    fn merge(&mut self, runs: &mut [(Run, Batch)], context: &mut Context<'_>) -> Result<Batch> {
+        // For each pending row: its run, and whether unread rows may directly follow it.
+        let mut sources = Vec::new();
+        for (number, (run, pending)) in runs.iter_mut().enumerate() {
+            if pending.rows < RUN_BLOCK_ROWS / 2
+                && let Some(block) = run.read(context)?
+            {
+                *pending = Batch::concat(vec![std::mem::take(pending), block]).compact();
+            }
+            sources.extend(
+                (1..=pending.rows).map(|count| (number, count == pending.rows && !run.is_empty())),
+            );
+        }
+        let all = Batch::concat(runs.iter().map(|(_, pending)| pending.clone()).collect());
+        self.memory
+            .resize(context.budget, all.size() + all.rows * Order::BYTES_PER_ROW)?;
+
+        let mut order = Order::of(&self.keys, &all)?.sort(all.rows);
+        order.truncate(
+            order
+                .iter()
+                .position(|row| sources[*row as usize].1)
+                .map_or(all.rows, |at| at + 1),
+        );
+        let mut taken = vec![0; runs.len()];
+        order
+            .iter()
+            .for_each(|row| taken[sources[*row as usize].0] += 1);
+        for ((_, pending), taken) in runs.iter_mut().zip(taken) {
+            *pending = pending.slice(taken, usize::MAX);
+        }
+        Ok(all.take(&order))
     }
 }
 
 impl Step for Sort {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        if self.sorted.is_none() {
-            let (all, order) = self.consume(context)?;
-            self.sorted = Some((all, order.into_iter()));
-        }
-        let (all, order) = self.sorted.as_mut().expect("it was sorted");
-        let rows: Vec<u32> = order.take(BATCH_ROWS).collect();
-        Ok((!rows.is_empty()).then(|| all.take(&rows)))
+        let mut output = self
+            .output
+            .take()
+            .map_or_else(|| self.consume(context), Ok)?;
+        let batch = match &mut output {
+            Output::Sorted(all, order) => all.take(&order.take(BATCH_ROWS).collect::<Vec<_>>()),
+            Output::Merged(runs) => self.merge(runs, context)?.slice(0, self.most),
+        };
+        self.most -= batch.rows;
+        self.output = Some(output);
+        Ok((batch.rows > 0).then_some(batch))
     }
 }

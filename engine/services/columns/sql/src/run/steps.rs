@@ -1,35 +1,38 @@
 //! Streaming operators, which process one batch at a time.
 
-use super::{Context, Cursor, Input, KeySet, Reservation, Step, build, place, placed};
+use super::{
+    Context, Cursor, Input, KeySet, Reservation, Step, build, eval_all, parallel::Part, place,
+    placed,
+};
 use crate::{
     Array, Batch, Builder, ErrorKind, Result, Value,
     expr::{Expr, Id, Var},
-    plan::Plan,
+    plan::{Plan, SortKey},
 };
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
 };
 
-struct Filter(Input, Vec<Expr>);
+struct Filter(Part, Arc<[Expr]>);
 
 pub(super) fn filter(input: Input, conditions: Vec<Expr>) -> Input {
-    let (conditions, columns) = (
-        conditions
-            .into_iter()
-            .map(|condition| placed(condition, &input.columns))
-            .collect(),
-        input.columns.clone(),
-    );
+    let conditions = conditions
+        .into_iter()
+        .map(|condition| placed(condition, &input.columns))
+        .collect();
     Input {
-        step: Box::new(Filter(input, conditions)),
-        columns,
+        step: Box::new(Filter(input.step, conditions)),
+        columns: input.columns,
     }
 }
 
 impl Step for Filter {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        let keep = |batch: Batch, condition: &Expr| Ok(batch.filter(&condition.truths(&batch)?));
+        let keep = |batch: Batch, condition: &Expr| match batch.rows {
+            0 => Ok(batch),
+            _ => Ok(batch.filter(&condition.truths(&batch)?)),
+        };
         self.0
             .next(context)?
             .map(|batch| self.1.iter().try_fold(batch, keep))
@@ -37,42 +40,73 @@ impl Step for Filter {
     }
 
     fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
-        self.0.step.restrict(column, keys);
+        self.0.restrict(column, keys);
+    }
+
+    fn fork(&mut self, context: &mut Context<'_>) -> Result<bool> {
+        Ok(!self.1.iter().any(Expr::is_random) && self.0.fork(context)?)
+    }
+
+    fn next_part(&mut self, context: &mut Context<'_>) -> Option<Part> {
+        Some(Box::new(Filter(self.0.next_part(context)?, self.1.clone())))
     }
 }
 
-struct Project(Input, Vec<Expr>);
+struct Project(Part, Arc<[Expr]>);
 
 pub(super) fn project(input: Input, columns: Vec<(Var, Expr)>) -> Input {
-    let (columns, exprs) = columns
+    let (columns, exprs): (_, Vec<Expr>) = columns
         .into_iter()
         .map(|(var, expr)| (var, placed(expr, &input.columns)))
         .unzip();
     Input {
-        step: Box::new(Project(input, exprs)),
+        step: Box::new(Project(input.step, exprs.into())),
         columns,
     }
 }
 
 impl Step for Project {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        let Some(batch) = self.0.next(context)? else {
-            return Ok(None);
+        let computed = |batch: Batch| {
+            Ok(Batch {
+                rows: batch.rows,
+                columns: eval_all(&self.1, &batch)?,
+            })
         };
-        Ok(Some(Batch {
-            rows: batch.rows,
-            columns: self
-                .1
-                .iter()
-                .map(|expr| expr.eval(&batch))
-                .collect::<Result<_>>()?,
-        }))
+        self.0.next(context)?.map(computed).transpose()
     }
 
     fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
         if let Some(column) = self.1[column].column() {
-            self.0.step.restrict(column, keys);
+            self.0.restrict(column, keys);
         }
+    }
+
+    fn keep_first(&mut self, mut order: Vec<SortKey>, rows: usize) {
+        for key in &mut order {
+            key.expr.replace(&mut |part| {
+                Some(
+                    self.1[part.column()?]
+                        .clone()
+                        .cast(part.ty)
+                        .refined(part.subtype),
+                )
+            });
+        }
+        if !order.iter().any(|key| key.expr.is_random()) {
+            self.0.keep_first(order, rows);
+        }
+    }
+
+    fn fork(&mut self, context: &mut Context<'_>) -> Result<bool> {
+        Ok(!self.1.iter().any(Expr::is_random) && self.0.fork(context)?)
+    }
+
+    fn next_part(&mut self, context: &mut Context<'_>) -> Option<Part> {
+        Some(Box::new(Project(
+            self.0.next_part(context)?,
+            self.1.clone(),
+        )))
     }
 }
 
@@ -116,7 +150,7 @@ pub(super) fn union(inputs: Vec<Plan>, columns: &[Var], needed: &BTreeSet<Id>) -
             .zip(plan.outputs())
             .filter(|(column, _)| needed.contains(&column.id));
         let own: Vec<(Var, Expr)> = pairs.map(|(column, own)| (*column, own.into())).collect();
-        build(plan.project(own), needed)
+        build(plan.project(own), needed).gathered()
     };
     let inputs: VecDeque<Input> = inputs.into_iter().map(input).collect();
     Input {

@@ -1,18 +1,25 @@
-//! Window functions. All rows are held in memory.
+//! Window functions. The rows of a partition are held in memory.
 
-use super::{Context, Input, Reservation, Slices, Step, fold::Precise, placed, sort::Order};
+use super::{
+    Context, Input, Reservation, Slices, Step,
+    fold::Precise,
+    placed,
+    sort::Order,
+    spill::{MAX_LEVELS, Partitions},
+};
 use crate::{
     Array, Batch, Result, Type, Value,
-    expr::Var,
+    expr::{Expr, Var},
     plan::{Edge, Fold, SortKey, Window, WindowFunction},
 };
 use std::ops::Range;
 
 struct Windowed {
-    input: Input,
+    /// The rows that remain, in sets of whole partitions, each with the number of times that it has been divided.
+    inputs: Vec<(Input, u64)>,
     window: Window,
     ty: Type,
-    ready: Option<Slices>,
+    ready: Slices,
     memory: Reservation,
 }
 
@@ -26,10 +33,10 @@ pub(super) fn build(input: Input, result: Var, mut window: Window) -> Input {
     );
     Input {
         step: Box::new(Windowed {
-            input,
+            inputs: vec![(input, 0)],
             window,
             ty: result.ty,
-            ready: None,
+            ready: Slices::default(),
             memory,
         }),
         columns,
@@ -38,17 +45,37 @@ pub(super) fn build(input: Input, result: Var, mut window: Window) -> Input {
 
 impl Step for Windowed {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        if self.ready.is_none() {
-            let mut all = self.input.collect(
-                context,
-                &mut self.memory,
-                Order::BYTES_PER_ROW + 2 * size_of::<Value>(),
-            )?;
-            all.columns
-                .push(compute(&self.window, self.ty, &all, context)?);
-            self.ready = Some(Slices::of(all));
+        if let Some(batch) = self.ready.next() {
+            return Ok(Some(batch));
         }
-        Ok(self.ready.as_mut().and_then(Slices::next))
+        self.ready = Slices::default();
+        self.memory.clear();
+        let Some((mut input, level)) = self.inputs.pop() else {
+            return Ok(None);
+        };
+
+        let keys = &self.window.partition;
+        let may_spill = level < MAX_LEVELS && !keys.is_empty() && !keys.iter().any(Expr::is_random);
+        match input.read_all(
+            context,
+            &mut self.memory,
+            Order::BYTES_PER_ROW + 2 * size_of::<Value>(),
+            may_spill,
+        )? {
+            (batches, Some(file)) => {
+                let partitions =
+                    input.partition(batches, keys, Partitions::new(&file, level), context)?;
+                self.inputs
+                    .extend(partitions.into_iter().map(|input| (input, level + 1)));
+            }
+            (batches, None) => {
+                let mut all = Batch::concat(batches);
+                all.columns
+                    .push(compute(&self.window, self.ty, &all, context)?);
+                self.ready = Slices::of(all);
+            }
+        }
+        Ok(Some(Batch::default()))
     }
 }
 

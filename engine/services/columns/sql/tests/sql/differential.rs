@@ -8,14 +8,18 @@ use std::env;
 
 const BIGINT: u32 = 20;
 const INTEGER: u32 = 23;
+const BIGINT_ARRAY: u32 = 1016;
+const INTEGER_ARRAY: u32 = 1007;
 const DOUBLE: u32 = 701;
 /// The number of statements for which the tables stay the same.
 const STATEMENTS_PER_SEED: u64 = 500;
 
 fn difference(ours: &Rows, theirs: &Rows) -> Option<String> {
     // Integer arithmetic has 64 bits here.
-    let is_same_type =
-        |(ours, theirs): (&u32, &u32)| ours == theirs || (*ours, *theirs) == (BIGINT, INTEGER);
+    let is_same_type = |(ours, theirs): (&u32, &u32)| {
+        ours == theirs
+            || [(BIGINT, INTEGER), (BIGINT_ARRAY, INTEGER_ARRAY)].contains(&(*ours, *theirs))
+    };
     if ours.types.len() != theirs.types.len()
         || !ours.types.iter().zip(&theirs.types).all(is_same_type)
     {
@@ -54,18 +58,30 @@ fn generated_statements_give_the_results_of_postgres() {
 
     for seed in first.parse().unwrap()..end.parse().unwrap() {
         let (mut ours, mut generator) = (Memory::default(), Generator::new(seed));
-        postgres.run("DROP TABLE IF EXISTS a, b, e").unwrap();
+        postgres.run("DROP TABLE IF EXISTS a, b, e, w").unwrap();
         for sql in generator.setup() {
             postgres.run(&sql).unwrap();
             ours.run(&sql).unwrap();
         }
-        for _ in 0..STATEMENTS_PER_SEED {
-            let sql = generator.query();
-            let found = ours.run(&sql);
-            let Ok(expected) = postgres.run(&sql) else {
+        for number in 0..STATEMENTS_PER_SEED {
+            let sql = match number % 10 {
+                0 => generator.change(),
+                1 => "select * from w order by id".to_owned(),
+                _ => generator.query(),
+            };
+            let Ok(mut expected) = postgres.run(&sql) else {
                 invalid += 1;
+                // Only the service checks keys, so a change that PostgreSQL rejects is not applied.
+                drop((number % 10 > 0).then(|| ours.run(&sql)));
                 continue;
             };
+            let mut found = ours.run(&sql);
+            if sql.contains(" returning ") {
+                found
+                    .iter_mut()
+                    .chain([&mut expected])
+                    .for_each(|rows| rows.values.sort());
+            }
             valid += 1;
             let located = |problem| format!("seed {seed}: {sql}\n    {problem}");
             match found {

@@ -4,9 +4,18 @@ use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 /// Each rule has a name and alternatives, one per line. In them, `<name>` applies a rule, `[a|b]` picks a text, and
 /// `@` is the table in scope. `<y:name>` applies a rule with table `y` in scope. The alternatives before a line with
-/// `-` are not recursive.
+/// `-` are not recursive. `⟦`, `⟧`, `¦` and `©` stand for `[`, `]`, `|` and `@`.
 const GRAMMAR: &str = include_str!("grammar.txt");
-const COLUMNS: &str = "id int, k int, n bigint, m numeric(9,2), f float8, t text, d date, ts timestamp, tz timestamptz, b bool";
+const COLUMNS: &str = "id int, k int, n bigint, m numeric(9,2), f float8, t text, d date, ts timestamp, tz timestamptz, b bool, r int[], j jsonb";
+const ARRAYS: [&str; 5] = ["{}", "{1}", "{2,1,2}", "{NULL,3}", "{10,-1}"];
+const DOCUMENTS: [&str; 6] = [
+    r#"{"a": 1, "bb": {"a": [1, "x", null]}}"#,
+    r#"{"bb": 2.50, "a": null, "c": "é\"t"}"#,
+    "[1, [2], {\"a\": true}]",
+    "{}",
+    "7",
+    r#""a""#,
+];
 const ZONES: [&str; 5] = [
     "UTC",
     "America/Los_Angeles",
@@ -64,6 +73,7 @@ impl Generator {
                 statements.push(format!("INSERT INTO {table} VALUES {}", rows.join(", ")));
             }
         }
+        statements.push("CREATE TABLE w (id int PRIMARY KEY, n bigint DEFAULT 5, m numeric(9,2) CHECK (m < 1e5), t varchar(20) UNIQUE, c char(4))".into());
         statements
     }
 
@@ -87,6 +97,8 @@ impl Generator {
             ts,
             tz,
             self.rng.random_bool(0.5).to_string(),
+            format!("'{}'", self.pick(&ARRAYS)),
+            format!("'{}'", self.pick(&DOCUMENTS)),
         ];
         let values = values.map(|value| {
             if self.rng.random_bool(0.15) {
@@ -100,6 +112,11 @@ impl Generator {
 
     pub fn query(&mut self) -> String {
         self.apply("query", "x", 4)
+    }
+
+    /// Returns a statement that changes table `w`, or a setting.
+    pub fn change(&mut self) -> String {
+        self.apply("change", "x", 3)
     }
 
     fn apply(&mut self, rule: &str, table: &str, depth: u32) -> String {
@@ -127,6 +144,10 @@ impl Generator {
             rest = &rest[first.len_utf8()..];
             match first {
                 '@' => sql += table,
+                '⟦' => sql.push('['),
+                '⟧' => sql.push(']'),
+                '¦' => sql.push('|'),
+                '©' => sql.push('@'),
                 '<' if rest.starts_with(char::is_alphabetic) => {
                     let reference;
                     (reference, rest) = rest.split_once('>').unwrap();

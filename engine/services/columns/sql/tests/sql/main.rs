@@ -6,6 +6,7 @@
 )]
 
 mod differential;
+mod executor;
 mod generate;
 mod logic;
 mod memory;

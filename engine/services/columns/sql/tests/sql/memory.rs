@@ -2,110 +2,240 @@
 
 use crate::{Database, Rows};
 use holdfast_sql::{
-    Batch, Budget, Catalog, Context, Dialect, Environment, Error, ErrorKind, Field, FileName,
-    Files, Moment, Name, Planner, Query, Result, Scanned, SessionZone, Statement, Table, Type,
-    Value, parse, statement::Control,
+    Array, Batch, Budget, Catalog, ColumnRules, Command, Context, Dialect, Environment, Error,
+    ErrorKind, Field, FileName, Files, Moment, Name, Planner, Query, Result, Scanned, Scratch,
+    SessionZone, SqlType, Statement, Table, TableRules, Task, Type, Value,
+    command::{Constraint, Write},
+    list, parse_in,
+    statement::Control,
 };
-use std::{cell::Cell, collections::BTreeMap, ops::Range};
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    thread::JoinHandle,
+};
 
 #[derive(Default)]
 pub struct Memory {
-    tables: BTreeMap<String, (Vec<Field>, Vec<Batch>)>,
-    environment: Environment,
+    /// The rules and the row groups of each table. The last column holds the row ids.
+    tables: BTreeMap<String, (TableRules, Vec<Batch>)>,
+    next_row: i64,
+    pub environment: Environment,
     zone: SessionZone,
     /// The number of steps after which a query is cancelled.
     pub max_steps: Option<u32>,
+    /// The memory budget, if it is not the default.
+    pub max_bytes: Option<usize>,
+    pub workers: usize,
+    /// The number of bytes that queries have written to temporary files.
+    pub spilled: Cell<usize>,
 }
 
 impl Catalog for Memory {
     fn table(&self, name: &Name, _: Option<Moment>) -> Result<Table> {
         let missing = || ErrorKind::NoTable.because(format!("table {name} does not exist"));
-        let (fields, batches) = self.tables.get(&name.table).cloned().ok_or_else(missing)?;
-        Ok(Table::in_memory(&name.table, fields, batches))
+        let (rules, batches) = self.tables.get(&name.table).ok_or_else(missing)?;
+        let columns = rules
+            .columns
+            .iter()
+            .cloned()
+            .chain([Field::new("_row", Type::Int64).into()]);
+        let (fields, subtypes) = columns
+            .map(|column: ColumnRules| (column.field, column.subtype))
+            .unzip();
+        Ok(Table {
+            hidden: 1,
+            ..Table::in_memory(&name.table, fields, batches.clone()).with_subtypes(subtypes)
+        })
     }
 }
 
-struct NoFiles;
+#[derive(Default)]
+struct Machine {
+    workers: usize,
+    threads: Vec<JoinHandle<()>>,
+    spilled: usize,
+}
 
-impl Files for NoFiles {
+impl Files for Machine {
     fn read(&mut self, _: FileName, _: Range<u64>) -> Result<Vec<u8>> {
         Err(Error::unsupported("reading a file"))
     }
-}
 
-fn batches(query: Query, max_steps: Option<u32>) -> Result<Vec<Batch>> {
-    let steps = Cell::new(0);
-    let budget = Budget::new(64 << 20);
-    let mut context = Context {
-        files: &mut NoFiles,
-        budget: &budget,
-        is_wanted: &|| max_steps.is_none_or(|max| steps.replace(steps.get() + 1) < max),
-        scanned: Scanned::default(),
-    };
-    assert!(!query.explain().is_empty());
-    let mut cursor = query.run();
-    let batches = std::iter::from_fn(|| cursor.next(&mut context).transpose()).collect();
-    drop(cursor);
-    assert_eq!(budget.used(), 0, "a finished query holds no memory");
-    batches
+    fn create_scratch(&mut self) -> Option<Scratch> {
+        Some(Box::new(Vec::<u8>::new()))
+    }
+
+    fn write_scratch(&mut self, file: &mut Scratch, bytes: &[u8]) -> Result<()> {
+        file.downcast_mut::<Vec<u8>>()
+            .unwrap()
+            .extend_from_slice(bytes);
+        self.spilled += bytes.len();
+        Ok(())
+    }
+
+    fn read_scratch(&mut self, file: &Scratch, range: Range<u64>) -> Result<Vec<u8>> {
+        Ok(
+            file.downcast_ref::<Vec<u8>>().unwrap()[range.start as usize..range.end as usize]
+                .to_vec(),
+        )
+    }
+
+    fn workers(&self) -> usize {
+        self.workers
+    }
+
+    fn spawn(&mut self, task: Task) {
+        self.threads
+            .push(std::thread::spawn(|| task(&mut Machine::default())));
+    }
 }
 
 impl Memory {
+    fn batches(&self, query: Query) -> Result<Vec<Batch>> {
+        let steps = Cell::new(0);
+        let budget = Budget::new(self.max_bytes.unwrap_or(64 << 20));
+        let mut machine = Machine {
+            workers: self.workers,
+            ..Machine::default()
+        };
+        let mut context = Context {
+            files: &mut machine,
+            budget: &budget,
+            is_wanted: &|| {
+                self.max_steps
+                    .is_none_or(|max| steps.replace(steps.get() + 1) < max)
+            },
+            scanned: Scanned::default(),
+        };
+        assert!(!query.explain().is_empty());
+        let mut cursor = query.run();
+        let batches = std::iter::from_fn(|| cursor.next(&mut context).transpose()).collect();
+
+        drop(cursor);
+        machine
+            .threads
+            .into_iter()
+            .for_each(|thread| thread.join().unwrap());
+        self.spilled.update(|bytes| bytes + machine.spilled);
+        assert_eq!(budget.used(), 0, "a finished query holds no memory");
+        batches
+    }
+
     fn execute(&mut self, sql: &str) -> Result<Rows> {
-        let Some((statement, _)) = parse(sql, Dialect::Postgres)?.pop() else {
+        let Some(parsed) = parse_in(sql, self.environment.dialect, None)?.pop() else {
             return Ok(Rows::default());
         };
-        let mut planner = Planner::new(self, &self.environment);
-        match &statement {
-            Statement::Query(select) => return self.rows(planner.query(select)?),
-            Statement::Create(create) => {
-                let fields = create.columns.iter().map(|column| column.field.clone());
-                self.tables
-                    .insert(create.name.table.clone(), (fields.collect(), Vec::new()));
+        match parsed.command {
+            Command::Basic(Statement::Query(select)) => {
+                let query = Planner::new(self, &self.environment).query(&select)?;
+                let types = query.types.clone();
+                return self.rows(&types, self.batches(query)?);
             }
-            Statement::Insert(target, rows) => {
-                let fields = self.table(&target.table, None)?.fields.into_iter();
-                let targets: Vec<_> = fields.map(|field| (field, Value::Null)).collect();
-                let added = batches(planner.insertion(rows, &targets)?, self.max_steps)?;
-                self.tables
-                    .entry(target.table.table.clone())
-                    .or_default()
-                    .1
-                    .extend(added);
+            Command::Write(write) => return self.write(&write),
+            Command::CreateTable(create, options) => {
+                let mut rules = TableRules::new(create.name.clone(), Vec::new());
+                for (column, options) in create.columns.into_iter().zip(options.columns) {
+                    let rules = rules.columns.push_mut(column.field.into());
+                    (rules.subtype, rules.default) = (options.subtype, column.default);
+                }
+                for constraint in options.constraints {
+                    match constraint {
+                        Constraint::Key(name, _, columns) => rules
+                            .keys
+                            .push((name.unwrap_or_default(), rules.places(&columns)?)),
+                        Constraint::Check(name, sql) => {
+                            rules.checks.push((name.unwrap_or_default(), sql))
+                        }
+                        _ => {}
+                    }
+                }
+                self.tables.insert(create.name.table, (rules, Vec::new()));
             }
-            Statement::Control(Control::Set(name, Some(value))) if name == "timezone" => {
-                self.zone = SessionZone::parse(value)?;
+            Command::Basic(Statement::Control(Control::Set(name, Some(value))))
+                if name == "timezone" =>
+            {
+                self.zone = SessionZone::parse(&value)?;
                 self.environment
                     .settings
-                    .insert(name.clone(), self.zone.name().to_owned());
+                    .insert(name, self.zone.name().to_owned());
             }
             _ => return Err(Error::unsupported(sql)),
         }
         Ok(Rows::default())
     }
 
-    fn rows(&self, query: Query) -> Result<Rows> {
-        let fields = query.fields.clone();
-        let mut values = Vec::new();
-        for mut batch in batches(query, self.max_steps)? {
-            for (column, field) in batch.columns.iter_mut().zip(&fields) {
-                *column = self.zone.localize(field.ty, column.clone());
+    /// Runs a write. Keys are not checked.
+    fn write(&mut self, write: &Write) -> Result<Rows> {
+        self.table(&write.table, None)?;
+        let (rules, mut stored) = self.tables[&write.table.table].clone();
+        let mut planner = Planner::new(self, &self.environment);
+        let (plan, checks) = (planner.write(write, &rules)?, planner.checks(&rules)?);
+
+        let (mut deleted, mut returned) = (BTreeSet::new(), Vec::new());
+        for batch in self.batches(plan.query.clone())? {
+            let mut written = plan.split(batch);
+            if !written.deleted.into_iter().all(|id| deleted.insert(id)) {
+                return Err(ErrorKind::Cardinality.because("a row is changed twice"));
             }
-            let text = |(value, field): (Value, &Field)| match value {
-                Value::Null => None,
-                _ if field.ty == Type::Bool => Some(field.ty.show(&value)[..1].to_owned()),
-                _ => Some(field.ty.show(&value)),
-            };
-            values.extend(
-                (0..batch.rows)
-                    .map(|row| batch.row(row).into_iter().zip(&fields).map(text).collect()),
+            if written.inserted.rows > 0 {
+                checks.check(&written.inserted)?;
+                written.inserted.columns.push(Array::ints(
+                    (self.next_row..).take(written.inserted.rows).collect(),
+                ));
+                self.next_row += written.inserted.rows as i64;
+                stored.push(written.inserted);
+            }
+            returned.extend((!plan.returned.is_empty()).then_some(written.returned));
+        }
+
+        for batch in stored.iter_mut().filter(|_| !deleted.is_empty()) {
+            let ids = batch.columns[rules.columns.len()].values();
+            *batch = batch.filter(
+                &ids.map(|id| !deleted.contains(&(id.int() as u64)))
+                    .collect(),
             );
         }
-        let types = fields
-            .iter()
-            .map(|field| field.ty.in_postgres().0)
-            .collect();
-        Ok(Rows { types, values })
+        self.tables
+            .insert(write.table.table.clone(), (rules, stored));
+        self.rows(
+            &Vec::from_iter(plan.returned.iter().map(|(_, ty)| *ty)),
+            returned,
+        )
+    }
+
+    fn rows(&self, types: &[SqlType], batches: Vec<Batch>) -> Result<Rows> {
+        let is_clickhouse = self.environment.dialect == Dialect::ClickHouse;
+        let text = |(value, ty): (Value, &SqlType)| match value {
+            Value::Null => Ok(None),
+            _ if is_clickhouse && (ty.element().is_some() || ty.to_string() == "map") => {
+                list::in_clickhouse(*ty, &value).map(Some)
+            }
+            Value::Bool(truth) if is_clickhouse => Ok(Some(u8::from(truth).to_string())),
+            Value::Bool(_) => Ok(Some(ty.ty.show(&value)[..1].to_owned())),
+            _ => Ok(Some(ty.ty.show(&value))),
+        };
+        let mut values = Vec::new();
+        for mut batch in batches {
+            for (column, ty) in batch.columns.iter_mut().zip(types) {
+                *column = ty.for_output(column.clone(), &self.zone);
+            }
+            for row in 0..batch.rows {
+                values.push(
+                    batch
+                        .row(row)
+                        .into_iter()
+                        .zip(types)
+                        .map(text)
+                        .collect::<Result<_>>()?,
+                );
+            }
+        }
+        Ok(Rows {
+            types: types.iter().map(|ty| ty.oid()).collect(),
+            values,
+        })
     }
 }
 

@@ -75,6 +75,7 @@ fn no_statement_panics() {
         }
         statements.retain(|sql| !sql.starts_with("CREATE") && !sql.starts_with("INSERT"));
         statements.extend((0..200).map(|_| generator.query()));
+        statements.extend((0..30).map(|_| generator.change()));
 
         for _ in 0..2000 {
             let [one, other] = [(); 2].map(|()| statements.choose(&mut rng).unwrap());

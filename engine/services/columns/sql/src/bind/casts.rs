@@ -1,0 +1,217 @@
+//! Explicit type conversions, and the conversion of results for output.
+
+use super::{Planner, calls::planned, coerce::is_open};
+use crate::{
+    Error, ErrorKind, Result, SqlType, Subtype, Type, Value,
+    eval::{can_cast, cast_value},
+    expr::{Expr, Kind},
+    parse::type_of,
+    time::Interval,
+};
+use sqlparser::ast::DataType;
+
+fn cannot_cast<T>(from: SqlType, to: SqlType) -> Result<T> {
+    Err(ErrorKind::Type.because(format!("cannot cast {from} to {to}")))
+}
+
+/// Reports the error of a call with constant arguments now, instead of when it is evaluated.
+fn checked(call: Expr, argument_is_constant: bool) -> Result<Expr> {
+    if argument_is_constant {
+        call.constant()?;
+    }
+    Ok(call)
+}
+
+impl Planner<'_> {
+    /// Binds `CAST`.
+    pub(super) fn cast(&mut self, expr: Expr, written: &DataType) -> Result<Expr> {
+        let (to, text) = (type_of(written)?.0, written.to_string());
+        let (from, ty) = (expr.sql_type(), to.ty);
+        let is_whole = ty.is_integer() || to == SqlType::UINT64;
+        match expr.value() {
+            _ if self.is_clickhouse() && is_whole && expr.ty.is_number() => self
+                .call("trunc", vec![expr])
+                .and_then(|whole| self.convert(whole, to)),
+            _ if ty != Type::NUMERIC || text.contains('(') => {
+                let converted = self.convert(expr, to)?;
+                Ok(if converted.subtype == Subtype::Widened {
+                    converted.refined(Subtype::None)
+                } else {
+                    converted
+                })
+            }
+            // A cast to `numeric` without a precision keeps the digits of the value.
+            Some(text @ Value::Text(_)) if is_open(&expr) => Type::read_number(&text.text())
+                .and_then(|(ty, value)| self.cast(Expr::literal(ty, value), written)),
+            _ => self.convert(
+                expr,
+                from.ty
+                    .digits()
+                    .map_or(ty, |(whole, scale)| Type::decimal(whole, scale)),
+            ),
+        }
+    }
+
+    /// Converts as `CAST` does.
+    pub(super) fn convert(&mut self, expr: Expr, to: impl Into<SqlType>) -> Result<Expr> {
+        let (from, to) = (expr.sql_type(), to.into());
+        match &expr.kind {
+            Kind::Parameter(number) if is_open(&expr) => {
+                // The name of an object is sent as text.
+                let sent = if to.subtype.is_object_name() {
+                    from
+                } else {
+                    to.unbounded()
+                };
+                self.parameters[*number] = sent.ty;
+                self.parameter_subtypes.insert(*number, sent.subtype);
+            }
+            Kind::Literal(Value::Null) => {}
+            _ if from == to => return Ok(expr),
+            _ if to.subtype != Subtype::None && to.subtype != Subtype::Widened => {
+                return Ok(self.to_subtype(expr, to)?.refined(to.subtype));
+            }
+            _ => {
+                let plain = self.without_subtype(expr, to)?;
+                return self.convert_plain(plain, to.ty);
+            }
+        }
+        let cast = expr.cast(to.ty);
+        Ok(
+            if to.subtype == Subtype::None && cast.subtype == Subtype::Widened {
+                cast
+            } else {
+                cast.refined(to.subtype)
+            },
+        )
+    }
+
+    /// Converts a value without a subtype.
+    fn convert_plain(&mut self, expr: Expr, ty: Type) -> Result<Expr> {
+        if !can_cast(expr.ty, ty) {
+            return cannot_cast(expr.sql_type(), ty.into());
+        }
+        if let Some(cast) = self.zoned_cast(&expr, ty) {
+            return checked(cast, expr.value().is_some());
+        }
+        let Some(value) = expr.value() else {
+            return Ok(expr.cast(ty));
+        };
+        let subtype = match ty {
+            Type::Int64 if expr.fits_integer() => Subtype::Widened,
+            Type::Interval if is_open(&expr) && Interval::is_in_hours(&value.text()) => {
+                Subtype::Hours
+            }
+            _ => Subtype::None,
+        };
+        Ok(Expr::literal(ty, cast_value(value.clone(), expr.ty, ty)?).refined(subtype))
+    }
+
+    /// Returns a value of a plain type that can be converted to `to` in its place.
+    fn without_subtype(&mut self, expr: Expr, to: SqlType) -> Result<Expr> {
+        let (from, is_text) = (expr.sql_type(), to.ty == Type::Text);
+        let plain = match from.subtype {
+            Subtype::Widened => return Ok(expr),
+            Subtype::Vector if is_text => {
+                self.call("array_to_string", vec![expr, Expr::text(" ")])?
+            }
+            Subtype::Record if to.ty != Type::Json => {
+                return Err(Error::unsupported("a row value outside a JSON function"));
+            }
+            Subtype::Array(_) | Subtype::Map(..) if is_text && self.is_clickhouse() => {
+                planned(":clickhouse_text", Type::Text, vec![expr])
+            }
+            Subtype::Array(_) | Subtype::OidArray | Subtype::Map(..) | Subtype::Vector
+                if !is_text =>
+            {
+                return cannot_cast(from, to);
+            }
+            Subtype::Hours if is_text => planned(":hours_text", Type::Text, vec![expr]),
+            Subtype::Jsonb if to.ty.is_number() || to.ty == Type::Bool => {
+                let text = planned(":json_scalar", Type::Text, vec![expr]);
+                if to.ty.is_integer() {
+                    text.cast(Type::NUMERIC)
+                } else {
+                    text
+                }
+            }
+            subtype if subtype.is_object_name() && is_text => self.object_name_of(expr)?,
+            _ => expr,
+        };
+        Ok(plain.refined(Subtype::None))
+    }
+
+    /// Converts to the representation of a subtype.
+    fn to_subtype(&mut self, expr: Expr, to: SqlType) -> Result<Expr> {
+        let (from, is_constant) = (expr.sql_type(), expr.value().is_some());
+        let is_text = from.ty == Type::Text && !from.subtype.is_composite();
+        match to.subtype {
+            Subtype::Array(_) | Subtype::OidArray | Subtype::Vector | Subtype::Map(..) => {
+                let is_possible = match (from.element(), to.element()) {
+                    (Some(from), Some(to)) => can_cast(from.ty, to.ty),
+                    _ => {
+                        is_text
+                            || from.ty == Type::Json
+                            || matches!(
+                                (from.subtype, to.subtype),
+                                (Subtype::Map(..), Subtype::Map(..))
+                            )
+                    }
+                };
+                if !is_possible {
+                    return cannot_cast(from, to);
+                }
+                checked(
+                    planned(
+                        ":array_cast",
+                        Type::Text,
+                        vec![expr, Expr::text("{}").refined(to.subtype)],
+                    ),
+                    is_constant,
+                )
+            }
+            Subtype::Jsonb => checked(
+                planned(":jsonb", Type::Json, vec![self.convert(expr, Type::Json)?]),
+                is_constant,
+            ),
+            Subtype::Varchar(length) | Subtype::Char(length) => {
+                let mut text = self.convert(expr, Type::Text)?;
+                if length > 0 {
+                    text = planned("left", Type::Text, vec![text, Expr::int(length.into())]);
+                }
+                let is_trimmed = matches!(from.subtype, Subtype::Char(_)) && length == 0;
+                Ok(if matches!(to.subtype, Subtype::Char(_)) && !is_trimmed {
+                    planned("rtrim", Type::Text, vec![text])
+                } else {
+                    text
+                })
+            }
+            Subtype::UInt64 => {
+                let number = self.convert(expr, to.ty)?;
+                checked(planned(":unsigned", to.ty, vec![number]), is_constant)
+            }
+            subtype if subtype.is_object_name() && is_text => {
+                checked(self.object_id_of(expr, subtype)?, is_constant)
+            }
+            Subtype::Record => cannot_cast(from, to),
+            _ => self.convert(expr, to.ty),
+        }
+    }
+
+    /// Converts a result to the form in which a client receives it.
+    pub(super) fn for_client(&mut self, expr: Expr) -> Result<Expr> {
+        match expr.subtype {
+            Subtype::Char(length @ 1..) if !self.is_clickhouse() => {
+                let subtype = expr.subtype;
+                Ok(
+                    planned("rpad", Type::Text, vec![expr, Expr::int(length.into())])
+                        .refined(subtype),
+                )
+            }
+            Subtype::Record | Subtype::Vector => self.convert(expr, Type::Text),
+            Subtype::Map(..) if !self.is_clickhouse() => self.call("to_json", vec![expr]),
+            subtype if subtype.is_object_name() => self.convert(expr, Type::Text),
+            _ => Ok(expr),
+        }
+    }
+}

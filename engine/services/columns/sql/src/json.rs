@@ -1,0 +1,265 @@
+//! A JSON tree that keeps the text of numbers, so that no digit is lost.
+
+use crate::{ErrorKind, Result, SqlType, Subtype, Type, Value, excerpt, list};
+use serde::{Deserialize, Deserializer, de};
+use serde_json::value::RawValue;
+use std::fmt;
+
+/// The maximum nesting depth.
+const MAX_DEPTH: usize = 100;
+/// The largest exponent that is expanded into digits.
+const MAX_EXPONENT: usize = 400;
+
+/// A `jsonb` value. An object's members are unique, and sorted by length and then by name.
+#[derive(Clone, Debug)]
+pub(crate) enum Json {
+    /// `null`, `true`, `false` or a number.
+    Literal(String),
+    String(String),
+    Array(Vec<Json>),
+    Object(Vec<(String, Json)>),
+}
+
+/// The members of an object, in their order and with duplicates.
+struct Members<'a>(Vec<(String, &'a RawValue)>);
+
+impl<'de> Deserialize<'de> for Members<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> std::result::Result<Self, D::Error> {
+        deserializer.deserialize_map(Members(Vec::new()))
+    }
+}
+
+impl<'de> de::Visitor<'de> for Members<'de> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: de::MapAccess<'de>>(
+        mut self,
+        mut map: A,
+    ) -> std::result::Result<Self, A::Error> {
+        while let Some(member) = map.next_entry()? {
+            self.0.push(member);
+        }
+        Ok(self)
+    }
+}
+
+/// Returns the members of an object, or `None` for other JSON.
+pub(crate) fn members(json: &str) -> Option<Vec<(String, &str)>> {
+    let Members(members) = serde_json::from_str(json).ok()?;
+    Some(
+        members
+            .into_iter()
+            .map(|(name, value)| (name, value.get()))
+            .collect(),
+    )
+}
+
+/// Returns the elements of an array, or `None` for other JSON.
+pub(crate) fn elements(json: &str) -> Option<Vec<&str>> {
+    let elements: Vec<&RawValue> = serde_json::from_str(json).ok()?;
+    Some(elements.into_iter().map(RawValue::get).collect())
+}
+
+/// Returns a string without its quotes, null for `null`, and other JSON as it is.
+pub(crate) fn unquoted(json: &str) -> Value {
+    match json.trim_ascii() {
+        "null" => Value::Null,
+        json => serde_json::from_str::<String>(json)
+            .unwrap_or_else(|_| json.to_owned())
+            .into(),
+    }
+}
+
+/// Returns the type name that `json_typeof` reports.
+pub(crate) fn type_name(json: &str) -> &'static str {
+    match json.trim_ascii().as_bytes().first() {
+        Some(b'{') => "object",
+        Some(b'[') => "array",
+        Some(b'"') => "string",
+        Some(b't' | b'f') => "boolean",
+        Some(b'n') => "null",
+        _ => "number",
+    }
+}
+
+pub(crate) fn quoted(text: &str) -> String {
+    serde_json::to_string(text).expect("a string encodes")
+}
+
+/// Converts a value as `to_json` does.
+pub(crate) fn of_value(ty: SqlType, value: &Value) -> Result<String> {
+    if value.is_null() {
+        return Ok("null".into());
+    }
+    if let Some(element) = ty.element() {
+        let values = list::read(element.ty, &value.text())?;
+        let elements: Result<Vec<_>> = values
+            .iter()
+            .map(|value| of_value(element, value))
+            .collect();
+        return Ok(format!("[{}]", elements?.join(",")));
+    }
+    if let Subtype::Map(key, item) = ty.subtype {
+        let member = |pair: &[Value]| {
+            Ok(format!(
+                "{}:{}",
+                quoted(&key.show(&pair[0])),
+                of_value(item.into(), &pair[1])?
+            ))
+        };
+        let members: Result<Vec<_>> = list::entries([key, item], value)?
+            .chunks_exact(2)
+            .map(member)
+            .collect();
+        return Ok(format!("{{{}}}", members?.join(",")));
+    }
+
+    let text = ty.ty.show(value);
+    Ok(match ty.ty {
+        Type::Json | Type::Bool => text,
+        number if number.is_number() && value.float().is_finite() => text,
+        Type::Timestamp | Type::TimestampTz => {
+            quoted(&text.replacen(' ', "T", 1).replace("+00", "+00:00"))
+        }
+        _ => quoted(&text),
+    })
+}
+
+/// Writes a number without an exponent.
+fn plain_number(text: &str) -> Option<String> {
+    let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let exponent = exponent
+        .parse::<isize>()
+        .ok()
+        .filter(|exponent| exponent.unsigned_abs() <= MAX_EXPONENT)?;
+    let zeros = "0".repeat(exponent.unsigned_abs());
+    let digits = format!("{}{fraction}", whole.trim_start_matches('-'));
+    let places = (fraction.len() as isize - exponent).max(0) as usize;
+    let digits = match exponent < 0 {
+        true => zeros + &digits,
+        false => digits + &zeros[fraction.len().min(zeros.len())..],
+    };
+
+    let (whole, fraction) = digits.split_at(digits.len() - places);
+    let sign = if text.starts_with('-') && digits.contains(|digit| digit != '0') {
+        "-"
+    } else {
+        ""
+    };
+    let point = if places > 0 { "." } else { "" };
+    Some(format!(
+        "{sign}{:0>1}{point}{fraction}",
+        whole.trim_start_matches('0')
+    ))
+}
+
+impl Json {
+    pub fn parse(text: &str) -> Result<Json> {
+        let json = serde_json::from_str::<&RawValue>(text)
+            .ok()
+            .and_then(|raw| Json::of(raw.get(), 0));
+        json.ok_or_else(|| {
+            ErrorKind::Value.because(format!(
+                "\"{}\" is not a valid jsonb with at most {MAX_DEPTH} levels",
+                excerpt(text)
+            ))
+        })
+    }
+
+    fn of(text: &str, depth: usize) -> Option<Json> {
+        Some(match type_name(text) {
+            _ if depth > MAX_DEPTH => return None,
+            "object" => {
+                let member = |(name, value)| Some((name, Json::of(value, depth + 1)?));
+                Json::object(
+                    members(text)?
+                        .into_iter()
+                        .map(member)
+                        .collect::<Option<_>>()?,
+                )
+            }
+            "array" => Json::Array(
+                elements(text)?
+                    .into_iter()
+                    .map(|element| Json::of(element, depth + 1))
+                    .collect::<Option<_>>()?,
+            ),
+            "string" => Json::String(serde_json::from_str(text).ok()?),
+            "number" => Json::Literal(plain_number(text)?),
+            _ => Json::Literal(text.to_owned()),
+        })
+    }
+
+    /// Builds an object. Of several members with the same name, the last one is kept.
+    pub fn object(mut members: Vec<(String, Json)>) -> Json {
+        members.reverse();
+        members.sort_by(|(one, _), (other, _)| (one.len(), one).cmp(&(other.len(), other)));
+        members.dedup_by(|(one, _), (other, _)| one == other);
+        Json::Object(members)
+    }
+
+    /// Removes trailing zeros from numbers, so that equal values have the same text.
+    pub fn trim_numbers(&mut self) {
+        match self {
+            Json::Literal(number) if number.contains('.') => {
+                number.truncate(number.trim_end_matches('0').trim_end_matches('.').len())
+            }
+            Json::Array(elements) => elements.iter_mut().for_each(Json::trim_numbers),
+            Json::Object(members) => members
+                .iter_mut()
+                .for_each(|(_, value)| value.trim_numbers()),
+            _ => {}
+        }
+    }
+
+    /// Evaluates `@>` below the top level. The numbers must be trimmed.
+    pub fn contains(&self, other: &Json) -> bool {
+        match (self, other) {
+            (Json::Object(own), Json::Object(wanted)) => wanted.iter().all(|(name, wanted)| {
+                own.iter()
+                    .any(|(own, value)| own == name && value.contains(wanted))
+            }),
+            (Json::Array(own), Json::Array(wanted)) => wanted
+                .iter()
+                .all(|wanted| own.iter().any(|own| own.contains(wanted))),
+            (Json::Literal(own), Json::Literal(wanted))
+            | (Json::String(own), Json::String(wanted)) => own == wanted,
+            _ => false,
+        }
+    }
+}
+
+impl fmt::Display for Json {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let separator = |at: usize| if at > 0 { ", " } else { "" };
+        match self {
+            Json::Literal(text) => f.write_str(text),
+            Json::String(text) => f.write_str(&quoted(text)),
+            Json::Array(elements) => {
+                f.write_str("[")?;
+                for (at, element) in elements.iter().enumerate() {
+                    write!(f, "{}{element}", separator(at))?;
+                }
+                f.write_str("]")
+            }
+            Json::Object(members) => {
+                f.write_str("{")?;
+                for (at, (name, value)) in members.iter().enumerate() {
+                    write!(f, "{}{}: {value}", separator(at), quoted(name))?;
+                }
+                f.write_str("}")
+            }
+        }
+    }
+}
+
+impl From<Json> for Value {
+    fn from(json: Json) -> Value {
+        json.to_string().into()
+    }
+}

@@ -1,0 +1,204 @@
+//! Rewrites the ClickHouse syntax that `sqlparser` lacks into syntax that it has.
+
+use super::precedence::is_word;
+use sqlparser::{
+    ast::{Join, JoinOperator},
+    tokenizer::{Token, TokenWithSpan},
+};
+
+/// The quote that marks the name of a `WITH` query as that of a scalar: `WITH 2 AS k` becomes `WITH [k] AS (SELECT 2)`.
+pub(crate) const SCALAR_QUOTE: char = '[';
+
+/// Which of the matching rows a join keeps.
+///
+/// `GLOBAL` has no meaning without shards, so it is removed, and then marks the other two: `ANY` becomes `GLOBAL [LEFT]`,
+/// and `ASOF` becomes `GLOBAL INNER` or `GLOBAL LEFT OUTER`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Strictness {
+    All,
+    Any,
+    AsOf,
+}
+
+impl Strictness {
+    /// Returns the strictness of a join in the ClickHouse dialect.
+    pub fn of(join: &Join) -> Strictness {
+        match join.join_operator {
+            _ if !join.global => Strictness::All,
+            JoinOperator::Join(_) | JoinOperator::Left(_) => Strictness::Any,
+            _ => Strictness::AsOf,
+        }
+    }
+}
+
+type Tokens = Vec<TokenWithSpan>;
+
+pub(super) fn rewrite(tokens: Tokens) -> Tokens {
+    let mut rewritten = Tokens::with_capacity(tokens.len());
+    // The token that closes each open parenthesis.
+    let mut closers = Vec::new();
+    let mut rest = &tokens[..];
+    while let [first, after @ ..] = rest {
+        let like = |token| TokenWithSpan::new(token, first.span);
+        let opens = after
+            .first()
+            .is_some_and(|next| next.token == Token::LParen);
+        rest = after;
+        match &first.token {
+            // Codecs cannot change a result.
+            token if opens && is_word(token, "CODEC") && ends_operand(&rewritten) => {
+                rest = &after[item_length(after, true)..]
+            }
+            Token::Word(word) if opens && word.value == "Array" && word.quote_style.is_none() => {
+                rewritten.extend([first.clone(), like(Token::Lt)]);
+                closers.push(Token::Gt);
+                rest = &after[1..];
+            }
+            Token::LParen => {
+                closers.push(Token::RParen);
+                rewritten.push(first.clone());
+            }
+            Token::RParen => rewritten.push(like(closers.pop().unwrap_or(Token::RParen))),
+            // Rows are always read as if they were merged.
+            token if is_word(token, "FINAL") && follows_table(&rewritten) => {}
+            token if is_word(token, "JOIN") => {
+                mark_join(&mut rewritten);
+                rewritten.push(first.clone());
+            }
+            _ => rewritten.push(first.clone()),
+        }
+    }
+    with_scalars(&rewritten)
+}
+
+fn ends_operand(tokens: &[TokenWithSpan]) -> bool {
+    tokens.last().is_some_and(|last| match &last.token {
+        Token::Word(_) => !["SELECT", "AS", "TABLE", "INTO", "EXISTS"]
+            .iter()
+            .any(|word| is_word(&last.token, word)),
+        token => matches!(
+            token,
+            Token::RParen | Token::Gt | Token::Number(..) | Token::SingleQuotedString(_)
+        ),
+    })
+}
+
+/// Returns whether the tokens end with a table and its optional alias.
+fn follows_table(tokens: &[TokenWithSpan]) -> bool {
+    let is_start =
+        |token: &TokenWithSpan| is_word(&token.token, "FROM") || is_word(&token.token, "JOIN");
+    let is_part = |token: &TokenWithSpan| matches!(token.token, Token::Word(_) | Token::Period);
+    let length = tokens
+        .iter()
+        .rev()
+        .take(7)
+        .take_while(|token| is_part(token))
+        .position(is_start);
+    let table = &tokens[tokens.len() - length.unwrap_or(0)..];
+    let is_clause = |token: &TokenWithSpan| {
+        ["WHERE", "PREWHERE", "BY", "ON", "USING", "AND", "OR", "NOT"]
+            .iter()
+            .any(|word| is_word(&token.token, word))
+    };
+    !table.iter().any(is_clause)
+        && table
+            .last()
+            .is_some_and(|last| last.token != Token::Period && !is_word(&last.token, "AS"))
+}
+
+/// Replaces the words before `JOIN`. See [`Strictness`].
+fn mark_join(tokens: &mut Tokens) {
+    let modifiers = [
+        "GLOBAL", "ANY", "ASOF", "ALL", "LEFT", "INNER", "OUTER", "RIGHT", "FULL",
+    ];
+    let count = tokens
+        .iter()
+        .rev()
+        .take_while(|token| modifiers.iter().any(|word| is_word(&token.token, word)))
+        .count();
+    let mut words = tokens.split_off(tokens.len() - count);
+    words.retain(|token| !is_word(&token.token, "GLOBAL") && !is_word(&token.token, "ALL"));
+    let has = |wanted| words.iter().any(|token| is_word(&token.token, wanted));
+    let replacement: &[&str] = match (has("ANY"), has("ASOF"), has("LEFT")) {
+        _ if has("RIGHT") || has("FULL") => &[],
+        (true, false, false) => &["GLOBAL"],
+        (true, false, true) => &["GLOBAL", "LEFT"],
+        (false, true, false) => &["GLOBAL", "INNER"],
+        (false, true, true) => &["GLOBAL", "LEFT", "OUTER"],
+        _ => &[],
+    };
+    match replacement {
+        [] => tokens.extend(words),
+        _ => tokens.extend(
+            replacement
+                .iter()
+                .map(|word| TokenWithSpan::new(Token::make_keyword(word), words[0].span)),
+        ),
+    }
+}
+
+/// Returns the number of tokens up to the next comma or `SELECT` outside brackets, or with `is_group`, the length of the
+/// group in parentheses that comes first.
+fn item_length(tokens: &[TokenWithSpan], is_group: bool) -> usize {
+    let mut depth = 0;
+    for (at, TokenWithSpan { token, .. }) in tokens.iter().enumerate() {
+        match token {
+            Token::LParen | Token::LBracket => depth += 1,
+            Token::RParen if is_group && depth == 1 => return at + 1,
+            Token::RParen | Token::RBracket if depth > 0 => depth -= 1,
+            Token::Comma | Token::RParen | Token::SemiColon if depth == 0 => return at,
+            _ if depth == 0 && (is_word(token, "SELECT") || is_word(token, "WITH")) => return at,
+            _ => {}
+        }
+    }
+    tokens.len()
+}
+
+/// Rewrites the scalars of `WITH` clauses. Those in the value of another scalar are left as they are.
+fn with_scalars(mut rest: &[TokenWithSpan]) -> Tokens {
+    let mut rewritten = Tokens::with_capacity(rest.len());
+    // For each open parenthesis: whether its `WITH` clause is being read.
+    let mut levels = vec![false];
+    while let [first, after @ ..] = rest {
+        rewritten.push(first.clone());
+        rest = after;
+        let is_in_with = levels.last_mut().expect("the first one stays");
+        match &first.token {
+            Token::LParen | Token::LBracket => levels.push(false),
+            Token::RParen | Token::RBracket => levels.truncate((levels.len() - 1).max(1)),
+            token if is_word(token, "SELECT") || *token == Token::SemiColon => *is_in_with = false,
+            token if is_word(token, "WITH") || *is_in_with && *token == Token::Comma => {
+                *is_in_with = true;
+                // A limit keeps the time linear if parentheses are nested too deeply.
+                let (item, after) = after.split_at(if levels.len() < 64 {
+                    item_length(after, false)
+                } else {
+                    0
+                });
+                if let [
+                    value @ ..,
+                    keyword,
+                    TokenWithSpan {
+                        token: Token::Word(name),
+                        span,
+                    },
+                ] = item
+                    && is_word(&keyword.token, "AS")
+                {
+                    let start = [
+                        Token::make_word(&name.value, Some(SCALAR_QUOTE)),
+                        keyword.token.clone(),
+                        Token::LParen,
+                        Token::make_keyword("SELECT"),
+                    ];
+                    rewritten.extend(start.map(|token| TokenWithSpan::new(token, *span)));
+                    rewritten.extend_from_slice(value);
+                    rewritten.push(TokenWithSpan::new(Token::RParen, *span));
+                    rest = after;
+                }
+            }
+            _ => {}
+        }
+    }
+    rewritten
+}

@@ -1,0 +1,129 @@
+//! The groups of an aggregation that are in memory.
+
+use super::{Context, eval_all, fold::Folder, keys::Keys, memory::check_rows};
+use crate::{Batch, Result, Type, expr::Expr, plan};
+use std::{collections::VecDeque, sync::Arc};
+
+/// The keys and aggregates of a `GROUP BY`.
+pub(super) struct Grouping {
+    pub keys: Vec<Expr>,
+    pub calls: Vec<(Type, plan::Aggregate)>,
+}
+
+/// Groups, in order of their first row.
+pub(super) struct Groups {
+    grouping: Arc<Grouping>,
+    pub known: Keys,
+    /// The keys of the groups that have not been returned yet.
+    keys: VecDeque<Batch>,
+    key_bytes: usize,
+    /// The number of rows in each group.
+    sizes: Vec<u64>,
+    pub folders: Vec<Folder>,
+    returned: usize,
+}
+
+impl Groups {
+    pub fn new(grouping: &Arc<Grouping>) -> Groups {
+        let folders = grouping
+            .calls
+            .iter()
+            .map(|(ty, call)| Folder::new(*ty, call.clone()))
+            .collect();
+        Groups {
+            grouping: grouping.clone(),
+            known: Keys::default(),
+            keys: VecDeque::new(),
+            key_bytes: 0,
+            sizes: Vec::new(),
+            folders,
+            returned: 0,
+        }
+    }
+
+    pub fn size(&self) -> usize {
+        self.key_bytes
+            + self.known.size()
+            + self.sizes.len() * 8
+            + self.folders.iter().map(Folder::size).sum::<usize>()
+    }
+
+    /// Returns whether the groups are few compared with the rows.
+    pub fn is_condensed(&self) -> bool {
+        self.sizes.len() as u64 <= 64 + self.sizes.iter().sum::<u64>() / 8
+    }
+
+    /// Returns the group of each row of keys.
+    fn insert(&mut self, keys: &Batch) -> Result<Vec<u32>> {
+        let (numbers, new) = self.known.insert(&keys.columns, keys.rows);
+        if !new.is_empty() {
+            self.key_bytes += self.keys.push_back_mut(keys.take(&new).compact()).size();
+        }
+        self.sizes.resize(self.known.count(), 0);
+        check_rows(self.known.count()).map(|()| numbers)
+    }
+
+    pub fn add(&mut self, batch: &Batch) -> Result<()> {
+        let numbers = self.insert(&Batch {
+            rows: batch.rows,
+            columns: eval_all(&self.grouping.keys, batch)?,
+        })?;
+        self.add_to(batch, &numbers)
+    }
+
+    /// Adds each row to an existing group.
+    pub fn add_to(&mut self, batch: &Batch, numbers: &[u32]) -> Result<()> {
+        match &mut self.sizes[..] {
+            [only] => *only += batch.rows as u64,
+            sizes => numbers.iter().for_each(|group| sizes[*group as usize] += 1),
+        }
+        self.folders
+            .iter_mut()
+            .try_for_each(|folder| folder.add(batch, numbers, self.sizes.len()))
+    }
+
+    /// Adds the groups of later rows.
+    pub fn merge(&mut self, other: Groups) -> Result<()> {
+        let mut numbers = Vec::new();
+        for keys in &other.keys {
+            numbers.extend(self.insert(keys)?);
+        }
+        for (group, size) in numbers.iter().zip(other.sizes) {
+            self.sizes[*group as usize] += size;
+        }
+        self.folders
+            .iter_mut()
+            .zip(other.folders)
+            .try_for_each(|(own, other)| own.merge(other, &numbers, self.sizes.len()))
+    }
+
+    /// Finishes the input. Without keys, there is always one group.
+    pub fn end(&mut self, context: &mut Context<'_>) -> Result<()> {
+        self.known = Keys::default();
+        if self.grouping.keys.is_empty() && self.sizes.is_empty() {
+            self.sizes.push(0);
+            self.keys.push_back(Batch {
+                rows: 1,
+                columns: Vec::new(),
+            });
+        }
+        self.folders
+            .iter_mut()
+            .try_for_each(|folder| folder.end(self.sizes.len(), context))
+    }
+
+    /// Returns the next groups with their results.
+    pub fn next(&mut self) -> Result<Option<Batch>> {
+        let Some(mut batch) = self.keys.pop_front() else {
+            return Ok(None);
+        };
+        let groups = self.returned..self.returned + batch.rows;
+        self.returned = groups.end;
+        for folder in &mut self.folders {
+            batch
+                .columns
+                .push(folder.results(groups.clone(), &self.sizes)?);
+        }
+        Ok(Some(batch))
+    }
+}

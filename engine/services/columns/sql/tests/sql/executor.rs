@@ -1,0 +1,96 @@
+//! Results do not depend on the number of threads, or on whether rows are spilled.
+
+use crate::{Database, memory::Memory};
+
+/// Queries over 60,000 rows in eight row groups. Each holds more than the small budget.
+const LARGE: [&str; 11] = [
+    "SELECT url, count(*), sum(f), min(n), max(url) FROM t GROUP BY url",
+    "SELECT n, k, count(DISTINCT url), avg(DISTINCT id % 7) FROM t GROUP BY n, k",
+    "SELECT count(DISTINCT url), sum(DISTINCT id), count(*), count(DISTINCT k) FROM t",
+    "SELECT id, url, rank() OVER (PARTITION BY k ORDER BY url DESC) FROM t",
+    "SELECT a.id, b.id, b.url FROM t a JOIN t b ON a.url = b.url AND a.id <= b.id",
+    "SELECT a.id, b.url FROM t a LEFT JOIN t b ON a.n = b.id + 1",
+    "SELECT a.id, b.id, b.url FROM t a FULL JOIN t b ON a.n = b.n * 2",
+    "SELECT id FROM t a WHERE NOT EXISTS (SELECT 1 FROM t b WHERE b.url = a.url || '0')",
+    "SELECT id, url FROM t ORDER BY k DESC, f",
+    "SELECT id, url FROM t ORDER BY url DESC LIMIT 40000 OFFSET 5",
+    "SELECT DISTINCT url, n FROM t",
+];
+const SMALL: [&str; 5] = [
+    "SELECT k % 5, count(n), sum(f), stddev(f), min(url), max(n) FROM t GROUP BY 1",
+    "SELECT * FROM t WHERE k > 3 ORDER BY n DESC, f LIMIT 7",
+    "SELECT id FROM t WHERE k = 3 LIMIT 5 OFFSET 40",
+    "SELECT sum(a.f), count(*) FROM t a JOIN (SELECT id, k FROM t WHERE id < 900) b ON a.k = b.k",
+    "SELECT id FROM t WHERE id < 500 AND id IN (SELECT n FROM t)",
+];
+
+fn database() -> Memory {
+    let mut database = Memory::default();
+    database
+        .run("CREATE TABLE t (id int, k int, n bigint, f float8, url text)")
+        .unwrap();
+    let rows = "SELECT g, nullif(g % 300, 7), CASE WHEN g % 50 > 0 THEN g * 7919 % 50021 END, sin(g) * 1e6, \
+                'https://example.org/catalogue/' || g * 31 % 45007 FROM generate_series(1, 60000) g";
+    database.run(&format!("INSERT INTO t {rows}")).unwrap();
+    database
+}
+
+#[test]
+fn threads_do_not_change_a_result() {
+    let mut database = database();
+    for sql in LARGE.iter().step_by(2).chain(&SMALL) {
+        let [alone, parallel] = [0, 3].map(|workers| {
+            database.workers = workers;
+            database.run(sql).unwrap().values
+        });
+        assert!(!alone.is_empty() && alone == parallel, "{sql}");
+    }
+}
+
+#[test]
+fn spilling_does_not_change_a_result() {
+    let mut database = database();
+    database.workers = 1;
+    for sql in LARGE {
+        let [in_memory, spilled] = [None, Some(6 << 20)].map(|max_bytes| {
+            database.max_bytes = max_bytes;
+            let mut rows = database.run(sql).expect(sql).values;
+            assert_eq!(database.spilled.take() > 0, max_bytes.is_some(), "{sql}");
+            if !sql.contains("t ORDER BY") {
+                rows.sort();
+            }
+            rows
+        });
+        assert!(in_memory == spilled, "{sql}");
+    }
+}
+
+#[test]
+fn the_first_rows_are_those_of_the_whole_sort() {
+    let mut database = database();
+    for order in ["n", "n DESC", "k NULLS FIRST, url DESC", "id % 10, -f"] {
+        let sql = format!("SELECT * FROM t WHERE id % 9 > 0 ORDER BY {order}");
+        let all = database.run(&sql).unwrap().values;
+        assert!(
+            database
+                .run(&format!("{sql} LIMIT 30 OFFSET 3"))
+                .unwrap()
+                .values
+                == all[3..33],
+            "{sql}"
+        );
+    }
+}
+
+#[test]
+fn a_range_join_does_not_compare_all_pairs() {
+    let mut database = database();
+    database.max_steps = Some(500);
+    let ranges = "(SELECT g * 10 AS low, g * 10 + 14 AS high FROM generate_series(0, 4999) g) r";
+    let rows = database
+        .run(&format!(
+            "SELECT count(*) FROM t JOIN {ranges} ON id BETWEEN low AND high"
+        ))
+        .unwrap();
+    assert_eq!(rows.values, [[Some("74999".to_owned())]]);
+}

@@ -1,0 +1,260 @@
+//! The catalogues in which the queries of views, and other internal queries, are planned.
+
+use super::Scene;
+use crate::handle::READS;
+use holdfast_columnar::{
+    self as columnar, Column, Schema, Source, ViewDefinition,
+    sql::{
+        Catalog, Command, Dialect, Environment, Error, ErrorKind, ExternalFunction, Moment, Name,
+        Planner, Query, Result, Statement, Table, View, command::RelationKind, parse_in, quote,
+    },
+};
+use std::cell::RefCell;
+
+/// Plans a query that this crate has written.
+pub(crate) fn plan(scene: &Scene, catalog: &dyn Catalog, sql: &str) -> Result<Query> {
+    let environment = Environment {
+        dialect: Dialect::Postgres,
+        parameters: Vec::new(),
+        ..scene.environment.clone()
+    };
+    match parse_in(sql, Dialect::Postgres, None)?.remove(0).command {
+        Command::Basic(Statement::Query(select)) => {
+            Planner::new(catalog, &environment).stored_query(&select)
+        }
+        _ => unreachable!("it is a query"),
+    }
+}
+
+/// Returns the window in which the first row replaces the others.
+pub(crate) fn stored_order(schema: &Schema) -> String {
+    let names = |ids: &[u32]| {
+        Vec::from_iter(
+            schema
+                .places(ids)
+                .into_iter()
+                .map(|at| quote(&schema.columns[at].field.name)),
+        )
+    };
+    let key = names(&schema.sort_by).join(", ");
+    let version: String = names(schema.details.replacing.flatten().as_slice())
+        .iter()
+        .map(|name| format!("{name} DESC, "))
+        .collect();
+    format!(
+        "({}{key} ORDER BY {version}t._row DESC)",
+        if key.is_empty() { "" } else { "PARTITION BY " }
+    )
+}
+
+/// A catalogue of a few tables.
+pub(crate) struct Fixed(pub Vec<(&'static str, Table)>);
+
+impl Catalog for Fixed {
+    fn table(&self, name: &Name, _: Option<Moment>) -> Result<Table> {
+        let found = self.0.iter().find(|(own, _)| *own == name.table);
+        Ok(found
+            .expect("internal queries name only their own tables")
+            .1
+            .clone())
+    }
+}
+
+impl Scene {
+    /// Returns the query behind a view or a replacing table. `name_of` names or hides each column.
+    pub(super) fn view_of(
+        &self,
+        name: &Name,
+        name_of: &dyn Fn(&Column) -> Option<String>,
+    ) -> Result<Option<View<'_>>> {
+        let Some((name, table)) = self
+            .system_name(name)
+            .is_none()
+            .then(|| self.storage(name))
+            .transpose()?
+        else {
+            return Ok(None);
+        };
+        let (schema, is_view) = (table.schema(), table.schema().kind() == RelationKind::View);
+        if !is_view && schema.details.replacing.is_none() {
+            return Ok(None);
+        }
+        self.names.check(READS, name)?;
+        let mut names: Vec<_> = schema.columns.iter().map(name_of).collect();
+        if let Some(view) = schema.details.view.as_ref().filter(|_| is_view) {
+            return Ok(Some(Sources::new(self, view).into_view(names)));
+        }
+        let sql = format!(
+            "SELECT * FROM (SELECT *, row_number() OVER {} AS _row FROM t) t WHERE _row = 1",
+            stored_order(schema)
+        );
+        names.push(None);
+        Ok(Some(View::new(
+            sql,
+            Dialect::Postgres,
+            names,
+            Fixed(vec![("t", table.view(name, None)?)]),
+        )))
+    }
+}
+
+/// The relations that a view's query names, as they were when the view was created.
+#[derive(Clone, Copy)]
+pub(crate) struct Sources<'a> {
+    scene: &'a Scene,
+    view: &'a ViewDefinition,
+    /// If set, the first source has only its rows from this id onwards.
+    pub first_row: Option<u64>,
+}
+
+impl<'a> Sources<'a> {
+    pub fn new(scene: &'a Scene, view: &'a ViewDefinition) -> Sources<'a> {
+        Sources {
+            scene,
+            view,
+            first_row: None,
+        }
+    }
+
+    fn into_view(self, names: Vec<Option<String>>) -> View<'a> {
+        View::new(self.view.sql.clone(), self.view.dialect(), names, self)
+    }
+
+    /// Plans the view's query, and checks that it still has the view's columns.
+    pub fn query(self, schema: &Schema) -> Result<Query> {
+        struct Only<'a>(Sources<'a>, usize);
+
+        impl Catalog for Only<'_> {
+            fn table(&self, _: &Name, _: Option<Moment>) -> Result<Table> {
+                unreachable!("the only relation is a view")
+            }
+
+            fn view(&self, _: &Name) -> Result<Option<View<'_>>> {
+                Ok(Some(self.0.into_view(
+                    (0..self.1).map(|at| Some(format!("c{at}"))).collect(),
+                )))
+            }
+        }
+
+        let query = plan(
+            self.scene,
+            &Only(self, schema.columns.len()),
+            "SELECT * FROM v",
+        )?;
+        match query
+            .fields
+            .iter()
+            .zip(&schema.columns)
+            .find(|(field, column)| field.ty != column.field.ty)
+        {
+            Some((_, column)) => Err(ErrorKind::Type.because(format!(
+                "column {} would change its type",
+                quote(&column.field.name)
+            ))),
+            None => Ok(query),
+        }
+    }
+
+    fn source(&self, name: &Name) -> Option<&'a Source> {
+        self.view
+            .sources
+            .iter()
+            .find(|source| source.written == *name)
+    }
+
+    fn first_row_of(&self, source: &Source) -> Option<u64> {
+        self.first_row
+            .filter(|_| self.view.trigger() == Some(&source.table))
+    }
+}
+
+impl Catalog for Sources<'_> {
+    fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table> {
+        let Some(source) = self.source(name) else {
+            return self.scene.table(name, moment);
+        };
+        let (name, stored) = self.scene.stored(&source.table)?;
+        let table = self.first_row_of(source).map_or_else(
+            || self.scene.table(name, None),
+            |first| stored.view_since(name, first),
+        )?;
+        let columns = stored.schema().columns.iter().enumerate();
+        Ok(table.project(&Vec::from_iter(
+            columns.filter_map(|(at, column)| Some((at, source.name_of(column)?))),
+        )))
+    }
+
+    fn qualify(&self, name: &Name) -> Name {
+        self.source(name).map_or_else(
+            || self.scene.qualify(name),
+            |source| name.within(&source.table.schema),
+        )
+    }
+
+    fn view(&self, name: &Name) -> Result<Option<View<'_>>> {
+        let source = self
+            .source(name)
+            .filter(|source| self.first_row_of(source).is_none());
+        source.map_or(Ok(None), |source| {
+            self.scene
+                .view_of(&source.table, &|column| source.name_of(column))
+        })
+    }
+
+    fn function(&self, name: &str, arguments: usize) -> Option<ExternalFunction> {
+        self.scene.function(name, arguments)
+    }
+
+    fn listed(&self) -> Vec<(Name, i64, u64)> {
+        self.scene.listed()
+    }
+}
+
+/// Records the relations that the query of a new view names.
+pub(crate) struct Recorder<'a> {
+    pub scene: &'a Scene,
+    pub sources: RefCell<Vec<Source>>,
+}
+
+impl Recorder<'_> {
+    fn record(&self, written: &Name) -> Result<()> {
+        let mut sources = self.sources.borrow_mut();
+        if self.scene.system_name(written).is_none()
+            && sources.iter().all(|source| source.written != *written)
+        {
+            let (name, table): (_, &columnar::Table) = self.scene.storage(written)?;
+            sources.push(Source::new(written.clone(), name.clone(), table.schema()));
+        }
+        Ok(())
+    }
+}
+
+impl Catalog for Recorder<'_> {
+    fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table> {
+        if moment.is_some() {
+            return Err(Error::unsupported(
+                "a view on an earlier version of a table",
+            ));
+        }
+        self.record(name)
+            .and_then(|()| self.scene.table(name, None))
+    }
+
+    fn qualify(&self, name: &Name) -> Name {
+        self.scene.qualify(name)
+    }
+
+    fn view(&self, name: &Name) -> Result<Option<View<'_>>> {
+        self.record(name).and_then(|()| self.scene.view(name))
+    }
+
+    fn function(&self, name: &str, arguments: usize) -> Option<ExternalFunction> {
+        self.scene
+            .function(name, arguments)
+            .filter(|_| name != "set_config")
+    }
+
+    fn listed(&self) -> Vec<(Name, i64, u64)> {
+        self.scene.listed()
+    }
+}

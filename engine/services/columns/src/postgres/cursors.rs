@@ -1,0 +1,205 @@
+//! The SQL statements for cursors and prepared statements. They share their names with those of the extended protocol.
+
+use super::{
+    connection::{Connection, Stop, unless_gone},
+    extended::{Portal, missing},
+};
+use crate::{
+    answer::{Answer, Header},
+    session::{Reply, Request},
+};
+use holdfast_columnar::sql::{
+    Array, Command, Error, ErrorKind, SqlType, Statement, Type, cast, command::ConnectionCommand,
+    statement::Select,
+};
+use std::sync::Arc;
+
+pub(super) enum Outcome {
+    Done,
+    Rows(Box<Answer>),
+    /// A prepared statement with its parameters.
+    Run(Request),
+}
+
+fn exists(what: &str, name: &str) -> Error {
+    ErrorKind::Exists.because(format!("{what} \"{name}\" already exists"))
+}
+
+impl Connection {
+    /// Returns the parameter types and the columns of a statement.
+    pub(super) async fn describe_request(
+        &mut self,
+        mut request: Request,
+    ) -> Result<(Vec<SqlType>, Option<Header>), Error> {
+        let header = match &*request.command.clone() {
+            Command::Connection(ConnectionCommand::Declare(_, select, _)) => {
+                request.command = Arc::new(Statement::Query(select.clone()).into());
+                None
+            }
+            Command::Connection(ConnectionCommand::Fetch(name, _)) => self
+                .portals
+                .get(name)
+                .ok_or_else(|| missing("cursor", name))?
+                .prepared
+                .header
+                .clone(),
+            Command::Connection(ConnectionCommand::Execute(name, _)) => self
+                .prepared
+                .get(name)
+                .ok_or_else(|| missing("prepared statement", name))?
+                .header
+                .clone(),
+            _ => return self.session.describe(&request).await,
+        };
+        Ok((self.session.describe(&request).await?.0, header))
+    }
+
+    async fn open(&mut self, select: &Select, request: &Request) -> Result<Box<Answer>, Stop> {
+        let request = Request {
+            command: Arc::new(Statement::Query(select.clone()).into()),
+            ..request.clone()
+        };
+        match unless_gone(&mut self.wire, self.session.execute(&request)).await? {
+            Reply::Rows(answer) => Ok(answer),
+            Reply::Done(..) => unreachable!("a query returns rows"),
+        }
+    }
+
+    pub(super) async fn about_the_connection(
+        &mut self,
+        command: &ConnectionCommand,
+        request: &Request,
+    ) -> Result<Outcome, Stop> {
+        let (tag, rows) = match command {
+            ConnectionCommand::Declare(name, _, _) if self.portals.contains_key(name) => {
+                return Err(exists("cursor", name).into());
+            }
+            ConnectionCommand::Declare(_, _, false) if self.session.status() != b'T' => {
+                return Err(ErrorKind::Invalid
+                    .because("DECLARE needs a transaction, or WITH HOLD")
+                    .into());
+            }
+            ConnectionCommand::Declare(name, select, is_held) => {
+                self.check_room()?;
+                let answer = self.open(select, request).await?;
+                self.portals
+                    .insert(name.clone(), Portal::of(answer, *is_held));
+                ("DECLARE CURSOR", None)
+            }
+            ConnectionCommand::Fetch(name, count) | ConnectionCommand::Move(name, count) => {
+                let cursor = self
+                    .portals
+                    .get_mut(name)
+                    .and_then(|portal| portal.answer.as_mut());
+                let (cursor, returns) = (
+                    cursor.ok_or_else(|| missing("cursor", name))?,
+                    matches!(command, ConnectionCommand::Fetch(..)),
+                );
+                cursor.limits = self.session.limits();
+                if returns && *count == usize::MAX {
+                    return Ok(Outcome::Rows(Box::new(cursor.rest("FETCH"))));
+                }
+                let taken = unless_gone(&mut self.wire, cursor.take(*count, returns)).await;
+                // A failed cursor must not look like an exhausted one.
+                let (returned, rows) = taken.inspect_err(|_| drop(self.portals.remove(name)))?;
+                if returns {
+                    return Ok(Outcome::Rows(Box::new(Answer::of_rows(
+                        &self.session.columns,
+                        self.session.limits(),
+                        returned,
+                        "FETCH",
+                    ))));
+                }
+                ("MOVE", Some(rows as u64))
+            }
+            ConnectionCommand::Close(Some(name)) => self
+                .portals
+                .remove(name)
+                .map(|_| ("CLOSE CURSOR", None))
+                .ok_or_else(|| missing("cursor", name))?,
+            ConnectionCommand::Close(None) => {
+                self.portals.clear();
+                ("CLOSE CURSOR ALL", None)
+            }
+            ConnectionCommand::Prepare(name, ..) if self.prepared.contains_key(name) => {
+                return Err(exists("prepared statement", name).into());
+            }
+            ConnectionCommand::Prepare(name, types, command) => {
+                self.check_room()?;
+                let (request, oids) = (
+                    Request {
+                        command: command.clone(),
+                        ..request.clone()
+                    },
+                    Vec::from_iter(types.iter().map(|ty| ty.oid())),
+                );
+                let prepared = self.prepared_of(name, request, &oids).await?;
+                if prepared.parsed.is_none() {
+                    return Err(ErrorKind::Limit
+                        .because("the session's prepared statements are too large: deallocate some")
+                        .into());
+                }
+                self.prepared.insert(name.clone(), Arc::new(prepared));
+                ("PREPARE", None)
+            }
+            ConnectionCommand::Execute(name, arguments) => {
+                return self
+                    .with_arguments(name, arguments.as_ref(), request)
+                    .await
+                    .map(Outcome::Run);
+            }
+            _ => return Err(Error::unsupported("this command").into()),
+        };
+        self.complete(tag, rows);
+        Ok(Outcome::Done)
+    }
+
+    /// Returns a prepared statement with the values that a query computes.
+    async fn with_arguments(
+        &mut self,
+        name: &str,
+        arguments: Option<&Select>,
+        request: &Request,
+    ) -> Result<Request, Stop> {
+        let prepared = self
+            .prepared
+            .get(name)
+            .ok_or_else(|| missing("prepared statement", name))?
+            .clone();
+        let mut given = Vec::new();
+        if let Some(arguments) = arguments {
+            let mut answer = self.open(arguments, request).await?;
+            let values = answer.take(1, true).await?.0.first_row();
+            given.extend(answer.types.iter().map(|ty| ty.ty).zip(values));
+        }
+        if given.len() != prepared.parameters.len() {
+            return Err(ErrorKind::Invalid
+                .because(format!(
+                    "the statement requires {} parameters, but {} were supplied",
+                    prepared.parameters.len(),
+                    given.len()
+                ))
+                .into());
+        }
+
+        let mut parameters = Vec::new();
+        for ((from, value), (oid, is_declared)) in given.into_iter().zip(&prepared.parameters) {
+            // A decimal keeps its digits, and the context types a string.
+            let to = Type::of_oid(*oid)
+                .filter(|to| *is_declared && from != Type::Text && !matches!(to, Type::Decimal(..)))
+                .unwrap_or(from);
+            parameters.push((
+                to,
+                Some(cast(&Array::repeat(from, &value, 1), from, to)?.get(0)),
+            ));
+        }
+        let request = match &prepared.parsed {
+            Some((request, _)) => Some(request.clone()),
+            None => self.parse(&prepared.text).await?.pop(),
+        };
+        Ok(Request {
+            parameters,
+            ..request.ok_or_else(|| missing("prepared statement", name))?
+        })
+    }
+}

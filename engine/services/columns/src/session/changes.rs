@@ -1,0 +1,305 @@
+//! Computes the changes of a statement, and adds them to its transaction.
+//!
+//! A statement is a series of jobs. Each sees the effects of the earlier ones, and may add followups, such as the check of
+//! a key. Nothing is committed until all have succeeded.
+
+use super::{Reply, Request, Session, alter, define, drop, followups, rows, views};
+use crate::{
+    answer::{Answer, Returned},
+    catalog::{Names, Scene},
+    handle::WRITES,
+    input::Report,
+    job::Job,
+    spool::Spool,
+};
+use holdfast_api::Consistency;
+use holdfast_columnar::{
+    Catalog, Draft, Schema, Step,
+    sql::{Batch, Command, Error, ErrorKind, Name, Result, Statement},
+};
+
+/// The assumed size of the rows that a statement replicates inline.
+const INLINE_BYTES: usize = 64 << 10;
+/// The maximum number of jobs in a statement. It ends a cycle of materialized views.
+const MAX_JOBS: usize = 1000;
+
+pub(super) enum Effect {
+    Step(Step),
+    /// New files for a table, which are consecutive in the spool and end at these offsets.
+    Files(Name, Spool, Vec<u64>),
+    /// New rows for a temporary table.
+    Temporary(Name, Vec<Batch>),
+    /// The transaction depends on the definition of this relation.
+    Observe(Name),
+    /// This temporary table is dropped when the transaction ends.
+    DropOnCommit(Name),
+}
+
+#[derive(Clone)]
+pub(super) enum Followup {
+    Run(Request),
+    /// Checks that the rows of a table from this id onwards have unique keys.
+    CheckKeys(Name, u64),
+    /// Checks all rows of a table against its `NOT NULL` and `CHECK` constraints, and that its `TTL` is valid.
+    CheckRows(Name),
+    /// Checks that a view's query still works.
+    CheckView(Name),
+    /// Passes the rows of its source from this id onwards to a materialized view.
+    UpdateView(Name, u64),
+    /// Deletes the expired and the replaced rows of a table.
+    Expire(Name),
+}
+
+#[derive(Default)]
+pub(super) struct Changes {
+    pub tag: &'static str,
+    pub rows: Option<u64>,
+    pub effects: Vec<Effect>,
+    pub followups: Vec<Followup>,
+    pub notices: Vec<String>,
+    pub report: Report,
+    pub returned: Option<Returned>,
+}
+
+impl Changes {
+    pub fn new(tag: &'static str) -> Changes {
+        Changes {
+            tag,
+            ..Changes::default()
+        }
+    }
+
+    pub fn step(&mut self, step: Step) {
+        self.effects.push(Effect::Step(step));
+    }
+}
+
+fn of_request(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Result<Changes> {
+    match &*request.command {
+        Command::Write(write) => rows::write(job, scene, write),
+        Command::CreateTable(create, options) => define::create(job, scene, create, options),
+        Command::CreateView(view) => views::create(job, scene, view),
+        Command::CreateSequence(name, if_there, options) => {
+            define::create_sequence(scene, name, *if_there, options)
+        }
+        Command::Refresh(name) => views::refresh(job, scene, name),
+        Command::Alter(name, if_absent, changes) => {
+            alter::alter(job, scene, name, *if_absent, changes)
+        }
+        Command::Comment(name, column, comment) => {
+            alter::comment(scene, name, column.as_deref(), comment.clone())
+        }
+        Command::Drop(relations) => drop::relations(scene, relations),
+        Command::Basic(Statement::Create(create)) => define::create_schema(scene, create),
+        Command::Basic(Statement::Drop(names, if_absent)) => {
+            drop::empty_schema(scene, &names[0].schema, *if_absent)
+        }
+        Command::Basic(Statement::DropSchema(schema)) => drop::schema(scene, schema),
+        Command::Basic(Statement::Truncate(tables)) => {
+            let followups = tables
+                .iter()
+                .map(|table| Followup::Run(Statement::Change(table.clone()).into()))
+                .collect();
+            Ok(Changes {
+                followups,
+                ..Changes::new("TRUNCATE TABLE")
+            })
+        }
+        Command::Basic(Statement::Query(select)) => {
+            let returned = Some(Returned::of(job, scene.planner().query(select)?)?);
+            Ok(Changes {
+                returned,
+                ..Changes::new("SELECT")
+            })
+        }
+        Command::Basic(Statement::CopyIn(target, _)) if let Some(input) = &request.input => {
+            rows::load(job, scene, target, input)
+        }
+        _ => Err(ErrorKind::Unsupported.because(
+            "this statement requires a client that streams rows; use engine columns import",
+        )),
+    }
+}
+
+fn of_followup(job: &Job<'_, '_>, scene: &Scene, followup: &Followup) -> Result<Changes> {
+    match followup {
+        Followup::Run(request) => return of_request(job, scene, request),
+        Followup::UpdateView(name, first_row) => {
+            return views::update(job, scene, name, *first_row);
+        }
+        Followup::Expire(name) => return followups::expire(job, scene, name),
+        Followup::CheckKeys(name, first_row) => {
+            followups::check_keys(job, scene, name, *first_row)?
+        }
+        Followup::CheckRows(name) => followups::check_rows(job, scene, name)?,
+        Followup::CheckView(name) => views::check(scene, name)?,
+    }
+    Ok(Changes::default())
+}
+
+impl Session {
+    /// Runs a statement that writes.
+    pub(super) async fn change(&mut self, first: Followup) -> Result<Reply> {
+        let key = self.key.clone();
+        if let Some(done) = key
+            .map(|key| self.transaction().draft.catalog().replay(&key))
+            .transpose()?
+            .flatten()
+        {
+            self.done = Some(done);
+            return Ok(Reply::Done("REPLAYED", Some(done.rows)));
+        }
+
+        let mut changes = self.run_job(first).await?;
+        let mut pending = std::mem::take(&mut changes.followups);
+        pending.reverse();
+        for count in 1.. {
+            let Some(followup) = pending.pop() else { break };
+            if count == MAX_JOBS {
+                return Err(ErrorKind::Limit.because(format!("the statement needs more than {MAX_JOBS} steps; check for a cycle of materialized views")));
+            }
+            pending.extend(self.run_job(followup).await?.followups.into_iter().rev());
+        }
+
+        let transaction = self.transaction();
+        (transaction.rows, transaction.has_written) =
+            (transaction.rows + changes.rows.unwrap_or(0), true);
+        self.report = changes.report;
+        Ok(match changes.returned {
+            Some(returned) => Reply::Rows(Box::new(Answer::of_rows(
+                &self.columns,
+                self.limits(),
+                returned,
+                changes.tag,
+            ))),
+            None => Reply::Done(changes.tag, changes.rows),
+        })
+    }
+
+    async fn run_job(&mut self, followup: Followup) -> Result<Changes> {
+        let columns = self.columns.clone();
+        let (mut turn, mut latest) = (None, None);
+        for attempt in 1.. {
+            // Constraints and views also apply to a client that cannot read their tables.
+            let (parameters, is_own) = match &followup {
+                Followup::Run(request) => (request.parameters.clone(), false),
+                _ => (Vec::new(), true),
+            };
+            let (scene, work) = (
+                self.scene(parameters, is_own, latest.clone()),
+                followup.clone(),
+            );
+            let (mut changes, scene, _) = self
+                .in_scene(scene, move |job, scene| of_followup(job, scene, &work))
+                .await?;
+
+            // A sequence is committed at once, so that concurrent transactions get different values.
+            let (changed, used) = scene.sequences.outcome();
+            let base: Catalog = latest
+                .take()
+                .unwrap_or_else(|| self.transaction().draft.catalog().clone());
+            let mut shared = Draft::new(base);
+            for (name, sequence) in changed {
+                let mut schema = Schema::clone(scene.sequences.names.stored(&name)?.1.schema());
+                schema.details.sequence = Some(sequence);
+                match scene.names.is_temporary(&name) || self.transaction().draft.has_changed(&name)
+                {
+                    true => changes
+                        .effects
+                        .insert(0, Effect::Step(Step::Redefine(name, schema))),
+                    false => shared.step(Step::Redefine(name, schema))?,
+                }
+            }
+            if !shared.is_empty() {
+                if turn.is_none() {
+                    turn = columns.sequence_turn.acquire().await.ok();
+                }
+                match columns.commit(shared.finish(None, 0)).await {
+                    Err(error)
+                        if error.kind == ErrorKind::Conflict && attempt < super::ATTEMPTS =>
+                    {
+                        columns.back_off(attempt - 1).await;
+                        let mut draft = self.transaction().draft.clone();
+                        draft.refresh(columns.snapshot(Consistency::Linearizable).await?);
+                        latest = Some(draft.catalog().clone());
+                        continue;
+                    }
+                    done => done.map_err(unchanged)?,
+                };
+            }
+            std::mem::drop(turn);
+
+            self.used_values = used;
+            self.apply(&scene.names, std::mem::take(&mut changes.effects))
+                .await?;
+            self.notices.append(&mut changes.notices);
+            return Ok(changes);
+        }
+        unreachable!("the last attempt returns")
+    }
+
+    /// Checks effects against the client's scope and the disk budget, and adds them to the transaction.
+    async fn apply(&mut self, names: &Names, effects: Vec<Effect>) -> Result<()> {
+        let (columns, mut adds_data) = (self.columns.clone(), false);
+        for effect in &effects {
+            match effect {
+                Effect::Step(step) => step
+                    .names()
+                    .into_iter()
+                    .try_for_each(|name| names.check(WRITES, name))?,
+                Effect::Files(table, ..) => names.check(WRITES, table)?,
+                _ => {}
+            }
+            adds_data |= matches!(effect, Effect::Step(Step::Create(..) | Step::Insert(..)));
+        }
+        // Files are checked as they are uploaded.
+        if adds_data {
+            columns.admit_write(INLINE_BYTES).await?;
+        }
+
+        let transaction = self.transaction();
+        for effect in effects {
+            match effect {
+                Effect::Step(step) if names.is_temporary(step.names()[0]) => {
+                    transaction.temporary.step(step)?
+                }
+                Effect::Step(step) => transaction.draft.step(step)?,
+                Effect::Temporary(table, batches) => batches
+                    .into_iter()
+                    .for_each(|rows| transaction.temporary.append(&table, rows)),
+                Effect::Observe(name) => transaction.draft.observe(&name),
+                Effect::DropOnCommit(name) => transaction.short_lived.extend(
+                    transaction
+                        .temporary
+                        .catalog()
+                        .get(&name)
+                        .map(|table| table.id),
+                ),
+                Effect::Files(table, spool, ends) => {
+                    let upload = columns.draw();
+                    transaction.uploads.1.push(upload);
+                    transaction.draft.insert_files(
+                        &table,
+                        upload,
+                        columns.upload(upload, spool, &ends).await?,
+                    )?;
+                }
+            }
+        }
+        transaction
+            .memory
+            .resize(&columns.budget, transaction.draft.size())?;
+        let bytes = transaction.temporary.size().max(self.temporary.size());
+        self.temporary_memory.resize(&columns.budget, bytes)
+    }
+}
+
+/// Rewords the failure to commit a sequence. At worst it skips values, so the statement's outcome is known.
+fn unchanged(error: Error) -> Error {
+    match error.kind {
+        ErrorKind::Unknown => ErrorKind::Unavailable.because(
+            "the cluster did not acknowledge the values of a sequence; no row was changed",
+        ),
+        _ => error,
+    }
+}

@@ -1,0 +1,149 @@
+//! Jobs that check or clean up the rows of a table.
+
+use super::{
+    changes::{Changes, Followup},
+    rows::{self, Deleted},
+    sink::Destination,
+};
+use crate::{
+    catalog::{Fixed, Scene, plan, qualified, stored_order},
+    job::Job,
+};
+use holdfast_columnar::{
+    Schema,
+    sql::{
+        Command, Dialect, Environment, ErrorKind, Name, Planner, Query, Result, WritePlan,
+        parse_in, quote,
+    },
+};
+
+pub(super) fn check_keys(
+    job: &Job<'_, '_>,
+    scene: &Scene,
+    name: &Name,
+    first_row: u64,
+) -> Result<()> {
+    let (name, table) = scene.stored(name)?;
+    let (schema, all, new) = (
+        table.schema(),
+        table.view(name, None)?,
+        table.view_since(name, first_row)?,
+    );
+    let catalog = Fixed(vec![("a", all), ("n", new)]);
+    for key in &schema.details.keys {
+        let names = Vec::from_iter(
+            schema
+                .places(&key.columns)
+                .into_iter()
+                .map(|at| quote(&schema.columns[at].field.name)),
+        );
+        let each = |write: fn(&str) -> String| Vec::from_iter(names.iter().map(|name| write(name)));
+        let condition = match first_row {
+            0 => each(|name| format!("a.{name} IS NOT NULL")).join(" AND "),
+            _ => format!(
+                "EXISTS (SELECT 1 FROM n WHERE {})",
+                each(|name| format!("n.{name} = a.{name}")).join(" AND ")
+            ),
+        };
+        let columns = each(|name| format!("a.{name}")).join(", ");
+        let query = plan(
+            scene,
+            &catalog,
+            &format!(
+                "SELECT {columns} FROM a WHERE {condition} GROUP BY {columns} HAVING count(*) > 1 LIMIT 1"
+            ),
+        )?;
+        let (fields, mut cursor) = (query.fields.clone(), query.run());
+        while let Some(batch) = job.next(&mut cursor)? {
+            if batch.rows > 0 {
+                let values = Vec::from_iter(
+                    fields
+                        .iter()
+                        .zip(batch.row(0))
+                        .map(|(field, value)| field.ty.show(&value)),
+                )
+                .join(", ");
+                return Err(ErrorKind::NotNull.because(format!(
+                    "duplicate key value violates unique constraint \"{}\": ({})=({}) is not unique in table {name}",
+                    key.name, names.join(", "), holdfast_columnar::sql::excerpt(&values)
+                )));
+            }
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn check_rows(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<()> {
+    let (name, table) = scene.stored(name)?;
+    plan_expiry(scene, name, table.schema())?;
+    let (checks, mut cursor) = (
+        scene.planner().checks(&table.schema().rules(name))?,
+        Query::of(table.view(name, None)?).run(),
+    );
+    while let Some(mut batch) = job.next(&mut cursor)? {
+        batch.columns = batch
+            .columns
+            .into_iter()
+            .map(|column| column.compact())
+            .collect();
+        if batch.rows > 0 {
+            checks.check(&batch)?;
+        }
+    }
+    Ok(())
+}
+
+/// Plans the deletion of the rows whose `TTL` has passed.
+fn plan_expiry(scene: &Scene, name: &Name, schema: &Schema) -> Result<Option<WritePlan>> {
+    let Some(ttl) = &schema.details.ttl else {
+        return Ok(None);
+    };
+    let environment = Environment {
+        dialect: Dialect::ClickHouse,
+        ..scene.environment.clone()
+    };
+    let sql = format!("DELETE FROM {} WHERE ({ttl}\n) <= now()", qualified(name));
+    let Command::Write(write) = parse_in(&sql, Dialect::ClickHouse, None)?.remove(0).command else {
+        unreachable!("it is a DELETE");
+    };
+    Planner::new(scene, &environment)
+        .write(&write, &schema.rules(name))
+        .map(Some)
+        .map_err(|error| error.at("TTL"))
+}
+
+pub(super) fn expire(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<Changes> {
+    let ((name, table), mut changes) = (scene.stored(name)?, Changes::new("VACUUM"));
+    let mut deleted = Deleted::new();
+    if table.schema().details.replacing.is_some() {
+        let sql = format!(
+            "SELECT id FROM (SELECT t._row AS id, row_number() OVER {} AS rank FROM t) t WHERE rank > 1",
+            stored_order(table.schema())
+        );
+        let mut cursor = plan(scene, &Fixed(vec![("t", table.view(name, None)?)]), &sql)?.run();
+        while let Some(batch) = job.next(&mut cursor)? {
+            deleted.add(
+                job,
+                batch
+                    .columns
+                    .iter()
+                    .flat_map(|ids| ids.values())
+                    .map(|id| id.int() as u64),
+            )?;
+        }
+        deleted.finish(name.clone(), &mut changes)?;
+    }
+    // Replaced rows go first, so that none reappears when its successor expires.
+    if !changes.effects.is_empty() {
+        changes.followups.push(Followup::Expire(name.clone()));
+    } else if let Some(plan) = plan_expiry(scene, name, table.schema())? {
+        rows::run(
+            job,
+            scene,
+            &plan,
+            Destination::of((name, table)),
+            &mut changes,
+        )?;
+    }
+    Ok(changes)
+}

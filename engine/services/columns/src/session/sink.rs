@@ -1,0 +1,162 @@
+//! Collects and checks the new rows of a statement.
+
+use super::changes::{Changes, Effect, Followup};
+use crate::{catalog::Scene, job::Job, spool::Spool};
+use holdfast_columnar::{
+    Inserted, Packer, Schema, Step,
+    sql::{Array, Batch, Checks, Name, Query, Reservation, Result},
+};
+use std::sync::Arc;
+
+/// Rows larger than a full file divided by this number are replicated as a file rather than inline.
+const SMALL_SHARE: usize = 128;
+
+/// A table that receives rows, possibly one that the statement creates.
+pub(super) struct Destination {
+    pub name: Name,
+    pub schema: Arc<Schema>,
+    /// The id of the first new row.
+    pub first_row: u64,
+    /// Whether the rows update ClickHouse's materialized views.
+    pub updates_views: bool,
+}
+
+impl Destination {
+    pub fn new(name: Name, schema: Schema) -> Destination {
+        Destination {
+            name,
+            schema: Arc::new(schema),
+            first_row: 0,
+            updates_views: false,
+        }
+    }
+
+    pub fn of((name, table): (&Name, &holdfast_columnar::Table)) -> Destination {
+        Destination {
+            name: name.clone(),
+            schema: table.schema().clone(),
+            first_row: table.version().next_row,
+            updates_views: false,
+        }
+    }
+}
+
+pub(super) struct Sink<'a, 'j, 'd> {
+    job: &'a Job<'j, 'd>,
+    scene: &'a Scene,
+    table: Destination,
+    checks: Checks,
+    packer: Packer,
+    spool: Spool,
+    ends: Vec<u64>,
+    /// The rows of a temporary table.
+    held: Vec<Batch>,
+    rows: u64,
+    memory: Reservation,
+}
+
+impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
+    pub fn new(job: &'a Job<'j, 'd>, scene: &'a Scene, table: Destination) -> Result<Self> {
+        let options = &job.columns.options;
+        Ok(Sink {
+            job,
+            scene,
+            checks: scene.planner().checks(&table.schema.rules(&table.name))?,
+            packer: Packer::new(table.schema.clone(), options.sizes, options.mutant),
+            table,
+            spool: Spool::new(job.columns),
+            ends: Vec::new(),
+            held: Vec::new(),
+            rows: 0,
+            memory: Reservation::new("writing rows"),
+        })
+    }
+
+    fn keep(&mut self, file: Option<Vec<u8>>) -> Result<()> {
+        if let Some(file) = file {
+            self.spool.add(*self.job.disk.borrow_mut(), &file)?;
+            self.ends.push(self.spool.len());
+        }
+        Ok(())
+    }
+
+    /// Adds rows that have all columns of the table.
+    pub fn push(&mut self, batch: &Batch) -> Result<()> {
+        let columns = self.job.columns;
+        // Split a large batch, so that no file grows far beyond the target size.
+        let most = batch.rows * (columns.options.sizes.part_bytes / 8) / batch.size().max(1) + 1;
+        for first in (0..batch.rows).step_by(most) {
+            let mut rows = batch.slice(first, most);
+            rows.columns = rows.columns.into_iter().map(Array::compact).collect();
+            self.checks.check(&rows)?;
+            self.rows += rows.rows as u64;
+            if self.scene.names.is_temporary(&self.table.name) {
+                self.memory.grow(&columns.budget, rows.size())?;
+                self.held.push(rows);
+            } else {
+                self.memory
+                    .resize(&columns.budget, self.packer.size() + rows.size())?;
+                let file = self.packer.push(rows)?;
+                self.keep(file)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Consumes all rows of a query.
+    pub fn drain(mut self, query: Query, changes: &mut Changes) -> Result<()> {
+        let mut cursor = query.run();
+        while let Some(batch) = self.job.next(&mut cursor)? {
+            self.push(&batch)?;
+        }
+        self.finish(changes)
+    }
+
+    pub fn finish(mut self, changes: &mut Changes) -> Result<()> {
+        changes.rows = Some(self.rows);
+        if self.rows == 0 {
+            return Ok(());
+        }
+        let (name, first_row) = (self.table.name.clone(), self.table.first_row);
+        if !self.table.schema.details.keys.is_empty() {
+            changes
+                .followups
+                .push(Followup::CheckKeys(name.clone(), first_row));
+        }
+        for (view, table) in self
+            .scene
+            .all
+            .dependents(&name)
+            .filter(|_| self.table.updates_views)
+        {
+            if table
+                .schema()
+                .details
+                .view
+                .as_ref()
+                .and_then(|view| view.trigger())
+                == Some(&name)
+            {
+                changes
+                    .followups
+                    .push(Followup::UpdateView(view.clone(), first_row));
+            }
+        }
+
+        let is_small = self.ends.is_empty()
+            && self.packer.size() <= self.job.columns.options.sizes.part_bytes / SMALL_SHARE;
+        changes.effects.push(if !self.held.is_empty() {
+            Effect::Temporary(name, self.held)
+        } else if is_small && let Some(batch) = self.packer.rows() {
+            Effect::Step(Step::Insert(
+                name,
+                Inserted::Rows((0..batch.rows).map(|row| batch.row(row)).collect()),
+            ))
+        } else {
+            let last = self.packer.file()?;
+            self.keep(last)?;
+            Effect::Files(name, self.spool, self.ends)
+        });
+        Ok(())
+    }
+}

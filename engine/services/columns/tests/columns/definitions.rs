@@ -1,0 +1,153 @@
+//! Keys, views, sequences, temporary tables and cursors. The expected results are PostgreSQL's.
+
+use crate::{Node, postgres::Client};
+
+/// Runs one statement per line. `=>` is followed by the expected rows, and `!!` by a part of the expected error.
+#[track_caller]
+fn script(client: &mut Client, lines: &str) {
+    for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
+        if let Some((sql, error)) = line.split_once(" !! ") {
+            let message = client.query(sql).expect_err(sql).0;
+            assert!(message.contains(error), "{sql}: {message}");
+            continue;
+        }
+        let (sql, expected) = line
+            .split_once(" => ")
+            .map_or((line, None), |(sql, rows)| (sql, Some(rows)));
+        let row = |row: Vec<Option<String>>| {
+            Vec::from_iter(row.into_iter().map(|value| value.unwrap_or("null".into()))).join(",")
+        };
+        let rows = Vec::from_iter(client.query(sql).expect(sql).into_iter().map(row)).join(";");
+        assert!(
+            expected.is_none_or(|expected| rows == expected),
+            "{line}: {rows}"
+        );
+    }
+}
+
+fn connect(test: &str) -> Option<(Node, Client, Client)> {
+    let node = Node::start(test, &[])?;
+    let [one, other] = [(); 2].map(|()| Client::connect(&node, &[]).unwrap());
+    Some((node, one, other))
+}
+
+#[test]
+fn constraints_are_enforced() {
+    let Some((_node, mut one, mut other)) = connect("constraints") else {
+        return;
+    };
+    script(&mut one, "
+        CREATE TABLE t (id int PRIMARY KEY, mail varchar(3) UNIQUE, n int CHECK (n > 0))
+        INSERT INTO t VALUES (1, 'a', 1), (2, NULL, 1), (3, NULL, NULL)
+        INSERT INTO t VALUES (4, 'b', 1), (4, 'c', 1) !! 23505
+        INSERT INTO t VALUES (4, 'a', 1) !! t_mail_key
+        INSERT INTO t VALUES (4, 'long', 1) !! 22001
+        UPDATE t SET id = 1 !! 23505
+        UPDATE t SET n = n - 1 !! 23514
+        ALTER TABLE t ADD UNIQUE (n) !! 23505
+        ALTER TABLE t ALTER n SET NOT NULL !! 23502
+        ALTER TABLE t RENAME n TO m
+        INSERT INTO t VALUES (4, 'b', 0) !! 23514
+        INSERT INTO t VALUES (1, 'x', 7), (9, 'y', 8) ON CONFLICT (id) DO UPDATE SET m = excluded.m RETURNING t.m + id => 8;17
+        INSERT INTO t VALUES (1, 'x', 7), (1, 'y', 8) ON CONFLICT (id) DO UPDATE SET m = excluded.m !! 21000
+        ALTER TABLE t ALTER id TYPE text USING id || '!', ADD k serial
+        INSERT INTO t (id) VALUES ('9!') !! t_pkey
+        SELECT count(DISTINCT k), max(id) FROM t => 4,9!
+        BEGIN; INSERT INTO t (id) VALUES ('a')
+    ");
+    assert!(
+        other
+            .copy("COPY t (id) FROM STDIN", "1!\n")
+            .unwrap_err()
+            .0
+            .contains("23505")
+    );
+    script(&mut other, "INSERT INTO t (id) VALUES ('b')");
+    script(&mut one, "COMMIT\nBEGIN; INSERT INTO t (id) VALUES ('c')");
+    script(&mut other, "INSERT INTO t (id) VALUES ('c')");
+    script(
+        &mut one,
+        "COMMIT !! 40001\nBEGIN; ALTER TABLE t ADD CHECK (id < 'x')",
+    );
+    script(&mut other, "INSERT INTO t (id) VALUES ('z')");
+    script(
+        &mut one,
+        "COMMIT !! 40001\nSELECT count(*), count(DISTINCT k) FROM t => 8,8",
+    );
+}
+
+#[test]
+fn views_follow_their_tables() {
+    let Some((_node, mut one, mut other)) = connect("views") else {
+        return;
+    };
+    script(
+        &mut one,
+        "
+        CREATE TABLE t AS SELECT 1 AS a, 2 AS b
+        CREATE VIEW v AS SELECT * FROM t; CREATE VIEW w (x) AS SELECT a + 10 FROM v
+        CREATE MATERIALIZED VIEW m AS SELECT sum(x) FROM w
+        ALTER TABLE t ADD c int, RENAME a TO z; ALTER TABLE t RENAME TO u; CREATE TABLE t (a int)
+        INSERT INTO u VALUES (3, 4, 5)
+        SELECT * FROM v ORDER BY a => 1,2;3,4
+        SELECT * FROM m => 11
+        REFRESH MATERIALIZED VIEW m; SELECT * FROM m => 24
+        ALTER TABLE u DROP c
+        ALTER TABLE u DROP b !! 2BP01
+        ALTER TABLE u ALTER z TYPE text !! 2BP01
+        DROP TABLE u !! 2BP01
+        DROP TABLE v !! DROP VIEW
+        INSERT INTO m VALUES (1) !! not a table
+        CREATE OR REPLACE VIEW v AS SELECT (-z)::int AS a, b, 7 AS c FROM u; SELECT min(x) FROM w => 7
+        CREATE OR REPLACE VIEW v AS SELECT x::int AS a, 1 AS b FROM w !! depends on
+        BEGIN; DROP TABLE t
+    ",
+    );
+    script(&mut other, "CREATE VIEW late AS SELECT * FROM t");
+    script(&mut one, "
+        COMMIT !! 2BP01
+        DROP TABLE u, t CASCADE; SELECT count(*) FROM pg_class WHERE relnamespace = 'public'::regnamespace => 0
+    ");
+}
+
+#[test]
+fn a_session_keeps_its_own_state() {
+    let Some((_node, mut one, mut other)) = connect("session-state") else {
+        return;
+    };
+    script(&mut one, "
+        CREATE TABLE t AS SELECT 0 AS a; CREATE SEQUENCE s
+        CREATE TEMP TABLE t (a serial PRIMARY KEY); INSERT INTO t VALUES (DEFAULT), (DEFAULT), (DEFAULT), (DEFAULT), (DEFAULT)
+        BEGIN; DELETE FROM t; SELECT nextval('s'); ROLLBACK
+        SELECT sum(a), nextval('s'), currval('s') FROM t => 15,2,2
+        BEGIN; CREATE TEMP TABLE gone (a int) ON COMMIT DROP; DECLARE c CURSOR WITH HOLD FOR SELECT a FROM t ORDER BY 1; COMMIT
+        SELECT * FROM gone !! 42P01
+        MOVE 1 FROM c; FETCH 2 FROM c => 2;3
+        FETCH ALL FROM c => 4;5
+        PREPARE p (int) AS DELETE FROM t WHERE a = $1 RETURNING a * 2; EXECUTE p (1 + 2) => 6
+        SELECT set_config('app.x', 'y', false); SHOW app.x => y
+    ");
+    script(&mut other, "SELECT a, nextval('s') FROM t => 0,3");
+    script(
+        &mut one,
+        "DISCARD ALL\nFETCH 1 FROM c !! 34000\nSELECT a FROM t => 0",
+    );
+}
+
+#[test]
+fn another_session_cancels_a_query() {
+    let Some((_node, mut one, mut other)) = connect("cancel") else {
+        return;
+    };
+    std::thread::scope(|scope| {
+        let slow =
+            scope.spawn(|| one.query("SELECT sum(g % 7) FROM generate_series(1, 1000000000000) g"));
+        while !slow.is_finished() {
+            script(
+                &mut other,
+                "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE query LIKE 'SELECT sum%' AND state = 'active'",
+            );
+        }
+        assert!(slow.join().unwrap().unwrap_err().0.contains("57014"));
+    });
+}
