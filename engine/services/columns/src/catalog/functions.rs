@@ -54,7 +54,7 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
             ExternalFunction::new(name, &[OID], BOOL, |_| Ok(false.into()))
         }
         ("pg_cancel_backend", 1) => {
-            let (columns, names) = (scene.columns.clone(), scene.names.clone());
+            let (columns, names) = (scene.columns.clone(), scene.client.clone());
             ExternalFunction::new(name, &[INT], BOOL, move |pid| {
                 let found = columns
                     .activities
@@ -88,6 +88,7 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
             })
             .volatile()
         }
+        ("nextval" | "setval", _) if !scene.writes => return None,
         ("nextval" | "currval", 1) => {
             let (sequences, run) = (
                 sequences(),
@@ -121,7 +122,7 @@ fn of_session(scene: &Scene, name: &str, count: usize) -> Option<ExternalFunctio
             .volatile()
         }
         ("pg_get_serial_sequence", 2) => {
-            let names = scene.names.clone();
+            let names = scene.client.clone();
             ExternalFunction::new(name, &[TEXT, TEXT], TEXT, move |call| {
                 let schema = names.stored(&parse_name(&call[0].text())?)?.1.schema();
                 let column = schema

@@ -143,7 +143,12 @@ pub(crate) type ConfigCall = (String, String, bool);
 /// The context of one statement.
 pub(crate) struct Scene {
     pub columns: Columns,
+    /// The relations that the statement may read and write.
     pub names: Arc<Names>,
+    /// Those that the catalogue and its functions reveal. They are fewer in a job that enforces a constraint or a view.
+    pub client: Arc<Names>,
+    /// Whether the statement's changes to sequences will be committed.
+    pub writes: bool,
     /// All relations, including those that the client cannot see.
     pub all: columnar::Catalog,
     pub environment: Environment,
@@ -233,7 +238,7 @@ impl Scene {
     /// Returns the schemas that were created or have tables, and the default schema.
     pub fn schemas(&self) -> Vec<&str> {
         let used = self
-            .names
+            .client
             .catalog
             .tables()
             .map(|(name, _)| name.schema.as_str());

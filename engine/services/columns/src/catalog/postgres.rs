@@ -172,7 +172,7 @@ fn activities(scene: &Scene) -> Vec<Row> {
     scene
         .columns
         .activities
-        .visible_to(&scene.names.identity)
+        .visible_to(&scene.client.identity)
         .into_iter()
         .map(row)
         .collect()

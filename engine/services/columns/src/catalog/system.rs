@@ -181,7 +181,7 @@ impl<'a> Relation<'a> {
 
 impl Scene {
     pub(super) fn relations(&self) -> impl Iterator<Item = Relation<'_>> {
-        user_relations(&self.names.catalog).map(|(name, table)| Relation {
+        user_relations(&self.client.catalog).map(|(name, table)| Relation {
             name,
             table,
             schema: table.schema(),
@@ -191,7 +191,7 @@ impl Scene {
     }
 
     pub(super) fn oid_of(&self, name: &Name) -> Option<i64> {
-        self.names
+        self.client
             .catalog
             .get(name)
             .map(|table| FIRST_OID + table.id as i64)
@@ -199,7 +199,7 @@ impl Scene {
 }
 
 fn rows(scene: &Scene, schema: &str, table: &str) -> Vec<Row> {
-    let (mut rows, tables) = (Vec::new(), user_tables(&scene.names.catalog));
+    let (mut rows, tables) = (Vec::new(), user_tables(&scene.client.catalog));
     let relations = scene
         .relations()
         .filter(|relation| !relation.is(RelationKind::Sequence));

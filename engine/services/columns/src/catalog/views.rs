@@ -53,10 +53,9 @@ pub(crate) struct Fixed(pub Vec<(&'static str, Table)>);
 impl Catalog for Fixed {
     fn table(&self, name: &Name, _: Option<Moment>) -> Result<Table> {
         let found = self.0.iter().find(|(own, _)| *own == name.table);
-        Ok(found
-            .expect("internal queries name only their own tables")
-            .1
-            .clone())
+        found
+            .map(|(_, table)| table.clone())
+            .ok_or_else(|| Error::unsupported(format!("reading table {name} here")))
     }
 }
 
@@ -251,7 +250,7 @@ impl Catalog for Recorder<'_> {
     fn function(&self, name: &str, arguments: usize) -> Option<ExternalFunction> {
         self.scene
             .function(name, arguments)
-            .filter(|_| name != "set_config")
+            .filter(|_| !matches!(name, "set_config" | "nextval" | "setval"))
     }
 
     fn listed(&self) -> Vec<(Name, i64, u64)> {

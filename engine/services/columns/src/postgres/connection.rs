@@ -2,7 +2,7 @@
 
 use super::{
     cursors::Outcome,
-    extended::{Portal, Prepared},
+    extended::{Hold, Portal, Prepared},
     rows::{CopyRows, DataRows, describe},
     wire::{self, Fields, Wire},
 };
@@ -117,6 +117,8 @@ impl Connection {
                 Err(Stop::Gone(error)) => return Err(error),
                 Err(Stop::Failed(error)) => {
                     self.session.fail();
+                    self.portals
+                        .retain(|_, portal| portal.hold != Hold::IfCommitted);
                     self.wire
                         .tell(b'E', "ERROR", error.sqlstate(), &error.message);
                     skips = true;
@@ -138,6 +140,16 @@ impl Connection {
         self.session.current_settings().zone()
     }
 
+    /// Closes the portals that end with their transaction.
+    fn end_portals(&mut self, is_committed: bool) {
+        self.portals.retain(|_, portal| {
+            portal.hold == Hold::Yes || is_committed && portal.hold == Hold::IfCommitted
+        });
+        self.portals
+            .values_mut()
+            .for_each(|portal| portal.hold = Hold::Yes);
+    }
+
     fn ready(&mut self) {
         let zone = self.zone();
         if zone != self.reported_zone {
@@ -150,7 +162,7 @@ impl Connection {
         self.session.reset_memory();
         let status = self.session.status();
         if status != b'T' {
-            self.portals.retain(|_, portal| portal.is_held);
+            self.end_portals(true);
         }
         self.session.publish(match status {
             b'T' => "idle in transaction",
@@ -235,7 +247,7 @@ impl Connection {
                     .retain(|own, _| name.as_ref().is_some_and(|name| name != own));
                 // Only `DISCARD ALL` has assignments.
                 self.portals
-                    .retain(|_, portal| !portal.is_held || request.assignments.is_empty());
+                    .retain(|_, portal| portal.hold == Hold::No || request.assignments.is_empty());
             }
             _ => {}
         }
@@ -251,7 +263,15 @@ impl Connection {
             self.wire.tell(b'N', "NOTICE", "00000", &notice);
         }
         match (reply, request.statement()) {
-            (Reply::Done(tag, rows), _) => self.complete(tag, rows),
+            (Reply::Done(tag, rows), statement) => {
+                if matches!(
+                    statement,
+                    Some(Statement::Control(Control::Commit | Control::Rollback))
+                ) {
+                    self.end_portals(tag == "COMMIT");
+                }
+                self.complete(tag, rows);
+            }
             (Reply::Rows(mut answer), Some(Statement::CopyOut(_, options))) => {
                 answer.encode_with(Box::new(CopyRows::new(
                     &answer.fields,

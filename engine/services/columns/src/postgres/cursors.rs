@@ -133,7 +133,8 @@ impl Connection {
                     },
                     Vec::from_iter(types.iter().map(|ty| ty.oid())),
                 );
-                let prepared = self.prepared_of(name, request, &oids).await?;
+                let mut prepared = self.prepared_of(name, request, &oids).await?;
+                prepared.text = format!("EXECUTE {name}");
                 if prepared.parsed.is_none() {
                     return Err(ErrorKind::Limit
                         .because("the session's prepared statements are too large: deallocate some")

@@ -30,10 +30,19 @@ pub(super) struct Prepared {
     pub header: Option<Header>,
 }
 
+/// Whether a portal outlives its transaction.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Hold {
+    #[default]
+    No,
+    /// It is a cursor `WITH HOLD` whose transaction is still open.
+    IfCommitted,
+    Yes,
+}
+
 #[derive(Default)]
 pub(super) struct Portal {
-    /// Whether it is a cursor that outlives its transaction.
-    pub is_held: bool,
+    pub hold: Hold,
     pub prepared: Arc<Prepared>,
     /// `None` for an empty query string, and once the statement has started executing.
     request: Option<Request>,
@@ -74,7 +83,7 @@ impl Portal {
     pub fn of(answer: Box<Answer>, is_held: bool) -> Portal {
         let header = Some((answer.fields.clone(), answer.types.clone()));
         Portal {
-            is_held,
+            hold: if is_held { Hold::IfCommitted } else { Hold::No },
             prepared: Arc::new(Prepared {
                 header,
                 ..Prepared::default()

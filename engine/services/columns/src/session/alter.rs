@@ -10,13 +10,14 @@ use super::{
 };
 use crate::{
     catalog::{Scene, qualified},
+    handle::READS,
     job::Job,
 };
 use holdfast_columnar::{
-    Schema, Step, Table,
+    Schema, Step, Table, UniqueKey,
     sql::{
         Command, Dialect, Error, ErrorKind, Name, Result,
-        command::{Constraint, Identity, Lifetime, RelationKind, TableChange},
+        command::{Constraint, Identity, KeyKind, Lifetime, RelationKind, TableChange},
         parse_in, quote, rename_column,
         statement::{Alteration, IfAbsent, IfThere},
     },
@@ -113,7 +114,11 @@ pub(super) fn alter(
                     || matches!(change, TableChange::AddColumn(_, options, _) if options.is_basic());
                 rest = later;
             }
-            let is_basic = is_basic && relation.schema.details.revision == 0;
+            if relation.schema.details.revision != table.schema().details.revision {
+                // An error would reveal rows.
+                scene.names.check(READS, name)?;
+                is_basic = false;
+            }
             relation.redefine(table, is_basic)?;
         }
     }
@@ -248,10 +253,8 @@ impl Definition<'_> {
             TableChange::SetNullable(column, nullable) => {
                 let at = self.schema.find(column)?;
                 let id = self.schema.columns[at].id;
-                let is_primary = |key: &holdfast_columnar::UniqueKey| {
-                    key.kind == holdfast_columnar::sql::command::KeyKind::Primary
-                        && key.columns.contains(&id)
-                };
+                let is_primary =
+                    |key: &UniqueKey| key.kind == KeyKind::Primary && key.columns.contains(&id);
                 if *nullable && self.schema.details.keys.iter().any(is_primary) {
                     return invalid(format!("column {} is in the primary key", quote(column)));
                 }

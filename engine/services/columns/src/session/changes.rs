@@ -9,7 +9,7 @@ use crate::{
     catalog::{Names, Scene},
     handle::WRITES,
     input::Report,
-    job::Job,
+    job::{Job, JobLimits},
     spool::Spool,
 };
 use holdfast_api::Consistency;
@@ -150,7 +150,8 @@ impl Session {
             return Ok(Reply::Done("REPLAYED", Some(done.rows)));
         }
 
-        let mut changes = self.run_job(first).await?;
+        let limits = self.limits();
+        let mut changes = self.run_job(first, &limits).await?;
         let mut pending = std::mem::take(&mut changes.followups);
         pending.reverse();
         for count in 1.. {
@@ -158,7 +159,13 @@ impl Session {
             if count == MAX_JOBS {
                 return Err(ErrorKind::Limit.because(format!("the statement needs more than {MAX_JOBS} steps; check for a cycle of materialized views")));
             }
-            pending.extend(self.run_job(followup).await?.followups.into_iter().rev());
+            pending.extend(
+                self.run_job(followup, &limits)
+                    .await?
+                    .followups
+                    .into_iter()
+                    .rev(),
+            );
         }
 
         let transaction = self.transaction();
@@ -176,7 +183,7 @@ impl Session {
         })
     }
 
-    async fn run_job(&mut self, followup: Followup) -> Result<Changes> {
+    async fn run_job(&mut self, followup: Followup, limits: &JobLimits) -> Result<Changes> {
         let columns = self.columns.clone();
         let (mut turn, mut latest) = (None, None);
         for attempt in 1.. {
@@ -190,7 +197,9 @@ impl Session {
                 followup.clone(),
             );
             let (mut changes, scene, _) = self
-                .in_scene(scene, move |job, scene| of_followup(job, scene, &work))
+                .in_scene(scene, limits, move |job, scene| {
+                    of_followup(job, scene, &work)
+                })
                 .await?;
 
             // A sequence is committed at once, so that concurrent transactions get different values.

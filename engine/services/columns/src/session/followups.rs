@@ -6,14 +6,14 @@ use super::{
     sink::Destination,
 };
 use crate::{
-    catalog::{Fixed, Scene, plan, qualified, stored_order},
+    catalog::{Fixed, Scene, plan, stored_order},
     job::Job,
 };
 use holdfast_columnar::{
-    Schema,
+    Table,
     sql::{
-        Command, Dialect, Environment, ErrorKind, Name, Planner, Query, Result, WritePlan,
-        parse_in, quote,
+        Command, Dialect, Environment, ErrorKind, Name, Planner, Query, Result, TableRules,
+        WritePlan, parse_in, quote,
     },
 };
 
@@ -75,7 +75,7 @@ pub(super) fn check_keys(
 
 pub(super) fn check_rows(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<()> {
     let (name, table) = scene.stored(name)?;
-    plan_expiry(scene, name, table.schema())?;
+    plan_expiry(scene, name, table)?;
     let (checks, mut cursor) = (
         scene.planner().checks(&table.schema().rules(name))?,
         Query::of(table.view(name, None)?).run(),
@@ -94,7 +94,8 @@ pub(super) fn check_rows(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Resul
 }
 
 /// Plans the deletion of the rows whose `TTL` has passed.
-fn plan_expiry(scene: &Scene, name: &Name, schema: &Schema) -> Result<Option<WritePlan>> {
+fn plan_expiry(scene: &Scene, name: &Name, table: &Table) -> Result<Option<WritePlan>> {
+    let schema = table.schema();
     let Some(ttl) = &schema.details.ttl else {
         return Ok(None);
     };
@@ -102,12 +103,21 @@ fn plan_expiry(scene: &Scene, name: &Name, schema: &Schema) -> Result<Option<Wri
         dialect: Dialect::ClickHouse,
         ..scene.environment.clone()
     };
-    let sql = format!("DELETE FROM {} WHERE ({ttl}\n) <= now()", qualified(name));
+    let sql = format!("DELETE FROM t WHERE ({ttl}\n) <= now()");
     let Command::Write(write) = parse_in(&sql, Dialect::ClickHouse, None)?.remove(0).command else {
         unreachable!("it is a DELETE");
     };
-    Planner::new(scene, &environment)
-        .write(&write, &schema.rules(name))
+    // No client runs this, so it must not reach other tables.
+    let columns = schema.rules(name).columns.into_iter().map(|mut column| {
+        column.default = None;
+        column
+    });
+    let (catalog, rules) = (
+        Fixed(vec![("t", table.view(name, None)?)]),
+        TableRules::new(write.table.clone(), columns.collect()),
+    );
+    Planner::new(&catalog, &environment)
+        .write(&write, &rules)
         .map(Some)
         .map_err(|error| error.at("TTL"))
 }
@@ -136,7 +146,7 @@ pub(super) fn expire(job: &Job<'_, '_>, scene: &Scene, name: &Name) -> Result<Ch
     // Replaced rows go first, so that none reappears when its successor expires.
     if !changes.effects.is_empty() {
         changes.followups.push(Followup::Expire(name.clone()));
-    } else if let Some(plan) = plan_expiry(scene, name, table.schema())? {
+    } else if let Some(plan) = plan_expiry(scene, name, table)? {
         rows::run(
             job,
             scene,

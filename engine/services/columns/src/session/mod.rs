@@ -9,6 +9,8 @@ mod control;
 mod define;
 mod drop;
 mod followups;
+mod optimize;
+mod query;
 mod rows;
 mod settings;
 mod sink;
@@ -17,12 +19,12 @@ mod views;
 use crate::{
     Columns,
     activity::Activity,
-    answer::{Answer, Header, Returned},
-    catalog::{Names, Scene, SceneState, Sequences, UsedValues, user_tables},
+    answer::{Answer, Header},
+    catalog::UsedValues,
     clickhouse::settings::check_no_effect,
     handle::{READS, WRITES, error_of},
     input::{Input, Report},
-    job::{Job, JobLimits},
+    job::JobLimits,
     spool::BackgroundTask,
 };
 use changes::Followup;
@@ -33,10 +35,9 @@ use holdfast_api::{
     budget,
 };
 use holdfast_columnar::{
-    Catalog, Done, Draft, Key, Step, Temporary, Urge,
+    Done, Draft, Key, Step, Temporary,
     sql::{
-        Command, Dialect, Environment, ErrorKind, Field, Name, Planner, Query, Reservation, Result,
-        SqlType, Statement, Table, Type, Value,
+        Command, Dialect, ErrorKind, Reservation, Result, SqlType, Statement, Type, Value,
         statement::{Assignment, Parsed},
     },
 };
@@ -485,161 +486,6 @@ impl Session {
         }
     }
 
-    /// Returns the context of a job. `is_own` gives it access to all tables, and `latest` has newer states of sequences.
-    fn scene(&mut self, parameters: Parameters, is_own: bool, latest: Option<Catalog>) -> Scene {
-        let identity = if is_own {
-            Identity::of_the_node()
-        } else {
-            self.identity.clone()
-        };
-        let (columns, activity, dialect, used) = (
-            self.columns.clone(),
-            self.activity.clone(),
-            self.dialect,
-            self.used_values.clone(),
-        );
-        let Transaction {
-            draft,
-            temporary,
-            settings,
-            now,
-            ..
-        } = self.transaction();
-        let names_in = |catalog| Names::new(&identity, catalog, temporary, settings.search_path());
-        let names = names_in(draft.catalog().clone());
-        Scene {
-            sequences: Arc::new(Sequences::new(
-                latest.map_or_else(|| names.clone(), names_in),
-                used,
-            )),
-            names: Arc::new(names),
-            all: temporary.over(draft.catalog().clone()),
-            environment: Environment {
-                dialect,
-                now: *now,
-                seed: columns.draw() as u64,
-                schema: settings.schema(),
-                settings: settings.all(),
-                parameters,
-            },
-            settings: settings.clone(),
-            state: SceneState::default(),
-            columns,
-            activity,
-        }
-    }
-
-    /// Runs `work` in a job. If it needs something that has not been fetched yet, fetches that and runs it again.
-    async fn in_scene<T: Send + 'static>(
-        &mut self,
-        mut scene: Scene,
-        work: impl Fn(&Job<'_, '_>, &Scene) -> Result<T> + Clone + Send + 'static,
-    ) -> Result<(T, Scene, Reservation)> {
-        let (mut memory, limits) = (
-            Reservation::new("loading data from another service"),
-            self.limits(),
-        );
-        loop {
-            let work = work.clone();
-            let done;
-            (done, scene) = self
-                .columns
-                .job(limits.clone(), move |job| Ok((work(job, &scene), scene)))
-                .await?;
-            if let Some(wanted) = scene.state.wanted.take().filter(|_| done.is_err()) {
-                scene.fetch(wanted, &mut memory).await?;
-                continue;
-            }
-            let calls = std::mem::take(
-                &mut *scene
-                    .state
-                    .config_calls
-                    .lock()
-                    .expect("no panic under this lock"),
-            );
-            if !calls.is_empty() && done.is_ok() {
-                self.transaction().assign_all(
-                    calls
-                        .iter()
-                        .map(|(name, value, is_local)| (&**name, Some(&**value), *is_local)),
-                )?;
-            }
-            return Ok((done?, scene, memory));
-        }
-    }
-
-    /// Runs `work` for a request that does not write.
-    async fn read<T: Send + 'static>(
-        &mut self,
-        request: &Request,
-        work: fn(&Job<'_, '_>, &Scene, &Command) -> Result<T>,
-    ) -> Result<(T, Reservation)> {
-        self.begin(&request.command).await?;
-        let (scene, command) = (
-            self.scene(request.parameters.clone(), false, None),
-            request.command.clone(),
-        );
-        let (done, _, memory) = self
-            .in_scene(scene, move |job, scene| work(job, scene, &command))
-            .await?;
-        Ok((done, memory))
-    }
-
-    /// Plans a statement without running it.
-    pub fn describe<'a>(&'a mut self, request: &'a Request) -> BoxFuture<'a, Result<Description>> {
-        Box::pin(async move {
-            if matches!(
-                *request.command,
-                Command::Connection(_)
-                    | Command::Basic(Statement::Control(_) | Statement::Nothing(..))
-            ) {
-                return Ok((
-                    request
-                        .parameters
-                        .iter()
-                        .map(|(ty, _)| (*ty).into())
-                        .collect(),
-                    None,
-                ));
-            }
-            let described = self.read(request, |_, scene, command| {
-                let mut planner = scene.planner();
-                let header = match command {
-                    Command::Write(write) => {
-                        let table = rows::writable(scene, &write.table)?;
-                        let plan = planner.write(write, &table.schema.rules(&table.name))?;
-                        command
-                            .has_rows()
-                            .then(|| plan.returned.into_iter().unzip())
-                    }
-                    Command::CreateTable(create, _) => create
-                        .query
-                        .iter()
-                        .try_for_each(|query| planner.query(query).map(|_| ()))
-                        .map(|()| None)?,
-                    Command::Basic(statement)
-                        if statement.has_rows() && !matches!(statement, Statement::CopyOut(..)) =>
-                    {
-                        query_of(statement, scene, &mut planner)
-                            .map(|query| Some((query.fields, query.types)))?
-                    }
-                    _ => None,
-                };
-                Ok((planner.parameter_types(), header))
-            });
-            Ok(described.await?.0)
-        })
-    }
-
-    /// Returns the columns that a client sends for `COPY`.
-    pub async fn copied_fields(&mut self, request: &Request) -> Result<Vec<Field>> {
-        let fields = self.read(request, |_, scene, command| match command {
-            Command::Basic(Statement::CopyIn(target, _)) => rows::copied_fields(scene, target),
-            _ => Ok(Vec::new()),
-        });
-        Ok(fields.await?.0)
-    }
-
     async fn carry_out(&mut self, request: &Request) -> Result<Reply> {
         match &*request.command {
             Command::Connection(_) => Err(ErrorKind::Unsupported
@@ -658,122 +504,7 @@ impl Session {
                     _ => self.change(Followup::Run(request.clone())).await,
                 }
             }
-            _ => {
-                let (rows, memory) = self
-                    .read(request, |job, scene, command| {
-                        let query = match command {
-                            Command::Basic(Statement::Analyze(select)) => {
-                                analyzed(job, scene.planner().query(select)?)?
-                            }
-                            Command::Basic(statement) => {
-                                query_of(statement, scene, &mut scene.planner())?
-                            }
-                            _ => unreachable!("other commands write"),
-                        };
-                        // The settings must have changed before the next statement.
-                        Ok(if scene.state.sets_config.get() {
-                            Err(Returned::of(job, query)?)
-                        } else {
-                            Ok(query)
-                        })
-                    })
-                    .await?;
-                Ok(Reply::Rows(Box::new(match rows {
-                    Ok(query) => Answer::new(&self.columns, self.limits(), query, memory),
-                    Err(returned) => {
-                        Answer::of_rows(&self.columns, self.limits(), returned, "SELECT")
-                    }
-                })))
-            }
+            _ => self.query(request).await,
         }
     }
-
-    /// Deletes the expired and the replaced rows of a table, in a transaction of its own.
-    pub async fn expire(columns: &Columns, table: Name) -> Result<()> {
-        let mut session = Session::new(columns, Identity::of_the_node(), Dialect::Postgres);
-        session.begin(&Statement::Optimize(None).into()).await?;
-        session.change(Followup::Expire(table)).await?;
-        session.end().await
-    }
-
-    async fn optimize(&mut self, name: Option<&Name>) -> Result<Reply> {
-        let names = self.scene(Vec::new(), false, None).names;
-        let found = match name {
-            Some(name) => vec![names.catalog.find(&names.qualify(name))?],
-            None => user_tables(&names.catalog).collect(),
-        };
-        let mut tables = Vec::new();
-        for (name, table) in found
-            .into_iter()
-            .filter(|(name, _)| !names.is_temporary(name))
-        {
-            names.check(WRITES, name)?;
-            if table.schema().details.expires_rows() && !self.transaction().draft.has_changed(name)
-            {
-                Box::pin(Session::expire(&self.columns, name.clone())).await?;
-            }
-            tables.push(table.id);
-        }
-        // Drop the snapshot, which would keep the old files on disk.
-        std::mem::drop(names);
-        let transaction = self.transaction();
-        if !transaction.is_explicit && transaction.draft.is_empty() {
-            transaction.draft = Draft::default();
-            transaction.has_snapshot = false;
-        }
-        if !tables.is_empty() {
-            self.columns
-                .propose(&holdfast_columnar::Command::Tick)
-                .await?;
-        }
-        for table in tables {
-            self.columns.merge(Urge::Optimize(table)).await?;
-        }
-        Ok(Reply::Done("VACUUM", None))
-    }
-}
-
-fn lines(name: &str, lines: Vec<String>) -> Query {
-    Query::of(Table::of(
-        "",
-        vec![Field::new(name, Type::Text)],
-        &lines
-            .into_iter()
-            .map(|line| vec![line.into()])
-            .collect::<Vec<_>>(),
-    ))
-}
-
-/// Plans the query for a statement that returns rows.
-fn query_of<'a>(
-    statement: &'a Statement,
-    scene: &Scene,
-    planner: &mut Planner<'a>,
-) -> Result<Query> {
-    match statement {
-        Statement::Query(select) | Statement::CopyOut(select, _) => planner.query(select),
-        Statement::Explain(select) | Statement::Analyze(select) => {
-            Ok(lines("QUERY PLAN", planner.query(select)?.explain()))
-        }
-        other => scene.show(other).map(Query::of),
-    }
-}
-
-/// Runs a query, and returns its plan with scan statistics.
-fn analyzed(job: &Job<'_, '_>, query: Query) -> Result<Query> {
-    let (mut plan, began, mut cursor, mut rows) =
-        (query.explain(), job.columns.host().now(), query.run(), 0);
-    while let Some(batch) = job.next(&mut cursor)? {
-        rows += batch.rows;
-    }
-    let (scanned, took) = (job.scanned.get(), job.columns.host().now().since(began));
-    plan.push(format!(
-        "Row groups: {} read with {} rows, {} skipped by zone maps",
-        scanned.pieces, scanned.rows, scanned.skipped
-    ));
-    plan.push(format!(
-        "Result: {rows} rows in {:.1} ms",
-        took.as_secs_f64() * 1e3
-    ));
-    Ok(lines("QUERY PLAN", plan))
 }

@@ -122,6 +122,7 @@ fn a_session_keeps_its_own_state() {
         SELECT sum(a), nextval('s'), currval('s') FROM t => 15,2,2
         BEGIN; CREATE TEMP TABLE gone (a int) ON COMMIT DROP; DECLARE c CURSOR WITH HOLD FOR SELECT a FROM t ORDER BY 1; COMMIT
         SELECT * FROM gone !! 42P01
+        BEGIN; DECLARE undone CURSOR WITH HOLD FOR SELECT 1; ROLLBACK; FETCH 1 FROM undone !! 34000
         MOVE 1 FROM c; FETCH 2 FROM c => 2;3
         FETCH ALL FROM c => 4;5
         PREPARE p (int) AS DELETE FROM t WHERE a = $1 RETURNING a * 2; EXECUTE p (1 + 2) => 6

@@ -139,7 +139,8 @@ fn clickhouse_requests_are_honoured_or_rejected() {
             "delete from t where n = 1 settings readonly = 0",
             Err("read-only"),
         ),
-        ("", "select * from t settings offset = 1", Err("offset")),
+        ("", "select * from t settings offset = 1", Ok("")),
+("", "select * from t settings extremes = 1", Err("extremes")),
         (
             "session_timezone=Asia/Tokyo",
             "select 1",
@@ -149,9 +150,9 @@ fn clickhouse_requests_are_honoured_or_rejected() {
         (
             "",
             "select * from t any left join t as u using (n)",
-            Err("any"),
+            Ok("1\tada\tada\n"),
         ),
-        ("", r"select length('\d'), '\x41''\''", Ok("2\tA''\n")),
+        ("", r"select length('\d'), '\x41''\''", Ok("2\tA\\'\\'\n")),
         (
             "max_threads=2&query_id=q",
             "select user, n from t settings join_use_nulls = true",

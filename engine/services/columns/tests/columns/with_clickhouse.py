@@ -45,7 +45,7 @@ def http(query, body=None):
 http("insert into books (id, Title) format CSV", b'1,"a,b"\n')
 http("insert into books format JSONEachRow", b'{"id": 2, "Title": "c\\td", "price": 1.5}')
 http("insert into books (id, Title) values", b"(3, 'it\\'s')")
-same(http("select id, Title, price from books order by id"), "-2\tof Arrow\t0\n-1\t\t0\n1\ta,b\t0\n2\tc\\td\t1.5\n3\tit's\t0\n")
+same(http("select id, Title, price from books order by id"), "-2\tof Arrow\t0\n-1\t\t0\n1\ta,b\t0\n2\tc\\td\t1.5\n3\tit\\'s\t0\n")
 same(http("select id, Title from books where id = 2 format JSONEachRow"), '{"id":2,"Title":"c\\td"}\n')
 with refused(urllib.error.HTTPError, "403"):
     http("drop table books")

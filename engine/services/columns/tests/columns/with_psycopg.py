@@ -103,7 +103,7 @@ with refused(errors.DatabaseError, "are retained"):
 db.execute("create table big order by id as select g as id, g % 1000 as k, 'row ' || g as t from generate_series(1, 300000) g")
 assert "1 read" in db.execute("explain analyze select * from big where id between 5 and 9").fetchall()[-2][0]
 with refused(errors.OutOfMemory, "columns.query_bytes"):
-    db.execute("select g from generate_series(1, 100000000) g order by 1 desc")
+    db.execute("select g, count(*) over () from generate_series(1, 100000000) g")
 ENDLESS = "select count(*) from generate_series(1, 1000000000000) g where g % 7 = 9"
 timer = threading.Timer(1, db.cancel)
 timer.start()
@@ -119,8 +119,8 @@ for sql, kind, words in [
     ("select idd from t", errors.UndefinedColumn, "did you mean id"),
     ("select id, count(*) from t", errors.ProgrammingError, "GROUP BY"),
     ("select (select id from t)", errors.CardinalityViolation, "more than one row"),
-    ("insert into t values (1) on conflict do nothing", errors.FeatureNotSupported, "ON CONFLICT"),
-    ("select * from t tablesample bernoulli (1)", errors.FeatureNotSupported, "TABLESAMPLE"),
+    ("create trigger x before insert on t execute function f()", errors.FeatureNotSupported, "TRIGGER"),
+    ("create table u (a int) inherits (t)", errors.FeatureNotSupported, "INHERITS"),
     ("select 1 +\n  from t", errors.DatabaseError, ""),
 ]:
     with refused(kind, words):

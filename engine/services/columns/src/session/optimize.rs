@@ -1,0 +1,55 @@
+//! `OPTIMIZE TABLE` and `VACUUM`.
+
+use super::{Reply, Session, changes::Followup};
+use crate::{Columns, catalog::user_tables, handle::WRITES};
+use holdfast_api::auth::Identity;
+use holdfast_columnar::{
+    Draft, Urge,
+    sql::{Dialect, Name, Result, Statement},
+};
+
+impl Session {
+    /// Deletes the expired and the replaced rows of a table, in a transaction of its own.
+    pub async fn expire(columns: &Columns, table: Name) -> Result<()> {
+        let mut session = Session::new(columns, Identity::of_the_node(), Dialect::Postgres);
+        session.begin(&Statement::Optimize(None).into()).await?;
+        session.change(Followup::Expire(table)).await?;
+        session.end().await
+    }
+
+    pub(super) async fn optimize(&mut self, name: Option<&Name>) -> Result<Reply> {
+        let names = self.scene(Vec::new(), false, None).names;
+        let found = match name {
+            Some(name) => vec![names.catalog.find(&names.qualify(name))?],
+            None => user_tables(&names.catalog).collect(),
+        };
+        let mut tables = Vec::new();
+        for (name, table) in found
+            .into_iter()
+            .filter(|(name, _)| !names.is_temporary(name))
+        {
+            names.check(WRITES, name)?;
+            if table.schema().details.expires_rows() && !self.transaction().draft.has_changed(name)
+            {
+                Box::pin(Session::expire(&self.columns, name.clone())).await?;
+            }
+            tables.push(table.id);
+        }
+        // Drop the snapshot, which would keep the old files on disk.
+        drop(names);
+        let transaction = self.transaction();
+        if !transaction.is_explicit && transaction.draft.is_empty() {
+            transaction.draft = Draft::default();
+            transaction.has_snapshot = false;
+        }
+        if !tables.is_empty() {
+            self.columns
+                .propose(&holdfast_columnar::Command::Tick)
+                .await?;
+        }
+        for table in tables {
+            self.columns.merge(Urge::Optimize(table)).await?;
+        }
+        Ok(Reply::Done("VACUUM", None))
+    }
+}
