@@ -140,7 +140,7 @@ fn clickhouse_requests_are_honoured_or_rejected() {
             Err("read-only"),
         ),
         ("", "select * from t settings offset = 1", Ok("")),
-("", "select * from t settings extremes = 1", Err("extremes")),
+        ("", "select * from t settings extremes = 1", Err("extremes")),
         (
             "session_timezone=Asia/Tokyo",
             "select 1",

@@ -456,7 +456,13 @@ impl<'a> Planner<'a> {
                         .iter()
                         .any(|other| other.0 == *name && other.1 != *expr) =>
             {
-                invalid(format!("column reference {} is ambiguous", quote(name)))
+                // Unlike in PostgreSQL, a selected input column wins, for example over a subquery that inherits its name.
+                match self.expr(written) {
+                    Ok(input) if items.iter().any(|item| item.0 == *name && item.1 == input) => {
+                        Ok(input)
+                    }
+                    _ => invalid(format!("column reference {} is ambiguous", quote(name))),
+                }
             }
             Some((_, expr)) => Ok(expr.clone()),
             None => self.expr(written),
