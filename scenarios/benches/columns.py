@@ -69,7 +69,7 @@ class Ours:
 
 def serve_duckdb(path, cores, pipe):
     os.sched_setaffinity(0, cores)
-    db = duckdb.connect(path, config={"threads": len(cores)})
+    db = duckdb.connect(path, config={"threads": len(cores), "integer_division": True})
     for sql in iter(pipe.recv, None):
         pipe.send(db.execute(sql).fetchall())
 
@@ -104,7 +104,7 @@ def timed(side, work):
 
 
 def rounded(rows):
-    return [[f"{float(value):.9g}" if isinstance(value, (float, Decimal)) else value for value in row] for row in rows]
+    return [[f"{float(value):.9g}" if isinstance(value, (int, float, Decimal)) else value for value in row] for row in rows]
 
 
 def compare(suite, files, queries, cores):

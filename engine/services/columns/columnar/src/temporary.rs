@@ -12,9 +12,10 @@ pub struct Temporary(Catalog);
 
 impl Default for Temporary {
     fn default() -> Temporary {
-        let mut catalog = Catalog::default();
-        catalog.last_id = FIRST_ID;
-        Temporary(catalog)
+        Temporary(Catalog {
+            last_id: FIRST_ID,
+            ..Catalog::default()
+        })
     }
 }
 

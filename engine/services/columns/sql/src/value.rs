@@ -50,7 +50,9 @@ impl Value {
 
     /// Returns the text, or an empty string for other variants.
     pub fn text(&self) -> Cow<'_, str> {
-        String::from_utf8_lossy(self.bytes())
+        // Strict validation is much faster.
+        str::from_utf8(self.bytes())
+            .map_or_else(|_| String::from_utf8_lossy(self.bytes()), Cow::Borrowed)
     }
 
     /// Returns the memory used by the value.

@@ -69,7 +69,7 @@ impl Planner<'_> {
             Kind::Literal(Value::Null) => {}
             _ if from == to => return Ok(expr),
             _ if to.subtype != Subtype::None && to.subtype != Subtype::Widened => {
-                return Ok(self.to_subtype(expr, to)?.refined(to.subtype));
+                return Ok(self.convert_to_subtype(expr, to)?.refined(to.subtype));
             }
             _ => {
                 let plain = self.without_subtype(expr, to)?;
@@ -142,7 +142,7 @@ impl Planner<'_> {
     }
 
     /// Converts to the representation of a subtype.
-    fn to_subtype(&mut self, expr: Expr, to: SqlType) -> Result<Expr> {
+    fn convert_to_subtype(&mut self, expr: Expr, to: SqlType) -> Result<Expr> {
         let (from, is_constant) = (expr.sql_type(), expr.value().is_some());
         let is_text = from.ty == Type::Text && !from.subtype.is_composite();
         match to.subtype {

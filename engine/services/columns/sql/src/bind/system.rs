@@ -7,6 +7,9 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
+/// Finds the OID of a named object.
+type Lookup = dyn Fn(&str) -> Result<i64> + Send + Sync;
+
 /// The OID of the result type of trigger functions, which clients use to filter the list of functions.
 const TRIGGER_OID: i64 = 2279;
 
@@ -141,7 +144,7 @@ impl Planner<'_> {
     /// Returns the function that finds the OID of a named object.
     fn object_lookup(&self, subtype: Subtype) -> Result<ExternalFunction> {
         let ty = Type::Int64.with(subtype);
-        let function = |run: Box<dyn Fn(&str) -> Result<i64> + Send + Sync>| {
+        let function = |run: Box<Lookup>| {
             ExternalFunction::new(&ty.to_string(), &[Type::Text.into()], ty, move |name| {
                 let name = name[0].text();
                 name.parse().or_else(|_| run(&name)).map(Value::from)

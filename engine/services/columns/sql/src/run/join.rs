@@ -13,18 +13,23 @@ use super::{
 use crate::{
     Array, Batch, Result,
     expr::{Comparison, Expr, Id, Op, Var},
-    plan::{self, JoinKind},
+    plan::{self, JoinKind, Plan},
 };
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeSet, VecDeque},
     sync::{Arc, atomic::Ordering::Relaxed},
 };
 
 /// The memory of the hash table and its chains per right row, besides the words of its key.
 const BYTES_PER_ROW: usize = 24;
 
+/// The maximum size of a left side whose keys restrict the right side.
+const MAX_PREVIEW_BYTES: usize = 4 << 20;
+
 struct Join {
     spec: Arc<Spec>,
+    /// Whether the right side computes groups, of which only those with a partner are needed.
+    previews_left: bool,
     /// The pairs of left and right rows that remain, each with the number of times that it has been divided.
     inputs: Vec<(Input, Input, u64)>,
     /// The pair that is being joined.
@@ -41,6 +46,8 @@ struct Running {
 
 pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>) -> Input {
     let (of_left, of_right) = (join.left.ids(), join.right.ids());
+    let previews_left =
+        matches!(join.kind, JoinKind::Single | JoinKind::Left) && is_grouped(&join.right);
     let (left, right) = (
         super::build(join.left, used),
         super::build(join.right, used),
@@ -90,6 +97,7 @@ pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>
         no_left_rows: left.empty(),
     };
     let step = Join {
+        previews_left: previews_left && !spec.left_keys.is_empty() && !spec.is_random(),
         spec: Arc::new(spec),
         inputs: vec![(left, right, 0)],
         running: None,
@@ -104,7 +112,10 @@ impl Join {
     /// Reads right sides until one fits in memory, and starts to join it. Returns false if none remains.
     fn start(&mut self, context: &mut Context<'_>) -> Result<bool> {
         let spec = &self.spec;
-        while let Some((mut left, right, level)) = self.inputs.pop() {
+        while let Some((mut left, mut right, level)) = self.inputs.pop() {
+            if std::mem::take(&mut self.previews_left) {
+                left = restrict_right(spec, left, &mut right, context)?;
+            }
             let (mut right, mut memory) = (right.gathered(), Reservation::new("a join"));
             let may_spill = level < MAX_LEVELS && !spec.right_keys.is_empty() && !spec.is_random();
             let (batches, file) = right.read_all(
@@ -163,6 +174,67 @@ impl Join {
             _ => None,
         }
     }
+}
+
+fn is_grouped(plan: &Plan) -> bool {
+    match plan {
+        Plan::Project(input, _) => is_grouped(input),
+        other => matches!(other, Plan::Aggregate(..)),
+    }
+}
+
+/// Rows that have been read ahead, followed by the rest of their input.
+struct Previewed(VecDeque<Batch>, Option<Input>, Reservation);
+
+impl Step for Previewed {
+    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
+        if let Some(batch) = self.0.pop_front() {
+            return Ok(Some(batch));
+        }
+        self.2.clear();
+        self.1.as_mut().map_or(Ok(None), |rest| rest.next(context))
+    }
+}
+
+/// Reads the left side if it is small, and lets the right side omit the rows that cannot match. Returns the left side.
+fn restrict_right(
+    spec: &Spec,
+    left: Input,
+    right: &mut Input,
+    context: &mut Context<'_>,
+) -> Result<Input> {
+    let (mut left, mut batches, mut bytes) = (left.gathered(), VecDeque::new(), 0);
+    let (columns, mut memory) = (left.columns.clone(), Reservation::new("a join"));
+    while let Some(batch) = left.next(context)? {
+        bytes += batches.push_back_mut(batch.compact()).size();
+        memory.resize(context.budget, bytes)?;
+        if bytes > MAX_PREVIEW_BYTES || memory.should_spill(context.budget) {
+            return Ok(Input {
+                step: Box::new(Previewed(batches, Some(left), memory)),
+                columns,
+            });
+        }
+    }
+
+    let rows = Batch::concat(
+        [left.empty()]
+            .into_iter()
+            .chain(batches.iter().cloned())
+            .collect(),
+    );
+    for (key, column) in spec
+        .right_keys
+        .iter()
+        .zip(eval_all(&spec.left_keys, &rows)?)
+    {
+        if let Some((place, set)) = key.column().zip(KeySet::of(&column)) {
+            right.step.restrict(place, &Arc::new(set));
+        }
+    }
+    Ok(Input {
+        step: Box::new(Previewed(batches, None, memory)),
+        columns,
+    })
 }
 
 /// Lets the left side omit the rows that cannot match.

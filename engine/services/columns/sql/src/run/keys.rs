@@ -10,6 +10,10 @@ pub(super) const ABSENT: u32 = u32::MAX;
 /// The maximum length of a string that is stored inline in a word.
 const SHORT: u32 = 7;
 
+/// The number of slots from which a table exceeds the cache, and the number of keys that are then loaded together.
+const LARGE: usize = 1 << 16;
+const PRELOADED: usize = 64;
+
 /// A set of keys, each encoded as a fixed number of 64-bit words. Long strings are interned. After the first null,
 /// extra words hold a null mask.
 #[derive(Default)]
@@ -25,29 +29,37 @@ pub(super) struct Keys {
 
 #[derive(Default)]
 struct Texts {
-    /// The start and end offsets of each string in `bytes`.
-    places: HashTable<(usize, usize)>,
+    /// The offset in `bytes`, the length and the hash of each string.
+    places: HashTable<(usize, u32, u32)>,
     bytes: Vec<u8>,
+}
+
+/// Extends a stored hash, because the table also uses the highest bits.
+fn spread(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
 }
 
 impl Texts {
     /// Returns the word for a long string, if it is known. Its low byte is 0xff, which never occurs for a short string.
-    fn find(&self, text: &[u8], hash: u64) -> Option<u64> {
-        let (start, _) = self
-            .places
-            .find(hash, |(start, end)| self.bytes[*start..*end] == *text)?;
-        Some((*start as u64) << 8 | 0xff)
+    fn find(&self, text: &[u8], hash: u32) -> Option<u64> {
+        let is_same = |(start, length, own): &(usize, u32, u32)| {
+            *own == hash && self.bytes[*start..][..*length as usize] == *text
+        };
+        self.places
+            .find(spread(hash), is_same)
+            .map(|(start, ..)| (*start as u64) << 8 | 0xff)
     }
 
     fn insert(&mut self, text: &[u8]) -> u64 {
-        let hash = xxh3_64(text);
+        let hash = xxh3_64(text) as u32;
         self.find(text, hash).unwrap_or_else(|| {
-            let (start, bytes) = (self.bytes.len(), &mut self.bytes);
-            bytes.extend_from_slice(text);
-            self.places
-                .insert_unique(hash, (start, bytes.len()), |(start, end)| {
-                    xxh3_64(&bytes[*start..*end])
-                });
+            let start = self.bytes.len();
+            self.bytes.extend_from_slice(text);
+            self.places.insert_unique(
+                spread(hash),
+                (start, text.len() as u32, hash),
+                |(.., hash)| spread(*hash),
+            );
             (start as u64) << 8 | 0xff
         })
     }
@@ -143,7 +155,9 @@ impl Keys {
             return vec![if self.count == 0 { ABSENT } else { 0 }; rows];
         }
         let (words, width) = encode(columns, rows, self.marks_nulls, |text| {
-            self.texts.find(text, xxh3_64(text)).unwrap_or(u64::MAX)
+            self.texts
+                .find(text, xxh3_64(text) as u32)
+                .unwrap_or(u64::MAX)
         });
         match width {
             1 => self.find_words(&words, 1),
@@ -171,18 +185,41 @@ impl Keys {
         }
     }
 
+    /// Loads the slots of the keys from `row` onwards. Without branches in between, their cache misses overlap.
+    #[inline(always)]
+    fn preload(&self, words: &[u64], row: usize, width: usize) {
+        if self.slots.len() >= LARGE && row.is_multiple_of(PRELOADED) {
+            let mut numbers = [ABSENT; PRELOADED];
+            for (number, key) in numbers
+                .iter_mut()
+                .zip(words[row * width..].chunks_exact(width))
+            {
+                *number = self.slots[hash(key) as usize & (self.slots.len() - 1)];
+            }
+            let last = self.words.len().saturating_sub(1);
+            std::hint::black_box(numbers.iter().fold(0, |all, number| {
+                all ^ self
+                    .words
+                    .get(last.min(*number as usize * width))
+                    .unwrap_or(&0)
+            }));
+        }
+    }
+
     #[inline(always)]
     fn find_words(&self, words: &[u64], width: usize) -> Vec<u32> {
-        words
-            .chunks_exact(width)
-            .map(|key| self.slots[self.slot(key, width)])
-            .collect()
+        let find = |(row, key)| {
+            self.preload(words, row, width);
+            self.slots[self.slot(key, width)]
+        };
+        words.chunks_exact(width).enumerate().map(find).collect()
     }
 
     #[inline(always)]
     fn insert_words(&mut self, words: &[u64], width: usize) -> (Vec<u32>, Vec<u32>) {
         let (mut numbers, mut new) = (vec![0; words.len() / width], Vec::new());
         for (row, (key, number)) in words.chunks_exact(width).zip(&mut numbers).enumerate() {
+            self.preload(words, row, width);
             let slot = self.slot(key, width);
             if self.slots[slot] == ABSENT {
                 self.slots[slot] = self.count as u32;
