@@ -3,9 +3,8 @@
 import re
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
-
-import duckdb
 
 SHARED = Path(__file__).resolve().parents[3] / "shared/data"
 HITS = 1_000_000
@@ -58,15 +57,14 @@ def hit_column(name: str, kind: str) -> str:
     return f"({value})::{kind if kind in by_kind else 'TEXT'} AS {name}"
 
 
-def generate(suite: str, folder: Path) -> list[Path]:
+def generate(suite: str, folder: Path, in_duckdb: Callable[[str], object]) -> list[Path]:
     """Writes the tables of a suite, and returns them with the largest first."""
     folder.mkdir()
     if suite == "clickbench":
         columns = re.findall(r"(?m)^\s+(\w+) (\w+)", (SHARED / "clickbench/create.sql").read_text())
         values = ", ".join(hit_column(name, kind.upper()) for name, kind in columns)
         rows = f"SELECT {values} FROM range({HITS}) t(i) ORDER BY CounterID, EventDate, UserID, EventTime"
-        with duckdb.connect() as db:
-            db.execute(f"COPY ({rows}) TO '{folder}/hits.parquet'")
+        in_duckdb(f"COPY ({rows}) TO '{folder}/hits.parquet'")
     else:
         program = Path(sys.executable).with_name("tpcgen-cli")
         options = ["--scale-factor", "1" if suite == "tpch" else "0.1", "--output-dir", str(folder)]

@@ -155,7 +155,7 @@ def main():
         # Query 90 of TPC-DS divides by zero at this scale.
         queries = {query["query"]: query["sql"] for query in json.loads(path.read_text()) if (suite, query["query"]) != ("tpcds", "90")}
         with tempfile.TemporaryDirectory() as data:
-            files = generate(suite, Path(data) / suite)
+            files = generate(suite, Path(data) / suite, lambda sql: duckdb.connect().execute(sql).close())
             rows += [row for count in (1, 2)[:len(cores)] for row in compare(suite, files, queries, set(cores[:count]))]
     print(json.dumps(rows))
 

@@ -9,11 +9,15 @@ import clickhouse_connect
 from node import CLICKHOUSE, same
 
 SETUP = """
-CREATE TABLE ev (id UInt32, user UInt64, at DateTime, kind LowCardinality(String), url String, n Int32, price Float64, opt Nullable(Int32), tags Array(String), facts Map(String, Int32)) ENGINE = MergeTree ORDER BY (kind, at)
+CREATE TABLE ev (id UInt32, user UInt64, at DateTime, kind LowCardinality(String), url String, \
+    n Int32, price Float64, opt Nullable(Int32), tags Array(String), facts Map(String, Int32)) \
+    ENGINE = MergeTree ORDER BY (kind, at)
 CREATE TABLE totals (kind String, n Int64) ENGINE = MergeTree ORDER BY kind
 CREATE MATERIALIZED VIEW to_totals TO totals AS SELECT kind, sum(n) AS n FROM ev GROUP BY kind
-INSERT INTO ev VALUES (1, 18000000000000000000, '2025-01-31 23:30:00', 'view', 'https://example.org/a?x=1', -7, 1.5, NULL, ['a', 'it''s'], map('k', 1))
-INSERT INTO ev VALUES (2, 7, '2025-02-01 08:16:09', 'buy', 'https://www.example.org/b', 2, 2.25, 5, [], map()), (3, 7, '2025-02-02 09:00:00', 'view', 'http://example.net/', 3, -0.25, 9, ['b'], map('j', 2, 'k', 3))
+INSERT INTO ev VALUES (1, 18000000000000000000, '2025-01-31 23:30:00', 'view', 'https://example.org/a?x=1', \
+    -7, 1.5, NULL, ['a', 'it''s'], map('k', 1))
+INSERT INTO ev VALUES (2, 7, '2025-02-01 08:16:09', 'buy', 'https://www.example.org/b', 2, 2.25, 5, [], map()), \
+    (3, 7, '2025-02-02 09:00:00', 'view', 'http://example.net/', 3, -0.25, 9, ['b'], map('j', 2, 'k', 3))
 CREATE TABLE latest (id UInt32, v UInt32, text String) ENGINE = ReplacingMergeTree(v) ORDER BY id
 INSERT INTO latest VALUES (1, 2, 'new'), (2, 1, 'first')
 INSERT INTO latest VALUES (1, 1, 'old'), (2, 1, 'second')
@@ -32,11 +36,15 @@ SELECT id, tag FROM ev ARRAY JOIN tags AS tag ORDER BY id, tag
 SELECT a.id, b.id FROM ev a ASOF JOIN ev b ON a.user = b.user AND a.at > b.at ORDER BY 1
 WITH 2 AS k SELECT n * k AS m, m + 1 FROM ev WHERE m > 0 ORDER BY id
 """
-TIMES = "toDate toYear toMonth toDayOfMonth toDayOfWeek toHour toMinute toYYYYMM toYYYYMMDD toStartOfDay toStartOfHour toStartOfMonth toStartOfWeek toMonday toUnixTimestamp"
+TIMES = "toDate toYear toMonth toDayOfMonth toDayOfWeek toHour toMinute toYYYYMM toYYYYMMDD"
+TIMES += " toStartOfDay toStartOfHour toStartOfMonth toStartOfWeek toMonday toUnixTimestamp"
 FAMILIES = [
     (TIMES, ["at", "at + INTERVAL 1 MONTH", "at - 3600"]),
     ("toInt32 toString abs floor ceil toFloat64", ["n", "price", "opt", "n / 2"]),
-    ("length lower upper empty notEmpty domain path reverse toInt32OrZero toFloat64OrNull", ["url", "kind", "toString(n)"]),
+    (
+        "length lower upper empty notEmpty domain path reverse toInt32OrZero toFloat64OrNull",
+        ["url", "kind", "toString(n)"],
+    ),
     ("length empty arraySort", ["tags", "splitByChar('/', url)"]),
     ("intDiv modulo greatest ifNull", ["n, 2", "id, n"]),
 ]
@@ -67,7 +75,10 @@ for statement in SETUP.strip().splitlines():
 queries = QUERIES.strip().splitlines()
 queries += [f"SELECT {call} FROM ev ORDER BY id" for call in calls(FAMILIES)]
 queries += [f"SELECT kind, {call} FROM ev GROUP BY kind ORDER BY kind" for call in calls(AGGREGATES)]
-results = [(sql, ours(sql).replace("true", "1").replace("false", "0"), clickhouse.query(sql, "TSV").bytes().decode()) for sql in queries]
+results = [
+    (sql, ours(sql).replace("true", "1").replace("false", "0"), clickhouse.query(sql, "TSV").bytes().decode())
+    for sql in queries
+]
 same([result for result in results if result[1] != result[2]], [])
 
 client = clickhouse_connect.get_client(host="127.0.0.1", port=CLICKHOUSE)

@@ -44,7 +44,9 @@ with adbc.connect(URL) as connection, connection.cursor() as cursor:
 async def with_asyncpg():
     async with asyncpg.create_pool(URL, min_size=1) as pool:
         same(await pool.fetchval("select array_agg(id order by id) from books where id = any($1)", [2, 1, 7]), [1, 2])
-        row = await pool.fetchrow("""select $1::date, '{"b": 1, "a": 2}'::jsonb, 'books'::regclass::oid > 0""", dt.date.max)
+        row = await pool.fetchrow(
+            """select $1::date, '{"b": 1, "a": 2}'::jsonb, 'books'::regclass::oid > 0""", dt.date.max
+        )
         same(tuple(row), (dt.date.max, '{"a": 2, "b": 1}', True))
 
 
@@ -55,7 +57,10 @@ with tempfile.TemporaryDirectory() as folder:
     files[0].write_text("zip,price,late\n10115,1.5,\n")
     files[1].write_text("zip,price,late\n01067,0.0049,7\n")
     engine("columns", "import", *files, "--table", "months")
-    same(engine("sql", "--format", "csv", "select zip, price, late + 1 as n from months where late > 0"), "zip,price,n\n01067,0.0049,8\n")
+    same(
+        engine("sql", "--format", "csv", "select zip, price, late + 1 as n from months where late > 0"),
+        "zip,price,n\n01067,0.0049,8\n",
+    )
 
     engine("columns", "publish", "months", folder + "/lake")
     engine("sql", "alter table months drop late, add late bigint")
