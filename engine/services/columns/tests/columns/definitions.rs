@@ -1,4 +1,5 @@
 //! Keys, views, sequences, temporary tables and cursors. The expected results are PostgreSQL's.
+#![allow(clippy::disallowed_methods)]
 
 use crate::{Node, postgres::Client};
 
