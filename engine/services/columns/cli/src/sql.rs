@@ -5,7 +5,7 @@ use clap::Args;
 use holdfast_cli::os::files::{create_output, read_input};
 use holdfast_columns::{
     api::{ChangeReply, SQL_PATH},
-    sql::{Dialect, parse},
+    sql::{Dialect, parse_in},
 };
 use holdfast_host::Host;
 use std::{
@@ -86,8 +86,8 @@ impl Sql {
                 "cannot write {format} to a terminal; pass --output"
             )));
         }
-        let statements =
-            parse(&text, Dialect::Postgres).map_err(|error| Failure::Incomplete(error.message))?;
+        let statements = parse_in(&text, Dialect::Postgres, None)
+            .map_err(|error| Failure::Incomplete(error.message))?;
         let (client, read) = (
             connection.client_for(host, Some(TIMEOUT)).await?,
             query(&text, format),
@@ -96,8 +96,10 @@ impl Sql {
             name: self.output,
             out: None,
         };
-        let writes = statements.iter().any(|(statement, _)| statement.writes());
-        let has_rows = statements.last().is_some_and(|(last, _)| last.has_rows());
+        let writes = statements.iter().any(|parsed| parsed.command.writes());
+        let has_rows = statements
+            .last()
+            .is_some_and(|last| last.command.has_rows());
         if !writes && has_rows && read.target.len() <= MAX_TARGET_BYTES {
             return stream(&client, &read, &mut out).await.map(drop);
         }
