@@ -44,6 +44,8 @@ pub enum Subtype {
     /// A `bigint` that is an `integer` in PostgreSQL. Integer arithmetic always has 64 bits here, but the type of a sum,
     /// and so the result of dividing it, depends on the difference.
     Widened,
+    /// JSON that holds an integer `x` of an array, and its position `n`: a row of `_pg_expandarray`.
+    Expanded,
 }
 
 impl Subtype {

@@ -46,6 +46,11 @@ public class WithJdbc {
         assert column(about.getTables(null, "public", "%", new String[] {"TABLE"}), "TABLE_NAME").equals(List.of("books"));
         assert column(about.getColumns(null, "public", "books", "%"), "TYPE_NAME").equals(List.of("int4", "text", "numeric", "timestamptz", "date"));
         assert !about.getPrimaryKeys(null, "public", "books").next();
+        db.createStatement().execute("alter table books add primary key (title, id)");
+        assert column(about.getPrimaryKeys(null, "public", "books"), "COLUMN_NAME").equals(List.of("title", "id"));
+        assert column(about.getIndexInfo(null, "public", "books", true, true), "COLUMN_NAME").equals(List.of("title", "id"));
+        assert !about.getImportedKeys(null, "public", "books").next();
+        assert column(about.getTypeInfo(), "TYPE_NAME").contains("int4");
         try {
             db.createStatement().executeQuery("select * from nothing");
             assert false;

@@ -132,6 +132,14 @@ impl<'a> Planner<'a> {
                         vec![value, lower, upper],
                     )
                 }
+                AccessExpr::Dot(ast::Expr::Identifier(field))
+                    if value.subtype == Subtype::Expanded
+                        && ["x", "n"].contains(&&*self.fold(field)) =>
+                {
+                    let member = self
+                        .json_member(value.refined(Subtype::None), Expr::text(&self.fold(field)))?;
+                    super::calls::planned(":json_text", Type::Text, vec![member]).cast(Type::Int32)
+                }
                 other => {
                     return Err(Error::unsupported(format!(
                         "the field or subscript {other}"

@@ -188,14 +188,16 @@ pub(super) fn check_function(function: &ast::Function) -> Result<()> {
     check_function_name(name)
 }
 
-/// Rejects functions in schemas other than `pg_catalog`, since only built-in functions exist.
+/// Rejects functions outside the system schemas, since only built-in functions exist.
 pub(super) fn check_function_name(name: &ast::ObjectName) -> Result<()> {
     match &name.0[..] {
         [_] => Ok(()),
         [schema, _]
-            if schema
-                .as_ident()
-                .is_some_and(|schema| schema.value.eq_ignore_ascii_case("pg_catalog")) =>
+            if schema.as_ident().is_some_and(|schema| {
+                ["pg_catalog", "information_schema"]
+                    .iter()
+                    .any(|own| own.eq_ignore_ascii_case(&schema.value))
+            }) =>
         {
             Ok(())
         }

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     Error, Result, SqlType, Subtype, Type,
-    expr::{Expr, Var},
+    expr::{Arithmetic, Expr, Var},
     plan::{Lateral, Plan, Unnest},
 };
 
@@ -175,6 +175,9 @@ impl Planner<'_> {
 
     /// Binds a set-returning call in a select list. Returns `None` for any other function.
     pub(super) fn set_in_select(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
+        if let ("_pg_expandarray", [array]) = (name, arguments) {
+            return self.expand_array(array).map(Some);
+        }
         let (set, value) = if name == "generate_series" && (2..=3).contains(&arguments.len()) {
             let (ty, arguments) = self.series_arguments(arguments.to_vec())?;
             let var = Var {
@@ -228,6 +231,25 @@ impl Planner<'_> {
         }
         sets.push(set);
         Ok(Some(value))
+    }
+
+    /// Binds `information_schema._pg_expandarray`, with which drivers list the columns of a key.
+    fn expand_array(&mut self, array: &Expr) -> Result<Expr> {
+        if !element_of(array)?.ty.is_integer() {
+            return Err(Error::unsupported(
+                "_pg_expandarray of other values than integers",
+            ));
+        }
+        let at = self
+            .set_in_select("generate_subscripts", &[array.clone(), Expr::int(1)])?
+            .expect("it returns a set");
+        let offset = Expr::int((array.subtype == Subtype::Vector).into());
+        let position = self.arithmetic(Arithmetic::Add, at.clone(), offset)?;
+        let fields = vec![
+            ("x".to_owned(), self.subscript(array.clone(), at)?),
+            ("n".to_owned(), position),
+        ];
+        Ok(self.record(fields)?.refined(Subtype::Expanded))
     }
 
     /// Adds the results of set-returning calls to a plan. Calls at the same level of nesting advance together.
