@@ -28,7 +28,7 @@ pub use holdfast_payouts::PayoutsSection;
 #[cfg(feature = "dht")]
 pub use holdfast_peers::DhtSection;
 #[cfg(feature = "search")]
-pub use holdfast_search::SearchSection;
+pub use holdfast_search::{ElasticsearchSection, SearchSection};
 
 use super::{
     auth::{AuditSection, AuthSection},
@@ -121,6 +121,8 @@ sections! {
     "models" => models: ModelsSection,
     /// `[search]`: full-text search.
     "search" => search: SearchSection,
+    /// `[elasticsearch]`: a port for Elasticsearch clients.
+    "search" => elasticsearch: ElasticsearchSection,
     /// `[columns]`: the column store.
     "columns" => columns: ColumnsSection,
     /// `[crawl]`: the crawler and its frontier.
@@ -161,6 +163,8 @@ impl NodeConfig {
             Box::new(self.gnutella.clone()),
             #[cfg(feature = "search")]
             Box::new(self.search.clone()),
+            #[cfg(feature = "search")]
+            Box::new(self.elasticsearch.clone()),
             #[cfg(feature = "clocks")]
             Box::new(holdfast_clocks::ClocksLauncher),
             #[cfg(all(feature = "documents", feature = "search"))]

@@ -5,7 +5,7 @@ use crate::{
     handle::Reach,
 };
 use holdfast_api::{Problem, Scope, budget::admit_write};
-use holdfast_fulltext::{Action, Command, ExtendedCommand, Write};
+use holdfast_fulltext::{Action, AliasAction, Command, ExtendedCommand, Write};
 use serde_json::Value;
 
 impl Reach<'_> {
@@ -74,8 +74,30 @@ impl Reach<'_> {
                 self.admit_writes(writes.iter().map(|(write, _)| write))
                     .await
             }
+            ExtendedCommand::ConditionalWrite(writes) => {
+                self.admit_writes(writes.iter().map(|one| &one.write)).await
+            }
+            ExtendedCommand::Alias(actions) => self.admit_alias_actions(actions),
+            ExtendedCommand::Rollover(name, definition, actions) => {
+                self.admit_alias_actions(actions)?;
+                self.admit_definition(name, definition).await
+            }
+            ExtendedCommand::Close(names) | ExtendedCommand::Open(names) => {
+                self.check_names(WRITES, names)
+            }
+            // Templates apply to all indexes.
             _ => self.check_names(WRITES, "*"),
         }
+    }
+
+    fn admit_alias_actions(self, actions: &[AliasAction]) -> Result<(), Problem> {
+        actions.iter().try_for_each(|action| match action {
+            AliasAction::Add(indexes, alias, _) | AliasAction::Remove(indexes, alias) => self
+                .check_names(WRITES, indexes)
+                .and(self.check_names(WRITES, alias)),
+            AliasAction::RemoveIndex(name) => self.check_names(WRITES, name),
+            _ => self.check_names(WRITES, "*"),
+        })
     }
 
     async fn admit_definition(self, names: &str, definition: &str) -> Result<(), Problem> {

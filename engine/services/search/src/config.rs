@@ -1,7 +1,8 @@
-//! The `[search]` section of the configuration.
+//! The `[search]` and `[elasticsearch]` sections of the configuration.
 
 use holdfast_api::units;
 use serde::Deserialize;
+use std::net::SocketAddr;
 
 /// `[search]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -29,4 +30,13 @@ impl Default for SearchSection {
             bulk_bytes: 100 << 20,
         }
     }
+}
+
+/// `[elasticsearch]`
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ElasticsearchSection {
+    /// The listen address for clients that cannot use the path prefix `/elasticsearch` on the main port.
+    pub listen: Option<SocketAddr>,
 }

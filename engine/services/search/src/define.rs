@@ -1,26 +1,73 @@
 //! Creates indexes and changes their definitions. Options that would be ignored are rejected before they enter the log.
 
-use crate::handle::{Reach, SearchError};
-use holdfast_api::{Problem, ProblemKind};
+use crate::{
+    elastic::check_alias_filters,
+    handle::{Reach, SearchError},
+    upgrade::Level,
+};
 use holdfast_fulltext::{Absent, Command, Definition, ExtendedCommand, options::Options};
 use serde_json::Value;
+
+/// Validates the definition of a new index. Returns the level that it needs.
+pub(crate) fn validate_new(definition: &Value) -> Result<Level, String> {
+    let options = Options::of("index definition", definition)?;
+    let (settings, mappings) = (options.value("settings"), options.value("mappings"));
+    let is_extended = Definition::validate_new(settings, mappings)?;
+    let aliases = Options::of("aliases", options.value("aliases"))?.others();
+    let mut alias_options = aliases
+        .iter()
+        .filter_map(|(_, options)| options.as_object())
+        .flatten();
+    Ok(
+        if Definition::new_needs_upgrade(settings, mappings)
+            || alias_options.any(|(name, _)| name != "is_write_index")
+        {
+            Level::Upgraded
+        } else if is_extended {
+            Level::Extended
+        } else {
+            Level::Original
+        },
+    )
+}
 
 impl Reach<'_> {
     /// Creates an index. `definition` has `settings`, `mappings` and `aliases`.
     pub async fn create(self, name: &str, definition: Value) -> Result<(), SearchError> {
-        let text = definition.to_string();
-        let is_extended = Options::of("index definition", &definition).and_then(|options| {
-            Definition::validate_new(options.value("settings"), options.value("mappings"))
-        })?;
-
-        if is_extended {
-            self.propose_definition(ExtendedCommand::Create(name.to_owned(), text))
+        let level = self.validate_creation(name, &definition).await?;
+        self.require(level).await?;
+        let (name, text) = (name.to_owned(), definition.to_string());
+        match level {
+            Level::Original => self.propose(Command::Create(name, text)).await.map(drop),
+            _ => self
+                .propose_extended(ExtendedCommand::Create(name, text))
                 .await
-        } else {
-            self.propose(Command::Create(name.to_owned(), text))
-                .await
-                .map(drop)
+                .map(drop),
         }
+    }
+
+    /// Validates the definition that a new index gets together with the templates. Returns the level that it needs.
+    pub async fn validate_creation(
+        self,
+        name: &str,
+        definition: &Value,
+    ) -> Result<Level, SearchError> {
+        let (name, own) = (name.to_owned(), definition.clone());
+        let composed = self
+            .look(move |store, _| Ok(store.with_templates(&name, &own)?.into_owned()))
+            .await?;
+        let composed = composed.unwrap_or_else(|| definition.clone());
+        let now = self.now();
+        self.search(move || {
+            let level = validate_new(&composed)?;
+            let definition = Definition::new(&composed["settings"], &composed["mappings"])?;
+            let aliases = composed["aliases"]
+                .as_object()
+                .into_iter()
+                .flat_map(|aliases| aliases.values());
+            check_alias_filters(definition.into(), aliases, now).map(|()| level)
+        })
+        .await
     }
 
     /// Updates the definitions of indexes. `change` has `settings` and `mappings`.
@@ -28,32 +75,28 @@ impl Reach<'_> {
         let text = change.to_string();
         let indexes = self.describe(names, Absent::Refused).await?;
         let validate = move || {
-            let mut is_extended = false;
+            let (settings, mappings) = (&change["settings"], &change["mappings"]);
+            let mut level = Level::Original;
             for index in indexes {
-                is_extended |= index
-                    .definition
-                    .validate_change(&change["settings"], &change["mappings"])?;
+                if index.definition.needs_upgrade(settings, mappings) {
+                    level = Level::Upgraded;
+                } else if index.definition.validate_change(settings, mappings)? {
+                    level = level.max(Level::Extended);
+                }
             }
-            Ok(is_extended)
+            Ok(level)
         };
 
-        if self.search(validate).await? {
-            self.propose_definition(ExtendedCommand::Define(names.to_owned(), text))
+        let level = self.search(validate).await?;
+        if level == Level::Original {
+            return self
+                .propose(Command::Define(names.to_owned(), text))
                 .await
-        } else {
-            self.propose(Command::Define(names.to_owned(), text))
-                .await
-                .map(drop)
+                .map(drop);
         }
-    }
-
-    async fn propose_definition(self, command: ExtendedCommand) -> Result<(), SearchError> {
-        if !self.is_upgraded().await {
-            let message = "a member is down or runs an older version that would ignore [scaled_float], [search_as_you_type], \
-             [index_options], completion subfields, or the defaults under [index.mapping]; start or upgrade it, and \
-             retry";
-            return Err(Problem::new(ProblemKind::Unavailable, message).into());
-        }
-        self.propose_extended(command).await.map(drop)
+        self.require(level).await?;
+        self.propose_extended(ExtendedCommand::Define(names.to_owned(), text))
+            .await
+            .map(drop)
     }
 }

@@ -3,8 +3,9 @@
 use crate::{
     access::source_bytes,
     api::WRITES,
-    elastic::Parameters,
+    elastic::{Parameters, apply_alias_filters},
     machine::{encode, encode_extended, in_store},
+    upgrade::{Level, VersionCheck, Versions},
 };
 use bytes::Bytes;
 use holdfast_api::{
@@ -12,13 +13,20 @@ use holdfast_api::{
     auth::Identity,
 };
 use holdfast_fulltext::{
-    Absent, Action, Command, Done, Error, ErrorKind, ExtendedCommand, IndexInfo, Mutant, Store,
-    View, Write, WriteOptions, Written, reading, while_wanted,
+    Absent, Action, Command, ConditionalWrite, Done, Error, ErrorKind, ExtendedCommand, IndexInfo,
+    Mutant, Store, View, Write, WriteOptions, Written, reading, while_wanted,
 };
-use holdfast_host::{BoxFuture, Disk, Moment};
+use holdfast_host::Disk;
 use holdfast_planted::planted;
-use std::{sync::Arc, time::Duration};
-use tokio::sync::{Mutex, Semaphore};
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+use tokio::sync::Semaphore;
 
 /// The maximum size of the documents in one command, unless a single document is larger. Searches and other commands wait
 /// for it, and n-grams take seconds even at this size.
@@ -33,10 +41,6 @@ const LARGE_COMMAND_BYTES: usize = 128 << 10;
 const LARGE_COMMANDS: usize = 2;
 /// The time that a large command waits for its turn.
 const LARGE_COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
-/// The time after which a cluster that was not fully upgraded is checked again.
-const UPGRADE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
-
-type UpgradeCheck = Arc<dyn Fn() -> BoxFuture<'static, bool> + Send + Sync>;
 
 /// Request limits.
 #[derive(Clone, Copy, Debug)]
@@ -54,9 +58,11 @@ pub struct SearchHandle {
     pub(crate) limits: SearchLimits,
     searches: Arc<Semaphore>,
     large_commands: Arc<Semaphore>,
-    upgrade_check: Option<UpgradeCheck>,
-    /// The result and time of the last upgrade check.
-    upgraded: Arc<Mutex<Option<(bool, Moment)>>>,
+    pub(crate) versions: Versions,
+    /// The backend for work that outlasts its request.
+    pub(crate) backend: Option<Arc<Backend>>,
+    /// Whether this node's replica runs with a corrupt file that no other member can supply.
+    pub(crate) has_corrupt_file: Arc<AtomicBool>,
     mutant: Option<Mutant>,
 }
 
@@ -76,20 +82,24 @@ impl SearchHandle {
             limits,
             searches: Arc::new(Semaphore::new(SEARCHES)),
             large_commands: Arc::new(Semaphore::new(LARGE_COMMANDS)),
-            upgrade_check: None,
-            upgraded: Arc::default(),
+            versions: Versions::default(),
+            backend: None,
+            has_corrupt_file: Arc::default(),
             mutant,
         }
     }
 
-    /// Sets the check that all members support [`ExtendedCommand`]s. Without one, none is proposed.
-    #[must_use]
-    pub fn with_upgrade_check(
-        self,
-        check: impl Fn() -> BoxFuture<'static, bool> + Send + Sync + 'static,
+    /// Connects the handle to its node.
+    pub(crate) fn of_node(
+        mut self,
+        backend: Arc<Backend>,
+        check: VersionCheck,
+        has_corrupt_file: Arc<AtomicBool>,
     ) -> SearchHandle {
+        self.versions.check = Some(check);
         SearchHandle {
-            upgrade_check: Some(Arc::new(check)),
+            backend: Some(backend),
+            has_corrupt_file,
             ..self
         }
     }
@@ -244,15 +254,28 @@ impl<'a> Reach<'a> {
         let found = self
             .look(move |store, disk| store.views(disk, &asked, absent))
             .await?;
-        Ok(found.map_or_else(|| absent.check(names).map(|()| Vec::new()), Ok)?)
+        self.filtered(found.map_or_else(|| absent.check(names).map(|()| Vec::new()), Ok)?)
+            .await
     }
 
     pub async fn view(self, name: &str, version: Option<u64>) -> Result<Arc<View>, SearchError> {
         let asked = self.searchable(name)?;
-        Ok(self
+        let view = self
             .look(move |store, disk| store.view(disk, &asked, version))
+            .await?;
+        Ok(self
+            .filtered(vec![view.ok_or_else(|| Error::no_index(name))?])
             .await?
-            .ok_or_else(|| Error::no_index(name))?)
+            .remove(0))
+    }
+
+    /// Restricts views to the filters of the aliases by which they were requested.
+    pub async fn filtered(self, views: Vec<Arc<View>>) -> Result<Vec<Arc<View>>, SearchError> {
+        if !views.iter().any(|view| view.has_filter()) {
+            return Ok(views);
+        }
+        let now = self.now();
+        self.search(move || apply_alias_filters(views, now)).await
     }
 
     /// Runs a search over views, concurrently with commands and other searches.
@@ -282,32 +305,12 @@ impl<'a> Reach<'a> {
         Ok(found?)
     }
 
-    /// Returns whether all members support [`ExtendedCommand`]s.
-    pub async fn is_upgraded(self) -> bool {
-        let host = &self.backend.host;
-        let mut last = self.handle.upgraded.lock().await;
-        match *last {
-            Some((true, _)) => return true,
-            Some((false, time)) if host.now().since(time) < UPGRADE_CHECK_INTERVAL => return false,
-            _ => {}
-        }
-
-        let is_extended = self.look(|store, _| Ok(store.is_extended())).await;
-        let is_upgraded = match (is_extended, &self.handle.upgrade_check) {
-            (Ok(Some(true)), _) => true,
-            (_, Some(check)) => check().await,
-            (_, None) => false,
-        };
-        *last = Some((is_upgraded, host.now()));
-        is_upgraded
-    }
-
     pub async fn propose(self, command: Command) -> Result<Done, SearchError> {
         self.admit(&command).await?;
         self.propose_encoded(encode(&command)).await
     }
 
-    /// Proposes an extended command. The cluster must be [upgraded](Self::is_upgraded).
+    /// Proposes an extended command. The cluster must have the [level](Self::level) for it.
     pub async fn propose_extended(self, command: ExtendedCommand) -> Result<Done, SearchError> {
         self.admit_extended(&command).await?;
         self.propose_encoded(encode_extended(&command)).await
@@ -333,44 +336,59 @@ impl<'a> Reach<'a> {
     /// Applies writes in order, split into as many commands as needed. If a command fails, the remaining writes are not
     /// attempted.
     pub async fn write(self, writes: Vec<Write>) -> Vec<Result<Written, SearchError>> {
-        let writes = writes
-            .into_iter()
-            .map(|write| (write, WriteOptions::default()));
-        self.write_with(writes.collect()).await
+        self.write_with(writes.into_iter().map(ConditionalWrite::from).collect())
+            .await
     }
 
-    /// Like [`write`](Self::write). Until all members are upgraded, the options are dropped as earlier versions drop them,
-    /// so that an upgrade does not stop writes.
+    /// Like [`write`](Self::write). Until all members have data version 17, the [`WriteOptions`] are dropped as earlier
+    /// versions drop them, so that an upgrade does not stop writes.
     pub async fn write_with(
         self,
-        writes: Vec<(Write, WriteOptions)>,
+        writes: Vec<ConditionalWrite>,
     ) -> Vec<Result<Written, SearchError>> {
-        let has_options = writes
-            .iter()
-            .any(|(_, options)| *options != WriteOptions::default());
-        let is_extended = has_options && self.is_upgraded().await;
+        let count = writes.len();
+        let level = match self.prepare_writes(&writes).await {
+            Ok(level) => level,
+            Err(rejection) => return vec![Err(rejection); count],
+        };
 
-        let (count, most) = (writes.len(), self.handle.limits.command_bytes);
-        let (mut results, mut writes) = (Vec::with_capacity(count), writes.into_iter().peekable());
+        let max_bytes = self.handle.limits.command_bytes;
+        let mut results = Vec::with_capacity(count);
+        let mut writes = writes.into_iter().peekable();
         while let Some(first) = writes.next() {
-            let (mut bytes, mut batch) = (bytes_of(&first), vec![first]);
-            if bytes > most {
-                results.push(Err(format!("the document takes {bytes} bytes, but the limit is {most} (limits.command_bytes)").into()));
+            let mut bytes = bytes_of(&first);
+            if bytes > max_bytes {
+                results.push(Err(format!("the document takes {bytes} bytes, but the limit is {max_bytes} (limits.command_bytes)").into()));
                 continue;
             }
+            let mut batch = vec![first];
             while let Some(next) =
-                writes.next_if(|next| bytes + bytes_of(next) <= most.min(BATCH_BYTES))
+                writes.next_if(|next| bytes + bytes_of(next) <= max_bytes.min(BATCH_BYTES))
             {
                 bytes += bytes_of(&next);
                 batch.push(next);
             }
-            let proposed = if is_extended {
-                self.propose_extended(ExtendedCommand::Write(batch)).await
-            } else {
-                self.propose(Command::Write(
-                    batch.into_iter().map(|(write, _)| write).collect(),
-                ))
-                .await
+
+            let proposed = match level {
+                Level::Upgraded => {
+                    self.propose_extended(ExtendedCommand::ConditionalWrite(batch))
+                        .await
+                }
+                Level::Extended => {
+                    self.propose_extended(ExtendedCommand::Write(
+                        batch
+                            .into_iter()
+                            .map(|one| (one.write, one.options))
+                            .collect(),
+                    ))
+                    .await
+                }
+                Level::Original => {
+                    self.propose(Command::Write(
+                        batch.into_iter().map(|one| one.write).collect(),
+                    ))
+                    .await
+                }
             };
             match proposed {
                 Ok(done) => results.extend(done.written.into_iter().map(|written| Ok(written?))),
@@ -382,9 +400,45 @@ impl<'a> Reach<'a> {
         }
         results
     }
+
+    /// Checks that writes can be proposed. Returns the level of the command for them.
+    async fn prepare_writes(self, writes: &[ConditionalWrite]) -> Result<Level, SearchError> {
+        if writes.is_empty() {
+            return Ok(Level::Original);
+        }
+        self.parameters.map_or(Ok(()), Parameters::finish)?;
+        if self.handle.has_corrupt_file.load(Ordering::Relaxed) {
+            let names: BTreeSet<String> =
+                writes.iter().map(|one| one.write.index.clone()).collect();
+            names
+                .iter()
+                .try_for_each(|name| self.check_names(WRITES, name))?;
+            self.look(move |store, _| names.iter().try_for_each(|name| store.check_intact(name)))
+                .await?;
+        }
+        if writes
+            .iter()
+            .any(|one| one.external_version.is_some() || one.requires_alias)
+        {
+            return self
+                .require(Level::Upgraded)
+                .await
+                .map(|()| Level::Upgraded);
+        }
+        // This also upgrades the store, so that an index that a write creates gets the current analysis.
+        let level = self.level().await?;
+        let has_options = writes
+            .iter()
+            .any(|one| one.options != WriteOptions::default());
+        Ok(if has_options {
+            level.min(Level::Extended)
+        } else {
+            Level::Original
+        })
+    }
 }
 
-fn bytes_of((write, options): &(Write, WriteOptions)) -> usize {
+fn bytes_of(ConditionalWrite { write, options, .. }: &ConditionalWrite) -> usize {
     let names: usize = write
         .id
         .iter()

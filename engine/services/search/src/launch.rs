@@ -6,10 +6,15 @@ use crate::{
 };
 use holdfast_api::launch::{GroupSpec, Launcher, Manifest, StartContext, StateKind, Step};
 use holdfast_host::Disk;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
 
 #[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
+    request_tasks: &[crate::elastic::TASK],
     ..Manifest::new(&SERVICE)
 };
 
@@ -23,9 +28,6 @@ const GROUP: GroupSpec = GroupSpec {
      of the data directory: the next start rebuilds the indexes if the log is still complete. If that start fails, \
      move `groups/search` and `replica/group-search` out and reindex the documents",
 };
-
-/// The data version that introduced extended commands.
-const EXTENDED_SINCE: u32 = 17;
 
 impl Launcher for SearchSection {
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
@@ -55,7 +57,10 @@ fn start(section: &SearchSection, context: &mut StartContext) {
         mutant: setup.planted.get(),
         ..defaults
     };
-    let open = move |disk: &mut dyn Disk, repairs| {
+    let has_corrupt_file = Arc::new(AtomicBool::new(false));
+    let flag = has_corrupt_file.clone();
+    let open = move |disk: &mut dyn Disk, repairs: bool| {
+        flag.store(!repairs, Ordering::Relaxed);
         let store = store.clone();
         Indexes::open(
             disk,
@@ -73,7 +78,11 @@ fn start(section: &SearchSection, context: &mut StartContext) {
     };
     let cluster = context.cluster.clone();
     let handle = SearchHandle::new(group.group, group.founder, limits, setup.planted.get())
-        .with_upgrade_check(move || cluster.supports(EXTENDED_SINCE));
+        .of_node(
+            context.backend(),
+            Arc::new(move |version| cluster.supports(version)),
+            has_corrupt_file,
+        );
 
     let host = setup.host.clone();
     context.add_part(handle);

@@ -16,11 +16,13 @@ mod elastic;
 mod handle;
 pub mod import;
 mod launch;
+mod listener;
 mod machine;
 mod maintenance;
+mod upgrade;
 
 pub use compat::*;
-pub use config::SearchSection;
+pub use config::{ElasticsearchSection, SearchSection};
 pub use handle::{SearchHandle, SearchLimits};
 pub use holdfast_api::GroupCreator;
 pub use holdfast_fulltext as fulltext;

@@ -18,6 +18,7 @@ pub struct IndexesOptions {
     /// The store's settings.
     pub store: StoreOptions,
     /// Whether a corrupt file stops the state machine, so that the next start fetches the file from other members.
+    /// Otherwise only its index becomes unavailable.
     pub mends: bool,
 }
 
@@ -76,7 +77,12 @@ impl Indexes {
     pub fn open(disk: &mut dyn Disk, options: IndexesOptions) -> Result<Indexes, SegmentsError> {
         let (directory, identity) = (options.store.directory.clone(), options.store.identity);
         let noted = noted_damage(disk, &directory)?.filter(|_| options.mends);
-        let mut store = Store::open(disk, options.store)?;
+        let open = if options.mends {
+            Store::open
+        } else {
+            Store::open_with_quarantine
+        };
+        let mut store = open(disk, options.store)?;
         if let Some(file) = noted.filter(|file| {
             store
                 .segments()

@@ -37,6 +37,86 @@ pub enum ExtendedCommand {
     Define(String, String),
     /// Like [`Command::Write`], with options.
     Write(Vec<(Write, WriteOptions)>),
+    /// Enables the options of data version 22 for all later commands. It and the variants after it require that version on
+    /// all replicas.
+    Upgrade,
+    /// Like [`Write`](Self::Write), with conditions.
+    ConditionalWrite(Vec<ConditionalWrite>),
+    /// Changes aliases atomically.
+    Alias(Vec<AliasAction>),
+    /// Creates the index of this name from a definition, and changes aliases, atomically.
+    Rollover(String, String, Vec<AliasAction>),
+    /// Closes the named indexes.
+    Close(String),
+    /// Opens the named indexes.
+    Open(String),
+    /// Adds or replaces the template of this name. The body is a JSON object.
+    PutTemplate(TemplateKind, String, String),
+    /// Like [`PutTemplate`](Self::PutTemplate), but fails if the name is in use.
+    CreateTemplate(TemplateKind, String, String),
+    /// Deletes the templates whose names match a pattern.
+    DeleteTemplates(TemplateKind, String),
+}
+
+/// The kinds of stored templates. Each has its own names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum TemplateKind {
+    /// The definition of new indexes with matching names. The one with the highest `priority` applies.
+    Index,
+    /// A part of a definition, which index templates list in `composed_of`.
+    Component,
+    /// The older form of index templates. All matching ones apply, in ascending `order`.
+    Legacy,
+    /// A search template or a script, which the store does not interpret.
+    Script,
+}
+
+/// One step of an atomic change of aliases.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum AliasAction {
+    /// Adds to the named indexes the alias of this name, with its options as a JSON object.
+    Add(String, String, String),
+    /// Removes from the named indexes the aliases that match a pattern.
+    Remove(String, String),
+    /// Deletes an index, so that an alias can take its name.
+    RemoveIndex(String),
+}
+
+/// A version number that the client maintains, typically in another database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ExternalVersion {
+    /// The document's current version must be lower.
+    Newer(u64),
+    /// The document's current version must not be higher.
+    NotOlder(u64),
+}
+
+/// A write with its options and conditions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ConditionalWrite {
+    /// The write.
+    pub write: Write,
+    /// Its options.
+    pub options: WriteOptions,
+    /// The version that the document gets, instead of a count of its writes.
+    pub external_version: Option<ExternalVersion>,
+    /// Whether the write fails unless it names an alias.
+    pub requires_alias: bool,
+}
+
+impl From<Write> for ConditionalWrite {
+    fn from(write: Write) -> ConditionalWrite {
+        ConditionalWrite {
+            write,
+            options: WriteOptions::default(),
+            external_version: None,
+            requires_alias: false,
+        }
+    }
 }
 
 /// The options of a [`Write`].

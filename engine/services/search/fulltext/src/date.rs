@@ -23,6 +23,40 @@ const MONTHS: [&str; 12] = [
 ];
 /// The letters of a pattern for year, month, day, hour, minute, second and millisecond.
 const PARTS: &str = "yMdHmsS";
+const WEEKDAYS: [&str; 7] = [
+    "Monday",
+    "Tuesday",
+    "Wednesday",
+    "Thursday",
+    "Friday",
+    "Saturday",
+    "Sunday",
+];
+/// The letters that data version 22 added: the name and number of the weekday, the hour from 1 to 12, and AM or PM.
+const LATER_PARTS: &str = "Eeha";
+/// The format names that data version 22 added.
+const LATER_NAMES: [(&str, &str); 13] = [
+    ("basic_date_time", "yyyyMMdd'T'HHmmss.SSSX"),
+    ("basic_date_time_no_millis", "yyyyMMdd'T'HHmmssX"),
+    ("basic_time", "HHmmss.SSSX"),
+    ("basic_time_no_millis", "HHmmssX"),
+    ("date_hour", "yyyy-MM-dd'T'HH"),
+    ("date_hour_minute", "yyyy-MM-dd'T'HH:mm"),
+    (
+        "date_hour_minute_second_fraction",
+        "yyyy-MM-dd'T'HH:mm:ss.SSS",
+    ),
+    (
+        "date_hour_minute_second_millis",
+        "yyyy-MM-dd'T'HH:mm:ss.SSS",
+    ),
+    ("hour", "HH"),
+    ("hour_minute", "HH:mm"),
+    ("hour_minute_second", "HH:mm:ss"),
+    ("hour_minute_second_millis", "HH:mm:ss.SSS"),
+    ("time", "HH:mm:ss.SSSXXX"),
+];
+const NANOS_PER_MILLI: i64 = 1_000_000;
 const ISO: &str = "yyyy-MM-dd'T'HH:mm:ss.SSSXXX";
 
 /// A time zone.
@@ -38,6 +72,8 @@ pub struct Unit(char);
 pub struct DateFormat {
     text: String,
     ways: Vec<Way>,
+    /// Whether the format has a name or a letter that data version 22 added.
+    is_later: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -240,25 +276,51 @@ impl DateFormat {
             "basic_date" => pieces("yyyyMMdd").map(Way::Pattern),
             "year_month" => pieces("yyyy-MM").map(Way::Pattern),
             "year" => pieces("yyyy").map(Way::Pattern),
-            _ => pieces(name).map(Way::Pattern),
+            short => match LATER_NAMES.iter().find(|(known, _)| *known == short) {
+                Some((_, pattern)) => pieces(pattern).map(Way::Pattern),
+                None => pieces(name).map(Way::Pattern),
+            },
         };
-        let ways = text
-            .split("||")
-            .map(str::trim)
-            .map(way)
-            .collect::<Result<_, _>>()?;
+        let names = text.split("||").map(str::trim);
+        let ways: Vec<Way> = names.clone().map(way).collect::<Result<_, _>>()?;
+        let has_later_name = names.clone().any(|name| {
+            LATER_NAMES
+                .iter()
+                .any(|(known, _)| *known == name.trim_start_matches("strict_"))
+        });
+        let is_later_part = |piece: &Piece| matches!(piece, Piece::Part(letter, _) if LATER_PARTS.contains(*letter));
+        let has_later_part = ways
+            .iter()
+            .any(|way| matches!(way, Way::Pattern(pieces) if pieces.iter().any(is_later_part)));
         Ok(DateFormat {
             text: text.to_owned(),
             ways,
+            is_later: has_later_name || has_later_part,
         })
+    }
+
+    /// Returns whether the format needs data version 22.
+    pub(crate) fn is_later(&self) -> bool {
+        self.is_later
     }
 
     /// Parses a date. `zone` applies unless the date has an offset.
     pub fn read(&self, text: &str, zone: &Zone, rounding: Rounding) -> Result<i64, String> {
+        self.read_exactly(text, zone, rounding)
+            .map(|(date, _)| date)
+    }
+
+    /// Returns the milliseconds of a date, and the nanoseconds beyond them.
+    fn read_exactly(
+        &self,
+        text: &str,
+        zone: &Zone,
+        rounding: Rounding,
+    ) -> Result<(i64, i64), String> {
         let date = self
             .ways
             .iter()
-            .find_map(|way| way.read(text, zone, rounding));
+            .find_map(|way| way.read(text, zone, rounding, self));
         date.ok_or_else(|| {
             format!(
                 "[{}] is not a valid date in format [{}]",
@@ -286,12 +348,69 @@ impl DateFormat {
         })
     }
 
+    /// Like [`calculate`](Self::calculate), in nanoseconds.
+    pub fn calculate_nanos(
+        &self,
+        text: &str,
+        now: i64,
+        zone: &Zone,
+        rounding: Rounding,
+    ) -> Result<i128, String> {
+        let (date, nanos) = if text.starts_with("now") || text.contains("||") {
+            let is_rounded_up = rounding == Rounding::Up && text.contains('/');
+            (
+                self.calculate(text, now, zone, rounding)?,
+                if is_rounded_up {
+                    NANOS_PER_MILLI - 1
+                } else {
+                    0
+                },
+            )
+        } else {
+            self.read_exactly(text, zone, rounding)?
+        };
+        Ok(i128::from(date) * i128::from(NANOS_PER_MILLI) + i128::from(nanos))
+    }
+
+    /// Formats a date given in nanoseconds. An ISO format shows as many digits as are needed.
+    pub fn print_nanos(&self, nanos: i64, zone: &Zone) -> String {
+        let time = Timestamp::from_nanosecond(nanos.into())
+            .map(|time| time.to_zoned_datetime(zone.0.clone()));
+        let needed = format!("{:09}", nanos.rem_euclid(1000 * NANOS_PER_MILLI))
+            .trim_end_matches('0')
+            .len();
+        match (&self.ways[0], time) {
+            (Way::Iso(pieces), Ok(time)) if needed > 3 => {
+                let widened = |piece: &Piece| match piece {
+                    Piece::Part('S', _) => Piece::Part('S', needed),
+                    other => *other,
+                };
+                pieces
+                    .iter()
+                    .map(|piece| widened(piece).print(&time))
+                    .collect()
+            }
+            (Way::Pattern(pieces), Ok(time)) => {
+                pieces.iter().map(|piece| piece.print(&time)).collect()
+            }
+            _ => self.print(nanos.div_euclid(NANOS_PER_MILLI), zone),
+        }
+    }
+
     /// Formats a date.
     pub fn print(&self, date: i64, zone: &Zone) -> String {
         match (&self.ways[0], zone.at(date)) {
             (Way::Epoch(unit), _) => date.div_euclid(*unit).to_string(),
             (Way::Iso(pieces) | Way::Pattern(pieces), Some(time)) => {
-                pieces.iter().map(|piece| piece.print(&time)).collect()
+                let omits_millis = self
+                    .text
+                    .split("||")
+                    .next()
+                    .is_some_and(|name| name.ends_with("no_millis"));
+                let shown = pieces.iter().filter(|piece| {
+                    !(omits_millis && matches!(piece, Piece::Literal('.') | Piece::Part('S', _)))
+                });
+                shown.map(|piece| piece.print(&time)).collect()
             }
             (_, None) => date.to_string(),
         }
@@ -308,12 +427,15 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
                 pieces.push(Piece::Literal(written))
             }
             Some(Piece::Part(last, count @ ..9)) if *last == letter => *count += 1,
-            _ if PARTS.contains(letter) || "XZ".contains(letter) => {
+            _ if PARTS.contains(letter)
+                || LATER_PARTS.contains(letter)
+                || "XZ".contains(letter) =>
+            {
                 pieces.push(Piece::Part(letter, 1))
             }
             _ => {
                 return Err(format!(
-                    "date format [{pattern}] is not supported; patterns may use y, M, d, H, m, s, S, X and Z"
+                    "date format [{pattern}] is not supported; patterns may use y, M, d, E, e, H, h, a, m, s, S, X and Z"
                 ));
             }
         }
@@ -322,43 +444,64 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
 }
 
 impl Way {
-    fn read(&self, mut text: &str, zone: &Zone, rounding: Rounding) -> Option<i64> {
+    /// Returns the milliseconds of a date, and the nanoseconds beyond them.
+    fn read(
+        &self,
+        mut text: &str,
+        zone: &Zone,
+        rounding: Rounding,
+        format: &DateFormat,
+    ) -> Option<(i64, i64)> {
         let pieces = match self {
-            Way::Epoch(unit) => {
-                let date = text
-                    .parse::<f64>()
-                    .ok()
-                    .filter(|number| number.is_finite())?
-                    * *unit as f64;
-                return zone.at(date.round() as i64).map(|_| date.round() as i64);
-            }
+            Way::Epoch(unit) => return read_epoch(text, *unit, zone),
             Way::Iso(pieces) | Way::Pattern(pieces) => pieces,
         };
         let mut parts = match rounding {
             Rounding::Down => [1970, 1, 1, 0, 0, 0, 0],
-            Rounding::Up => [1970, 1, 1, 23, 59, 59, 999],
+            Rounding::Up => [1970, 1, 1, 23, 59, 59, 999_999_999],
         };
+        let mut zone = zone.0.clone();
         let mut may_have_offset = false;
-        for piece in pieces {
+        let mut afternoon = None;
+        for (place, piece) in pieces.iter().enumerate() {
             match *piece {
                 Piece::Literal(letter) if text.starts_with(letter) => {
                     text = &text[letter.len_utf8()..]
                 }
                 Piece::Literal(_) if matches!(self, Way::Pattern(_)) => return None,
+                Piece::Part('X' | 'Z', _) if format.is_later && place + 1 < pieces.len() => {
+                    let length = text.find(|letter: char| {
+                        !letter.is_ascii_digit() && !"Z+-:".contains(letter)
+                    })?;
+                    zone = offset(&text[..length])?;
+                    text = &text[length..];
+                }
                 Piece::Literal(_) | Piece::Part('X' | 'Z', _) => {
                     may_have_offset = true;
                     break;
+                }
+                Piece::Part('E', count) => text = read_name(text, &WEEKDAYS, count)?.1,
+                Piece::Part('e', count) => text = read_part(text, 'e', count)?.1,
+                Piece::Part('a', _) => {
+                    let (half, rest) = read_name(text, &["AM", "PM"], 4)?;
+                    (afternoon, text) = (Some(12 * (half - 1)), rest);
+                }
+                Piece::Part('h', count) => {
+                    (parts[3], text) =
+                        read_part(text, 'h', count).filter(|(hour, _)| (1..=12).contains(hour))?;
                 }
                 Piece::Part(letter, count) => {
                     (parts[PARTS.find(letter)?], text) = read_part(text, letter, count)?
                 }
             }
         }
-        let zone = match text {
-            "" => zone.0.clone(),
-            _ => offset(text).filter(|_| may_have_offset)?,
-        };
+        if !text.is_empty() {
+            zone = offset(text).filter(|_| may_have_offset)?;
+        }
+        parts[3] = afternoon.map_or(parts[3], |hours| parts[3] % 12 + hours);
+
         let [_, month, day, hour, minute, second, _] = parts.map(|part| part as i8);
+        let nanos = parts[6] % NANOS_PER_MILLI as i32;
         let time = DateTime::new(
             parts[0] as i16,
             month,
@@ -366,26 +509,59 @@ impl Way {
             hour,
             minute,
             second,
-            parts[6] * 1_000_000,
+            parts[6] - nanos,
         )
         .ok()?;
-        Some(
+        Some((
             zone.to_ambiguous_timestamp(time)
                 .compatible()
                 .ok()?
                 .as_millisecond(),
-        )
+            nanos.into(),
+        ))
     }
+}
+
+/// Reads a count of units since 1970. Returns the nearest millisecond, and the distance from it in nanoseconds.
+fn read_epoch(text: &str, unit: i64, zone: &Zone) -> Option<(i64, i64)> {
+    let date = (text
+        .parse::<f64>()
+        .ok()
+        .filter(|number| number.is_finite())?
+        * unit as f64)
+        .round() as i64;
+    zone.at(date)?;
+    let nanos = text.split_once('.').and_then(|(whole, fraction)| {
+        let fraction = format!("0.{fraction}")
+            .parse::<f64>()
+            .ok()
+            .filter(|fraction| *fraction < 1.0)?;
+        let units = whole.parse::<i64>().ok().filter(|units| *units >= 0)?;
+        let beyond = (fraction * (unit * NANOS_PER_MILLI) as f64).round() as i64;
+        units
+            .checked_mul(unit)?
+            .checked_sub(date)?
+            .checked_mul(NANOS_PER_MILLI)?
+            .checked_add(beyond)
+    });
+    Some((date, nanos.unwrap_or(0)))
+}
+
+/// Reads one of `names`, which is cut to three letters unless `count` is 4 or more. Returns its 1-based number, and the
+/// rest of the text.
+fn read_name<'a>(text: &'a str, names: &[&str], count: usize) -> Option<(i32, &'a str)> {
+    let mut names = (1..).zip(
+        names
+            .iter()
+            .map(|name| if count < 4 { &name[..3] } else { name }),
+    );
+    names.find_map(|(number, name)| Some((number, text.strip_prefix(name)?)))
 }
 
 /// Reads one part of a date. Returns its number, and the rest of the text.
 fn read_part(text: &str, letter: char, count: usize) -> Option<(i32, &str)> {
     let (least, most) = match (letter, count) {
-        ('M', 3..) => {
-            let mut names =
-                (1..).zip(MONTHS.map(|name| if count == 3 { &name[..3] } else { name }));
-            return names.find_map(|(month, name)| Some((month, text.strip_prefix(name)?)));
-        }
+        ('M', 3..) => return read_name(text, &MONTHS, count),
         ('S', _) => (1, 9),
         (_, 2) => (2, 2),
         ('y', _) => (4, 4),
@@ -399,7 +575,7 @@ fn read_part(text: &str, letter: char, count: usize) -> Option<(i32, &str)> {
     );
     let number: i64 = digits.parse().ok().filter(|_| digits.len() >= least)?;
     let number = match (letter, count) {
-        ('S', _) => number * 1000 / 10_i64.pow(digits.len() as u32),
+        ('S', _) => number * 10_i64.pow(9 - digits.len() as u32),
         ('y', 2) => 2000 + number,
         _ => number,
     };
@@ -413,6 +589,7 @@ impl Piece {
             Piece::Part(letter, count) => (letter, count),
         };
         let month = MONTHS[time.month() as usize - 1];
+        let weekday = time.weekday().to_monday_zero_offset();
         let number: i16 = match (letter, count) {
             ('y', 2) => time.year() % 100,
             ('y', _) => time.year(),
@@ -420,6 +597,11 @@ impl Piece {
             ('M', 4..) => return month.to_owned(),
             ('M', _) => time.month().into(),
             ('d', _) => time.day().into(),
+            ('E', ..4) => return WEEKDAYS[weekday as usize][..3].to_owned(),
+            ('E', _) => return WEEKDAYS[weekday as usize].to_owned(),
+            ('e', _) => (weekday + 1).into(),
+            ('a', _) => return if time.hour() < 12 { "AM" } else { "PM" }.to_owned(),
+            ('h', _) => ((time.hour() + 11) % 12 + 1).into(),
             ('H', _) => time.hour().into(),
             ('m', _) => time.minute().into(),
             ('s', _) => time.second().into(),

@@ -50,6 +50,37 @@ impl ErrorKind {
     }
 }
 
+/// The prefixes that distinguish invalid requests. [`ErrorKind`] is exhaustive, and cannot get new variants.
+const CLOSED: &str = "closed index";
+const BLOCKED: &str = "blocked index";
+
+impl Error {
+    /// Returns the error for an operation on a closed index.
+    pub fn closed(name: &str) -> Error {
+        Error {
+            index: Some(name.to_owned()),
+            ..format!("{CLOSED} [{name}]: open it first").into()
+        }
+    }
+
+    pub(crate) fn blocked(name: &str, block: &str) -> Error {
+        Error {
+            index: Some(name.to_owned()),
+            ..format!("{BLOCKED} [{name}]: [index.blocks.{block}] is set").into()
+        }
+    }
+
+    /// Returns whether the request failed because its index is closed.
+    pub fn is_closed(&self) -> bool {
+        self.kind == ErrorKind::Invalid && self.message.starts_with(CLOSED)
+    }
+
+    /// Returns whether a write failed because a setting blocks it.
+    pub fn is_blocked(&self) -> bool {
+        self.kind == ErrorKind::Invalid && self.message.starts_with(BLOCKED)
+    }
+}
+
 impl From<String> for Error {
     fn from(message: String) -> Error {
         ErrorKind::Invalid.because(message)

@@ -12,8 +12,10 @@ mod analysis;
 mod command;
 pub mod date;
 mod definition;
+mod edition;
 mod error;
 mod files;
+pub mod geo;
 mod index;
 mod mutant;
 pub mod options;
@@ -22,11 +24,15 @@ mod search;
 pub mod source;
 mod store;
 
-pub use analysis::{Analyzer, Token, Tokens};
+pub use analysis::{Analyzer, Token, Tokens, is_cjk};
 pub use command::{
-    Action, AliasChange, Command, Done, Effect, ExtendedCommand, Write, WriteOptions, Written,
+    Action, AliasAction, AliasChange, Command, ConditionalWrite, Done, Effect, ExtendedCommand,
+    ExternalVersion, TemplateKind, Write, WriteOptions, Written,
 };
-pub use definition::{Asking, Context, Definition, Field, ID, Kind, Mismatch, Spread};
+pub use definition::{
+    Asking, Context, Definition, Encoding, Field, ID, Kind, Mismatch, Relation, Spread,
+    change_settings, network,
+};
 pub use error::{Error, ErrorKind};
 pub use files::reading;
 pub use holdfast_lucene as lucene;
@@ -34,7 +40,8 @@ pub use index::{IndexInfo, Merge, Merged};
 pub use mutant::Mutant;
 pub use part::Document;
 pub use search::{
-    Address, By, Completion, Explanation, Fragments, Highlighter, Hit, Hits, Key, Missing, Page,
+    Address, By, Clause, Completion, Explanation, Fragments, Highlighter, Hit, Hits,
+    IntervalFilter, IntervalOrder, Intervals, Key, Matching, Missing, Page, Position, Scored,
     Search, Similar, Sort, View, while_wanted,
 };
 pub use store::{Absent, Store, StoreOptions};

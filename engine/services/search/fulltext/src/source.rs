@@ -108,54 +108,155 @@ pub fn object<N: AsRef<str>, V: AsRef<str>>(members: impl IntoIterator<Item = (N
 
 /// Returns all scalars of a document, in their order.
 pub fn scalars(source: &str) -> Result<Vec<Scalar<'_>>, String> {
-    let mut found = Vec::new();
-    for (path, json) in members(source)? {
-        gather(Scalar { path, json }, 1, &mut found)?;
-    }
-    Ok(found)
+    Ok(Flattened::new(source, &|_| Shape::Plain)?.scalars)
 }
 
-fn gather<'a>(value: Scalar<'a>, depth: usize, found: &mut Vec<Scalar<'a>>) -> Result<(), String> {
-    let path = &value.path;
-    if depth > MAX_NESTING {
-        return Err(format!(
-            "field [{path}] is nested more than {MAX_NESTING} levels deep"
-        ));
+/// The treatment of the objects and arrays at a path.
+#[derive(Clone, Copy)]
+pub(crate) enum Shape {
+    /// They are searched for scalars.
+    Plain,
+    /// An object or an array of numbers is one value, such as a point or a vector.
+    Compound,
+    /// Each object is a document of its own, on the level with this slot.
+    Nested(usize),
+}
+
+/// The root of a document, or one of its nested objects.
+pub(crate) struct Object<'a> {
+    /// The slot of its level, or `None` for the root.
+    pub level: Option<usize>,
+    /// Its position among the objects at its path in its parent.
+    pub offset: u32,
+    /// The index of the enclosing object.
+    pub parent: usize,
+    pub json: &'a str,
+}
+
+/// The values of a document, each assigned to the object that contains it.
+pub(crate) struct Flattened<'a> {
+    pub scalars: Vec<Scalar<'a>>,
+    /// The index of each scalar's object.
+    pub owners: Vec<usize>,
+    /// The objects, each before those that it contains. The first is the root.
+    pub objects: Vec<Object<'a>>,
+    /// The indexes of the nested objects, each after those that it contains.
+    pub inner_first: Vec<usize>,
+    /// The number of objects so far, by parent and level.
+    counts: BTreeMap<(usize, usize), u32>,
+}
+
+impl<'a> Flattened<'a> {
+    pub fn new(source: &'a str, shape: &dyn Fn(&str) -> Shape) -> Result<Flattened<'a>, String> {
+        let members = members(source)?;
+        let mut flattened = Flattened {
+            scalars: Vec::with_capacity(members.len()),
+            owners: Vec::with_capacity(members.len()),
+            objects: vec![Object {
+                level: None,
+                offset: 0,
+                parent: 0,
+                json: source,
+            }],
+            inner_first: Vec::new(),
+            counts: BTreeMap::new(),
+        };
+        for (path, json) in members {
+            flattened.gather(Scalar { path, json }, 0, 1, shape)?;
+        }
+        Ok(flattened)
     }
-    if path.len() > MAX_PATH_BYTES {
-        return Err(format!(
-            "a field name exceeds the limit of {MAX_PATH_BYTES} bytes"
-        ));
-    }
-    match value.json.as_bytes()[0] {
-        b'{' => members(value.json)?
-            .into_iter()
-            .try_for_each(|(name, json)| {
-                gather(
-                    Scalar {
-                        path: format!("{path}.{name}").into(),
-                        json,
-                    },
-                    depth + 1,
-                    found,
-                )
-            }),
-        b'[' => items(value.json).try_for_each(|json| {
-            gather(
-                Scalar {
+
+    fn gather(
+        &mut self,
+        value: Scalar<'a>,
+        owner: usize,
+        depth: usize,
+        shape: &dyn Fn(&str) -> Shape,
+    ) -> Result<(), String> {
+        let path = &value.path;
+        if depth > MAX_NESTING {
+            return Err(format!(
+                "field [{path}] is nested more than {MAX_NESTING} levels deep"
+            ));
+        }
+        if path.len() > MAX_PATH_BYTES {
+            return Err(format!(
+                "a field name exceeds the limit of {MAX_PATH_BYTES} bytes"
+            ));
+        }
+
+        let first = value.json.as_bytes()[0];
+        let has_numbers = || {
+            value.json[1..]
+                .trim_start()
+                .starts_with(|first: char| first == '-' || first.is_ascii_digit())
+        };
+        match (first, matches!(first, b'{' | b'[').then(|| shape(path))) {
+            (_, None) | (b'{', Some(Shape::Compound)) => {}
+            (_, Some(Shape::Compound)) if has_numbers() => {}
+            (b'{', Some(own)) => {
+                let inner = match own {
+                    Shape::Nested(level) => self.open(level, owner, value.json)?,
+                    _ => owner,
+                };
+                for (name, json) in members(value.json)? {
+                    self.gather(
+                        Scalar {
+                            path: format!("{path}.{name}").into(),
+                            json,
+                        },
+                        inner,
+                        depth + 1,
+                        shape,
+                    )?;
+                }
+                self.inner_first.extend((inner != owner).then_some(inner));
+                return Ok(());
+            }
+            _ => {
+                let item = |json| Scalar {
                     path: path.clone(),
                     json,
-                },
-                depth + 1,
-                found,
-            )
-        }),
-        _ => {
-            found.push(value);
-            Ok(())
+                };
+                return items(value.json)
+                    .try_for_each(|json| self.gather(item(json), owner, depth + 1, shape));
+            }
         }
+        self.scalars.push(value);
+        self.owners.push(owner);
+        Ok(())
+    }
+
+    /// Begins a nested object, and returns its index.
+    fn open(&mut self, level: usize, parent: usize, json: &'a str) -> Result<usize, String> {
+        if self.objects.len() > MAX_NESTED_OBJECTS {
+            return Err(format!(
+                "the document exceeds the limit of {MAX_NESTED_OBJECTS} nested objects"
+            ));
+        }
+        let count = self.counts.entry((parent, level)).or_default();
+        self.objects.push(Object {
+            level: Some(level),
+            offset: *count,
+            parent,
+            json,
+        });
+        *count += 1;
+        Ok(self.objects.len() - 1)
+    }
+
+    /// Returns the object on a level that is or contains another.
+    pub fn enclosing(&self, mut object: usize, level: Option<usize>) -> Option<usize> {
+        while self.objects[object].level != level {
+            object = (object > 0).then(|| self.objects[object].parent)?;
+        }
+        Some(object)
     }
 }
+
+/// The maximum number of nested objects in a document.
+const MAX_NESTED_OBJECTS: usize = 10_000;
 
 /// The maximum length of a field's full path.
 const MAX_PATH_BYTES: usize = 512;

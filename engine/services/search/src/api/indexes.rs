@@ -8,7 +8,7 @@ use holdfast_api::{
     operations, show,
     table::{Operation, Reply},
 };
-use holdfast_fulltext::{Absent, Command, Error, IndexInfo};
+use holdfast_fulltext::{Absent, Command, Encoding, Error, IndexInfo};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -56,7 +56,8 @@ impl IndexReply {
             parts: info.parts,
             fields: definition.fields()[1..]
                 .iter()
-                .map(|field| (field.name.clone(), field.kind.name().to_owned()))
+                .filter(|field| field.encoding() != Encoding::Nested)
+                .map(|field| (field.name.clone(), field.type_name().to_owned()))
                 .collect(),
             definition: json!({"settings": definition.settings(), "mappings": definition.mappings(), "aliases": crate::elastic::aliases(info, "*")}),
         }

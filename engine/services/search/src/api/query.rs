@@ -306,10 +306,8 @@ impl FindRequest {
     }
 
     fn answer(&self, view: Arc<View>, parsed: Parsed, after: After) -> Result<FindReply, Error> {
-        let (search, queries) = (
-            Search(std::slice::from_ref(&view)),
-            std::slice::from_ref(&parsed.query),
-        );
+        let search = Search(std::slice::from_ref(&view));
+        let queries = &[words::preferring_cjk_words(&parsed.query, self.text())];
         let size = self.size.unwrap_or(10);
         if size > MAX_HITS {
             return Err(format!(
@@ -368,19 +366,19 @@ impl FindRequest {
         let facet = |name: &str| {
             let field = whole(&search.0[0].definition, name)?;
             let mut groups: Vec<_> = search
-                .groups(&field.name, &matches)?
+                .counts(&field.name, &matches)?
                 .into_iter()
                 .filter(|(key, _)| *key != Key::Missing)
                 .collect();
-            groups.sort_by_key(|(_, documents)| Reverse(documents.len()));
+            groups.sort_by_key(|(_, documents)| Reverse(*documents));
             let commonest = groups.iter().take(self.facet_size.unwrap_or(10));
-            let value = |key| key_text(field, key).unwrap_or_else(|| key.to_string());
+            let value = |key| key_text(field, key);
             Ok((
                 name.to_owned(),
                 commonest
                     .map(|(key, documents)| Facet {
                         value: value(key),
-                        documents: documents.len() as u64,
+                        documents: *documents,
                     })
                     .collect(),
             ))

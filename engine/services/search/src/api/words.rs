@@ -4,7 +4,7 @@ use super::{Facet, OF_READS, READS, listed, reach};
 use holdfast_api::{HandlerResult, RequestContext, operations, table::Operation};
 use holdfast_fulltext::{
     Error, Field, Kind, View,
-    lucene::{Query, Test},
+    lucene::{MAX_CLAUSES, Occur, Phrase, Query, Test},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -171,4 +171,31 @@ Test::Term(term) if total == 0 && is_number(term) => Some("numeric and date fiel
 _ => None,
 }));
     notes
+}
+
+/// Ranks documents higher that have the Chinese or Japanese characters of a query next to each other, as they were typed.
+/// Most analyzers index such text by single characters, which would also match within other words.
+pub(super) fn preferring_cjk_words(query: &Query, text: &str) -> Query {
+    let mut last_by_field = std::collections::BTreeMap::new();
+    let mut pairs = Vec::new();
+    query.wanted(&mut |field, test| {
+        if let Test::Term(term) = test
+            && term.parse().is_ok_and(holdfast_fulltext::is_cjk)
+            && let Some(last) = last_by_field.insert(field, term)
+            && text.contains(&format!("{last}{term}"))
+        {
+            let places = vec![(0, vec![last.clone()]), (1, vec![term.clone()])];
+            let phrase = Test::Phrase(Phrase {
+                places,
+                slop: 0,
+                ends_open: false,
+            });
+            pairs.push((Occur::Should, Query::Field(field.to_owned(), phrase)));
+        }
+    });
+    if pairs.is_empty() || query.clauses() + 2 * pairs.len() > MAX_CLAUSES {
+        return query.clone();
+    }
+    pairs.push((Occur::Must, query.clone()));
+    Query::of(pairs)
 }

@@ -2,43 +2,53 @@
 
 use super::{
     Answer, Request,
-    documents::{Change, describe, if_version},
+    documents::describe,
     reply::Object,
+    writes::{self, Change},
 };
 use crate::handle::SearchError;
-use holdfast_fulltext::{Error, Write, WriteOptions, Written, options::Options};
-use serde_json::Value;
+use holdfast_fulltext::{Error, Written, options::Options};
+use serde_json::{Map, Value};
 
 const VERBS: [&str; 4] = ["index", "create", "update", "delete"];
 /// The maximum number of actions in a request.
 const MAX_ACTIONS: usize = 500_000;
-
-type Writes = Vec<(Write, WriteOptions)>;
 
 /// An action of the request.
 struct Item {
     verb: &'static str,
     index: String,
     id: Option<String>,
-    if_version: Option<u64>,
-    routing: Option<String>,
+
     /// The 1-based line of the action's document.
     line: usize,
     /// The parse error that prevents the action from being attempted.
     fault: Option<String>,
 }
 
-fn read_action(text: &str, line: usize, index: Option<&str>) -> Result<Item, String> {
+/// Parses an action line. `defaults` has the request's parameters.
+fn read_action(
+    text: &str,
+    line: usize,
+    index: Option<&str>,
+    defaults: &Value,
+) -> Result<(Item, Change), String> {
     let expected = || r#"expected an action on one line, such as {"index":{"_id":"1"}}"#.to_owned();
-    let action: Value = serde_json::from_str(text).map_err(|_| expected())?;
-    let (verb, options) = Options::of("action", &action)
-        .and_then(|action| action.other("one action"))
-        .map_err(|_| expected())?;
-    let verb = VERBS
+    let mut action: Map<String, Value> = serde_json::from_str(text).map_err(|_| expected())?;
+    let is_single = action.len() == 1;
+    let (verb, mut options) = VERBS
         .into_iter()
-        .find(|known| *known == verb)
+        .find_map(|verb| Some((verb, action.remove(verb)?)))
+        .filter(|_| is_single)
         .ok_or_else(expected)?;
-    let options = Options::of(verb, options)?;
+    Options::of(verb, &options)?;
+    for (name, value) in defaults.as_object().into_iter().flatten() {
+        if options[name].is_null() {
+            options[name] = value.clone();
+        }
+    }
+
+    let options = Options::of(verb, &options)?;
     let index = options
         .text("_index")?
         .or(index.map(str::to_owned))
@@ -48,64 +58,53 @@ fn read_action(text: &str, line: usize, index: Option<&str>) -> Result<Item, Str
     } else {
         options.text("_id")?
     };
-    let if_version = if_version(
-        options.text("if_seq_no")?.as_deref(),
-        options.text("if_primary_term")?.as_deref(),
-    )?;
-    let routing = options.text("routing")?;
-    // Ignored: updates have no conflicts to retry, and mapping types no longer exist.
+    let change = Change::new(verb, index.clone(), id.clone(), &options)?;
+    // Ignored: conflicts are always retried, and mapping types no longer exist.
     options.ignore(&["retry_on_conflict", "_type"]);
-    options.finish().map(|()| Item {
-        verb,
-        index,
-        id,
-        if_version,
-        routing,
-        line,
-        fault: None,
+    options.finish().map(|()| {
+        (
+            Item {
+                verb,
+                index,
+                id,
+                line,
+                fault: None,
+            },
+            change,
+        )
     })
 }
 
-/// Parses the line after an action. `routing` is the request's default.
-fn read_write(
-    item: &Item,
-    text: &str,
-    routing: Option<&str>,
-) -> Result<(Write, WriteOptions), String> {
-    let change = Change::read(item.verb, text, item.routing.as_deref().or(routing))?;
+/// Adds the line after an action.
+fn read_body(change: Change, text: &str) -> Result<Change, String> {
+    let change = change.with_body(text)?;
     if !matches!(change.source, Value::Null | Value::Bool(false)) {
         return Err(
             "[update] does not support [_source] in a bulk request; use [_mget]".to_owned(),
         );
     }
-    let write = Write {
-        index: item.index.clone(),
-        id: item.id.clone(),
-        action: change.action,
-        if_version: item.if_version,
-    };
-    Ok((write, change.options))
+    Ok(change)
 }
 
-/// Returns all items, and the writes of the valid ones.
+/// Returns all items, and the changes of the valid ones.
 fn read(
     body: &str,
     index: Option<&str>,
-    routing: Option<&str>,
-) -> Result<(Vec<Item>, Writes), String> {
+    defaults: &Value,
+) -> Result<(Vec<Item>, Vec<Change>), String> {
     let mut lines = (1..)
         .zip(body.lines())
         .filter(|(_, text)| !text.trim().is_empty());
     let (mut items, mut writes) = (Vec::new(), Vec::new());
     while let Some((line, mut text)) = lines.next() {
-        let mut item = read_action(text, line, index)
+        let (mut item, change) = read_action(text, line, index, defaults)
             .map_err(|fault| format!("Malformed action/metadata line [{line}]: {fault}"))?;
         if item.verb != "delete" {
             (item.line, text) = lines.next().ok_or_else(|| {
                 format!("the action on line [{line}] is not followed by a document")
             })?;
         }
-        match read_write(&item, text, routing) {
+        match read_body(change, text) {
             Ok(write) => writes.push(write),
             Err(fault) => item.fault = Some(fault),
         }
@@ -133,13 +132,15 @@ fn answer(items: Vec<Item>, results: Vec<Result<Written, SearchError>>) -> Objec
         has_errors |= result.is_err();
         let answer = match result.map(|written| describe(&written)) {
             Ok((status, answer)) => answer.with("status", status),
-            Err(SearchError::Index(error)) => Object::naming(&item.index, item.id).refusing(
-                &Error {
-                    message: format!("line {}: {error}", item.line),
-                    ..error
-                }
-                .into(),
-            ),
+            Err(SearchError::Index(error)) if !error.is_blocked() && !error.is_closed() => {
+                Object::naming(&item.index, item.id).refusing(
+                    &Error {
+                        message: format!("line {}: {error}", item.line),
+                        ..error
+                    }
+                    .into(),
+                )
+            }
             Err(rejection) => Object::naming(&item.index, item.id).refusing(&rejection),
         };
         answers.push(Object::default().raw(item.verb, answer.json()));
@@ -156,13 +157,13 @@ pub(super) async fn bulk(request: &Request<'_>) -> Answer {
         request.body().to_owned(),
         request.indexes.clone(),
     );
-    let routing = request.parameter("routing").map(str::to_owned);
+    let defaults = request.parameters_as_json(&["routing", "require_alias"]);
     request.parameters.finish()?;
 
     let (items, writes) = host
-        .blocking(move |_| read(&body, index.as_deref(), routing.as_deref()))
+        .blocking(move |_| read(&body, index.as_deref(), &defaults))
         .await?;
-    let results = request.reach.write_with(writes).await;
+    let results = writes::apply(request.reach, writes).await;
     if let Some(Err(rejection @ SearchError::Node(_))) = results.first() {
         return Err(rejection.clone());
     }

@@ -1,11 +1,18 @@
 //! Deletes, reindexes or copies the documents that match a query at the start of the request.
 
-use super::{Answer, Reply, Request, hits::read_selection, query, reply::Object};
-use crate::handle::SearchError;
+use super::{
+    Answer, Reply, Request,
+    fields::SourceFilter,
+    lookups, query,
+    reply::Object,
+    script::{self, Script},
+    tasks::{self, Task},
+    writes::{Versioning, read_versioning},
+};
+use crate::handle::{Reach, SearchError};
 use holdfast_fulltext::{
-    Action, Address, Effect, Error, ErrorKind, Search, Write, WriteOptions,
+    Action, Address, ConditionalWrite, Effect, Error, ErrorKind, Search, View, Write,
     options::{Options, text_of},
-    source::Selection,
 };
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -17,62 +24,134 @@ const BATCH: (usize, usize) = (1000, 4 << 20);
 pub(super) enum Change {
     Delete,
     IndexAgain,
-    /// Writes the selected fields to another index, using this action.
-    Copy(String, Selection, fn(String) -> Action),
+    Copy(Destination),
+}
+
+pub(super) struct Destination {
+    index: String,
+    source: SourceFilter,
+    /// Whether an existing document is a conflict.
+    only_creates: bool,
+    versioning: Versioning,
 }
 
 struct Job {
     names: String,
     query: Value,
     change: Change,
-    most: usize,
-    goes_on_after_conflicts: bool,
+    script: Option<Script>,
+    max_documents: usize,
+    continues_after_conflicts: bool,
+    is_in_background: bool,
+}
+
+/// A job whose matches have been found.
+pub(super) struct Work {
+    job: Job,
+    views: Vec<Arc<View>>,
+    matches: Vec<Address>,
+    now: i64,
 }
 
 impl Job {
     fn new(names: String, query: Value, change: Change, body: &Options<'_>) -> Result<Job, String> {
-        let most = body.count("max_docs")?.unwrap_or(usize::MAX);
-        let goes_on_after_conflicts = body
-            .choice("conflicts", &[("abort", false), ("proceed", true)])?
-            .unwrap_or(false);
-        body.choice("wait_for_completion", &[("true", ())])?;
-        body.finish().map(|()| Job {
+        let script = (!matches!(change, Change::Delete))
+            .then(|| body.get("script"))
+            .flatten();
+        let job = Job {
             names,
             query,
             change,
-            most,
-            goes_on_after_conflicts,
-        })
+            script: script.map(Script::read).transpose()?,
+            max_documents: body.count("max_docs")?.unwrap_or(usize::MAX),
+            continues_after_conflicts: body
+                .choice("conflicts", &[("abort", false), ("proceed", true)])?
+                .unwrap_or(false),
+            is_in_background: body.flag("wait_for_completion")? == Some(false),
+        };
+        body.finish().map(|()| job)
     }
 
-    /// Builds the writes for the first batch of `documents`.
-    fn writes(
-        &self,
-        search: Search<'_>,
-        documents: &[Address],
-    ) -> Result<Vec<(Write, WriteOptions)>, Error> {
-        let (mut writes, mut bytes) = (Vec::new(), 0);
-        for address in documents.iter().take(BATCH.0) {
-            let (document, own) = (search.document(*address)?, &search.0[address.view()].name);
+    async fn start(mut self, request: &Request<'_>) -> Answer {
+        let (reach, now) = (request.reach, request.reach.now());
+        lookups::resolve(reach, &mut self.query).await?;
+        let views = reach.views(&self.names, request.absent()).await?;
+        request.parameters.finish()?;
+        let work = reach.search(move || {
+            let mut matches = Search(&views)
+                .matching(&query::read_all(&views, &self.query, now)?)
+                .addresses()?;
+            matches.truncate(self.max_documents);
+            Ok(Arc::new(Work {
+                job: self,
+                views,
+                matches,
+                now,
+            }))
+        });
+
+        let work = work.await?;
+        if work.job.is_in_background {
+            return tasks::spawn(reach, &work.job.names.clone(), work).await;
+        }
+        let tally = work.run(reach, None).await?;
+        Ok(Reply {
+            status: tally.status.max(200),
+            ..tally.describe().into()
+        })
+    }
+}
+
+impl Work {
+    /// Builds the writes for the batch of matches that begins at an index. A script may leave a document unchanged.
+    fn writes(&self, first: usize) -> Result<Vec<Option<ConditionalWrite>>, Error> {
+        let search = Search(&self.views);
+        let mut writes = Vec::new();
+        let mut bytes = 0;
+        for address in self.matches[first..].iter().take(BATCH.0) {
+            let (document, view) = (search.document(*address)?, &self.views[address.view()]);
             bytes += document.source.len();
-            let (index, action, if_version) = match &self.change {
-                Change::Delete => (own, Action::Delete, Some(document.version)),
-                Change::IndexAgain => (own, Action::Put(document.source), Some(document.version)),
-                Change::Copy(index, selection, action) => {
-                    (index, action(selection.of(&document.source)), None)
+            let (index, source, if_version) = match &self.job.change {
+                Change::Copy(target) => (
+                    &target.index,
+                    target.source.apply(&view.definition, &document.source),
+                    None,
+                ),
+                _ => (&view.name, document.source, Some(document.version)),
+            };
+            let action = match (&self.job.change, &self.job.script) {
+                (Change::Delete, _) => Some(Action::Delete),
+                (_, Some(script)) => {
+                    script::update(script, &view.name, &document.id, &source, "index", self.now)?
                 }
+                (_, None) => Some(Action::Put(source)),
             };
-            let mut options = WriteOptions::default();
-            if action != Action::Delete {
-                options.routing = search.routing(*address)?;
-            }
-            let write = Write {
-                index: index.clone(),
-                id: Some(document.id),
-                action,
-                if_version,
-            };
-            writes.push((write, options));
+
+            let routing = action
+                .as_ref()
+                .is_some_and(|action| *action != Action::Delete)
+                .then(|| search.routing(*address))
+                .transpose()?;
+            writes.push(action.map(|action| {
+                let mut write = ConditionalWrite::from(Write {
+                    index: index.clone(),
+                    id: Some(document.id),
+                    action,
+                    if_version,
+                });
+                write.options.routing = routing.flatten();
+                if let Change::Copy(target) = &self.job.change {
+                    write.external_version = target
+                        .versioning
+                        .map(|external| external(document.revision));
+                    if let (Action::Put(source), true) =
+                        (&mut write.write.action, target.only_creates)
+                    {
+                        write.write.action = Action::Create(std::mem::take(source));
+                    }
+                }
+                write
+            }));
             if bytes > BATCH.1 {
                 break;
             }
@@ -80,60 +159,46 @@ impl Job {
         Ok(writes)
     }
 
-    async fn run(self, request: &Request<'_>) -> Answer {
-        let (reach, now) = (request.reach, request.reach.now());
-        let views = reach.views(&self.names, request.absent()).await?;
-        request.parameters.finish()?;
-        let work = reach.search(move || {
-            let mut matches =
-                Search(&views).matches(&query::read_all(&views, &self.query, now)?)?;
-            matches.truncate(self.most);
-            Ok(Arc::new((self, views, matches)))
-        });
-        let (work, mut tally) = (work.await?, Tally::default());
-        while tally.done < work.2.len() && tally.failures.is_empty() {
-            let (own, from) = (work.clone(), tally.done);
-            let writes = reach
-                .search(move || own.0.writes(Search(&own.1), &own.2[from..]))
-                .await?;
-            let named: Vec<Object> = writes
-                .iter()
-                .map(|(write, _)| {
-                    Object::default()
-                        .with("index", &write.index)
-                        .with("id", &write.id)
-                })
-                .collect();
+    pub async fn run(
+        self: Arc<Work>,
+        reach: Reach<'_>,
+        task: Option<&Task>,
+    ) -> Result<Tally, SearchError> {
+        let mut tally = Tally {
+            total: self.matches.len(),
+            ..Tally::default()
+        };
+        while tally.done < tally.total && tally.failures.is_empty() {
+            if let Some(task) = task {
+                task.report(reach, &tally).await?;
+            }
+            let (work, first) = (self.clone(), tally.done);
+            let writes = reach.search(move || work.writes(first)).await?;
+            tally.done += writes.len();
+            tally.noops += writes.iter().filter(|write| write.is_none()).count();
+
+            let writes: Vec<ConditionalWrite> = writes.into_iter().flatten().collect();
+            let named = writes.iter().map(|one| {
+                Object::default()
+                    .with("index", &one.write.index)
+                    .with("id", &one.write.id)
+            });
+            let named: Vec<Object> = named.collect();
             for (result, named) in reach.write_with(writes).await.into_iter().zip(named) {
-                tally.add(&work.0, result.map(|written| written.effect), named);
+                tally.add(&self.job, result.map(|written| written.effect), named);
             }
             tally.batches += 1;
         }
-        let answer = Object::default()
-            .with("took", request.took())
-            .with("timed_out", false)
-            .with("total", work.2.len());
-        let answer = answer
-            .with("created", tally.created)
-            .with("updated", tally.updated)
-            .with("deleted", tally.deleted);
-        let answer = answer
-            .with("batches", tally.batches)
-            .with("version_conflicts", tally.conflicts)
-            .with("noops", 0);
-        let answer = answer
-            .with("retries", json!({"bulk": 0, "search": 0}))
-            .list("failures", &tally.failures);
-        Ok(Reply {
-            status: tally.status.max(200),
-            ..answer.into()
-        })
+        tally.took = (reach.now() - self.now).max(0);
+        Ok(tally)
     }
 }
 
 #[derive(Default)]
-struct Tally {
+pub(super) struct Tally {
+    total: usize,
     done: usize,
+    noops: usize,
     batches: u64,
     created: u64,
     updated: u64,
@@ -141,6 +206,7 @@ struct Tally {
     conflicts: u64,
     failures: Vec<Object>,
     status: u16,
+    took: i64,
 }
 
 impl Tally {
@@ -152,13 +218,13 @@ impl Tally {
                 ..
             }))
         );
-        self.done += 1;
         self.conflicts += u64::from(is_conflict);
         match result {
             Ok(Effect::Created) => self.created += 1,
             Ok(Effect::Deleted) => self.deleted += 1,
+            Ok(Effect::NotFound) => self.noops += 1,
             Ok(_) => self.updated += 1,
-            Err(_) if is_conflict && job.goes_on_after_conflicts => {}
+            Err(_) if is_conflict && job.continues_after_conflicts => {}
             Err(rejection) => {
                 let (status, cause) = super::reply::describe(&rejection);
                 self.status = self.status.max(status);
@@ -166,6 +232,25 @@ impl Tally {
                     .push(named.with("cause", cause).with("status", status));
             }
         }
+    }
+
+    pub fn counts(&self) -> Object {
+        Object::default()
+            .with("total", self.total)
+            .with("created", self.created)
+            .with("updated", self.updated)
+            .with("deleted", self.deleted)
+            .with("batches", self.batches)
+            .with("version_conflicts", self.conflicts)
+            .with("noops", self.noops)
+            .with("retries", json!({"bulk": 0, "search": 0}))
+    }
+
+    pub fn describe(&self) -> Object {
+        self.counts()
+            .with("took", self.took)
+            .with("timed_out", false)
+            .list("failures", &self.failures)
     }
 }
 
@@ -198,31 +283,28 @@ fn read_change(request: &Request<'_>, change: Change) -> Result<Job, String> {
 }
 
 pub(super) async fn change(request: &Request<'_>, change: Change) -> Answer {
-    read_change(request, change)?.run(request).await
+    read_change(request, change)?.start(request).await
 }
 
 fn read_reindex(body: &Value) -> Result<Job, String> {
     let body = Options::of("reindex", body)?;
-    let (source, target) = (
-        Options::of("source", body.value("source"))?,
-        Options::of("dest", body.value("dest"))?,
-    );
-    let action = target.choice(
-        "op_type",
-        &[
-            ("index", Action::Put as fn(_) -> _),
-            ("create", Action::Create),
-        ],
-    )?;
-    let change = Change::Copy(
-        target.required("index")?,
-        read_selection(source.value("_source"))?.unwrap_or_default(),
-        action.unwrap_or(Action::Put),
-    );
+    let source = Options::of("source", body.value("source"))?;
+    let target = Options::of("dest", body.value("dest"))?;
+    let destination = Destination {
+        index: target.required("index")?,
+        source: SourceFilter::read(source.value("_source"))?.unwrap_or_default(),
+        only_creates: target
+            .choice("op_type", &[("index", false), ("create", true)])?
+            .unwrap_or(false),
+        versioning: read_versioning(&target)?,
+    };
+    if destination.only_creates && destination.versioning.is_some() {
+        return Err("[op_type] [create] does not support an external [version_type]".to_owned());
+    }
     let job = Job::new(
         source.texts("index")?.join(","),
         source.value("query").clone(),
-        change,
+        Change::Copy(destination),
         &body,
     )?;
     // The batch size is ignored.
@@ -231,5 +313,5 @@ fn read_reindex(body: &Value) -> Result<Job, String> {
 }
 
 pub(super) async fn reindex(request: &Request<'_>) -> Answer {
-    read_reindex(&read_body(request)?)?.run(request).await
+    read_reindex(&read_body(request)?)?.start(request).await
 }

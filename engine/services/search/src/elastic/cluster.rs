@@ -33,14 +33,28 @@ pub(super) async fn health(request: &Request<'_>, names: &str) -> Answer {
     })))
 }
 
-/// Reports that indexes are open, which clients check before they change settings.
+/// Reports whether indexes are open, which clients check before they change settings.
 pub(super) async fn state(request: &Request<'_>, names: &str) -> Answer {
     let indexes = request.reach.describe(names, request.absent()).await?;
     let states: Value = indexes
         .iter()
-        .map(|index| (&index.name, json!({"state": "open"})))
+        .map(|index| (&index.name, json!({"state": status(index)})))
         .collect();
     Ok(json!({"cluster_name": "holdfast", "metadata": {"indices": states}}).into())
+}
+
+fn status(index: &IndexInfo) -> &'static str {
+    if index.definition.is_closed() {
+        "close"
+    } else {
+        "open"
+    }
+}
+
+/// Reports that no cluster setting has been changed. None can be.
+pub(super) fn settings(request: &Request<'_>) -> Reply {
+    request.flag("flat_settings");
+    json!({"persistent": {}, "transient": {}}).into()
 }
 
 pub(super) async fn statistics(request: &Request<'_>) -> Answer {
@@ -77,7 +91,7 @@ pub(super) async fn cat(request: &Request<'_>, table: &str, names: &str) -> Answ
     };
     let (header, rows): (&str, Vec<String>) = match table {
         "indices" => {
-            let row = |IndexInfo {
+            let row = |index @ IndexInfo {
                            name,
                            id,
                            documents,
@@ -86,7 +100,8 @@ pub(super) async fn cat(request: &Request<'_>, table: &str, names: &str) -> Answ
                            ..
                        }: &IndexInfo| {
                 format!(
-                    "green open {name} {id:x} 1 0 {documents} {deleted} {bytes}{unit} {bytes}{unit}"
+                    "green {} {name} {id:x} 1 0 {documents} {deleted} {bytes}{unit} {bytes}{unit}",
+                    status(index)
                 )
             };
             (

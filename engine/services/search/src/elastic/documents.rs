@@ -2,110 +2,17 @@
 
 use super::{
     Answer, Reply, Request,
-    hits::{Budget, MAX_HITS, read_selection},
+    fields::{Fields, SourceFilter},
+    hits::{Budget, MAX_HITS},
     reply::Object,
+    writes::{self, CONDITIONS, Change},
 };
 use crate::handle::SearchError;
 use holdfast_fulltext::{
-    Action, Document, Effect, Error, ErrorKind, Write, WriteOptions, Written,
-    options::Options,
-    source::{self, Selection},
+    Definition, Document, Effect, Error, ErrorKind, Written, options::Options,
 };
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
-
-/// One of the actions `index`, `create`, `update` and `delete`, as its body describes it.
-pub(super) struct Change {
-    pub action: Action,
-    pub options: WriteOptions,
-    /// The `_source` of an update, or `null`.
-    pub source: Value,
-}
-
-impl Change {
-    pub fn read(verb: &str, body: &str, routing: Option<&str>) -> Result<Change, String> {
-        let mut options = WriteOptions::default();
-        options.routing = routing
-            .filter(|routing| !routing.is_empty())
-            .map(str::to_owned);
-        let action = match verb {
-            "index" => Action::Put(body.to_owned()),
-            "create" => Action::Create(body.to_owned()),
-            "update" => return Change::read_update(body, options),
-            _ => {
-                // There is only one shard, so a delete does not need the routing.
-                options.routing = None;
-                Action::Delete
-            }
-        };
-        Ok(Change {
-            action,
-            options,
-            source: Value::Null,
-        })
-    }
-
-    fn read_update(body: &str, mut options: WriteOptions) -> Result<Change, String> {
-        // Documents are kept as text, which preserves their numbers and member order.
-        let mut documents = BTreeMap::new();
-        let mut others = json!({});
-        for (name, json) in
-            source::members(body).map_err(|fault| format!("failed to parse the update: {fault}"))?
-        {
-            match &*name {
-                "doc" | "upsert" => drop(documents.insert(name, json)),
-                "doc_as_upsert" | "detect_noop" | "_source" => {
-                    others[&*name] = json
-                        .parse()
-                        .map_err(|error| format!("failed to parse [{name}]: {error}"))?
-                }
-                _ => {
-                    return Err(format!(
-                        "[update] does not support [{name}]; put the changed fields in [doc]"
-                    ));
-                }
-            }
-        }
-
-        let others = Options::of("update", &others)?;
-        let change = documents.get("doc").ok_or("[update] requires [doc]")?;
-        let new = if others.flag("doc_as_upsert")? == Some(true) {
-            Some(change)
-        } else {
-            documents.get("upsert")
-        };
-        options.writes_unchanged = others.flag("detect_noop")? == Some(false);
-        Ok(Change {
-            action: Action::Update((*change).to_owned(), new.map(|new| (*new).to_owned())),
-            options,
-            source: others.value("_source").clone(),
-        })
-    }
-}
-
-/// Converts `if_seq_no` and `if_primary_term` to an index version. Sequence numbers start at 0, and versions at 1.
-pub(super) fn if_version(
-    sequence_number: Option<&str>,
-    primary_term: Option<&str>,
-) -> Result<Option<u64>, String> {
-    let read = |name, text: Option<&str>| {
-        let parse = |text: &str| {
-            text.parse::<u64>()
-                .map_err(|_| format!("[{name}] must be a number, not [{text}]"))
-        };
-        text.map(parse).transpose()
-    };
-    match (
-        read("if_seq_no", sequence_number)?,
-        read("if_primary_term", primary_term)?,
-    ) {
-        (None, None) => Ok(None),
-        (None, Some(_)) => Err("[if_primary_term] requires [if_seq_no]".to_owned()),
-        (Some(number), None | Some(1)) => Ok(Some(number.saturating_add(1))),
-        // The primary term is always 1. No document has version 0, so the write conflicts.
-        (Some(_), Some(_)) => Ok(Some(0)),
-    }
-}
+use std::{collections::BTreeMap, sync::Arc};
 
 impl Object {
     pub(super) fn naming(index: &str, id: impl serde::Serialize) -> Object {
@@ -117,9 +24,14 @@ impl Object {
             .raw("_primary_term", "1")
     }
 
-    pub(super) fn with_source(self, document: &Document, selection: Option<&Selection>) -> Object {
-        match selection {
-            Some(selection) => self.raw("_source", &selection.of(&document.source)),
+    pub(super) fn with_source(
+        self,
+        definition: &Definition,
+        document: &Document,
+        filter: Option<&SourceFilter>,
+    ) -> Object {
+        match filter {
+            Some(filter) => self.raw("_source", &filter.apply(definition, &document.source)),
             None => self,
         }
     }
@@ -146,44 +58,25 @@ pub(super) fn describe(written: &Written) -> (u16, Object) {
 }
 
 pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -> Answer {
-    if request.parameter("version").is_some() {
-        return Err(
-            "[version] is not supported for writes; use [if_seq_no] and [if_primary_term]"
-                .to_owned()
-                .into(),
-        );
-    }
-    let verb = match (verb, request.parameter("op_type")) {
-        (_, None) | ("index", Some("index")) => verb,
-        ("index" | "create", Some("create")) => "create",
-        (_, Some(other)) => {
-            return Err(format!("[op_type] cannot be [{other}] for action [{verb}]").into());
-        }
-    };
-    let body = if verb == "delete" { "" } else { request.body() };
-    let change = Change::read(verb, body, request.parameter("routing"))?;
-    let write = Write {
-        index: request.names().to_owned(),
-        id: id.map(str::to_owned),
-        action: change.action,
-        if_version: if_version(
-            request.parameter("if_seq_no"),
-            request.parameter("if_primary_term"),
-        )?,
-    };
+    let conditions = request.parameters_as_json(&CONDITIONS);
+    let change = Change::new(
+        verb,
+        request.names().to_owned(),
+        id.map(str::to_owned),
+        &Options::of("request", &conditions)?,
+    )?;
+    let change = change.with_body(if verb == "delete" { "" } else { request.body() })?;
     let source = match (verb == "update").then(|| request.source()) {
-        None | Some(Value::Null) => change.source,
+        None | Some(Value::Null) => change.source.clone(),
         Some(source) => source,
     };
-    let selection = read_selection(&source)?.filter(|_| !source.is_null());
+    let shown = Shown::read(&source, &[])?;
+    let is_refreshed = matches!(request.parameter("refresh"), Some("" | "true"));
 
-    let written = request
-        .reach
-        .write_with(vec![(write, change.options)])
-        .await
-        .remove(0)?;
+    let written = writes::apply(request.reach, vec![change]).await.remove(0)?;
     let (status, mut answer) = describe(&written);
-    if selection.is_some() {
+    answer = answer.maybe("forced_refresh", is_refreshed.then_some(true));
+    if shown.source.is_some() && !source.is_null() {
         let view = request
             .reach
             .view(
@@ -192,12 +85,12 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
             )
             .await?;
         let got = request.reach.search(move || {
-            Ok(found(
+            Ok(shown.describe(
                 &view.name,
+                &view.definition,
                 &written.id,
                 view.get(&written.id)?.as_ref(),
-                selection.as_ref(),
-            ))
+            )?)
         });
         answer = answer.raw("get", got.await?.json());
     }
@@ -207,15 +100,75 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
     })
 }
 
-async fn fetch(request: &Request<'_>, id: &str) -> Result<(String, Option<Document>), SearchError> {
+/// The parts of a document that a read returns.
+struct Shown {
+    source: Option<SourceFilter>,
+    fields: Fields,
+}
+
+impl Shown {
+    fn read(source: &Value, stored_fields: &[Value]) -> Result<Shown, String> {
+        let mut fields = Fields::default();
+        fields.add(stored_fields)?;
+        let has_source = stored_fields.is_empty()
+            || !source.is_null()
+            || stored_fields.contains(&"_source".into());
+        Ok(Shown {
+            source: SourceFilter::read(source)?.filter(|_| has_source),
+            fields,
+        })
+    }
+
+    fn describe(
+        &self,
+        index: &str,
+        definition: &Definition,
+        id: &str,
+        document: Option<&Document>,
+    ) -> Result<Object, String> {
+        let named = Object::naming(index, id).with("found", document.is_some());
+        let Some(document) = document else {
+            return Ok(named);
+        };
+        let fields = self.fields.of(definition, &document.source)?;
+        let answer = named
+            .with("_version", document.revision)
+            .sequenced(document.version);
+        Ok(answer
+            .with_source(definition, document, self.source.as_ref())
+            .maybe("fields", (!fields.is_empty()).then_some(fields)))
+    }
+}
+
+struct Fetched {
+    index: String,
+    definition: Arc<Definition>,
+    document: Option<Document>,
+    routing: Option<String>,
+}
+
+async fn fetch(request: &Request<'_>, id: &str) -> Result<Fetched, SearchError> {
     let (name, id) = (request.reach.searchable(request.names())?, id.to_owned());
-    let (index, document) = request
-        .reach
-        .look(move |store, disk| store.get(disk, &name, &id))
+    let fetched = request.reach.look(move |store, disk| {
+        let (index, document) = store.get(disk, &name, &id)?;
+        Ok(Fetched {
+            definition: store.definition(&index)?,
+            routing: store.routing(disk, &index, &id)?,
+            index,
+            document,
+        })
+    });
+    let fetched = fetched
         .await?
         .ok_or_else(|| Error::no_index(request.names()))?;
+
+    // A read compares versions of all types in the same way.
+    writes::read_versioning(&Options::of(
+        "request",
+        &request.parameters_as_json(&["version_type"]),
+    )?)?;
     if let (Some(version), Some(Document { id, revision, .. })) =
-        (request.parameter("version"), &document)
+        (request.parameter("version"), &fetched.document)
         && version != revision.to_string()
     {
         let message = format!(
@@ -223,57 +176,58 @@ async fn fetch(request: &Request<'_>, id: &str) -> Result<(String, Option<Docume
         );
         return Err(ErrorKind::Conflict.because(message).into());
     }
-    Ok((index, document))
+    Ok(fetched)
 }
 
-fn found(
-    index: &str,
-    id: &str,
-    document: Option<&Document>,
-    selection: Option<&Selection>,
-) -> Object {
-    let named = Object::naming(index, id).with("found", document.is_some());
-    match document {
-        Some(document) => named
-            .with("_version", document.revision)
-            .sequenced(document.version)
-            .with_source(document, selection),
-        None => named,
-    }
+fn stored_fields(request: &Request<'_>) -> Vec<Value> {
+    request
+        .list("stored_fields")
+        .into_iter()
+        .map(Value::from)
+        .collect()
 }
 
 pub(super) async fn get(request: &Request<'_>, id: &str) -> Answer {
-    let (index, document) = fetch(request, id).await?;
-    let answer = found(
+    let Fetched {
+        index,
+        definition,
+        document,
+        routing,
+    } = fetch(request, id).await?;
+    let answer = Shown::read(&request.source(), &stored_fields(request))?.describe(
         &index,
+        &definition,
         id,
         document.as_ref(),
-        read_selection(&request.source())?.as_ref(),
-    );
+    )?;
     Ok(Reply {
         status: document.map_or(404, |_| 200),
-        ..answer.into()
+        ..answer.maybe("_routing", routing).into()
     })
 }
 
 pub(super) async fn source(request: &Request<'_>, id: &str) -> Answer {
-    let document = fetch(request, id)
-        .await?
-        .1
+    let Fetched {
+        definition,
+        document,
+        ..
+    } = fetch(request, id).await?;
+    let document = document
         .ok_or_else(|| ErrorKind::NoDocument.because(format!("[{id}]: document missing")))?;
     Ok(Reply::ok(
-        read_selection(&request.source())?
+        SourceFilter::read(&request.source())?
             .unwrap_or_default()
-            .of(&document.source),
+            .apply(&definition, &document.source),
     ))
 }
 
-/// Returns the index, the id and the source filter of each requested document.
+/// Returns the index, the id and the parts of each requested document.
 fn read_wanted(
     request: &Request<'_>,
     body: &Value,
-) -> Result<Vec<(String, String, Option<Selection>)>, String> {
-    let (body, usual) = (Options::of("mget", body)?, request.source());
+) -> Result<Vec<(String, String, Shown)>, String> {
+    let body = Options::of("mget", body)?;
+    let (source, stored) = (request.source(), stored_fields(request));
     let ids: Vec<Value> = body
         .list("ids")
         .iter()
@@ -285,10 +239,13 @@ fn read_wanted(
             .text("_index")?
             .or(request.indexes.clone())
             .ok_or("[docs] requires [_index]")?;
+        let stored = one
+            .get("stored_fields")
+            .map_or(&stored[..], holdfast_fulltext::options::listed);
         let wanted = (
             index,
             one.required("_id")?,
-            read_selection(one.get("_source").unwrap_or(&usual))?,
+            Shown::read(one.get("_source").unwrap_or(&source), stored)?,
         );
         // Routing is ignored, because there is only one shard.
         one.ignore(&["routing"]);
@@ -315,17 +272,15 @@ pub(super) async fn get_many(request: &Request<'_>) -> Answer {
     }
     let documents = request.reach.search(move || {
         let budget = Budget::default();
-        let answers = wanted
-            .iter()
-            .map(|(index, id, selection)| match &views[index] {
-                Ok(view) => budget.spend(found(
-                    &view.name,
-                    id,
-                    view.get(id)?.as_ref(),
-                    selection.as_ref(),
-                )),
-                Err(rejection) => Ok(Object::naming(index, id).refusing(rejection)),
-            });
+        let answers = wanted.iter().map(|(index, id, shown)| match &views[index] {
+            Ok(view) => budget.spend(shown.describe(
+                &view.name,
+                &view.definition,
+                id,
+                view.get(id)?.as_ref(),
+            )?),
+            Err(rejection) => Ok(Object::naming(index, id).failing(rejection)),
+        });
         answers.collect::<Result<Vec<_>, _>>()
     });
     Ok(Object::default().list("docs", &documents.await?).into())

@@ -1,13 +1,16 @@
 //! Parses the options that select hits, and renders the hits.
 
-use super::{query, reply::Object};
+use super::{
+    collapse::Collapse,
+    fields::{Fields, SourceFilter},
+    highlight::{self, Highlight, Highlighters},
+    query::{self, InnerHits},
+    reply::Object,
+    script::{Columns, Script},
+    sort::{self, Level, key_json, key_of},
+};
 use holdfast_fulltext::{
-    Address, By, Definition, Document, Error, Field, Fragments, Highlighter, Hit, Key, Kind,
-    Missing, Page, Search, Sort,
-    date::{DateFormat, Zone},
-    lucene::Query,
-    options::{Options, fits, listed, text_of},
-    source::Selection,
+    Address, Clause, Document, Error, Hit, Hits, Page, Position, Search, options::Options, source,
 };
 use serde_json::{Map, Value, json};
 use std::{
@@ -56,15 +59,21 @@ impl Budget {
     }
 }
 
+/// The cached matches of the first few aggregation filters, by nested path and query. Every bucket reuses them.
+pub(super) type Filters = RefCell<Vec<(Option<String>, Value, Rc<[Address]>)>>;
+
 /// The state shared by all parts of a search.
+#[derive(Clone, Copy)]
 pub(super) struct Scope<'a> {
     pub search: Search<'a>,
-    pub queries: &'a [Query],
+    /// The query for each view.
+    pub queries: &'a [Clause],
+    /// The nested path of the current documents.
+    pub path: Option<&'a str>,
     pub now: i64,
     pub is_typed: bool,
-    pub budget: Budget,
-    /// The cached matches of the first few aggregation filters, which every bucket reuses.
-    pub filters: RefCell<Vec<(Value, Rc<[Address]>)>>,
+    pub budget: &'a Budget,
+    pub filters: &'a Filters,
 }
 
 impl Scope<'_> {
@@ -76,301 +85,255 @@ impl Scope<'_> {
             name.to_owned()
         }
     }
-}
 
-pub(super) fn key_json(key: &Key) -> Value {
-    match key {
-        Key::Whole(whole) => (*whole).into(),
-        Key::Real(real) => (*real).into(),
-        Key::Text(text) => text.as_str().into(),
-        Key::Missing => Value::Null,
-    }
-}
-
-/// Formats a date or a boolean.
-pub(crate) fn key_text(field: &Field, key: &Key) -> Option<String> {
-    match (field.kind, key) {
-        (Kind::Date, Key::Whole(date)) => Some(field.format.print(*date, &Zone::UTC)),
-        (Kind::Boolean, Key::Whole(bit)) => Some((*bit == 1).to_string()),
-        _ => None,
-    }
-}
-
-fn key_of(value: &Value) -> Key {
-    let number = value
-        .as_i64()
-        .map(Key::Whole)
-        .or(value.as_f64().map(Key::Real));
-    number
-        .or(text_of(value).map(Key::Text))
-        .unwrap_or(Key::Missing)
-}
-
-/// Parses `_source`. Returns `None` if the source is disabled.
-pub(super) fn read_selection(source: &Value) -> Result<Option<Selection>, String> {
-    let Value::Object(_) = source else {
-        let includes = listed(source)
+    /// Returns the lowest value of a limit among the indexes.
+    pub fn limit(&self, setting: &str) -> usize {
+        self.search
+            .0
             .iter()
-            .filter_map(|path| path.as_str().map(str::to_owned))
-            .collect();
-        return Ok((*source != false).then_some(Selection {
-            includes,
-            excludes: Vec::new(),
-        }));
-    };
-    let options = Options::of("_source", source)?;
-    // There are no vector fields.
-    options.ignore(&["exclude_vectors"]);
-    let selection = Selection {
-        includes: options.texts("includes")?,
-        excludes: options.texts("excludes")?,
-    };
-    options.finish().map(|()| Some(selection))
-}
+            .map(|view| view.definition.limit(setting))
+            .min()
+            .unwrap_or(MAX_HITS)
+    }
 
-/// Parses one `sort` key, and the format for its dates.
-fn read_sort(search: Search<'_>, level: &Value) -> Result<(Sort, Option<DateFormat>), Error> {
-    let (name, options) = match level.as_str() {
-        Some(text) => text
-            .rsplit_once(':')
-            .map_or((text, Value::Null), |(name, order)| (name, order.into())),
-        None => Options::of("sort", level)?
-            .other("one field per list item")
-            .map(|(name, options)| (name, options.clone()))?,
-    };
-    let options = if options.is_string() {
-        json!({"order": options})
-    } else {
-        options
-    };
-    let options = Options::of("sort", &options)?;
-    let is_descending = options
-        .choice("order", &[("asc", false), ("desc", true)])?
-        .unwrap_or(name == "_score");
-    let missing = options
-        .choice(
-            "missing",
-            &[("_last", Missing::Last), ("_first", Missing::First)],
-        )?
-        .unwrap_or(Missing::Last);
-    let by = match (
-        name,
-        options
-            .choice("mode", &[("min", false), ("max", true)])?
-            .unwrap_or(is_descending),
-    ) {
-        ("_score", _) => By::Score,
-        ("_doc" | "_shard_doc" | "_seq_no", _) => By::Written,
-        _ if options.get("unmapped_type").is_none()
-            && search.valued(name)?.is_none()
-            && !search.0.is_empty() =>
+    pub fn check_limit(&self, what: &str, count: usize, setting: &str) -> Result<(), String> {
+        match self.limit(setting) {
+            limit if count > limit => Err(format!(
+                "{what} is [{count}], but the limit is [{limit}] (index.{setting})"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails unless a path is inside the current one, and nested wherever it is mapped.
+    pub fn check_nested(&self, path: &str) -> Result<(), String> {
+        let mut mappings = self
+            .search
+            .0
+            .iter()
+            .flat_map(|view| view.definition.flat_mappings());
+        if mappings.any(|(name, mapping)| name == path && mapping["type"] != "nested") {
+            return Err(format!("[nested] path [{path}] is not nested"));
+        }
+        match self
+            .path
+            .filter(|outer| !format!("{path}.").starts_with(&format!("{outer}.")))
         {
-            return Err(format!("No mapping found for [{name}] in order to sort on").into());
-        }
-        (_, true) => By::Greatest(name.to_owned(), missing),
-        (_, false) => By::Least(name.to_owned(), missing),
-    };
-    let format = options
-        .text("format")?
-        .map(|format| DateFormat::new(&format))
-        .transpose()?;
-    options.finish()?;
-    Ok((Sort { by, is_descending }, format))
-}
-
-fn read_shape(options: &Options<'_>, usual: &Fragments) -> Result<Fragments, String> {
-    let tag = |name, usual: &String| {
-        options
-            .texts(name)
-            .map(|tags| tags.first().unwrap_or(usual).clone())
-    };
-    let shape = Fragments {
-        count: options.count("number_of_fragments")?.unwrap_or(usual.count),
-        length: options
-            .count("fragment_size")?
-            .filter(|length| *length > 0)
-            .unwrap_or(usual.length),
-        tags: [
-            tag("pre_tags", &usual.tags[0])?,
-            tag("post_tags", &usual.tags[1])?,
-        ],
-        escapes: options
-            .choice("encoder", &[("default", false), ("html", true)])?
-            .unwrap_or(usual.escapes),
-        is_best_first: options
-            .choice("order", &[("none", false), ("score", true)])?
-            .unwrap_or(usual.is_best_first),
-        ignores_fields: options
-            .flag("require_field_match")?
-            .map_or(usual.ignores_fields, |requires| !requires),
-        fallback: options.count("no_match_size")?.unwrap_or(usual.fallback),
-    };
-    if shape.tags.iter().any(|tag| tag.len() > 256) {
-        return Err("a highlight tag exceeds the limit of 256 bytes".to_owned());
-    }
-    // One highlighter handles all types. It analyses the whole text, and splits at sentences and words regardless of
-    // language.
-    options.choice("boundary_scanner", &[("sentence", ()), ("chars", ())])?;
-    options.ignore(&[
-        "type",
-        "fragmenter",
-        "boundary_scanner_locale",
-        "max_analyzed_offset",
-    ]);
-    options.finish().map(|()| shape)
-}
-
-/// Parses `highlight` into field patterns, each with its fragment options.
-fn read_highlight(highlight: &Value) -> Result<Vec<(String, Fragments)>, String> {
-    let options = Options::of("highlight", highlight)?;
-    let (lists, mut fields) = (options.list("fields"), Vec::new());
-    let usual = read_shape(&options, &Fragments::default())?;
-    for list in lists {
-        for (pattern, own) in Options::of("fields", list)?.others() {
-            fields.push((
-                pattern.to_owned(),
-                read_shape(&Options::of("highlight", own)?, &usual)?,
-            ));
+            Some(outer) => Err(format!("[nested] path [{path}] is not inside [{outer}]")),
+            None => Ok(()),
         }
     }
-    Ok(fields)
 }
 
 /// The requested hits, and the details to return for each.
 pub(super) struct Wanted<'a> {
+    scope: Scope<'a>,
     pub page: Page<'a>,
-    pub selection: Option<Selection>,
+    pub sort: Vec<Level<'a>>,
+    pub source: Option<SourceFilter>,
+    pub collapse: Option<Collapse<'a>>,
+    /// The requests for nested objects, for each view.
+    pub inner_hits: Vec<Vec<InnerHits>>,
     from: usize,
-    /// The date format of each returned sort value.
-    formats: Vec<Option<DateFormat>>,
-    highlight: Vec<(String, Fragments)>,
-    fields: Vec<String>,
+    /// The number of sort values that a hit shows.
+    shown_keys: usize,
+    highlight: Vec<Highlight>,
+    fields: Fields,
+    scripts: Vec<(&'a str, Script)>,
     /// The named queries, each parsed for every view.
-    named: Vec<(String, Vec<Query>)>,
+    named: Vec<(String, Vec<Clause>)>,
+    has_ids: bool,
     has_scores: bool,
     has_versions: bool,
     has_sequence_numbers: bool,
     explains: bool,
 }
 
-impl Wanted<'_> {
-    /// Parses the options common to a search and `top_hits`.
+fn read_scripts(scripts: &Value) -> Result<Vec<(&str, Script)>, String> {
+    let read = |(name, field)| {
+        let options = Options::of(name, field)?;
+        let script = Script::read(options.value("script"))?;
+        options.finish().map(|()| (name, script))
+    };
+    Options::of("script_fields", scripts)?
+        .others()
+        .into_iter()
+        .map(read)
+        .collect()
+}
+
+impl<'a> Wanted<'a> {
+    /// Parses the options common to a search, `top_hits` and `inner_hits`.
     pub fn read(
-        scope: &Scope<'_>,
-        options: &Options<'_>,
-        usual_size: usize,
+        scope: Scope<'a>,
+        options: &Options<'a>,
+        default_size: usize,
     ) -> Result<Self, Error> {
-        let (from, size) = (
-            options.count("from")?.unwrap_or(0),
-            options.count("size")?.unwrap_or(usual_size),
-        );
-        let windows = scope.search.0.iter().filter_map(|view| {
-            text_of(&view.definition.settings()["max_result_window"])?
-                .parse()
-                .ok()
-        });
-        let window = windows.min().unwrap_or(MAX_HITS);
-        if from + size > window {
+        let from = options.count("from")?.unwrap_or(0);
+        let size = from + options.count("size")?.unwrap_or(default_size);
+        let window = scope.limit("max_result_window");
+        if size > window {
             return Err(format!("Result window is too large: from + size must be at most [{window}]. Use [search_after] or a scroll").into());
         }
-        let (sort, formats): (Vec<Sort>, _) = options
+
+        let sort = options
             .list("sort")
             .iter()
-            .map(|level| read_sort(scope.search, level))
-            .collect::<Result<_, _>>()?;
-        let flag = |name| options.flag(name).map(Option::unwrap_or_default);
-        let field = |one: &Value| {
-            text_of(one).map_or_else(
-                || {
-                    Options::of("fields", one).and_then(|one| {
-                        one.required("field")
-                            .and_then(|name| one.finish().map(|()| name))
-                    })
-                },
-                Ok,
-            )
-        };
-        let hides_source = options.get("stored_fields").is_some()
+            .map(|level| Level::read(scope, level))
+            .collect::<Result<Vec<_>, _>>()?;
+        let mut fields = Fields::default();
+        ["fields", "docvalue_fields", "stored_fields"]
+            .into_iter()
+            .try_for_each(|name| fields.add(options.list(name)))?;
+        let scripts = read_scripts(options.value("script_fields"))?;
+        scope.check_limit(
+            "the number of [docvalue_fields]",
+            options.list("docvalue_fields").len(),
+            "max_docvalue_fields_search",
+        )?;
+        scope.check_limit(
+            "the number of [script_fields]",
+            scripts.len(),
+            "max_script_fields",
+        )?;
+        let stored = options.list("stored_fields");
+        let hides_source = (options.get("stored_fields").is_some() || !scripts.is_empty())
             && options.get("_source").is_none()
-            && !options.list("stored_fields").contains(&"_source".into());
+            && !stored.contains(&"_source".into());
+
+        let flag = |name| options.flag(name).map(Option::unwrap_or_default);
         Ok(Wanted {
-            selection: read_selection(options.value("_source"))?.filter(|_| !hides_source),
-            from,
-            formats,
-            named: Vec::new(),
-            highlight: read_highlight(options.value("highlight"))?,
-            fields: ["fields", "docvalue_fields", "stored_fields"]
-                .into_iter()
-                .flat_map(|name| options.list(name))
-                .map(field)
-                .collect::<Result<_, _>>()?,
-            has_scores: flag("track_scores")?
-                || sort.is_empty()
-                || sort.iter().any(|level| level.by == By::Score),
-            has_versions: flag("version")?,
-            has_sequence_numbers: flag("seq_no_primary_term")?,
-            explains: flag("explain")?,
+            scope,
             page: Page {
-                size: from + size,
-                sort,
+                size,
                 counted: u64::MAX,
                 ..Page::default()
             },
+            source: SourceFilter::read(options.value("_source"))?.filter(|_| !hides_source),
+            collapse: options
+                .get("collapse")
+                .map(|collapse| Collapse::read(scope, collapse))
+                .transpose()?,
+            inner_hits: Vec::new(),
+            from,
+            shown_keys: sort.len(),
+            highlight: highlight::read(scope, options.value("highlight"))?,
+            fields,
+            scripts,
+            named: Vec::new(),
+            has_ids: stored != ["_none_"],
+            has_scores: flag("track_scores")?
+                || sort.is_empty()
+                || sort.iter().any(Level::is_score),
+            has_versions: flag("version")?,
+            has_sequence_numbers: flag("seq_no_primary_term")?,
+            explains: flag("explain")?,
+            sort,
         })
     }
 
-    pub fn of_search(scope: &Scope<'_>, options: &Options<'_>) -> Result<Self, Error> {
+    pub fn of_search(scope: Scope<'a>, options: &Options<'a>) -> Result<Self, Error> {
         let mut wanted = Wanted::read(scope, options, 10)?;
         wanted.page.counted = match options.text("track_total_hits")?.as_deref() {
             Some("true") => u64::MAX,
             Some("false" | "-1") => 0,
             _ => options.count("track_total_hits")?.unwrap_or(MAX_HITS) as u64,
         };
-        for (name, one) in query::named(options.value("query")) {
-            wanted.named.push((
-                name.to_owned(),
-                query::read_all(scope.search.0, one, scope.now)?,
-            ));
-        }
+        wanted.name_queries(options.value("query"))?;
         wanted.page.least_score = options.number("min_score")?.map(|score| score as f32);
-        wanted.page.after = options.list("search_after").iter().map(key_of).collect();
-        for (key, format) in wanted.page.after.iter_mut().zip(&wanted.formats) {
-            if let (Key::Text(text), Some(format)) = (&*key, format) {
-                *key = Key::Whole(format.read(
-                    text,
-                    &Zone::UTC,
-                    holdfast_fulltext::date::Rounding::Down,
-                )?);
-            }
+        for (place, value) in options.list("search_after").iter().enumerate() {
+            wanted.page.after.push(
+                wanted
+                    .sort
+                    .get(place)
+                    .map_or(Ok(key_of(value)), |level| level.parse(value))?,
+            );
         }
-        if options.get("pit").is_some()
-            && wanted
-                .page
-                .sort
-                .last()
-                .is_none_or(|last| last.by != By::Written)
-        {
-            wanted.formats.resize(wanted.formats.len().max(1) + 1, None);
+        if options.get("pit").is_some() && !wanted.sort.last().is_some_and(Level::is_written) {
+            wanted.shown_keys = wanted.sort.len().max(1) + 1;
         }
         Ok(wanted)
     }
 
-    /// Returns the documents over which aggregations run.
-    pub fn all_matches(&self, scope: &Scope<'_>) -> Result<Vec<Address>, Error> {
-        let Some(least) = self.page.least_score else {
-            return scope.search.matches(scope.queries);
-        };
-        let found = scope.search.top(
-            scope.queries,
-            &Page {
-                size: usize::MAX,
-                least_score: Some(least),
-                ..Page::default()
-            },
+    /// Parses `inner_hits`. Returns its name, if it has one.
+    pub fn of_inner_hits(
+        scope: Scope<'a>,
+        inner_hits: &'a Value,
+    ) -> Result<(Option<String>, Self), Error> {
+        let options = Options::of("inner_hits", inner_hits)?;
+        let wanted = Wanted::read(scope, &options, 3)?;
+        scope.check_limit(
+            "from + size of [inner_hits]",
+            wanted.page.size,
+            "max_inner_result_window",
         )?;
-        let mut all: Vec<Address> = found.hits.into_iter().map(|hit| hit.address).collect();
-        all.sort_unstable();
-        Ok(all)
+        let name = options.text("name")?;
+        // Unmapped paths are handled by the enclosing query.
+        options.ignore(&["ignore_unmapped"]);
+        options.finish()?;
+        Ok((name, wanted))
+    }
+
+    fn name_queries(&mut self, query: &Value) -> Result<(), Error> {
+        let Scope {
+            search, path, now, ..
+        } = self.scope;
+        for (name, one) in query::named(query) {
+            self.named.push((
+                name.to_owned(),
+                query::read_all_at(search.0, path, one, now)?,
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns the matches of clauses that reach `min_score`.
+    pub fn all_matches(&self, clauses: &[Clause]) -> Result<Vec<Address>, Error> {
+        let matching = self.scope.search.matching(clauses).at(self.scope.path);
+        let matching = self
+            .page
+            .within
+            .map_or(matching, |within| matching.within(within));
+        let Some(minimum) = self.page.least_score else {
+            return matching.addresses();
+        };
+        Ok(matching
+            .scored()?
+            .into_iter()
+            .filter(|(_, score)| *score >= minimum)
+            .map(|(address, _)| address)
+            .collect())
+    }
+
+    /// Finds the hits of clauses.
+    pub fn find(&self, clauses: &[Clause]) -> Result<Hits, Error> {
+        let matching = self.scope.search.matching(clauses).at(self.scope.path);
+        let top = |size| {
+            sort::top(
+                self.scope,
+                matching,
+                &self.sort,
+                &Page {
+                    size,
+                    ..self.page.clone()
+                },
+            )
+        };
+        match &self.collapse {
+            Some(collapse) => collapse.top(self.page.size, &top),
+            None => top(self.page.size),
+        }
+    }
+
+    /// Finds and renders the hits of clauses among sorted documents, as an object with the member `hits`.
+    pub fn among(mut self, clauses: &[Clause], documents: &'a [Address]) -> Result<Object, Error> {
+        self.page.within = Some(documents);
+        let found = self.find(clauses)?;
+        Ok(Object::default().raw(
+            "hits",
+            self.write(clauses, self.total(found.total), &found.hits)?
+                .json(),
+        ))
     }
 
     /// Returns the member `total`, unless counting is disabled.
@@ -379,28 +342,37 @@ impl Wanted<'_> {
         (counted > 0).then(|| json!({"value": total.min(counted), "relation": if total > counted { "gte" } else { "eq" }}))
     }
 
-    /// Renders the member `hits` of a response.
+    /// Renders the member `hits` of a response, given the hits of `clauses`.
     pub fn write(
         &self,
-        scope: &Scope<'_>,
+        clauses: &[Clause],
         total: Option<Value>,
         hits: &[Hit],
     ) -> Result<Object, Error> {
-        let highlighted = scope.queries.iter().map(|query| {
-            if self.highlight.is_empty() {
-                &Query::Nothing
-            } else {
-                query
-            }
-        });
-        let highlighters = highlighted
-            .map(Highlighter::new)
+        let views = 0..self.scope.search.0.len();
+        let highlighters = views
+            .map(|view| Highlighters::new(&self.highlight, view))
             .collect::<Result<Vec<_>, _>>()?;
-        let shown = hits.iter().skip(self.from).map(|hit| {
-            scope
-                .budget
-                .spend(self.hit(scope, hit, &highlighters[hit.address.view()])?)
-        });
+        let shown = &hits[self.from.min(hits.len())..];
+        let groups = self
+            .collapse
+            .as_ref()
+            .map(|collapse| collapse.groups(shown, || self.all_matches(clauses)))
+            .transpose()?;
+        let mut groups = groups.into_iter().flatten();
+
+        let mut rendered = Vec::new();
+        for hit in shown {
+            let mut extras = Extras::default();
+            if let Some((collapse, group)) = self.collapse.as_ref().zip(groups.next()) {
+                collapse.describe(clauses, &group, &mut extras)?;
+            }
+            rendered.push(self.scope.budget.spend(self.hit(
+                hit,
+                &highlighters[hit.address.view()],
+                extras,
+            )?)?);
+        }
         let best = hits
             .iter()
             .map(|hit| hit.score)
@@ -409,97 +381,166 @@ impl Wanted<'_> {
         Ok(Object::default()
             .maybe("total", total)
             .with("max_score", best)
-            .list("hits", &shown.collect::<Result<Vec<_>, _>>()?))
+            .list("hits", &rendered))
     }
 
     fn hit(
         &self,
-        scope: &Scope<'_>,
         hit: &Hit,
-        highlighter: &Highlighter<'_>,
+        highlighters: &Highlighters<'_>,
+        mut extras: Extras,
     ) -> Result<Object, Error> {
-        let (view, document) = (
-            &scope.search.0[hit.address.view()],
-            scope.search.document(hit.address)?,
-        );
-        let mut answer = Object::naming(&view.name, &document.id)
-            .maybe("_routing", scope.search.routing(hit.address)?)
+        let (search, number) = (self.scope.search, hit.address.view());
+        let (view, document) = (&search.0[number], search.document(hit.address)?);
+        let position = search.position(hit.address, &document.source)?;
+        let mut answer = Object::default()
+            .with("_index", &view.name)
+            .maybe("_id", self.has_ids.then_some(&document.id))
+            .maybe("_nested", position.as_ref().map(nested_identity))
+            .maybe("_routing", search.routing(hit.address)?)
             .maybe("_version", self.has_versions.then_some(document.revision));
         if self.has_sequence_numbers {
             answer = answer.sequenced(document.version);
         }
-        answer = answer
-            .with("_score", self.has_scores.then_some(hit.score))
-            .with_source(&document, self.selection.as_ref());
+        answer = answer.with("_score", self.has_scores.then_some(hit.score));
+
+        let (path, source) = scoped_source(document, position);
+        if let Some(filter) = &self.source {
+            answer = answer.raw(
+                "_source",
+                &unwrapped(&path, &filter.apply(&view.definition, &source))?,
+            );
+        }
+        extras
+            .fields
+            .extend(self.fields.of(&view.definition, &source)?);
+        for (name, script) in &self.scripts {
+            let value =
+                Columns::read(search, script, &[hit.address])?.evaluate(hit.address, hit.score)?;
+            extras.fields.insert(
+                (*name).to_owned(),
+                if value.is_array() {
+                    value
+                } else {
+                    json!([value])
+                },
+            );
+        }
+        for inner in self.inner_hits.get(number).into_iter().flatten() {
+            extras
+                .inner_hits
+                .push(self.nested_hits(inner, hit.address)?);
+        }
         let mut matched = Vec::new();
-        for (name, queries) in &self.named {
+        for (name, clauses) in &self.named {
             matched.extend(
-                view.explain(&queries[hit.address.view()], &document.id)?
+                view.explain_at(&clauses[number], hit.address)?
                     .map(|_| name),
             );
         }
-        answer = answer.maybe("matched_queries", (!matched.is_empty()).then_some(matched));
-        let definition = &view.definition;
-        let values = by_field(definition, |field| {
-            self.fields
-                .iter()
-                .any(|pattern| fits(pattern, &field.name))
-                .then(|| values(definition, field, &document))
-        });
-        let fragments = by_field(definition, |field| {
-            let (_, shape) = self
-                .highlight
-                .iter()
-                .rfind(|(pattern, _)| fits(pattern, &field.name))?;
-            Some(highlighter.fragments(definition, field, &document.source, shape))
-        });
-        let keys = hit
-            .keys
-            .iter()
-            .zip(&self.formats)
-            .map(|(key, format)| match (key, format) {
-                (Key::Whole(date), Some(format)) => format.print(*date, &Zone::UTC).into(),
-                _ => key_json(key),
-            });
+
+        let keys = hit.keys.iter().take(self.shown_keys).enumerate();
+        let keys: Vec<Value> = keys
+            .map(|(place, key)| {
+                self.sort
+                    .get(place)
+                    .map_or_else(|| key_json(key), |level| level.print(key))
+            })
+            .collect();
+        let explanation = self
+            .explains
+            .then(|| view.explain_at(&self.scope.queries[number], hit.address))
+            .transpose()?;
+        let filled = |members: Map<String, Value>| (!members.is_empty()).then_some(members);
         answer = answer
-            .maybe("fields", values)
-            .maybe("highlight", fragments)
-            .maybe("sort", (keys.len() > 0).then(|| keys.collect::<Value>()));
-        Ok(answer.maybe(
-            "_explanation",
-            self.explains
-                .then(|| view.explain(&scope.queries[hit.address.view()], &document.id))
-                .transpose()?,
+            .maybe("matched_queries", (!matched.is_empty()).then_some(matched))
+            .maybe("fields", filled(extras.fields))
+            .maybe(
+                "highlight",
+                filled(highlighters.fragments(&view.definition, &source)),
+            )
+            .maybe("sort", (!keys.is_empty()).then_some(keys))
+            .maybe("_explanation", explanation);
+        if !extras.inner_hits.is_empty() {
+            answer = answer.raw(
+                "inner_hits",
+                &source::object(
+                    extras
+                        .inner_hits
+                        .iter()
+                        .map(|(name, hits)| (name, hits.json())),
+                ),
+            );
+        }
+        Ok(answer)
+    }
+
+    /// Returns the name and the hits of the nested objects through which a hit matched.
+    fn nested_hits(&self, inner: &InnerHits, parent: Address) -> Result<(String, Object), Error> {
+        let search = self.scope.search;
+        let mut clauses = vec![Clause::NOTHING; search.0.len()];
+        clauses[parent.view()] = inner.clause.clone();
+        let objects = search.nested(&[parent], &inner.path);
+        let (name, mut wanted) = Wanted::of_inner_hits(
+            Scope {
+                queries: &clauses,
+                path: Some(&inner.path),
+                ..self.scope
+            },
+            &inner.options,
+        )?;
+        wanted.inner_hits = vec![inner.inner.clone(); search.0.len()];
+        wanted.name_queries(&inner.query)?;
+        Ok((
+            name.unwrap_or_else(|| inner.path.clone()),
+            wanted.among(&clauses, &objects)?,
         ))
     }
 }
 
-/// Builds an object of the non-empty lists by field, or returns `None` if all are empty.
-fn by_field<T: Into<Value>>(
-    definition: &Definition,
-    list: impl Fn(&Field) -> Option<Vec<T>>,
-) -> Option<Map<String, Value>> {
-    let lists = definition.fields().iter().filter_map(|field| {
-        list(field)
-            .filter(|list| !list.is_empty())
-            .map(|list| (field.name.clone(), list.into()))
-    });
-    Some(lists.collect::<Map<_, _>>()).filter(|lists| !lists.is_empty())
+/// The members of a hit that several options add to.
+#[derive(Default)]
+pub(super) struct Extras {
+    pub fields: Map<String, Value>,
+    pub inner_hits: Vec<(String, Object)>,
 }
 
-fn values(definition: &Definition, field: &Field, document: &Document) -> Vec<Value> {
-    let value = |text: &str| match field.kind {
-        Kind::Boolean => Some((text == "true").into()),
-        kind if kind.is_numeric() => field
-            .number(text)
-            .map(Key::from)
-            .ok()
-            .map(|key| key_text(field, &key).map_or(key_json(&key), Value::from)),
-        _ => Some(text.into()),
+fn nested_identity(position: &Position) -> Value {
+    let mut identity = Value::Null;
+    for (place, (path, offset)) in position.steps.iter().enumerate().rev() {
+        let outer = place
+            .checked_sub(1)
+            .map_or(0, |outer| position.steps[outer].0.len() + 1);
+        let inner = std::mem::replace(
+            &mut identity,
+            json!({"field": path[outer..], "offset": offset}),
+        );
+        if !inner.is_null() {
+            identity["_nested"] = inner;
+        }
+    }
+    identity
+}
+
+/// Returns the path of a hit, and a source in which it is the only object at that path.
+fn scoped_source(document: Document, position: Option<Position>) -> (String, String) {
+    let Some((mut steps, source)) = position.map(|position| (position.steps, position.source))
+    else {
+        return (String::new(), document.source);
     };
-    definition
-        .texts(field, &document.source)
-        .iter()
-        .filter_map(|text| value(text))
-        .collect()
+    let path = steps.pop().map(|(path, _)| path).unwrap_or_default();
+    let source = path
+        .rsplit('.')
+        .fold(source, |inner, name| source::object([(name, inner)]));
+    (path, source)
+}
+
+/// Returns the object at a path of a source that [`scoped_source`] has built.
+fn unwrapped(path: &str, mut json: &str) -> Result<String, String> {
+    for _ in path.split('.').filter(|name| !name.is_empty()) {
+        json = source::members(json)?
+            .first()
+            .map_or("{}", |(_, inner)| inner);
+    }
+    Ok(json.to_owned())
 }

@@ -2,22 +2,30 @@
 
 use super::{
     Answer, Reply, Request,
+    fields::SourceFilter,
     hits::MAX_HITS,
     query,
     reply::{Object, SHARDS},
 };
-use holdfast_fulltext::{Definition, Error, Search, options::Options};
+use holdfast_fulltext::{
+    Analyzer, Definition, Error, Search,
+    options::{Options, listed},
+};
 use serde_json::{Value, json};
 
 pub(super) async fn count(request: &Request<'_>) -> Answer {
-    let (query, now) = (request.query()?, request.reach.now());
+    let (query, now) = (request.query().await?, request.reach.now());
     let views = request
         .reach
         .views(request.names(), request.absent())
         .await?;
     let count = request
         .reach
-        .search(move || Search(&views).count(&query::read_all(&views, &query, now)?))
+        .search(move || {
+            Search(&views)
+                .matching(&query::read_all(&views, &query, now)?)
+                .count()
+        })
         .await?;
     Ok(Object::default()
         .with("count", count)
@@ -26,11 +34,16 @@ pub(super) async fn count(request: &Request<'_>) -> Answer {
 }
 
 pub(super) async fn explain(request: &Request<'_>, id: &str) -> Answer {
-    let (query, now, id) = (request.query()?, request.reach.now(), id.to_owned());
+    let (query, now, id) = (request.query().await?, request.reach.now(), id.to_owned());
     let view = request.reach.view(request.names(), None).await?;
+    let source = request.source();
+    let filter = SourceFilter::read(&source)?.filter(|_| !source.is_null());
     let reply = request.reach.search(move || {
-        let explanation = view.explain(&query::read(&view, &query, now)?, &id)?;
-        let answer = Object::naming(&view.name, &id).with("matched", explanation.is_some());
+        let explanation = view.explain_clause(&query::read(&view, &query, now)?, &id)?;
+        let mut answer = Object::naming(&view.name, &id).with("matched", explanation.is_some());
+if let Some(document) = view.get(&id)?.filter(|_| filter.is_some()) {
+    answer = answer.raw("get", Object::default().with("found", true).with_source(&view.definition, &document, filter.as_ref()).json());
+}
         Ok(match explanation {
             Some(explanation) => answer.with("explanation", explanation).into(),
             None if view.get(&id)?.is_none() => Reply { status: 404, ..answer.into() },
@@ -41,7 +54,7 @@ pub(super) async fn explain(request: &Request<'_>, id: &str) -> Answer {
 }
 
 pub(super) async fn validate(request: &Request<'_>) -> Answer {
-    let (query, now) = (request.query()?, request.reach.now());
+    let (query, now) = (request.query().await?, request.reach.now());
     let views = request
         .reach
         .views(request.names(), request.absent())
@@ -50,7 +63,7 @@ pub(super) async fn validate(request: &Request<'_>) -> Answer {
         .into_iter()
         .map(move |view| match query::read(&view, &query, now) {
             Ok(query) => {
-                json!({"index": view.name, "valid": true, "explanation": query.canonical("")})
+                json!({"index": view.name, "valid": true, "explanation": query.terms().canonical("")})
             }
             Err(error) => json!({"index": view.name, "valid": false, "error": error.message}),
         });
@@ -70,11 +83,23 @@ pub(super) async fn validate(request: &Request<'_>) -> Answer {
 
 pub(super) async fn analyze(request: &Request<'_>) -> Answer {
     let definition = match &request.indexes {
-        Some(name) => request.reach.view(name, None).await?.definition.clone(),
+        Some(name) => {
+            let name = request.reach.readable(name)?;
+            let missing = Error::no_index(&name);
+            request
+                .reach
+                .look(move |store, _| store.definition(&name))
+                .await?
+                .ok_or(missing)?
+        }
         None => Definition::new(&Value::Null, &Value::Null)?.into(),
     };
     let body = request.json()?;
-    Ok(json!({"tokens": request.reach.search(move || tokens(&definition, &body)).await?}).into())
+    Ok(request
+        .reach
+        .search(move || analysis(&definition, &body))
+        .await?
+        .into())
 }
 
 /// Returns the length in UTF-16 code units, as in Java and JavaScript.
@@ -86,7 +111,7 @@ pub(super) fn units(text: &str) -> usize {
     }
 }
 
-fn tokens(definition: &Definition, body: &Value) -> Result<Vec<Value>, Error> {
+fn analysis(definition: &Definition, body: &Value) -> Result<Value, Error> {
     let options = Options::of("analyze", body)?;
     let mut steps: Value = ["tokenizer", "filter", "char_filter"]
         .into_iter()
@@ -108,16 +133,67 @@ fn tokens(definition: &Definition, body: &Value) -> Result<Vec<Value>, Error> {
         }
     };
     let text = options.texts("text")?.join(" ");
+    let explains = options.flag("explain")? == Some(true);
     options.finish()?;
-    let tokens = analyzer.tokens(&text);
-    if tokens.iter().len() > MAX_HITS {
-        return Err(
-            format!("the text exceeds the limit of {MAX_HITS} tokens for this request").into(),
-        );
+
+    let limit =
+        holdfast_fulltext::options::text_of(&definition.settings()["analyze"]["max_token_count"]);
+    let limit = limit
+        .and_then(|limit| limit.parse().ok())
+        .unwrap_or(MAX_HITS);
+    let tokens_of = |analyzer: &Analyzer| tokens(analyzer, &text, limit);
+    Ok(match (explains, steps.get("tokenizer")) {
+        (false, _) => json!({"tokens": tokens_of(&analyzer)?}),
+        (true, None) => {
+            let name = options.text("analyzer")?.unwrap_or("default".to_owned());
+            json!({"detail": {"custom_analyzer": false, "analyzer": {"name": name, "tokens": tokens_of(&analyzer)?}}})
+        }
+        (true, Some(_)) => {
+            json!({"detail": stages(&steps, &|steps| tokens_of(&*definition.analyzer(steps)?))?})
+        }
+    })
+}
+
+/// Returns the result of each step of a custom analyzer.
+fn stages(
+    steps: &Value,
+    tokens_of: &dyn Fn(&Value) -> Result<Vec<Value>, String>,
+) -> Result<Value, String> {
+    let name = |step: &Value| {
+        step.as_str().map_or_else(
+            || format!("__anonymous__{}", step["type"].as_str().unwrap_or_default()),
+            str::to_owned,
+        )
+    };
+    let (characters, filters) = (listed(&steps["char_filter"]), listed(&steps["filter"]));
+    let filtered = (0..characters.len()).map(|last| {
+        let whole = tokens_of(&json!({"char_filter": characters[..=last], "tokenizer": "keyword"}))?;
+        Ok(json!({"name": name(&characters[last]), "filtered_text": Vec::from_iter(whole.iter().map(|token| &token["token"]))}))
+    });
+    let stage = |step: &Value, count: usize| {
+        let tokens = tokens_of(
+            &json!({"char_filter": characters, "tokenizer": steps["tokenizer"], "filter": filters[..count]}),
+        )?;
+        Ok::<_, String>(json!({"name": name(step), "tokens": tokens}))
+    };
+    Ok(json!({
+        "custom_analyzer": true,
+        "charfilters": filtered.collect::<Result<Value, String>>()?,
+        "tokenizer": stage(&steps["tokenizer"], 0)?,
+        "tokenfilters": (0..filters.len()).map(|last| stage(&filters[last], last + 1)).collect::<Result<Value, _>>()?,
+    }))
+}
+
+fn tokens(analyzer: &Analyzer, text: &str, limit: usize) -> Result<Vec<Value>, String> {
+    let tokens = analyzer.tokens(text);
+    if tokens.iter().len() > limit {
+        return Err(format!(
+            "the text exceeds the limit of {limit} tokens for this request (index.analyze.max_token_count)"
+        ));
     }
-    let told = tokens.iter().map(|(term, token)| {
+    let described = tokens.iter().map(|(term, token)| {
         let (start, end) = (units(&text[..token.bytes().start]), units(&text[..token.bytes().end]));
         json!({"token": term, "start_offset": start, "end_offset": end, "type": "word", "position": token.position})
     });
-    Ok(told.collect())
+    Ok(described.collect())
 }

@@ -1,36 +1,53 @@
 //! The Elasticsearch API under `/elasticsearch`. Any unsupported option that would affect a result is rejected by name.
 
 mod aggregations;
+mod aliases;
 mod bulk;
 mod by_query;
+mod capabilities;
 mod cluster;
+mod collapse;
 mod documents;
+mod fields;
+mod highlight;
 mod hits;
 mod indexes;
 mod inspect;
+mod lookups;
+mod mustache;
 mod parameters;
 mod query;
+mod ranking;
 mod reply;
 mod request;
+mod script;
 mod search;
+mod sort;
 mod suggest;
+mod tasks;
+mod templates;
+mod writes;
 
 use crate::{
     api::{READS, WRITES},
     handle::SearchError,
 };
-pub(crate) use hits::{Budget, MAX_HITS, key_text};
+pub(crate) use aliases::aliases;
+pub(crate) use fields::key_text;
+pub(crate) use hits::{Budget, MAX_HITS};
 use holdfast_api::table::{
     Access, Answering, Call, Effect, Head, Operation, Path, Reply as Described,
 };
+use holdfast_fulltext::ExtendedCommand;
 use holdfast_host::BoxFuture;
 use http::Method;
-pub(crate) use indexes::aliases;
 pub(crate) use parameters::Parameters;
+pub(crate) use query::{apply_alias_filters, check_alias_filters};
 use reply::Reply;
 use request::Request;
+pub(crate) use tasks::TASK;
 
-const ROOT: &str = "/elasticsearch";
+pub(crate) const ROOT: &str = "/elasticsearch";
 
 type Answer = Result<Reply, SearchError>;
 
@@ -88,18 +105,22 @@ pub(crate) const PATHS: &[Path] = &[
     path("/elasticsearch/_analyze", READING),
     path("/elasticsearch/_cat/{+rest}", READING),
     path("/elasticsearch/_count", READING),
+    path("/elasticsearch/_field_caps", READING),
     path("/elasticsearch/_mget", READING),
     path("/elasticsearch/_msearch", READING),
     path("/elasticsearch/_pit", READING),
+    path("/elasticsearch/_render/template", READING),
     path("/elasticsearch/_search", READING),
     path("/elasticsearch/_search/{+rest}", READING),
     path("/elasticsearch/{index}/_analyze", READING),
     path("/elasticsearch/{index}/_count", READING),
     path("/elasticsearch/{index}/_explain/{id}", READING),
+    path("/elasticsearch/{index}/_field_caps", READING),
     path("/elasticsearch/{index}/_mget", READING),
     path("/elasticsearch/{index}/_msearch", READING),
     path("/elasticsearch/{index}/_pit", READING),
     path("/elasticsearch/{index}/_search", READING),
+    path("/elasticsearch/{index}/_search/template", READING),
     path("/elasticsearch/{index}/_validate/query", READING),
     Path {
         label: "elasticsearch",
@@ -128,12 +149,20 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
         let is_pretty = request.flag("pretty");
         let filter_path = request.list("filter_path");
 
-        let change =
-            || changes(&request, method, &path).filter(|_| call.operation.effect == Effect::Change);
-        let answer = match reads(&request, method, &path).or_else(change) {
+        let may_change = call.operation.effect == Effect::Change;
+        let of_definitions = describes(&request, method, &path)
+            .or_else(|| defines(&request, method, &path).filter(|_| may_change));
+        let expands_patterns = of_definitions.is_some();
+        let of_documents = || {
+            reads(&request, method, &path)
+                .or_else(|| changes(&request, method, &path).filter(|_| may_change))
+        };
+        let answer = match of_definitions.or_else(of_documents) {
             Some(answer) => {
                 async {
-                    request.check().await?;
+                    if !expands_patterns {
+                        request.check().await?;
+                    }
                     let reply = answer.await?;
                     parameters.finish()?;
                     Ok(reply)
@@ -154,15 +183,85 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
     })
 }
 
-/// Finds the handler for a request that changes no index. `path` is the part after the index names.
-fn reads<'a>(
+/// Finds the handler for a request that reads definitions. `path` is the part after the index names.
+fn describes<'a>(
     request: &'a Request<'a>,
     method: &str,
     path: &'a [&'a str],
 ) -> Option<BoxFuture<'a, Answer>> {
     Some(match (method, path) {
         ("GET", []) if request.indexes.is_none() => Box::pin(async { Ok(cluster::info()) }),
-        (_, ["_cluster" | "_cat", ..] | ["_search", "scroll", ..]) if request.indexes.is_some() => {
+        ("GET", []) => Box::pin(indexes::describe(request, None, "*")),
+        ("GET", ["_mapping" | "_mappings"]) => {
+            Box::pin(indexes::describe(request, Some("mappings"), "*"))
+        }
+        ("GET", ["_mapping", "field", names]) => {
+            Box::pin(capabilities::field_mappings(request, names))
+        }
+        ("GET" | "POST", ["_field_caps"]) => Box::pin(capabilities::field_capabilities(request)),
+        ("GET", ["_settings", names @ ..]) if names.len() < 2 => Box::pin(indexes::describe(
+            request,
+            Some("settings"),
+            names.first().unwrap_or(&"*"),
+        )),
+        ("GET", ["_alias" | "_aliases", names @ ..]) => {
+            Box::pin(aliases::list(request, names.first().copied()))
+        }
+        ("GET" | "POST", ["_refresh" | "_flush" | "_forcemerge"]) => {
+            Box::pin(indexes::refresh(request))
+        }
+        ("GET", [kind, names @ ..]) if request.indexes.is_none() && names.len() < 2 => Box::pin(
+            templates::get(request, templates::kind(kind)?, names.first().copied()),
+        ),
+        _ => return None,
+    })
+}
+
+/// Finds the handler for a request that changes definitions.
+fn defines<'a>(
+    request: &'a Request<'a>,
+    method: &str,
+    path: &'a [&'a str],
+) -> Option<BoxFuture<'a, Answer>> {
+    Some(match (method, path, request.indexes.is_some()) {
+        ("PUT", ["_settings"], _) => Box::pin(indexes::define(request, "settings")),
+        ("POST", ["_aliases"], false) => Box::pin(aliases::change_many(request)),
+        ("PUT" | "POST", [kind, name], false) => {
+            Box::pin(templates::put(request, templates::kind(kind)?, name))
+        }
+        ("DELETE", [kind, name], false) => {
+            Box::pin(templates::delete(request, templates::kind(kind)?, name))
+        }
+        ("PUT", [], true) => Box::pin(indexes::create(request)),
+        ("DELETE", [], true) => Box::pin(indexes::delete(request)),
+        ("PUT" | "POST", ["_mapping" | "_mappings"], true) => {
+            Box::pin(indexes::define(request, "mappings"))
+        }
+        ("POST", ["_close"], true) => Box::pin(indexes::set_open(request, ExtendedCommand::Close)),
+        ("POST", ["_open"], true) => Box::pin(indexes::set_open(request, ExtendedCommand::Open)),
+        ("POST", ["_rollover", name @ ..], true) if name.len() < 2 => {
+            Box::pin(aliases::rollover(request, name.first().copied()))
+        }
+        ("PUT" | "POST", ["_alias" | "_aliases", name], true) => {
+            Box::pin(aliases::change(request, "add", name))
+        }
+        ("DELETE", ["_alias" | "_aliases", name], true) => {
+            Box::pin(aliases::change(request, "remove", name))
+        }
+        _ => return None,
+    })
+}
+
+/// Finds the handler for any other request that changes no document.
+fn reads<'a>(
+    request: &'a Request<'a>,
+    method: &str,
+    path: &'a [&'a str],
+) -> Option<BoxFuture<'a, Answer>> {
+    Some(match (method, path) {
+        (_, ["_cluster" | "_cat" | "_tasks" | "_render", ..] | ["_search", "scroll", ..])
+            if request.indexes.is_some() =>
+        {
             return None;
         }
         ("GET", ["_cluster", "health", names @ ..]) => {
@@ -175,17 +274,10 @@ fn reads<'a>(
             Box::pin(cluster::cat(request, table, names.first().unwrap_or(&"*")))
         }
         ("GET", ["_stats", ..]) => Box::pin(cluster::statistics(request)),
-        ("GET", []) => Box::pin(indexes::describe(request, None)),
-        ("GET", ["_mapping" | "_mappings"]) => {
-            Box::pin(indexes::describe(request, Some("mappings")))
-        }
-        ("GET", ["_settings"]) => Box::pin(indexes::describe(request, Some("settings"))),
-        ("GET", ["_alias" | "_aliases", names @ ..]) => {
-            Box::pin(indexes::list_aliases(request, names.first().copied()))
-        }
-        ("GET" | "POST", ["_refresh" | "_flush" | "_forcemerge"]) => {
-            Box::pin(indexes::refresh(request))
-        }
+        ("GET", ["_cluster", "settings"]) => Box::pin(async { Ok(cluster::settings(request)) }),
+        ("GET", ["_tasks", id]) => Box::pin(tasks::get(request, id)),
+        ("GET" | "POST", ["_search", "template"]) => Box::pin(templates::search(request)),
+        ("GET" | "POST", ["_render", "template"]) => Box::pin(templates::render(request)),
         ("GET", ["_doc", id]) => Box::pin(documents::get(request, id)),
         ("GET", ["_source", id]) => Box::pin(documents::source(request, id)),
         ("GET" | "POST", ["_mget"]) => Box::pin(documents::get_many(request)),
@@ -213,22 +305,8 @@ fn changes<'a>(
 ) -> Option<BoxFuture<'a, Answer>> {
     Some(match (method, path) {
         ("PUT" | "POST", ["_bulk"]) => Box::pin(bulk::bulk(request)),
-        ("POST", ["_aliases" | "_reindex"]) if request.indexes.is_some() => return None,
-        ("POST", ["_aliases"]) => Box::pin(indexes::change_aliases(request)),
-        ("POST", ["_reindex"]) => Box::pin(by_query::reindex(request)),
+        ("POST", ["_reindex"]) if request.indexes.is_none() => Box::pin(by_query::reindex(request)),
         _ if request.indexes.is_none() => return None,
-        ("PUT", []) => Box::pin(indexes::create(request)),
-        ("DELETE", []) => Box::pin(indexes::delete(request)),
-        ("PUT" | "POST", ["_mapping" | "_mappings"]) => {
-            Box::pin(indexes::define(request, "mappings"))
-        }
-        ("PUT", ["_settings"]) => Box::pin(indexes::define(request, "settings")),
-        ("PUT" | "POST", ["_alias" | "_aliases", name]) => {
-            Box::pin(indexes::change_alias(request, "add", name))
-        }
-        ("DELETE", ["_alias" | "_aliases", name]) => {
-            Box::pin(indexes::change_alias(request, "remove", name))
-        }
         ("POST", ["_doc"]) => Box::pin(documents::write(request, "index", None)),
         ("PUT" | "POST", ["_doc", id]) => Box::pin(documents::write(request, "index", Some(id))),
         ("PUT" | "POST", ["_create", id]) => {

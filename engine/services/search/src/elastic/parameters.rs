@@ -22,13 +22,13 @@ const EXECUTION: &str = "request_cache search_type=query_then_fetch search_type=
     batched_reduce_size max_concurrent_searches max_concurrent_shard_requests ccs_minimize_roundtrips";
 /// These throttle or slice a by-query operation.
 const PACING: &str = "slices scroll scroll_size requests_per_second";
-/// An update reads and writes atomically, so there is no conflict to retry.
+/// An update is atomic, or is retried anyway if it has a script.
 const RETRIES: &str = "retry_on_conflict";
 /// The response has no documents anyway.
 const NO_SOURCE: &str = "_source=false";
-/// There are no vector fields.
-const VECTORS: &str = "_source_exclude_vectors";
-/// Every node responds with the quorum's state, and no index is ever closed.
+/// Vectors are part of the source by default.
+const VECTORS: &str = "_source_exclude_vectors=false";
+/// Every node responds with the quorum's state, and settings change without reopening.
 const METADATA: &str = "local include_defaults=false reopen wait_for_active_shards";
 /// Health is green whenever the request succeeds.
 const HEALTH: &str = "level=cluster wait_for_status wait_for_no_relocating_shards";

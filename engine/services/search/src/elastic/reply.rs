@@ -49,6 +49,12 @@ impl Object {
         self.with("error", error).with("status", status)
     }
 
+    /// Like [`refusing`](Self::refusing), with the error in the form of a whole response.
+    pub fn failing(self, rejection: &SearchError) -> Object {
+        let (status, error) = with_root_cause(rejection);
+        self.with("error", error).with("status", status)
+    }
+
     pub fn json(&self) -> &str {
         if self.0.is_empty() { "{}" } else { &self.0 }
     }
@@ -77,6 +83,8 @@ pub(super) fn describe(rejection: &SearchError) -> (u16, Value) {
         }
     };
     let (status, kind) = match error.kind {
+        _ if error.is_blocked() => (403, "cluster_block_exception"),
+        _ if error.is_closed() => (400, "index_closed_exception"),
         ErrorKind::Invalid | ErrorKind::Expired => (400, "illegal_argument_exception"),
         ErrorKind::Syntax => (400, "query_shard_exception"),
         ErrorKind::Document => (400, "document_parsing_exception"),
@@ -100,6 +108,19 @@ pub(super) fn describe(rejection: &SearchError) -> (u16, Value) {
         );
     }
     (status, told)
+}
+
+fn with_root_cause(rejection: &SearchError) -> (u16, Value) {
+    let (status, cause) = describe(rejection);
+    let mut error = match rejection {
+        SearchError::Index(error) if error.kind == ErrorKind::Syntax => json!({
+            "type": "search_phase_execution_exception", "reason": "all shards failed", "phase": "query", "grouped": true,
+            "failed_shards": [{"shard": 0, "index": error.index, "node": "holdfast", "reason": cause}],
+        }),
+        _ => cause.clone(),
+    };
+    error["root_cause"] = json!([cause]);
+    (status, error)
 }
 
 pub(super) struct Reply {
@@ -126,15 +147,7 @@ impl Reply {
     }
 
     pub fn refusing(rejection: &SearchError) -> Reply {
-        let (status, cause) = describe(rejection);
-        let mut error = match rejection {
-            SearchError::Index(error) if error.kind == ErrorKind::Syntax => json!({
-                "type": "search_phase_execution_exception", "reason": "all shards failed", "phase": "query", "grouped": true,
-                "failed_shards": [{"shard": 0, "index": error.index, "node": "holdfast", "reason": cause}],
-            }),
-            _ => cause.clone(),
-        };
-        error["root_cause"] = json!([cause]);
+        let (status, error) = with_root_cause(rejection);
         Reply {
             status,
             ..json!({"error": error, "status": status}).into()

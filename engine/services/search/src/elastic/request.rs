@@ -1,12 +1,12 @@
 //! Reads the path, the parameters and the body of a request.
 
-use super::{Parameters, ROOT};
+use super::{Parameters, ROOT, lookups};
 use crate::handle::{Reach, SearchError};
 use bytes::Bytes;
 use holdfast_api::{
     Problem, ProblemKind, auth::Identity, budget::json_bytes, percent_decode, table::Call,
 };
-use holdfast_fulltext::{Absent, Error, options::Options, source::check_unique_names};
+use holdfast_fulltext::{Absent, Error, IndexInfo, options::Options, source::check_unique_names};
 use holdfast_host::Moment;
 use http::header::CONTENT_ENCODING;
 use serde_json::{Map, Value, json};
@@ -123,7 +123,7 @@ pub(super) fn object(text: &str) -> Result<Value, String> {
     Ok(members.into())
 }
 
-/// Rejects a value of `expand_wildcards` that would exclude indexes. All indexes are open, and none is hidden.
+/// Rejects a value of `expand_wildcards` that would exclude open indexes, which are the only ones that can be searched.
 pub(super) fn check_expansion(states: &str) -> Result<(), String> {
     if states
         .split(',')
@@ -132,8 +132,16 @@ pub(super) fn check_expansion(states: &str) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "[expand_wildcards] is [{states}], but must include [open] or [all] because all indexes are open"
+        "[expand_wildcards] is [{states}], but must include [open] or [all] in this request"
     ))
+}
+
+fn name_list<'a>(indexes: impl Iterator<Item = &'a IndexInfo>) -> String {
+    // The exclusion keeps the list valid if there is no index.
+    let names = ["-*"]
+        .into_iter()
+        .chain(indexes.map(|index| index.name.as_str()));
+    names.collect::<Vec<_>>().join(",")
 }
 
 impl<'a> Request<'a> {
@@ -188,7 +196,7 @@ impl<'a> Request<'a> {
         self.parameters.begin(method, path, &self.body);
     }
 
-    /// Applies the parameters that control the expansion of index patterns.
+    /// Applies the parameters that control the expansion of index patterns, for a request that reads or writes documents.
     pub async fn check(&self) -> Result<(), SearchError> {
         let has_pattern = self.names().contains('*') || self.names() == "_all";
         if let Some(states) = self.parameter("expand_wildcards").filter(|_| has_pattern) {
@@ -206,23 +214,74 @@ impl<'a> Request<'a> {
         Ok(())
     }
 
+    /// Describes the indexes of a request about their definitions. Patterns match those whose state is in `expand_wildcards`,
+    /// which has a default for each route.
+    pub async fn indexes_in(&self, default_states: &str) -> Result<Vec<IndexInfo>, SearchError> {
+        let states: Vec<&str> = self
+            .parameter("expand_wildcards")
+            .unwrap_or(default_states)
+            .split(',')
+            .collect();
+        if let Some(unknown) = states
+            .iter()
+            .find(|state| !["all", "open", "closed", "hidden", "none"].contains(state))
+        {
+            return Err(format!("[expand_wildcards] cannot be [{unknown}]").into());
+        }
+        let mut indexes = self.reach.describe(self.names(), self.absent()).await?;
+        indexes.retain(|index| {
+            let is_named = self
+                .names()
+                .split(',')
+                .any(|name| name == index.name || index.aliases.contains_key(name));
+            is_named
+                || states.contains(&"all")
+                || states.contains(&if index.definition.is_closed() {
+                    "closed"
+                } else {
+                    "open"
+                })
+        });
+        if self.parameters.flag("allow_no_indices") == Some(false) && indexes.is_empty() {
+            return Err(Error::no_index(self.names()).into());
+        }
+        Ok(indexes)
+    }
+
+    /// Like [`indexes_in`](Self::indexes_in), as a list of names for a command.
+    pub async fn names_in(&self, default_states: &str) -> Result<String, SearchError> {
+        let indexes = self.indexes_in(default_states).await?;
+        // An alias may give access to indexes whose own names do not.
+        if self.absent() == Absent::Refused && self.parameter("expand_wildcards").is_none() {
+            return Ok(self.names().to_owned());
+        }
+        Ok(name_list(indexes.iter()))
+    }
+
     /// Returns the index names, or `*` for all.
     pub fn names(&self) -> &str {
         self.indexes.as_deref().unwrap_or("*")
     }
 
-    /// Returns the index names for a command. Commands reject missing indexes, so these are removed if
-    /// `ignore_unavailable` is set.
+    /// Returns the names for a pin. Commands reject missing and closed indexes, so these are removed if `ignore_unavailable`
+    /// is set. Aliases stay, because they may have filters.
     pub async fn present_names(&self) -> Result<String, SearchError> {
         if self.absent() == Absent::Refused {
             return Ok(self.names().to_owned());
         }
         let indexes = self.reach.describe(self.names(), Absent::Skipped).await?;
-        // The exclusion keeps the list valid if no index is left.
-        let names = ["-*"]
-            .into_iter()
-            .chain(indexes.iter().map(|index| index.name.as_str()));
-        Ok(names.collect::<Vec<_>>().join(","))
+        let is_available = |name: &str| {
+            let mut named = indexes
+                .iter()
+                .filter(|index| name == index.name || index.aliases.contains_key(name))
+                .peekable();
+            named.peek().is_some() && named.all(|index| !index.definition.is_closed())
+        };
+        let kept = self.names().split(',').filter(|name| {
+            name.contains('*') || name.starts_with('-') || *name == "_all" || is_available(name)
+        });
+        // The exclusion keeps the list valid if no name is left.
+        Ok(Vec::from_iter(["-*"].into_iter().chain(kept)).join(","))
     }
 
     pub fn parameter(&self, name: &'static str) -> Option<&str> {
@@ -274,6 +333,14 @@ impl<'a> Request<'a> {
         Ok(body)
     }
 
+    /// Returns those of these parameters that are present, as an object.
+    pub fn parameters_as_json(&self, names: &[&'static str]) -> Value {
+        names
+            .iter()
+            .filter_map(|name| Some((*name, self.parameter(name)?)))
+            .collect()
+    }
+
     /// Returns the query given by the parameter `q`.
     fn query_parameter(&self) -> Option<Value> {
         self.parameter("q")?;
@@ -295,30 +362,36 @@ impl<'a> Request<'a> {
     }
 
     /// Returns the query of a request whose body may contain nothing else.
-    pub fn query(&self) -> Result<Value, String> {
-        let body = self.json()?;
-        let options = Options::of("request", &body)?;
-        let query = self.query_of(&options)?;
-        options.finish().map(|()| query)
+    pub async fn query(&self) -> Result<Value, SearchError> {
+        let mut query = Options::of("request", &self.json()?).and_then(|options| {
+            let query = self.query_of(&options)?;
+            options.finish().map(|()| query)
+        })?;
+        lookups::resolve(self.reach, &mut query)
+            .await
+            .map(|()| query)
     }
 
     /// Returns the `_source` member equivalent to the parameters, or `null`.
     pub fn source(&self) -> Value {
         let (includes, excludes) = (self.list("_source_includes"), self.list("_source_excludes"));
+        let excludes_vectors = self.flag("_source_exclude_vectors");
         match self.parameter("_source") {
             Some("false") => false.into(),
-            None if includes.is_empty() && excludes.is_empty() => Value::Null,
+            None if includes.is_empty() && excludes.is_empty() && !excludes_vectors => Value::Null,
             Some(list) if includes.is_empty() && !matches!(list, "true" | "") => {
-                json!({"includes": self.list("_source"), "excludes": excludes})
+                json!({"includes": self.list("_source"), "excludes": excludes, "exclude_vectors": excludes_vectors})
             }
-            _ => json!({"includes": includes, "excludes": excludes}),
+            _ => {
+                json!({"includes": includes, "excludes": excludes, "exclude_vectors": excludes_vectors})
+            }
         }
     }
 
     /// Returns the body of a search, merged with the URL parameters.
     pub fn search(&self) -> Result<Value, String> {
         let mut body = self.json_with(&IN_BODY)?;
-        for name in ["sort", "stored_fields"] {
+        for name in ["sort", "stored_fields", "docvalue_fields"] {
             if self.parameter(name).is_some() {
                 body[name] = self.list(name).into();
             }

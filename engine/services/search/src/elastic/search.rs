@@ -4,16 +4,15 @@
 use super::{
     Answer, Reply, Request, aggregations,
     hits::{Budget, Scope, Wanted},
-    query,
+    lookups, query, ranking,
     reply::{Object, SHARDS},
     request::{check_expansion, object},
     suggest,
 };
 use crate::handle::SearchError;
 use holdfast_fulltext::{
-    Absent, Command, Error, ErrorKind, Key, Search, View,
+    Absent, Clause, Command, Error, ErrorKind, Key, Search, View,
     date::duration,
-    lucene::{Occur, Query},
     options::{Options, text_of},
 };
 use serde::{Deserialize, Serialize};
@@ -56,66 +55,74 @@ impl Progress {
 
     fn next_page(&mut self, views: &[Arc<View>]) -> Result<Object, Error> {
         let body = Options::of("search", &self.body)?;
-        let queries = query::read_all(views, body.value("query"), self.now)?;
+        let parsed = ranking::read(views, &body, self.now)?.into_iter();
+        let (queries, inner_hits): (Vec<Clause>, _) = parsed
+            .map(|parsed| (parsed.clause, parsed.inner_hits))
+            .unzip();
+        let (budget, filters) = Default::default();
         let scope = Scope {
             search: Search(views),
             queries: &queries,
+            path: None,
             now: self.now,
             is_typed: self.is_typed,
-            budget: Budget::default(),
-            filters: Default::default(),
+            budget: &budget,
+            filters: &filters,
         };
-        let (aggregations, suggestions) = (
-            Some(body.either("aggs", "aggregations")?).filter(|all| !all.is_null()),
-            body.get("suggest"),
-        );
-        let only_suggests =
-            suggestions.is_some() && aggregations.is_none() && body.get("query").is_none();
-        let mut wanted = Wanted::of_search(&scope, &body)?;
+        let aggregations = Some(body.either("aggs", "aggregations")?).filter(|all| !all.is_null());
+        let (suggestions, rescore) = (body.get("suggest"), body.list("rescore"));
+        let only_suggests = suggestions.is_some()
+            && aggregations.is_none()
+            && ["query", "knn", "retriever"]
+                .iter()
+                .all(|name| body.get(name).is_none());
+
+        let mut wanted = Wanted::of_search(scope, &body)?;
+        wanted.inner_hits = inner_hits;
+        check_inner_hits(scope, &wanted)?;
         let shown = match body.get("post_filter") {
-            _ if only_suggests => vec![Query::Nothing; views.len()],
+            _ if only_suggests => vec![Clause::NOTHING; views.len()],
             None => queries.clone(),
             Some(filter) => {
                 let filters = query::read_all(views, filter, self.now)?
                     .into_iter()
                     .zip(queries.clone());
                 filters
-                    .map(|(filter, query)| {
-                        Query::of(vec![(Occur::Must, query), (Occur::Filter, filter)])
-                    })
+                    .map(|(filter, query)| query.filtered(filter))
                     .collect()
             }
         };
         // Ignored: a search always runs to completion, and there are no statistics groups.
         body.ignore(&["timeout", "stats"]);
         body.finish()?;
+
+        let is_counted = wanted.page.counted > 0;
         if let Ok(after) = postcard::from_bytes::<Vec<Key>>(&self.after) {
             (wanted.page.after, wanted.page.counted) = (after, 0);
-        } else if self.is_total_bare {
+        } else if self.is_total_bare && is_counted {
             wanted.page.counted = u64::MAX;
         }
-        let found = scope.search.top(&shown, &wanted.page)?;
+        let found = ranking::find(scope, &mut wanted, &shown, rescore)?;
         let total = match self.total.unwrap_or(found.total) {
+            _ if self.is_total_bare && !is_counted => Some(json!(-1)),
             total if self.is_total_bare => Some(json!(total)),
             total if self.total.is_some() => Some(json!({"value": total, "relation": "eq"})),
             total => wanted.total(total),
         };
-        let hits = wanted.write(&scope, total, &found.hits)?;
+
+        let hits = wanted.write(&shown, total, &found.hits)?;
         let mut answer = Object::default()
             .with("timed_out", false)
             .raw("_shards", SHARDS)
             .raw("hits", hits.json());
         if self.total.is_none() {
-            answer = answer.maybe(
-                "aggregations",
-                aggregations
-                    .map(|all| aggregations::of(&scope, all, &wanted.all_matches(&scope)?))
-                    .transpose()?,
-            );
+            let aggregations = aggregations
+                .map(|all| aggregations::of_search(scope, all, &wanted.all_matches(&queries)?));
+            answer = answer.maybe("aggregations", aggregations.transpose()?);
             answer = answer.maybe(
                 "suggest",
                 suggestions
-                    .map(|all| suggest::of(&scope, all, wanted.selection.as_ref()))
+                    .map(|all| suggest::of(&scope, all, wanted.source.as_ref()))
                     .transpose()?,
             );
         }
@@ -139,6 +146,38 @@ impl Progress {
     }
 }
 
+/// Validates the options that only a hit would use, and their combination with `search_after`.
+fn check_inner_hits(scope: Scope<'_>, wanted: &Wanted<'_>) -> Result<(), Error> {
+    for inner_hits in &wanted.inner_hits {
+        let mut names = std::collections::BTreeSet::new();
+        for inner in inner_hits {
+            let (name, _) = Wanted::of_inner_hits(
+                Scope {
+                    path: Some(&inner.path),
+                    ..scope
+                },
+                &inner.options,
+            )?;
+            if let Some(name) = names.replace(name.unwrap_or_else(|| inner.path.clone())) {
+                return Err(
+                    format!("[inner_hits] already contains an entry for key [{name}]").into(),
+                );
+            }
+        }
+    }
+    let Some(collapse) = wanted
+        .collapse
+        .as_ref()
+        .filter(|_| !wanted.page.after.is_empty())
+    else {
+        return Ok(());
+    };
+    match &wanted.sort[..] {
+        [only] if only.field_name() == collapse.field.map(|field| field.name.as_str()) => Ok(()),
+        _ => Err("cannot use `collapse` in conjunction with `search_after` unless the search is sorted only by the same field".to_owned().into()),
+    }
+}
+
 fn keep(text: &str) -> Result<i64, String> {
     match duration(text)? {
         keep if keep <= duration(MAX_KEEP)? => Ok(keep),
@@ -148,7 +187,7 @@ fn keep(text: &str) -> Result<i64, String> {
     }
 }
 
-fn pin_named(id: &str) -> Result<u64, String> {
+pub(super) fn pin_named(id: &str) -> Result<u64, String> {
     u64::from_str_radix(id, 16)
         .map_err(|_| format!("[{id}] is not a valid scroll or point-in-time id"))
 }
@@ -171,7 +210,7 @@ async fn pinned(request: &Request<'_>, pin: u64) -> Result<(Vec<Arc<View>>, Stri
             request.reach.searchable(&view.name)?;
         }
     }
-    Ok((views, note))
+    Ok((request.reach.filtered(views).await?, note))
 }
 
 /// The indexes of one search.
@@ -223,10 +262,20 @@ impl Target {
     }
 }
 
-async fn once(request: &Request<'_>, target: &Target, body: Value) -> Result<Object, SearchError> {
+async fn once(
+    request: &Request<'_>,
+    target: &Target,
+    mut body: Value,
+) -> Result<Object, SearchError> {
+    lookups::resolve(request.reach, &mut body).await?;
     let progress = Progress::new(request, body);
     let point = progress.body["pit"].clone();
     if point.is_null() {
+        if !progress.body["slice"].is_null() {
+            return Err("[slice] can only be used with [scroll] or [pit]"
+                .to_owned()
+                .into());
+        }
         let names = target.names.as_deref().unwrap_or("*");
         let views = request.reach.views(names, target.absent).await?;
         return Ok(progress.go_on(request, views).await?.0);
@@ -262,7 +311,11 @@ fn read_point(point: &Value) -> Result<(String, Option<String>), String> {
 }
 
 pub(super) async fn search(request: &Request<'_>) -> Answer {
-    let mut body = request.search()?;
+    run(request, request.search()?).await
+}
+
+/// Runs a search, or begins a scroll.
+pub(super) async fn run(request: &Request<'_>, mut body: Value) -> Answer {
     let Some(keep) = request.parameter("scroll").map(keep).transpose()? else {
         return Ok(once(request, &Target::of(request), body).await?.into());
     };
@@ -272,6 +325,13 @@ pub(super) async fn search(request: &Request<'_>) -> Answer {
     if !body["pit"].is_null() {
         return Err("using [pit] is not allowed in a scroll".to_owned().into());
     }
+    if let Some(name) = ["collapse", "rescore"]
+        .into_iter()
+        .find(|name| !body[name].is_null())
+    {
+        return Err(format!("cannot use `{name}` in a scroll context").into());
+    }
+    lookups::resolve(request.reach, &mut body).await?;
     body["track_total_hits"] = true.into();
     let progress = Progress::new(request, body);
     let pin = pin(request, keep).await?;
@@ -338,12 +398,22 @@ pub(super) async fn open_point(request: &Request<'_>) -> Answer {
 }
 
 pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> Answer {
-    let body = request.json_with(&["scroll_id"])?;
+    let mut body = request.json()?;
+    if let Some(id) = request
+        .parameter("scroll_id")
+        .filter(|_| body["scroll_id"].is_null())
+    {
+        body["scroll_id"] = id.into();
+    }
     let named = Options::of("request", &body).and_then(|options| {
         let named = [options.texts("id")?, options.texts("scroll_id")?].concat();
         options.finish().map(|()| named)
     })?;
-    let named = named.iter().map(String::as_str).chain(ids);
+    // The body overrides the URL.
+    let named = named
+        .iter()
+        .map(String::as_str)
+        .chain(ids.filter(|_| named.is_empty()));
     let ids: Vec<&str> = named.flat_map(|ids| ids.split(',')).collect();
     let pins: Option<Vec<u64>> = (ids != ["_all"])
         .then(|| ids.iter().map(|id| pin_named(id)).collect())
@@ -386,7 +456,7 @@ pub(super) async fn many(request: &Request<'_>) -> Answer {
         let target = Target::of_header(request, header)?;
         let answer = once(request, &target, object(body)?).await;
         answers.push(budget.spend(answer.map_or_else(
-            |rejection| Object::default().refusing(&rejection),
+            |rejection| Object::default().failing(&rejection),
             |answer| answer.with("status", 200),
         ))?);
     }

@@ -1,11 +1,10 @@
 //! The suggesters `term`, `phrase` and `completion`.
 
-use super::{hits::Scope, inspect::units, query::fuzziness, reply::Object};
+use super::{fields::SourceFilter, hits::Scope, inspect::units, query::fuzziness, reply::Object};
 use holdfast_fulltext::{
     Error, Field, Kind, Similar, View,
     lucene::{Fuzziness, Fuzzy},
     options::{Options, instead},
-    source::Selection,
 };
 use serde_json::{Map, Value, json};
 use std::{
@@ -28,7 +27,7 @@ struct Suggester<'a> {
 pub(super) fn of(
     scope: &Scope<'_>,
     all: &Value,
-    selection: Option<&Selection>,
+    selection: Option<&SourceFilter>,
 ) -> Result<Value, Error> {
     let all = Options::of("suggest", all)?;
     let (common, mut answers) = (all.text("text")?, Map::new());
@@ -51,6 +50,13 @@ pub(super) fn of(
             .iter()
             .filter_map(|view| Some((&**view, view.definition.field(&field)?)))
             .collect();
+        if scope.search.0.iter().any(|view| view.has_filter()) {
+            return Err(
+                "[suggest] cannot apply the filter of an alias; use the name of the index"
+                    .to_owned()
+                    .into(),
+            );
+        }
         if fields.is_empty()
             || fields
                 .iter()
@@ -236,7 +242,7 @@ impl Suggester<'_> {
     fn completions(
         &self,
         scope: &Scope<'_>,
-        selection: Option<&Selection>,
+        selection: Option<&SourceFilter>,
     ) -> Result<Vec<Value>, Error> {
         let (typed, skips_duplicates) = (
             self.typed()?,
@@ -258,7 +264,7 @@ impl Suggester<'_> {
                         one.weight,
                         scope
                             .budget
-                            .spend(option.with_source(&one.document, selection))?
+                            .spend(option.with_source(&view.definition, &one.document, selection))?
                             .value()?,
                     ));
                     ids.insert(one.document.id);

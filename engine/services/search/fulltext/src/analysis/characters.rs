@@ -1,7 +1,11 @@
 //! Character filters, which transform text before tokenization. Tokens keep their offsets in the original text.
 
-use super::{Tokenizer, Tokens};
-use crate::options::{Options, instead};
+use super::{Tokenizer, Tokens, regex};
+use crate::{
+    edition::Edition,
+    options::{Options, instead},
+};
+use ::regex::Regex;
 use std::borrow::Cow;
 
 /// The maximum factor by which a filter may lengthen a text. Short texts get extra room.
@@ -13,14 +17,20 @@ const INLINE: [&str; 11] = [
 
 #[derive(Clone)]
 pub(super) enum CharacterFilter {
-    /// Removes tags, scripts and comments, and decodes entities.
-    Html,
+    /// Removes tags, scripts and comments, and decodes entities. The listed tags stay.
+    Html(Vec<String>),
+    /// Replaces the matches of a pattern.
+    Pattern(Regex, String),
     /// Replaces strings. The rules are sorted longest first.
     Mapping(Vec<(String, String)>),
 }
 
 impl CharacterFilter {
-    pub fn read(kind: &str, options: &Options<'_>) -> Result<CharacterFilter, String> {
+    pub fn read(
+        kind: &str,
+        options: &Options<'_>,
+        edition: Edition,
+    ) -> Result<CharacterFilter, String> {
         let side = |text: &str| {
             serde_json::from_str(&format!("\"{}\"", text.trim()))
                 .unwrap_or_else(|_| text.trim().to_owned())
@@ -30,7 +40,16 @@ impl CharacterFilter {
             _ => Err(format!("mapping [{rule}] is not of the form `a => b`")),
         };
         match kind {
-            "html_strip" => Ok(CharacterFilter::Html),
+            "html_strip" if edition.has_all_options() => {
+                // The size of a buffer.
+                options.count("read_ahead")?;
+                Ok(CharacterFilter::Html(options.texts("escaped_tags")?))
+            }
+            "html_strip" => Ok(CharacterFilter::Html(Vec::new())),
+            "pattern_replace" if edition.has_all_options() => Ok(CharacterFilter::Pattern(
+                regex::compile(&options.required("pattern")?, options)?,
+                regex::replacement(options)?,
+            )),
             "mapping" => {
                 let mut rules: Vec<(String, String)> = options
                     .texts("mappings")?
@@ -42,7 +61,7 @@ impl CharacterFilter {
             }
             _ => Err(format!(
                 "unknown character filter [{kind}]{}",
-                instead(kind, &["html_strip", "mapping"])
+                instead(kind, &["html_strip", "mapping", "pattern_replace"])
             )),
         }
     }
@@ -54,7 +73,8 @@ impl CharacterFilter {
                 let (from, to) = rules.iter().find(|(from, _)| text.starts_with(from))?;
                 Some((from.len(), to.into()))
             }
-            CharacterFilter::Html if text.starts_with('&') => {
+            CharacterFilter::Pattern(..) => None,
+            CharacterFilter::Html(_) if text.starts_with('&') => {
                 let length = text.bytes().take(32).position(|byte| byte == b';')? + 1;
                 let entity = Some(&text[..length]).filter(|entity| !entity.contains([' ', '<']))?;
                 match html5gum::Tokenizer::new(entity).next()? {
@@ -65,12 +85,14 @@ impl CharacterFilter {
                     _ => None,
                 }
             }
-            CharacterFilter::Html => tag(text).map(|(length, gap)| (length, gap.into())),
+            CharacterFilter::Html(kept) => {
+                tag(text, kept).map(|(length, gap)| (length, gap.into()))
+            }
         }
     }
 }
 
-fn tag(text: &str) -> Option<(usize, &'static str)> {
+fn tag(text: &str, kept: &[String]) -> Option<(usize, &'static str)> {
     let inner = text.strip_prefix('<').filter(|inner| {
         inner.starts_with(|letter: char| letter.is_ascii_alphabetic() || "/!?".contains(letter))
     })?;
@@ -80,6 +102,7 @@ fn tag(text: &str) -> Option<(usize, &'static str)> {
         .next()?;
     let small = name.to_ascii_lowercase();
     let end = match small.as_str() {
+        _ if kept.iter().any(|kept| kept.eq_ignore_ascii_case(name)) => return None,
         _ if inner.starts_with("!--") => "-->".to_owned(),
         "script" | "style" if !inner.starts_with('/') => format!("</{name}>"),
         _ => {
@@ -118,7 +141,21 @@ fn cut_within(
     };
     // For each byte of the filtered text, its byte range in the original.
     let (mut changed, mut origins, mut at) = (String::new(), Vec::new(), 0);
+    let mut matches = match filter {
+        CharacterFilter::Pattern(pattern, replacement) => {
+            Some((pattern.captures_iter(text).peekable(), replacement))
+        }
+        _ => None,
+    };
     while at < text.len() && changed.len() < most {
+        if let Some((matches, replacement)) = &mut matches
+            && let Some(found) = matches.next_if(|found| found.get_match().start() == at)
+        {
+            found.expand(replacement, &mut changed);
+            origins.resize(changed.len(), (at as u32, found.get_match().end() as u32));
+            at = found.get_match().end();
+            continue;
+        }
         let letter = &text[at..text.ceil_char_boundary(at + 1)];
         let (length, new) = filter
             .replacement(&text[at..])

@@ -1,7 +1,16 @@
 //! Token filters, which modify, drop and add tokens.
 
-use super::{Analyzer, Token, Tokens, synonyms::Synonyms, tokenizer::Grams};
-use crate::options::{Options, instead};
+use super::{
+    Analyzer, Token, Tokens,
+    rewrite::{self, Rewrite},
+    sequence::{self, Sequence},
+    synonyms::Synonyms,
+    tokenizer::Grams,
+};
+use crate::{
+    edition::Edition,
+    options::{Options, instead},
+};
 use frostem::{Algorithm, Stemmer};
 use std::{
     borrow::Cow,
@@ -28,6 +37,21 @@ const KNOWN: [&str; 13] = [
     "length",
     "trim",
 ];
+/// Frequent Czech pronouns, prepositions, conjunctions and auxiliary verbs.
+const CZECH: &str = "a aby ale ani ano asi až bez bude budou by byl byla byli bylo být co či do i jak jako je jeho jej její jejich \
+    jen jsem jsi jsme jsou jste k kde kdo kdy když ke která které který kteří má mezi mi mít na nad nám ne nebo není než o od on ona \
+    oni po pod podle pokud pro proč protože před při s se si své ta tak také tato tedy ten tento to tohoto tom toto tu ty u už v ve \
+    však z za ze že";
+/// The languages that are commonly typed without accents, and whose stemmers keep them.
+pub(super) const FOLDED: [&str; 7] = [
+    "catalan",
+    "czech",
+    "french",
+    "italian",
+    "portuguese",
+    "romanian",
+    "spanish",
+];
 /// French words that are elided before an apostrophe.
 const ELIDED: &str = "c d j l m n qu s t jusqu lorsqu puisqu quoiqu";
 
@@ -53,6 +77,8 @@ pub(super) enum Filter {
     Trim,
     /// Joins the terms at this many consecutive positions.
     Shingles(u32),
+    Rewrite(Rewrite),
+    Sequence(Sequence),
 }
 
 /// Whether the original token is kept alongside the tokens derived from it.
@@ -85,6 +111,7 @@ impl Filter {
                 .choice("preserve_original", &choices)
                 .map(|choice| choice.unwrap_or(Original::Dropped))
         };
+        let edition = before.edition;
         Ok(match kind {
             "lowercase"
                 if options
@@ -95,15 +122,16 @@ impl Filter {
             }
             "lowercase" => Filter::Lowercase,
             "asciifolding" => Filter::Fold(original()?),
-            "stop" => Filter::stop(options)?,
+            "stop" => Filter::stop(options, edition)?,
             "stemmer" | "snowball" => Filter::stemmer(
                 options
                     .text("language")?
                     .or(options.text("name")?)
                     .as_deref()
                     .unwrap_or("english"),
+                edition,
             )?,
-            "porter_stem" => Filter::stemmer("porter")?,
+            "porter_stem" => Filter::stemmer("porter", edition)?,
             "elision" => {
                 options.ignore(&["articles_case"]);
                 let articles =
@@ -120,16 +148,30 @@ impl Filter {
                 options.count("min")?.unwrap_or(0)..=options.count("max")?.unwrap_or(usize::MAX),
             ),
             "trim" => Filter::Trim,
-            _ => {
+            _ if !edition.has_all_options() => {
                 return Err(format!(
                     "unknown token filter [{kind}]{}",
                     instead(kind, &KNOWN)
                 ));
             }
+            _ if rewrite::KNOWN.contains(&kind) => Filter::Rewrite(Rewrite::read(kind, options)?),
+            _ if sequence::KNOWN.contains(&kind) => {
+                Filter::Sequence(Sequence::read(kind, options)?)
+            }
+            _ => match kind.strip_suffix("_stem") {
+                Some(language) => Filter::stemmer(language, Edition::Current)?,
+                None => {
+                    let known = [&KNOWN[..], &rewrite::KNOWN, &sequence::KNOWN].concat();
+                    return Err(format!(
+                        "unknown token filter [{kind}]{}",
+                        instead(kind, &known)
+                    ));
+                }
+            },
         })
     }
 
-    fn stop(options: &Options<'_>) -> Result<Filter, String> {
+    fn stop(options: &Options<'_>, edition: Edition) -> Result<Filter, String> {
         let ignores_case = options.flag("ignore_case")?.unwrap_or(false);
         let given = match options.get("stopwords") {
             Some(_) => options.texts("stopwords")?,
@@ -142,6 +184,9 @@ impl Filter {
                 .and_then(|word| word.strip_suffix('_'))
             {
                 Some("none") => {}
+                Some("czech") if edition.has_all_options() => {
+                    words.extend(CZECH.split(' ').map(str::to_owned))
+                }
                 Some(name) => languages.push(stop_words(name).ok_or_else(|| {
                     format!("unknown stop word list [{word}]; list the words explicitly")
                 })?),
@@ -155,29 +200,53 @@ impl Filter {
         })
     }
 
-    fn stemmer(name: &str) -> Result<Filter, String> {
+    fn stemmer(name: &str, edition: Edition) -> Result<Filter, String> {
         let name = name.to_lowercase();
+        let is_current = edition == Edition::Current;
+        let (name, folds) = match name
+            .strip_prefix("folded_")
+            .filter(|_| edition.has_all_options())
+        {
+            Some(language) => (language, true),
+            None => (
+                name.as_str(),
+                is_current && (name.starts_with("light_") || name == "brazilian"),
+            ),
+        };
         let language = match name
             .trim_start_matches("light_")
             .trim_start_matches("minimal_")
         {
+            _ if is_current && matches!(name, "minimal_english" | "plural_english") => {
+                return Ok(Filter::Rewrite(Rewrite::Stem(rewrite::singular)));
+            }
+            _ if is_current && matches!(name, "light_english" | "kstem") => {
+                return Ok(Filter::Rewrite(Rewrite::Stem(rewrite::uninflected)));
+            }
             "possessive_english" => return Ok(Filter::Possessive),
             "porter2" => "english",
             "german2" => "german",
             "brazilian" => "portuguese",
+            "dutch" if is_current => "dutch_porter",
             language => language,
         };
-        let stemmer = Stemmer::try_from_name(language);
-        stemmer
-            .map(Filter::Stem)
-            .map_err(|_| format!("unknown stemmer [{name}]{}", instead(&name, &languages())))
+        let stemmer = Stemmer::try_from_name(language)
+            .map_err(|_| format!("unknown stemmer [{name}]{}", instead(name, &languages())))?;
+        Ok(if folds && FOLDED.contains(&language) {
+            Filter::Rewrite(Rewrite::StemAndFold(stemmer))
+        } else {
+            Filter::Stem(stemmer)
+        })
     }
 
     /// Returns whether the filter only maps individual characters.
     pub fn normalizes(&self) -> bool {
         matches!(
             self,
-            Filter::Lowercase | Filter::TurkishLowercase | Filter::Fold(_)
+            Filter::Lowercase
+                | Filter::TurkishLowercase
+                | Filter::Fold(_)
+                | Filter::Rewrite(Rewrite::Normalize(_))
         )
     }
 
@@ -227,7 +296,9 @@ impl Filter {
                             .all(|list| list.token_stream(&term).advance())
                 });
             }
-            Filter::Stem(stemmer) => tokens.map(|term| stemmer.stem(term)),
+            Filter::Rewrite(rewrite) => rewrite.apply(tokens),
+            Filter::Sequence(sequence) => sequence.apply(tokens),
+            Filter::Stem(stemmer) => tokens.stem(|term| stemmer.stem(term)),
             Filter::Possessive => {
                 tokens.map(|term| {
                     term.strip_suffix(['s', 'S'])
@@ -260,7 +331,7 @@ impl Filter {
 }
 
 /// Lowercases each character independently, as Lucene does, so that a prefix stays a prefix.
-fn lowercase(text: &str) -> String {
+pub(super) fn lowercase(text: &str) -> String {
     text.chars()
         .filter_map(|letter| letter.to_lowercase().next())
         .collect()
@@ -305,20 +376,38 @@ impl Tokens {
         }
     }
 
-    fn map(&mut self, change: impl Fn(&str) -> Cow<'_, str>) {
+    /// Like [`map`](Self::map), but keeps protected terms.
+    pub(super) fn stem(&mut self, stem: impl Fn(&str) -> Cow<'_, str>) {
+        for (term, token) in self.take().iter() {
+            self.push(
+                &if token.is_protected {
+                    term.into()
+                } else {
+                    stem(term)
+                },
+                *token,
+            );
+        }
+    }
+
+    pub(super) fn map(&mut self, change: impl Fn(&str) -> Cow<'_, str>) {
         for (term, token) in self.take().iter() {
             self.push(&change(term), *token);
         }
     }
 
-    fn retain(&mut self, mut stays: impl FnMut(&str) -> bool) {
+    pub(super) fn retain(&mut self, mut stays: impl FnMut(&str) -> bool) {
         let mut list = std::mem::take(&mut self.list);
         list.retain(|token| stays(self.term(token)));
         self.list = list;
     }
 
     /// Replaces each term with any number of terms at the same position.
-    fn expand(&mut self, original: Original, mut make: impl FnMut(&str, &mut dyn FnMut(&str))) {
+    pub(super) fn expand(
+        &mut self,
+        original: Original,
+        mut make: impl FnMut(&str, &mut dyn FnMut(&str)),
+    ) {
         for (term, token) in self.take().iter() {
             let mut is_missing = original == Original::Kept;
             make(term, &mut |made| {

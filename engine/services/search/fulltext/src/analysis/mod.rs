@@ -1,11 +1,16 @@
 //! Text analysis: character filters, then a tokenizer, then token filters.
 
 mod characters;
+mod delimiter;
 mod filter;
 mod named;
+mod regex;
+mod rewrite;
+mod sequence;
 mod synonyms;
 mod tokenizer;
 
+use crate::edition::Edition;
 use characters::CharacterFilter;
 use filter::Filter;
 use holdfast_lucene::{Analysis, Place, Wording};
@@ -24,6 +29,7 @@ pub struct Analyzer {
     filters: Vec<Filter>,
     /// The definitions of its steps. Analyzers with the same recipe are equivalent.
     recipe: String,
+    edition: Edition,
 }
 
 /// A term in a text.
@@ -41,6 +47,8 @@ pub struct Token {
     step: u32,
     /// The number of positions by which that synonym is shorter than the longest.
     slack: u32,
+    /// Whether stemmers leave the term unchanged.
+    is_protected: bool,
 }
 
 impl Token {
@@ -126,6 +134,11 @@ impl Analyzer {
         }
         tokens
     }
+}
+
+/// Returns whether a character belongs to a Chinese, Japanese or Korean script.
+pub fn is_cjk(letter: char) -> bool {
+    sequence::cjk_script(letter).is_some()
 }
 
 impl PartialEq for Analyzer {

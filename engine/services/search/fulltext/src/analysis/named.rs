@@ -2,9 +2,12 @@
 
 use super::{
     Analyzer, CharacterFilter, Filter, Tokenizer,
-    filter::{languages, stop_words},
+    filter::{FOLDED, languages, stop_words},
 };
-use crate::options::{Options, instead};
+use crate::{
+    edition::Edition,
+    options::{Options, instead},
+};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
@@ -22,19 +25,23 @@ const QUESTION_WORDS: &str = "been being did do does doing from had has have hav
 #[derive(Default)]
 pub(crate) struct Analyzers {
     settings: Value,
+    pub edition: Edition,
     built: Mutex<BTreeMap<String, Arc<Analyzer>>>,
 }
 
 impl Analyzers {
+    pub fn unchecked(settings: &Value, edition: Edition) -> Analyzers {
+        Analyzers {
+            settings: settings.clone(),
+            edition,
+            built: Mutex::default(),
+        }
+    }
+
     /// Validates `settings.analysis`.
-    pub fn new(settings: &Value) -> Result<Analyzers, String> {
-        let (analyzers, options) = (
-            Analyzers {
-                settings: settings.clone(),
-                ..Analyzers::default()
-            },
-            Options::of("analysis", settings)?,
-        );
+    pub fn new(settings: &Value, edition: Edition) -> Result<Analyzers, String> {
+        let analyzers = Analyzers::unchecked(settings, edition);
+        let options = Options::of("analysis", settings)?;
         for (name, _) in Options::of("analyzer", options.value("analyzer"))?.others() {
             analyzers
                 .named(name)
@@ -77,12 +84,18 @@ impl Analyzers {
             let steps = self.built_in(&kind, &options)?;
             return options
                 .finish()
-                .and_then(|()| Analyzers::default().build(&steps));
+                .and_then(|()| Analyzers::unchecked(&Value::Null, self.edition).build(&steps));
         }
         let (mut tokenizer, mut filters) = (
             options.value("tokenizer").clone(),
             options.list("filter").to_vec(),
         );
+        if self.edition.has_all_options() {
+            options.choice("position_increment_gap", &[("100", ())])?;
+            if tokenizer == json!({"type": "lowercase"}) {
+                tokenizer = "lowercase".into();
+            }
+        }
         if tokenizer == "lowercase" {
             filters.insert(0, std::mem::replace(&mut tokenizer, "letter".into()));
         }
@@ -92,19 +105,22 @@ impl Analyzers {
             ));
         }
         let mut recipe = String::new();
-        let tokenizer = self.step("tokenizer", &tokenizer, &mut recipe, Tokenizer::read)?;
+        let tokenizer = self.step("tokenizer", &tokenizer, &mut recipe, |kind, options| {
+            Tokenizer::read(kind, options, self.edition)
+        })?;
         let mut analyzer = Analyzer {
             characters: Vec::new(),
             tokenizer,
             filters: Vec::new(),
             recipe: String::new(),
+            edition: self.edition,
         };
         for step in options.list("char_filter") {
             analyzer.characters.push(self.step(
                 "char_filter",
                 step,
                 &mut recipe,
-                CharacterFilter::read,
+                |kind, options| CharacterFilter::read(kind, options, self.edition),
             )?);
         }
         for step in &filters {
@@ -137,9 +153,54 @@ impl Analyzers {
         options.finish().map(|()| step)
     }
 
+    /// Returns the steps of a built-in analyzer that data version 22 added, or to which it added options.
+    fn later_built_in(&self, kind: &str, options: &Options<'_>) -> Result<Option<Value>, String> {
+        let stop = |default: &str| json!({"type": "stop", "stopwords": options.get("stopwords").unwrap_or(&default.into())});
+        let step = |kind: &str, keys: &[&'static str]| {
+            let given = keys
+                .iter()
+                .filter_map(|key| Some((*key, options.get(key)?.clone())));
+            given.chain([("type", kind.into())]).collect::<Value>()
+        };
+        let has = |keys: &[&'static str]| keys.iter().any(|key| options.get(key).is_some());
+        let (tokenizer, filters) = match kind {
+            _ if !self.edition.has_all_options() => return Ok(None),
+            "cjk" => (
+                json!("standard"),
+                json!(["cjk_width", "lowercase", "cjk_bigram", stop("_english_")]),
+            ),
+            "thai" => (
+                json!("thai"),
+                json!(["lowercase", "decimal_digit", stop("_none_")]),
+            ),
+            "fingerprint" => (
+                json!("standard"),
+                json!([
+                    "lowercase",
+                    "asciifolding",
+                    stop("_none_"),
+                    step("fingerprint", &["separator", "max_output_size"])
+                ]),
+            ),
+            "pattern" if has(&["pattern", "flags", "lowercase", "stopwords"]) => {
+                let lowercase =
+                    (options.flag("lowercase")? != Some(false)).then(|| json!("lowercase"));
+                (
+                    step("pattern", &["pattern", "flags"]),
+                    lowercase.into_iter().chain([stop("_none_")]).collect(),
+                )
+            }
+            _ => return Ok(None),
+        };
+        Ok(Some(json!({"tokenizer": tokenizer, "filter": filters})))
+    }
+
     /// Returns the steps of a built-in analyzer.
     fn built_in(&self, kind: &str, options: &Options<'_>) -> Result<Value, String> {
         let stop = |usual: &str| json!({"type": "stop", "stopwords": options.get("stopwords").unwrap_or(&usual.split(' ').collect())});
+        if let Some(steps) = self.later_built_in(kind, options)? {
+            return Ok(steps);
+        }
         let language = match kind {
             "standard" | "default" if options.get("stopwords").is_none() => {
                 return Ok(json!({"tokenizer": "standard", "filter": "lowercase"}));
@@ -170,6 +231,9 @@ impl Analyzers {
                         "stop",
                         "whitespace",
                         "keyword",
+                        "cjk",
+                        "thai",
+                        "fingerprint",
                     ],
                 ]
                 .concat();
@@ -199,13 +263,25 @@ impl Analyzers {
         let words = match stop_words(&language) {
             Some(_) if language == "english" => format!("_english_ {QUESTION_WORDS}"),
             Some(_) => format!("_{language}_"),
+            None if language == "czech" && self.edition == Edition::Current => "_czech_".to_owned(),
             None => "_none_".to_owned(),
         };
         filters.extend([
             json!({"type": "lowercase", "language": language}),
             stop(&words),
-            json!({"type": "stemmer", "language": language}),
         ]);
+        if let Some(words) = self
+            .edition
+            .has_all_options()
+            .then(|| options.get("stem_exclusion"))
+            .flatten()
+        {
+            filters.push(json!({"type": "keyword_marker", "keywords": words}));
+        }
+        let folds = self.edition == Edition::Current
+            && kind != "snowball"
+            && FOLDED.contains(&language.as_str());
+        filters.push(json!({"type": "stemmer", "language": if folds { format!("folded_{language}") } else { language }}));
         Ok(json!({"tokenizer": "standard", "filter": filters}))
     }
 }

@@ -1,6 +1,6 @@
 //! Builds queries on the fields of an index from user input.
 
-use super::{Definition, Field, Kind, field::real};
+use super::{Definition, Encoding, Field, Kind, field::real};
 use crate::{
     Analyzer,
     date::{DateFormat, Rounding, Zone},
@@ -98,7 +98,9 @@ impl<'a> Asking<'a> {
         if fields.is_empty() {
             let is_read = |field: &&Field| {
                 field.kind == Kind::Text && field.is_indexed
-                    || field.kind == Kind::Keyword && field.path == field.name
+                    || field.kind == Kind::Keyword
+                        && field.encoding == Encoding::Plain
+                        && field.path == field.name
             };
             fields.extend(
                 definition.fields[1..]
@@ -183,6 +185,7 @@ impl<'a> Asking<'a> {
                     Err(_)
                         if first.is_lenient
                             && (first.field.kind.is_numeric()
+                                || first.field.encoding != Encoding::Plain
                                 || !first.field.is_indexed
                                 || first.field.extension.omits_frequencies) =>
                     {
@@ -309,6 +312,12 @@ impl Field {
             _ if !self.is_indexed => {
                 return Err(format!("field [{}] is not indexed", self.name));
             }
+            _ if !self.is_comparable() => {
+                return Err(self.rejects("this query requires text, numbers or dates"));
+            }
+            _ if self.kind == Kind::Keyword && self.encoding != Encoding::Plain => {
+                return self.encoded_query(leaf, context).map(Some);
+            }
             _ if !self.kind.is_numeric() => {
                 let query = leaf.on(&self.name, context.analyzer(self), context.operator)?;
                 if let Some(query) = query.as_ref().filter(|_| self.extension.omits_frequencies) {
@@ -332,11 +341,7 @@ impl Field {
             }
             Leaf::Range(lower, upper) => self.range(lower, upper, context)?,
             _ => {
-                return Err(format!(
-                    "field [{}] is of type [{}], but pattern queries require a text or keyword field",
-                    self.name,
-                    self.kind.name()
-                ));
+                return Err(self.rejects("pattern queries require a text or keyword field"));
             }
         };
         Ok(Some(self.test(Test::Numbers(ranges.into_iter().collect()))))
@@ -355,6 +360,12 @@ impl Field {
             self.range(&end, &end, context).transpose()
         };
         Ok(self.test(match self.kind {
+            _ if !self.is_comparable() => {
+                return Err(self.rejects("this query requires text, numbers or dates"));
+            }
+            Kind::Keyword if self.encoding != Encoding::Plain => {
+                return self.encoded_any_of(values, context);
+            }
             Kind::Keyword => Test::AnyOf(values.iter().map(|text| self.keyword(text)).collect()),
             Kind::Text | Kind::Completion => Test::AnyOf(values.to_vec()),
             _ => Test::Numbers(values.iter().filter_map(range).collect::<Result<_, _>>()?),
@@ -362,7 +373,7 @@ impl Field {
     }
 
     /// Returns the inclusive bounds of a range, or `None` if it is empty.
-    fn range(
+    pub(super) fn range(
         &self,
         lower: &End,
         upper: &End,
@@ -372,7 +383,7 @@ impl Field {
             format!(
                 "field [{}] is of type [{}]: {fault}",
                 self.name,
-                self.kind.name()
+                self.type_name()
             )
         };
         if self.kind == Kind::Real {
@@ -412,17 +423,26 @@ impl Field {
     /// Returns the first or last integer that a value covers. For a fractional value, the first is greater than the
     /// last.
     fn whole(&self, text: &str, rounding: Rounding, context: &Context) -> Result<i128, String> {
-        Ok(match (self.kind, text.parse(), rounding) {
-            (Kind::Date, ..) => context
-                .format
-                .as_ref()
-                .unwrap_or(&self.format)
-                .calculate(text, context.now, &context.zone, rounding)?
-                .into(),
+        let Context {
+            now, zone, format, ..
+        } = context;
+        let format = format.as_ref().unwrap_or(&self.format);
+        let whole: i128 = match (self.kind, text.parse(), rounding) {
+            (Kind::Date, ..) if self.encoding == Encoding::Nanos => {
+                format.calculate_nanos(text, *now, zone, rounding)?
+            }
+            (Kind::Date, ..) => format.calculate(text, *now, zone, rounding)?.into(),
             (Kind::Boolean, ..) => (self.number(text)? == Number::Whole(1)).into(),
             (_, Ok(whole), _) => whole,
             (_, _, Rounding::Down) => real(text)?.ceil() as i128,
             (_, _, Rounding::Up) => real(text)?.floor() as i128,
-        })
+        };
+        Ok(
+            whole.saturating_add(if self.encoding == Encoding::Unsigned {
+                i64::MIN.into()
+            } else {
+                0
+            }),
+        )
     }
 }

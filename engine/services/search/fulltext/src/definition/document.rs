@@ -1,12 +1,13 @@
 //! Validates and analyses a document, so that indexing it cannot fail.
 
-use super::{Definition, Field, Kind};
+use super::{Definition, Encoding, Field, Kind};
 use crate::{
     Analyzer, Mutant,
     options::{Options, listed, text_of},
     part::layout::{self, Terms},
-    source::Scalar,
+    source::Flattened,
 };
+use holdfast_lucene::Number;
 use holdfast_planted::planted;
 use serde_json::Value;
 use std::{borrow::Cow, collections::BTreeSet};
@@ -22,19 +23,42 @@ const GAP: u32 = 100;
 /// The values of a document in tantivy's input form.
 pub(crate) struct Prepared {
     pub values: TantivyDocument,
+    /// The vectors, each with its slot.
+    pub vectors: Vec<(usize, Vec<f32>)>,
     /// The size of its terms and its source.
     pub bytes: usize,
 }
 
 impl Prepared {
+    fn new(source_bytes: usize) -> Prepared {
+        Prepared {
+            values: TantivyDocument::with_capacity(source_bytes * 9 / 4 + 64),
+            vectors: Vec::new(),
+            bytes: source_bytes,
+        }
+    }
+
+    fn add_number(&mut self, slot: usize, number: Number) {
+        self.values
+            .add_u64(layout::column(slot), layout::code(number));
+    }
+
     pub fn add_terms(&mut self, slot: usize, terms: &str) {
         self.values.add_text(layout::terms(slot), terms);
         self.bytes += terms.len();
     }
 }
 
-/// A value to index: the field's slot, the text, and its completion weight.
-type Entry<'a> = (usize, Cow<'a, str>, u32);
+/// A value to index.
+#[derive(Clone)]
+struct Entry<'a> {
+    /// The index of the object whose document gets the value.
+    object: usize,
+    slot: usize,
+    text: Cow<'a, str>,
+    /// The weight of a completion.
+    weight: u32,
+}
 
 impl Definition {
     /// Returns the field for the values at this path of a document.
@@ -43,59 +67,71 @@ impl Definition {
             .filter(|field| field.slot > 0 && field.path == path)
     }
 
-    /// Analyses a document that this definition [covers](Self::covering).
+    /// Analyses a document that this definition [covers](Self::covering). Returns the documents for its nested objects,
+    /// in index order, and the document for its root.
     pub(crate) fn prepare(
         &self,
-        source: &str,
-        scalars: &[Scalar<'_>],
+        flat: &Flattened<'_>,
         mutant: Option<Mutant>,
-    ) -> Result<Prepared, String> {
-        let mut entries = self.entries(source, scalars)?;
-        entries.sort_by_key(|(slot, ..)| *slot);
-        let mut document = Prepared {
-            values: TantivyDocument::with_capacity(source.len() * 9 / 4 + 64),
-            bytes: source.len(),
-        };
+    ) -> Result<(Vec<Prepared>, Prepared), String> {
+        let mut entries = self.entries(flat)?;
+        entries.sort_by_key(|entry| (entry.object, entry.slot));
         let gap = if planted!(mutant, ValuesJoined) {
             0
         } else {
             GAP
         };
-        for values in entries.chunk_by(|one, next| one.0 == next.0) {
-            let field = &self.fields[values[0].0];
-            let added = match field.kind {
-                _ if !field.is_indexed => Ok(()),
-                Kind::Text => add_text(field, values, gap, &mut document),
-                Kind::Keyword | Kind::Completion => add_keywords(field, values, &mut document),
-                _ => add_numbers(field, values, &mut document),
-            };
-            added.map_err(|fault| refused(field, &fault))?;
-        }
-        Ok(document)
+        let mut total_bytes = 0;
+        let mut prepare = |number: usize, mut document: Prepared| {
+            let own = &entries[entries.partition_point(|entry| entry.object < number)..];
+            let own = &own[..own.partition_point(|entry| entry.object == number)];
+            for values in own.chunk_by(|one, next| one.slot == next.slot) {
+                let field = &self.fields[values[0].slot];
+                let added = match field.kind {
+                    _ if !field.is_indexed => Ok(()),
+                    _ if field.encoding == Encoding::Vector => {
+                        add_vector(field, values, &mut document)
+                    }
+                    Kind::Text => add_text(field, values, gap, &mut document),
+                    Kind::Keyword | Kind::Completion => add_keywords(field, values, &mut document),
+                    _ => add_numbers(field, values, &mut document),
+                };
+                added.map_err(|fault| refused(field, &fault))?;
+            }
+            if let Some(level) = flat.objects[number].level {
+                document.add_number(level, Number::Whole(flat.objects[number].offset.into()));
+                total_bytes += document.bytes;
+                check_term("", total_bytes)?;
+            }
+            Ok::<_, String>(document)
+        };
+
+        let nested = flat
+            .inner_first
+            .iter()
+            .map(|number| prepare(*number, Prepared::new(0)));
+        Ok((
+            nested.collect::<Result<_, _>>()?,
+            prepare(0, Prepared::new(flat.objects[0].json.len()))?,
+        ))
     }
 
-    fn entries<'a>(
-        &'a self,
-        source: &str,
-        scalars: &[Scalar<'a>],
-    ) -> Result<Vec<Entry<'a>>, String> {
-        let (mut entries, mut weighted) = (Vec::with_capacity(2 * scalars.len()), Vec::new());
-        for scalar in scalars {
+    fn entries<'a>(&'a self, flat: &Flattened<'a>) -> Result<Vec<Entry<'a>>, String> {
+        let mut entries = Vec::with_capacity(2 * flat.scalars.len());
+        let mut weighted = Vec::new();
+        for (scalar, owner) in flat.scalars.iter().zip(&flat.owners) {
             let Some(field) = self.field_at(&scalar.path) else {
                 let outer = scalar
                     .path
                     .rsplit_once('.')
                     .and_then(|(outer, _)| self.field_at(outer));
-                weighted.extend(
-                    outer
-                        .filter(|outer| {
-                            outer.kind == Kind::Completion && !weighted.contains(&outer.slot)
-                        })
-                        .map(|outer| outer.slot),
-                );
+                let completion = outer.filter(|outer| {
+                    outer.kind == Kind::Completion && !weighted.contains(&outer.slot)
+                });
+                weighted.extend(completion.map(|outer| outer.slot));
                 continue;
             };
-            let text = match (scalar.json, &field.null_value) {
+            let text: Cow<'a, str> = match (scalar.json, &field.null_value) {
                 ("null", None) => continue,
                 ("null", Some(text)) => text.into(),
                 (json, _) if !field.coerces && json.starts_with('"') => {
@@ -106,29 +142,45 @@ impl Definition {
                 }
                 _ => scalar.text().map_err(|fault| refused(field, &fault))?,
             };
+
             let copies = field
                 .copy_to
                 .iter()
                 .filter_map(|target| self.field_at(target));
-            let others = copies
-                .flat_map(|copy| copy.subfields.iter().chain([&copy.slot]))
-                .chain(&field.subfields);
-            entries.extend(others.map(|slot| (*slot, text.clone(), 1)));
-            entries.push((field.slot, text, 1));
+            for target in copies.chain([field]) {
+                for level in [&target.level].into_iter().chain(&target.included_in) {
+                    let outside = || {
+                        refused(
+                            target,
+                            "the value is outside the nested object that contains the field",
+                        )
+                    };
+                    let object = flat.enclosing(*owner, *level).ok_or_else(outside)?;
+                    let slots = target.subfields.iter().chain([&target.slot]);
+                    entries.extend(slots.map(|slot| Entry {
+                        object,
+                        slot: *slot,
+                        text: text.clone(),
+                        weight: 1,
+                    }));
+                }
+            }
         }
+
         for field in weighted.into_iter().map(|slot| &self.fields[slot]) {
             let first = entries.len();
-            add_weighted(field, source, &mut entries).map_err(|fault| refused(field, &fault))?;
-
+            add_weighted(field, flat.objects[0].json, &mut entries)
+                .map_err(|fault| refused(field, &fault))?;
             let inputs = entries[first..].to_vec();
-            for slot in &field.subfields {
-                if self.fields[*slot].extension.takes_weighted {
-                    entries.extend(
-                        inputs
-                            .iter()
-                            .map(|(_, text, weight)| (*slot, text.clone(), *weight)),
-                    );
-                }
+            for slot in field
+                .subfields
+                .iter()
+                .filter(|slot| self.fields[**slot].extension.takes_weighted)
+            {
+                entries.extend(inputs.iter().map(|input| Entry {
+                    slot: *slot,
+                    ..input.clone()
+                }));
             }
         }
         Ok(entries)
@@ -139,7 +191,7 @@ fn refused(field: &Field, fault: &str) -> String {
     format!(
         "failed to parse field [{}] of type [{}]: {fault}",
         field.name,
-        field.kind.name()
+        field.type_name()
     )
 }
 
@@ -156,12 +208,12 @@ fn add_weighted(field: &Field, source: &str, entries: &mut Vec<Entry<'_>>) -> Re
     for value in values.into_iter().filter(|value| text_of(value).is_none()) {
         let options = Options::of(&field.name, value)?;
         let weight = options.count("weight")?.unwrap_or(1) as u32;
-        entries.extend(
-            options
-                .texts("input")?
-                .into_iter()
-                .map(|input| (field.slot, input.into(), weight)),
-        );
+        entries.extend(options.texts("input")?.into_iter().map(|input| Entry {
+            object: 0,
+            slot: field.slot,
+            text: input.into(),
+            weight,
+        }));
         options.finish()?;
     }
     Ok(())
@@ -182,9 +234,9 @@ fn add_text(
     gap: u32,
     document: &mut Prepared,
 ) -> Result<(), String> {
-    let (mut terms, mut begin) = (Terms::with_room(values[0].1.len()), 0_u32);
+    let (mut terms, mut begin) = (Terms::with_room(values[0].text.len()), 0_u32);
     let mut seen = BTreeSet::new();
-    for (_, text, _) in values {
+    for Entry { text, .. } in values {
         let (tokens, mut last) = (field.analyzer.tokens(text), begin);
         tokens.check()?;
         for (term, token) in tokens.iter() {
@@ -222,17 +274,19 @@ fn add_keywords(
     values: &[Entry<'_>],
     document: &mut Prepared,
 ) -> Result<(), String> {
-    let short = values.iter().filter(|(_, text, _)| {
-        text.len() <= field.ignore_above || text.chars().nth(field.ignore_above).is_none()
-    });
-    let terms = short.map(|(_, text, weight)| match field.kind {
-        Kind::Completion => format!(
-            "{}\0{weight}\0{text}",
-            completion_key(&field.analyzer, text)
-        ),
-        _ => field.keyword(text),
-    });
-    let mut terms: Vec<String> = terms.collect();
+    let short = values.iter().filter(|entry| !field.ignores(&entry.text));
+    let mut terms = Vec::with_capacity(values.len());
+    for Entry { text, weight, .. } in short {
+        match (field.kind, field.encoding) {
+            (Kind::Completion, _) => terms.push(format!(
+                "{}\0{weight}\0{text}",
+                completion_key(&field.analyzer, text)
+            )),
+            (_, Encoding::Plain) => terms.push(field.keyword(text)),
+            _ if field.ignores_malformed => terms.extend(field.encoded_term(text)),
+            _ => terms.push(field.encoded_term(text)?),
+        }
+    }
     terms.sort_unstable();
     terms.dedup();
     for term in terms {
@@ -242,12 +296,24 @@ fn add_keywords(
     Ok(())
 }
 
+fn add_vector(field: &Field, values: &[Entry<'_>], document: &mut Prepared) -> Result<(), String> {
+    let [Entry { text, .. }] = values else {
+        return Err(
+            "a document can have only one vector in a field; put several in [nested] objects"
+                .to_owned(),
+        );
+    };
+    let vector = field.vector(text)?;
+    document.bytes += size_of_val(&vector[..]);
+    document.vectors.push((field.slot, vector));
+    document.add_number(field.slot, Number::Whole(1));
+    Ok(())
+}
+
 fn add_numbers(field: &Field, values: &[Entry<'_>], document: &mut Prepared) -> Result<(), String> {
-    for (_, text, _) in values {
+    for Entry { text, .. } in values {
         match field.number(text) {
-            Ok(number) => document
-                .values
-                .add_u64(layout::column(field.slot), layout::code(number)),
+            Ok(number) => document.add_number(field.slot, number),
             Err(_) if field.ignores_malformed || text.is_empty() && field.kind != Kind::Date => {}
             Err(fault) => return Err(fault),
         }

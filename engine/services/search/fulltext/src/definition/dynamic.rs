@@ -1,8 +1,9 @@
 //! Dynamic mapping: adds fields for unmapped values, following Elasticsearch's rules.
 
-use super::{Definition, Kind, check_name};
+use super::{Definition, Encoding, Kind, check_name, nested::field_type};
 use crate::{
     date::{DateFormat, Rounding, Zone},
+    edition::Edition,
     options::{Options, fits, listed, text_of},
     source::Scalar,
 };
@@ -12,8 +13,16 @@ use std::borrow::Cow;
 const SLASHED: &str = "yyyy/MM/dd HH:mm:ss||yyyy/MM/dd";
 
 /// Validates the mapping of an object.
-pub(super) fn check(options: &Options<'_>) -> Result<(), String> {
-    options.choice("type", &[("object", ())])?;
+pub(super) fn check(options: &Options<'_>, edition: Edition) -> Result<(), String> {
+    if edition.has_all_options() && options.value("type") == "nested" {
+        options.flag("include_in_parent")?;
+        options.flag("include_in_root")?;
+    } else {
+        options.choice("type", &[("object", ())])?;
+    }
+    if edition.has_all_options() {
+        options.choice("numeric_detection", &[("false", ())])?;
+    }
     options.choice("dynamic", &[("true", ()), ("false", ()), ("strict", ())])?;
     options.flag("enabled")?;
     options.flag("date_detection")?;
@@ -38,7 +47,7 @@ pub(super) fn check(options: &Options<'_>) -> Result<(), String> {
 }
 
 /// Returns the path itself, then the paths of its enclosing objects.
-fn outwards(path: &str) -> impl Iterator<Item = &str> {
+pub(super) fn outwards(path: &str) -> impl Iterator<Item = &str> {
     [path]
         .into_iter()
         .chain(path.rmatch_indices('.').map(|(dot, _)| &path[..dot]))
@@ -54,6 +63,13 @@ impl Definition {
                 cover(&mut next, &scalar.path, scalar)?;
                 continue;
             };
+            if field.encoding == Encoding::Vector && field.vector.dimensions.is_none() {
+                let dimensions = field.vector(scalar.json)?.len();
+                next.to_mut().map(
+                    &scalar.path,
+                    &json!({"type": "dense_vector", "dims": dimensions}),
+                )?;
+            }
             field
                 .copy_to
                 .iter()
@@ -139,9 +155,12 @@ fn cover(
         return Ok(());
     }
     check_name(path)?;
-    let known = outwards(path)
-        .find_map(|outer| Some((outer, definition.mappings.get(outer)?["type"].as_str())));
+    let known =
+        outwards(path).find_map(|outer| Some((outer, field_type(definition.mappings.get(outer)?))));
     match known {
+        Some((outer, Some("alias"))) => {
+            return Err(format!("cannot write to the field alias [{outer}]"));
+        }
         Some((outer, Some(kind))) if outer == path || kind == Kind::Completion.name() => {
             return Ok(());
         }

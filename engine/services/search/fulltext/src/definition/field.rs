@@ -1,5 +1,9 @@
 //! One field of an index.
 
+use super::{
+    encoding::{Encoding, TYPES},
+    vector::VectorOptions,
+};
 use crate::{
     Analyzer,
     analysis::Analyzers,
@@ -106,7 +110,24 @@ pub struct Field {
     /// Whether the field length affects scores.
     pub(crate) has_norms: bool,
     pub(super) extension: Extension,
+    pub(super) encoding: Encoding,
+    /// The mapping type, if the field has an encoding.
+    pub(super) encoded_type: Option<&'static str>,
+    /// The type of the bounds of a range field.
+    pub(super) element: Option<Box<Field>>,
+    pub(crate) vector: VectorOptions,
+    /// The slot of the innermost nested object around the field.
+    pub(crate) level: Option<usize>,
+    /// The outer levels whose documents also get the field's values.
+    pub(super) included_in: Vec<Option<usize>>,
+    /// Whether the terms of a text field may be sorted and aggregated.
+    pub(crate) has_fielddata: bool,
+    /// The parameters `k1` and `b` of BM25.
+    pub(crate) bm25: (f32, f32),
 }
+
+/// The default parameters of BM25.
+const BM25: (f32, f32) = (1.2, 0.75);
 
 impl Field {
     pub(super) fn read(
@@ -116,13 +137,34 @@ impl Field {
         analyzers: &Analyzers,
     ) -> Result<Field, String> {
         let options = Options::of(name, mapping)?;
-        let kind = options.required("type")?;
-        let Some(&(_, kind)) = KINDS.iter().find(|(known, _)| *known == kind) else {
+        let has_all_options = analyzers.edition.has_all_options();
+        let type_name = options.required("type")?;
+        let encoded = TYPES.iter().filter(|_| has_all_options).copied();
+        let mut types = KINDS
+            .iter()
+            .map(|(name, kind)| (*name, *kind, Encoding::Plain))
+            .chain(encoded);
+        let Some((type_name, kind, encoding)) =
+            types.clone().find(|(known, ..)| *known == type_name)
+        else {
+            let known: Vec<&str> = types.by_ref().map(|(name, ..)| name).collect();
             return Err(format!(
-                "type [{kind}] of field [{name}] is not supported{}",
-                instead(&kind, &KINDS.map(|(name, _)| name))
+                "type [{type_name}] of field [{name}] is not supported{}",
+                instead(&type_name, &known)
             ));
         };
+        let format = options.text("format")?.map_or_else(
+            || Ok(DateFormat::default()),
+            |format| DateFormat::new(&format),
+        )?;
+        if format.is_later() && !has_all_options {
+            return Err(options.wrong("format", "a format of the cluster's data version"));
+        }
+        let element = type_name.strip_suffix("_range").map(|element| {
+            let mut mapping = mapping.clone();
+            mapping["type"] = element.into();
+            Field::read(name, slot, &mapping, analyzers).map(Box::new)
+        });
         let [analyzer, search_analyzer] = analyzers_of(kind, &options, analyzers)?;
         let field = Field {
             name: name.to_owned(),
@@ -130,10 +172,7 @@ impl Field {
             kind,
             analyzer,
             search_analyzer,
-            format: options.text("format")?.map_or_else(
-                || Ok(DateFormat::default()),
-                |format| DateFormat::new(&format),
-            )?,
+            format,
             slot,
             is_indexed: options.flag("index")? != Some(false) || kind != Kind::Text,
             ignore_above: options.count("ignore_above")?.unwrap_or(usize::MAX),
@@ -144,7 +183,23 @@ impl Field {
             subfields: Vec::new(),
             has_norms: text_of(options.value("norms")).is_none_or(|norms| norms != "false"),
             extension: Extension::default(),
+            encoding,
+            encoded_type: (encoding != Encoding::Plain).then_some(type_name),
+            element: element.transpose()?,
+            vector: if encoding == Encoding::Vector {
+                VectorOptions::read(&options)?
+            } else {
+                VectorOptions::default()
+            },
+            level: None,
+            included_in: Vec::new(),
+            has_fielddata: text_of(options.value("fielddata")).is_some_and(|flag| flag == "true"),
+            bm25: BM25,
         };
+        if has_all_options && kind == Kind::Text {
+            // Read by `extend`.
+            options.ignore(&["similarity"]);
+        }
         // Read by `extend` and by the definition.
         options.ignore(&["scaling_factor", "index_options", "fields"]);
         // These options select data structures. They are ignored, because every field is already stored, sortable and
@@ -155,7 +210,6 @@ impl Field {
             "term_vector",
             "index_prefixes",
             "index_phrases",
-            "fielddata",
             "eager_global_ordinals",
         ]);
         // Ignored: `meta` is informational, and completions are indexed in full.
@@ -177,15 +231,22 @@ impl Field {
             takes_weighted: true,
         };
 
+        if let Some(name) = options
+            .text("similarity")?
+            .filter(|name| self.kind == Kind::Text && name != "BM25")
+        {
+            self.bm25 = read_bm25(&name, &settings["similarity"][&name])?;
+        }
+
         let is_number = matches!(self.kind, Kind::Whole(_) | Kind::Real);
         let inherited = |key: &'static str| {
             text_of(&settings["mapping"][key]).filter(|_| options.get(key).is_none())
         };
-        if is_number || self.kind == Kind::Date {
+        if is_number || self.kind == Kind::Date || self.encoding == Encoding::Ip {
             self.ignores_malformed |=
                 inherited("ignore_malformed").is_some_and(|value| value == "true");
         }
-        if is_number {
+        if is_number && self.is_comparable() {
             self.coerces &= inherited("coerce").is_none_or(|value| value != "false");
         }
         Ok(())
@@ -202,6 +263,7 @@ impl Field {
     pub fn number(&self, text: &str) -> Result<Number, String> {
         let is_not = |what: &str| format!("[{}] is not {what}", excerpt(text));
         let whole = match (self.kind, text) {
+            _ if self.encoding != Encoding::Plain => return self.encoded_number(text),
             (Kind::Date, _) => self.format.read(text, &Zone::UTC, Rounding::Down)?,
             (Kind::Boolean, "true") => 1,
             (Kind::Boolean, "false" | "") => 0,
@@ -221,6 +283,17 @@ impl Field {
         Ok(Number::Whole(whole))
     }
 
+    pub(crate) fn omits_positions(&self) -> bool {
+        self.extension.omits_frequencies
+    }
+
+    /// Returns whether a keyword is too long to be indexed.
+    pub fn ignores(&self, text: &str) -> bool {
+        self.kind != Kind::Text
+            && text.len() > self.ignore_above
+            && text.chars().nth(self.ignore_above).is_some()
+    }
+
     /// Returns a keyword as it is indexed.
     pub fn keyword(&self, text: &str) -> String {
         self.analyzer
@@ -230,6 +303,25 @@ impl Field {
             .map(|(term, _)| term.to_owned())
             .unwrap_or_default()
     }
+}
+
+/// Parses a similarity from the settings of an index.
+fn read_bm25(name: &str, similarity: &Value) -> Result<(f32, f32), String> {
+    if similarity.is_null() {
+        return Err(format!(
+            "unknown similarity [{name}]; define it in [index.similarity] with the type [BM25]"
+        ));
+    }
+    let options = Options::of(name, similarity)?;
+    options.choice("type", &[("BM25", ())])?;
+    let k1 = options.number("k1")?.map_or(BM25.0, |k1| k1 as f32);
+    let b = options.number("b")?.map_or(BM25.1, |b| b as f32);
+    if !(0.001..=1000.0).contains(&k1) || !(0.0..=1.0).contains(&b) {
+        return Err(format!(
+            "similarity [{name}] requires a [k1] of 0.001 to 1000 and a [b] of 0 to 1"
+        ));
+    }
+    options.finish().map(|()| (k1, b))
 }
 
 pub(super) fn real(text: &str) -> Result<f64, String> {

@@ -42,7 +42,8 @@ pub(super) fn routing_field(slot: usize) -> Field {
 }
 
 impl Field {
-    pub(super) fn is_metadata(&self) -> bool {
+    /// Returns whether the field describes a document instead of holding values from its source.
+    pub fn is_metadata(&self) -> bool {
         self.path.is_empty()
     }
 }

@@ -3,24 +3,34 @@
 mod ask;
 mod document;
 mod dynamic;
+mod encoding;
 mod field;
 mod metadata;
+mod nested;
+mod state;
 mod validate;
+mod vector;
 
 use crate::{
     Analyzer,
     analysis::Analyzers,
     date::duration,
+    edition::Edition,
     options::{Options, instead, listed, text_of},
     part::layout,
     source::MAX_NESTING,
 };
 pub use ask::{Asking, Context, Mismatch, Spread};
 pub(crate) use document::{Prepared, completion_key};
+pub(crate) use encoding::{Bounds, parse_hex};
+pub use encoding::{Encoding, Relation, network};
 pub use field::{Field, Kind};
 pub(crate) use metadata::{METADATA, ROUTING};
+use nested::field_type;
 use serde_json::{Map, Value, json};
+use state::State;
 use std::{collections::BTreeMap, sync::Arc};
+pub(crate) use vector::{Similarity, length};
 
 /// The maximum number of fields and objects in an index.
 const MAX_FIELDS: usize = 2000;
@@ -31,6 +41,9 @@ pub const ID: &str = "_id";
 
 /// The key of `extended_from` in the saved settings. Earlier releases reject it, and therefore do not open the index.
 const EXTENDED_FROM: &str = "extended_from";
+
+/// The key of the [`State`] in the saved settings.
+const STATE: &str = "saved_state";
 
 /// The indexing format of new fields.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -55,25 +68,30 @@ pub struct Definition {
     pub(crate) history: i64,
     /// The first slot of [`Format::Extended`].
     pub(crate) extended_from: Option<usize>,
+    pub(crate) state: State,
 }
 
 impl Definition {
     /// Parses `settings` and `mappings` in the format of the Elasticsearch API. Both may be `null`.
     pub fn new(settings: &Value, mappings: &Value) -> Result<Definition, String> {
-        Definition::empty().changed(settings, mappings)
+        Definition::empty(Edition::Current).changed(settings, mappings)
     }
 
     /// Returns the initial state, without even the id field, which the first change adds.
-    pub(crate) fn empty() -> Definition {
+    pub(crate) fn empty(edition: Edition) -> Definition {
         Definition {
             settings: json!({}),
             mappings: BTreeMap::new(),
-            analyzers: Arc::default(),
+            analyzers: Arc::new(Analyzers::unchecked(&Value::Null, edition)),
             fields: Vec::new(),
             slots: BTreeMap::new(),
             schema: layout::schema(&[]),
             history: 0,
-            extended_from: None,
+            extended_from: edition.has_all_options().then_some(0),
+            state: State {
+                edition,
+                ..State::default()
+            },
         }
     }
 
@@ -82,6 +100,9 @@ impl Definition {
         let mut settings = self.settings.clone();
         if let Some(slot) = self.extended_from {
             settings[EXTENDED_FROM] = slot.into();
+        }
+        if self.state.edition.has_all_options() {
+            settings[STATE] = json!(self.state);
         }
         settings
     }
@@ -95,10 +116,22 @@ impl Definition {
         let extended_from = settings
             .as_object_mut()
             .and_then(|settings| settings.remove(EXTENDED_FROM)?.as_u64());
+        let state = match settings
+            .as_object_mut()
+            .and_then(|settings| settings.remove(STATE))
+        {
+            Some(state) => serde_json::from_value(state).map_err(|error| error.to_string())?,
+            None => State {
+                edition: Edition::Original,
+                ..State::default()
+            },
+        };
+        let edition = state.edition;
         let empty = Definition {
+            state,
             slots: order.iter().cloned().zip(0..).collect(),
             extended_from: extended_from.map(|slot| slot as usize),
-            ..Definition::empty()
+            ..Definition::empty(edition)
         };
         empty.changed(&settings, mappings)
     }
@@ -121,16 +154,19 @@ impl Definition {
         if format == Format::Extended {
             next.extended_from.get_or_insert(self.fields.len());
         }
-        for (key, value) in Options::of("settings", settings)?.others() {
-            let path: Vec<&str> = key.split('.').skip_while(|name| *name == "index").collect();
-            set(&mut next.settings, &path, value, 0)?;
-        }
+        change_settings(&mut next.settings, settings)?;
         let options = Options::of("settings", &next.settings)?;
         next.history = duration(options.text("history")?.as_deref().unwrap_or(HISTORY))?;
         if *options.value("analysis") != self.settings["analysis"] {
-            next.analyzers = Arc::new(Analyzers::new(options.value("analysis"))?);
+            next.analyzers = Arc::new(Analyzers::new(
+                options.value("analysis"),
+                self.state.edition,
+            )?);
         }
         options.count("max_result_window")?;
+        if self.state.edition.has_all_options() {
+            state::check_settings(&options)?;
+        }
         // Read elsewhere. `validate` checks their members.
         options.ignore(&["query", "mapping"]);
         // These control shard placement, storage and refresh. They are ignored, because every node has all documents,
@@ -163,11 +199,35 @@ impl Definition {
             .collect();
         own.retain(|key, value| !value.is_null() && (key != "type" || value != "object"));
         own.values().try_for_each(|value| check_depth(value, 0))?;
-        let is_object = path.is_empty() || !own.contains_key("type");
+        let has_all_options = self.state.edition.has_all_options();
+        let type_name = own
+            .get("type")
+            .filter(|_| has_all_options)
+            .and_then(Value::as_str);
+        let is_nested = type_name == Some("nested");
+        let is_object = path.is_empty() || is_nested || !own.contains_key("type");
         if is_object {
-            dynamic::check(&options)?;
+            dynamic::check(&options, self.state.edition)?;
+        } else if type_name == Some("alias") {
+            options.ignore(&["type"]);
+            options.required("path").and_then(|_| options.finish())?;
         } else {
             Field::read(path, 0, &own.clone().into(), &self.analyzers)?;
+        }
+        let known_type = self.mappings.get(path).map(|known| known["type"].as_str());
+        if is_nested && (path.is_empty() || known_type == Some(None)) {
+            return Err(format!(
+                "object [{path}] cannot be changed to [nested]; reindex into a new index"
+            ));
+        }
+        if known_type
+            .flatten()
+            .is_some_and(|known| (known == "alias") != (type_name == Some("alias")))
+            && !is_object
+        {
+            return Err(format!(
+                "[{path}] cannot be both a field alias and a field with values"
+            ));
         }
         if let Some((parent, _)) = path.rsplit_once('.') {
             self.map(parent, &Value::Null)?;
@@ -175,7 +235,7 @@ impl Definition {
         if self
             .mappings
             .get(path)
-            .is_some_and(|known| known["type"].is_null() != is_object)
+            .is_some_and(|known| field_type(known).is_none() != is_object)
         {
             return Err(format!(
                 "[{path}] cannot be both an object and a field with values"
@@ -243,6 +303,10 @@ impl Definition {
             }
         }
 
+        let (level, included_in) = (self.level_around(path), self.including_levels(path));
+        for field in &mut fields {
+            (field.level, field.included_in) = (level, included_in.clone());
+        }
         fields[0].subfields = fields[1..].iter().map(|field| field.slot).collect();
         for subfield in &mut fields[1..] {
             path.clone_into(&mut subfield.path);
@@ -257,14 +321,15 @@ impl Definition {
     /// Rebuilds all fields from their mappings, and allocates slots for new ones.
     fn read_fields(&mut self) -> Result<(), String> {
         let mut fields = vec![self.read_field(ID, &json!({"type": "keyword"}))?];
-        let mappings = std::mem::take(&mut self.mappings);
-        for (path, mapping) in mappings
-            .iter()
-            .filter(|(_, mapping)| !mapping["type"].is_null())
-        {
-            fields.extend(self.read_with_subfields(path, mapping)?);
+        // An object sorts before its members, so each level has its slot before the fields in it are read.
+        for (path, mapping) in &self.mappings.clone() {
+            match mapping["type"].as_str() {
+                None => {}
+                Some("nested") => fields.push(self.level_field(path)?),
+                Some("alias") => self.check_field_alias(path, mapping)?,
+                Some(_) => fields.extend(self.read_with_subfields(path, mapping)?),
+            }
         }
-        self.mappings = mappings;
         fields.extend(self.routing_slot().map(metadata::routing_field));
 
         fields.sort_by_key(|field| field.slot);
@@ -273,8 +338,16 @@ impl Definition {
                 || old.analyzer != new.analyzer
                 || old.is_indexed != new.is_indexed
                 || old.extension != new.extension
+                || old.encoded_type != new.encoded_type
+                || old.included_in != new.included_in
+                || old.vector.similarity != new.vector.similarity
+                || old
+                    .vector
+                    .dimensions
+                    .is_some_and(|count| new.vector.dimensions != Some(count))
+                || old.bm25 != new.bm25
             {
-                let (name, kind) = (&old.name, old.kind.name());
+                let (name, kind) = (&old.name, old.type_name());
                 return Err(format!(
                     "field [{name}] is of type [{kind}], and its type and analyzer cannot be changed; reindex into a new index"
                 ));
@@ -283,6 +356,27 @@ impl Definition {
         self.schema = layout::schema(&fields);
         self.fields = fields;
         Ok(())
+    }
+
+    fn check_field_alias(&self, name: &str, mapping: &Value) -> Result<(), String> {
+        let target = mapping["path"].as_str().unwrap_or_default();
+        let subfield = target
+            .rsplit_once('.')
+            .and_then(|(outer, name)| self.mappings.get(outer)?["fields"].get(name));
+        match self.mappings.get(target).or(subfield).and_then(field_type) {
+            None | Some("alias") => Err(format!(
+                "field alias [{name}] must refer to a field with values, not [{target}]"
+            )),
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// Returns the mapping of each field and object by path, without its `properties`.
+    pub fn flat_mappings(&self) -> impl Iterator<Item = (&str, &Value)> {
+        self.mappings
+            .iter()
+            .filter(|(path, _)| !path.is_empty())
+            .map(|(path, mapping)| (path.as_str(), mapping))
     }
 
     /// Returns the settings, without the `index.` prefix.
@@ -310,14 +404,21 @@ impl Definition {
         &self.fields
     }
 
-    /// Returns the field with this name.
+    /// Returns the field with this name or alias.
     pub fn field(&self, name: &str) -> Option<&Field> {
-        self.fields.get(*self.slots.get(name)?)
+        let target = || self.slots.get(self.mappings.get(name)?["path"].as_str()?);
+        self.fields.get(*self.slots.get(name).or_else(target)?)
     }
 
     /// Returns the field with this name, or an error that suggests known names.
     pub fn known(&self, name: &str) -> Result<&Field, String> {
-        let names = || self.slots.keys().map(String::as_str).collect::<Vec<_>>();
+        let names = || {
+            self.slots
+                .keys()
+                .map(String::as_str)
+                .filter(|name| !name.starts_with('.'))
+                .collect::<Vec<_>>()
+        };
         self.field(name)
             .ok_or_else(|| format!("unknown field [{name}]{}", instead(name, &names())))
     }
@@ -382,7 +483,16 @@ fn check_name(path: &str) -> Result<(), String> {
     }
 }
 
-/// Sets or removes a setting. Dots in names denote nested objects.
+/// Applies a change to settings. Dots in names denote nested objects, and the prefix `index.` is optional.
+pub fn change_settings(settings: &mut Value, change: &Value) -> Result<(), String> {
+    for (key, value) in Options::of("settings", change)?.others() {
+        let path: Vec<&str> = key.split('.').skip_while(|name| *name == "index").collect();
+        set(settings, &path, value, 0)?;
+    }
+    Ok(())
+}
+
+/// Sets or removes a setting.
 fn set(settings: &mut Value, path: &[&str], value: &Value, depth: usize) -> Result<(), String> {
     check_depth(value, depth)?;
     match (path, value) {

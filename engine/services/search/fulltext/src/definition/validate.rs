@@ -4,11 +4,15 @@
 //! and replays identically.
 
 use super::{Definition, Format};
-use crate::options::{Options, listed, text_of};
+use crate::{
+    edition::Edition,
+    options::{Options, listed, text_of},
+};
 use serde_json::Value;
 
 /// Mapping options that determine the meaning of a stored value, with their defaults.
-const IMMUTABLE: [(&str, &str); 4] = [
+const IMMUTABLE: [(&str, &str); 5] = [
+    ("similarity", ""),
     ("format", "strict_date_optional_time||epoch_millis"),
     ("null_value", ""),
     ("scaling_factor", ""),
@@ -21,12 +25,33 @@ impl Definition {
     /// Validates the settings and mappings of a new index. Returns whether they need an
     /// [`ExtendedCommand`](crate::ExtendedCommand).
     pub fn validate_new(settings: &Value, mappings: &Value) -> Result<bool, String> {
-        let empty = Definition::empty();
+        Definition::validate_new_in(Edition::Current, settings, mappings)
+    }
+
+    pub(crate) fn validate_new_in(
+        edition: Edition,
+        settings: &Value,
+        mappings: &Value,
+    ) -> Result<bool, String> {
+        let empty = Definition::empty(edition);
         let next = empty.changed_in(Format::Extended, settings, mappings)?;
         let has_defaults = FIELD_DEFAULTS
             .iter()
             .any(|(key, _)| !next.settings["mapping"][key].is_null());
         Ok(empty.validate(&next)? || has_defaults)
+    }
+
+    /// Returns whether a change is valid only once the store has been [upgraded](crate::ExtendedCommand::Upgrade).
+    pub fn needs_upgrade(&self, settings: &Value, mappings: &Value) -> bool {
+        !self.state.edition.has_all_options()
+            && self.validate_change(settings, mappings).is_err()
+            && self.upgraded().validate_change(settings, mappings).is_ok()
+    }
+
+    /// Like [`needs_upgrade`](Self::needs_upgrade), for a new index.
+    pub fn new_needs_upgrade(settings: &Value, mappings: &Value) -> bool {
+        Definition::validate_new_in(Edition::Original, settings, mappings).is_err()
+            && Definition::validate_new(settings, mappings).is_ok()
     }
 
     /// Like [`validate_new`](Self::validate_new), for a change of this index.

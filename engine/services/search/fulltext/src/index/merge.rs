@@ -86,14 +86,16 @@ fn runs(sizes: &[usize], options: &StoreOptions) -> Vec<Range<usize>> {
 impl Index {
     /// Chooses the cheapest merge that is due. Returns its size in bytes and its parts.
     pub fn due_merge(&self, options: &StoreOptions) -> Option<(usize, Range<usize>)> {
+        if self.quarantine.is_some() {
+            return None;
+        }
         let sizes: Vec<usize> = self
             .parts
             .iter()
             .map(|held| held.part.packed.bytes())
             .collect();
         let is_wasteful = |held: &Held| {
-            held.deletions_around(self.head.horizon).0.len() * WASTE
-                >= held.part.documents() as usize
+            held.deletions_around(self.head.horizon).0.len() * WASTE >= held.part.roots() as usize
         };
         let alone = (0..sizes.len())
             .filter(|place| is_wasteful(&self.parts[*place]))
@@ -120,10 +122,12 @@ impl Index {
         let claim = Arc::new(());
         let inputs = self.parts[run].iter_mut().map(|held| {
             let mut dropped = Bits::below(held.part.documents());
-            held.deletions_around(horizon)
+            let blocks = held
+                .deletions_around(horizon)
                 .0
                 .iter()
-                .for_each(|(_, doc)| dropped.insert(*doc));
+                .flat_map(|(_, root)| held.part.block(*root));
+            blocks.for_each(|doc| dropped.insert(doc));
             held.merge = Arc::downgrade(&claim);
             (held.part.clone(), dropped)
         });

@@ -4,10 +4,11 @@
 //! parts, until a merge drops data that is visible only before the horizon (the oldest readable version).
 
 mod merge;
+mod tombstones;
 mod write;
 
 use crate::{
-    Definition, Error, ErrorKind, Mutant, View,
+    ConditionalWrite, Definition, Error, ErrorKind, Mutant, View,
     definition::Prepared,
     part::{Live, Packed, Part},
 };
@@ -20,9 +21,12 @@ use std::{
     collections::{BTreeMap, VecDeque},
     sync::{Arc, Weak},
 };
+pub(crate) use tombstones::Tombstones;
 
 /// The number of steps in which the history of an index expires.
 const MARKS: i64 = 16;
+/// The number of bits below the time in a generated id.
+pub(crate) const ID_TIME_SHIFT: u32 = 18;
 
 /// The metadata of an index, apart from its definition and documents. It is identical on all replicas.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -67,15 +71,42 @@ pub struct IndexInfo {
     pub bytes: u64,
 }
 
+impl IndexInfo {
+    /// Returns the time at which the index was created, in milliseconds since 1970.
+    pub fn created(&self) -> i64 {
+        (self.id >> ID_TIME_SHIFT) as i64
+    }
+}
+
 pub(crate) struct Index {
     pub head: Head,
     pub definition: Arc<Definition>,
     /// The parts, oldest first.
     pub parts: Vec<Held>,
     pub buffer: Buffer,
+    pub tombstones: Tombstones,
+    pub quarantine: Option<Quarantine>,
     /// The most recently requested view.
     view: Option<Arc<View>>,
     mutant: Option<Mutant>,
+}
+
+/// The state of an index with a corrupt file that no other replica can supply. It rejects reads, and keeps the changes
+/// that it cannot apply until a start finds the file intact.
+pub(crate) struct Quarantine {
+    pub error: Error,
+    /// The files and deletions of all parts, if one could not be opened.
+    pub unopened: Vec<(Segment, Vec<Deletion>)>,
+    pub deferred: Vec<Deferred>,
+}
+
+/// A change to a quarantined index.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum Deferred {
+    /// A write, with the document's id and the time.
+    Write(ConditionalWrite, String, i64),
+    /// A change of the definition, as JSON.
+    Define(String),
 }
 
 /// The version of a deletion, and the document.
@@ -116,7 +147,9 @@ impl Head {
 impl Held {
     pub fn new(part: Part, file: Option<Segment>, deletions: Vec<Deletion>) -> Held {
         let mut live = Live::all(&part);
-        deletions.iter().for_each(|(_, doc)| live.hide(&part, *doc));
+        deletions
+            .iter()
+            .for_each(|(_, doc)| live.delete(&part, *doc));
         Held {
             part: Arc::new(part),
             file,
@@ -137,7 +170,7 @@ impl Held {
     fn as_of(&self, version: u64) -> Arc<Live> {
         let (part, mut live) = (&self.part, self.live.clone());
         for (_, doc) in self.deletions_around(version).1 {
-            Arc::make_mut(&mut live).show(part, *doc);
+            Arc::make_mut(&mut live).restore(part, *doc);
         }
         for doc in part.written_until(version)..part.documents() {
             Arc::make_mut(&mut live).hide(part, doc);
@@ -153,6 +186,8 @@ impl Index {
             definition: Arc::new(definition),
             parts: Vec::new(),
             buffer: Buffer::default(),
+            tombstones: Tombstones::default(),
+            quarantine: None,
             view: None,
             mutant,
         }
@@ -165,6 +200,30 @@ impl Index {
 
     pub fn forget_view(&mut self) {
         self.view = None;
+    }
+
+    /// Fails if the documents cannot be read.
+    pub fn check_readable(&self) -> Result<(), Error> {
+        match &self.quarantine {
+            Some(quarantine) => Err(quarantine.error.clone()),
+            None if self.definition.is_closed() => Err(Error::closed(&self.head.name)),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the files of all parts, each with its deletions.
+    pub fn files(&self) -> impl Iterator<Item = (Segment, &Vec<Deletion>)> {
+        let unopened = self
+            .quarantine
+            .iter()
+            .flat_map(|quarantine| &quarantine.unopened);
+        let opened = self
+            .parts
+            .iter()
+            .filter_map(|held| Some((held.file?, &held.deletions)));
+        unopened
+            .map(|(file, deletions)| (*file, deletions))
+            .chain(opened)
     }
 
     /// Converts the buffer into an in-memory part.
@@ -259,6 +318,7 @@ impl Index {
         {
             self.head.remembered = version;
         }
+        self.tombstones.expire(now);
         self.head.horizon = self.head.remembered.min(pinned.unwrap_or(u64::MAX));
     }
 
@@ -273,7 +333,7 @@ impl Index {
             definition: self.definition.clone(),
             version: self.head.version,
             oldest: self.head.horizon,
-            documents: sum(self.buffer.by_id.len(), |held| held.live.count as usize),
+            documents: sum(self.buffer.by_id.len(), |held| held.live.roots as usize),
             deleted: sum(self.buffer.deletions.len(), |held| held.deletions.len()),
             parts: self.parts.len(),
             bytes: sum(self.buffer.bytes, |held| held.part.packed.bytes()),

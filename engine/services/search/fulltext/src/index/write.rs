@@ -2,7 +2,7 @@
 
 use super::Index;
 use crate::{
-    Action, Document, Effect, Error, ErrorKind, Mutant, Write, WriteOptions, Written,
+    Action, ConditionalWrite, Document, Effect, Error, ErrorKind, ExternalVersion, Mutant, Written,
     definition::Prepared, part::layout, source,
 };
 use holdfast_planted::planted;
@@ -27,6 +27,10 @@ struct Found {
 
 fn refused(fault: String) -> Error {
     ErrorKind::Document.because(fault)
+}
+
+fn conflict(id: &str, reason: &str) -> Error {
+    ErrorKind::Conflict.because(format!("[{id}]: version conflict, {reason}"))
 }
 
 impl Index {
@@ -75,17 +79,28 @@ impl Index {
     }
 
     pub fn get(&self, id: &str) -> Result<Option<Document>, Error> {
+        self.check_readable()?;
         self.find(id)?.map(|found| self.read(found)).transpose()
+    }
+
+    pub fn routing_of(&self, id: &str) -> Result<Option<String>, Error> {
+        self.find(id)?.map_or(Ok(None), |found| self.routing(found))
     }
 
     /// Writes a document. On failure, nothing is changed.
     pub fn write(
         &mut self,
         id: &str,
-        write: &Write,
-        options: &WriteOptions,
+        conditional: &ConditionalWrite,
         now: i64,
     ) -> Result<Written, Error> {
+        let ConditionalWrite {
+            write,
+            options,
+            external_version,
+            ..
+        } = conditional;
+        self.definition.check_writable(&self.head.name)?;
         if id.is_empty() || id.len() > MAX_ID_BYTES {
             return Err(format!(
                 "a document id must be 1 to {MAX_ID_BYTES} bytes long, not {}",
@@ -94,13 +109,12 @@ impl Index {
             .into());
         }
         let old = self.find(id)?;
-        let conflict =
-            |why| Err(ErrorKind::Conflict.because(format!("[{id}]: version conflict, {why}")));
+        let revision = self.next_revision(id, old, *external_version)?;
         if write
             .if_version
             .is_some_and(|version| old.is_none_or(|old| old.version != version))
         {
-            return conflict("the document was changed or deleted");
+            return Err(conflict(id, "the document was changed or deleted"));
         }
         let name = self.head.name.clone();
         let written = |effect, revision, version| {
@@ -114,7 +128,7 @@ impl Index {
         };
         let mut routing = options.routing.clone();
         let source: Cow<'_, str> = match (&write.action, old) {
-            (Action::Create(_), Some(_)) => return conflict("document already exists"),
+            (Action::Create(_), Some(_)) => return Err(conflict(id, "document already exists")),
             (Action::Put(source) | Action::Create(source), _)
             | (Action::Update(_, Some(source)), None) => source.trim_ascii().into(),
             (Action::Update(_, None), None) => {
@@ -129,23 +143,32 @@ impl Index {
                     None => return written(Effect::Unchanged, old.revision, old.version),
                 }
             }
-            (Action::Delete, None) => return written(Effect::NotFound, 1, self.head.version),
-            (Action::Delete, Some(old)) => {
+            (Action::Delete, _) => {
+                if external_version.is_some() {
+                    self.tombstones.insert(
+                        id,
+                        revision,
+                        now.saturating_add(self.definition.tombstone_retention()),
+                    );
+                }
+                let Some(old) = old else {
+                    return written(Effect::NotFound, revision, self.head.version);
+                };
                 let version = self.advance(now);
                 self.delete(id, old, version);
-                return written(Effect::Deleted, old.revision + 1, version);
+                return written(Effect::Deleted, revision, version);
             }
         };
-        let document = self
+        let documents = self
             .prepare(id, &source, routing.as_deref())
             .map_err(refused)?;
-        let (version, revision) = (self.advance(now), old.map_or(1, |old| old.revision + 1));
+        let version = self.advance(now);
         if let Some(old) =
             old.filter(|old| old.part.is_some() || !planted!(self.mutant, BufferNotAsked))
         {
             self.delete(id, old, version);
         }
-        self.add(id, document, version, revision);
+        self.add(id, documents, version, revision);
         written(
             old.map_or(Effect::Created, |_| Effect::Updated),
             revision,
@@ -153,22 +176,59 @@ impl Index {
         )
     }
 
-    /// Analyses a document and, if it is valid, adds its new fields to the definition.
+    /// Returns the revision that a write gives to a document.
+    fn next_revision(
+        &self,
+        id: &str,
+        old: Option<Found>,
+        external: Option<ExternalVersion>,
+    ) -> Result<u64, Error> {
+        let current = old
+            .map(|old| old.revision)
+            .or_else(|| self.tombstones.version(id));
+        match (external, current) {
+            (None, _) => Ok(current.map_or(1, |current| current.saturating_add(1))),
+            (Some(ExternalVersion::Newer(given)), Some(current)) if given <= current => {
+                Err(conflict(
+                    id,
+                    &format!(
+                        "current version [{current}] is higher or equal to the one provided [{given}]"
+                    ),
+                ))
+            }
+            (Some(ExternalVersion::NotOlder(given)), Some(current)) if given < current => {
+                Err(conflict(
+                    id,
+                    &format!(
+                        "current version [{current}] is higher than the one provided [{given}]"
+                    ),
+                ))
+            }
+            (Some(ExternalVersion::Newer(given) | ExternalVersion::NotOlder(given)), _) => {
+                Ok(given)
+            }
+        }
+    }
+
+    /// Analyses a document and, if it is valid, adds its new fields to the definition. Returns its nested objects and its
+    /// root.
     fn prepare(
         &mut self,
         id: &str,
         source: &str,
         routing: Option<&str>,
-    ) -> Result<Prepared, String> {
+    ) -> Result<(Vec<Prepared>, Prepared), String> {
         if source.len() > MAX_SOURCE_BYTES {
             return Err(format!(
                 "the document exceeds the limit of {MAX_SOURCE_BYTES} bytes"
             ));
         }
-        let scalars = source::scalars(source)
+        let flat = self
+            .definition
+            .flatten(source)
             .map_err(|fault| format!("failed to parse the document: {fault}"))?;
-        let mut definition = self.definition.covering(&scalars)?;
-        let mut document = definition.prepare(source, &scalars, self.mutant)?;
+        let mut definition = self.definition.covering(&flat.scalars)?;
+        let (nested, mut document) = definition.prepare(&flat, self.mutant)?;
         if let Some(routing) = routing {
             if routing.len() > MAX_ID_BYTES {
                 return Err(format!(
@@ -190,19 +250,28 @@ impl Index {
                 .values
                 .add_bytes(layout::STORED_FIELD, text.as_bytes());
         }
-        Ok(document)
+        Ok((nested, document))
     }
 
-    fn add(&mut self, id: &str, mut document: Prepared, version: u64, revision: u64) {
-        document.values.add_u64(layout::VERSION, version);
-        document.values.add_u64(layout::REVISION, revision);
+    fn add(
+        &mut self,
+        id: &str,
+        (nested, root): (Vec<Prepared>, Prepared),
+        version: u64,
+        revision: u64,
+    ) {
         self.forget_view();
+        self.tombstones.remove(id);
         let buffer = &mut self.buffer;
-        buffer.bytes += document.bytes + OVERHEAD_BYTES;
+        for mut document in nested.into_iter().chain([root]) {
+            document.values.add_u64(layout::VERSION, version);
+            document.values.add_u64(layout::REVISION, revision);
+            buffer.bytes += document.bytes + OVERHEAD_BYTES;
+            buffer.documents.push((document, version, revision));
+        }
         buffer
             .by_id
-            .insert(id.to_owned(), buffer.documents.len() as u32);
-        buffer.documents.push((document, version, revision));
+            .insert(id.to_owned(), buffer.documents.len() as u32 - 1);
     }
 
     fn delete(&mut self, id: &str, old: Found, version: u64) {
@@ -214,6 +283,6 @@ impl Index {
             return self.buffer.deletions.push((version, old.doc));
         };
         held.deletions.push((version, old.doc));
-        Arc::make_mut(&mut held.live).hide(&held.part, old.doc);
+        Arc::make_mut(&mut held.live).delete(&held.part, old.doc);
     }
 }

@@ -20,8 +20,10 @@ pub(crate) struct Totals {
 pub(crate) struct Live {
     /// Documents that are deleted, or newer than the version.
     pub hidden: Bits,
-    /// The number of visible documents.
+    /// The number of visible documents, including nested objects.
     pub count: u32,
+    /// The number of visible documents that are not nested objects.
+    pub roots: u32,
     /// The totals, indexed by slot.
     pub totals: Vec<Totals>,
     /// The cached counts of common terms, keyed by slot and postings offset.
@@ -33,6 +35,7 @@ impl Clone for Live {
         Live {
             hidden: self.hidden.clone(),
             count: self.count,
+            roots: self.roots,
             totals: self.totals.clone(),
             counted: Mutex::default(),
         }
@@ -46,6 +49,7 @@ impl Live {
         let mut live = Live {
             hidden: Bits::below(part.documents()),
             count: 0,
+            roots: 0,
             totals,
             counted: Mutex::default(),
         };
@@ -58,13 +62,24 @@ impl Live {
         self.add(part, doc, -1);
     }
 
-    pub fn show(&mut self, part: &Part, doc: u32) {
-        self.hidden.remove(doc);
-        self.add(part, doc, 1);
+    /// Hides a document with its nested objects.
+    pub fn delete(&mut self, part: &Part, root: u32) {
+        part.block(root).for_each(|doc| self.hide(part, doc));
+    }
+
+    /// Reverses [`delete`](Self::delete).
+    pub fn restore(&mut self, part: &Part, root: u32) {
+        for doc in part.block(root) {
+            self.hidden.remove(doc);
+            self.add(part, doc, 1);
+        }
     }
 
     fn add(&mut self, part: &Part, doc: u32, sign: i64) {
         self.count = self.count.strict_add_signed(sign as i32);
+        if part.level_of(doc).is_none() {
+            self.roots = self.roots.strict_add_signed(sign as i32);
+        }
         for (totals, field) in self.totals.iter_mut().zip(&part.fields) {
             let length = field.length(doc) as i64;
             totals.documents = totals.documents.strict_add_signed(sign * length.signum());

@@ -3,15 +3,21 @@
 mod bits;
 mod folder;
 pub(crate) mod layout;
+mod levels;
 mod live;
 mod packed;
+mod vectors;
 
 use crate::{Definition, Error, ErrorKind, Kind};
 pub(crate) use bits::Bits;
 use fnv::FnvHashMap;
+pub(crate) use levels::Members;
 pub(crate) use live::{Live, Totals};
 pub(crate) use packed::Packed;
-use std::sync::{Arc, Mutex};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
 use tantivy::{
     InvertedIndexReader, SegmentReader, TantivyDocument,
     columnar::{Column, StrColumn},
@@ -20,6 +26,7 @@ use tantivy::{
     schema::{IndexRecordOption, Value},
     store::StoreReader,
 };
+pub(crate) use vectors::{Entry, Vectors, quantize};
 
 /// The number of decompressed source blocks cached for each part.
 const OPEN_BLOCKS: usize = 4;
@@ -66,6 +73,9 @@ pub(crate) struct Part {
     versions: Column<u64>,
     revisions: Column<u64>,
     sources: StoreReader,
+    levels: levels::Levels,
+    /// The vectors, by slot.
+    pub vectors: BTreeMap<usize, Vectors>,
 }
 
 /// A field within a part.
@@ -102,9 +112,12 @@ impl Part {
             .fields()
             .iter()
             .map(|field| PartField::open(&reader, field.slot, field.kind));
+        let fields: Vec<PartField> = fields.collect::<Result<_, _>>()?;
         Ok(Part {
+            levels: levels::read(packed.documents, definition.fields(), &fields),
+            vectors: Vectors::open(packed.vectors.clone())?,
             packed,
-            fields: fields.collect::<Result<_, _>>()?,
+            fields,
             versions: reader.fast_fields().u64(&layout::name(layout::VERSION))?,
             revisions: reader.fast_fields().u64(&layout::name(layout::REVISION))?,
             sources: reader.get_store_reader(OPEN_BLOCKS)?,
@@ -160,12 +173,15 @@ impl Part {
     }
 
     pub fn routing(&self, doc: u32) -> Result<Option<String>, Error> {
-        Ok(layout::routing(&self.sources.get(doc)?))
+        Ok(layout::routing(
+            &self.sources.get(self.enclosing(doc, None))?,
+        ))
     }
 
+    /// Returns a document, or the one that contains a nested object.
     pub fn document(&self, doc: u32) -> Result<Document, Error> {
         Document::read(
-            &self.sources.get(doc)?,
+            &self.sources.get(self.enclosing(doc, None))?,
             self.version(doc),
             self.revision(doc),
         )

@@ -4,6 +4,7 @@ use super::{
     Bits, Part,
     folder::{Folder, Pieces},
     layout::{self, UNPACK, Unpack},
+    vectors::VectorsWriter,
 };
 use crate::{Definition, Error, ErrorKind, Kind, definition::Prepared};
 use holdfast_host::Disk;
@@ -24,6 +25,8 @@ const HEAD_BYTES: usize = 64;
 #[derive(Clone)]
 pub(crate) struct Packed {
     pieces: Pieces,
+    /// The section after the component files. It is empty unless the part has vectors.
+    pub(super) vectors: FileSlice,
     pub documents: u32,
 }
 
@@ -54,7 +57,11 @@ impl Packed {
             bytes.max(1 << 16),
             segment(folder.clone(), definition, 0)?,
         )?;
-        for document in documents {
+        let mut vectors = VectorsWriter::default();
+        for (doc, document) in (0..).zip(documents) {
+            for (slot, vector) in &document.vectors {
+                vectors.add(*slot, doc, vector);
+            }
             writer.add_document(AddOperation {
                 opstamp: 0,
                 document: document.values,
@@ -63,6 +70,7 @@ impl Packed {
         let documents = writer.finalize()?.len() as u32;
         Ok(Packed {
             pieces: folder.pieces(),
+            vectors: vectors.finish(),
             documents,
         })
     }
@@ -73,6 +81,7 @@ impl Packed {
         parts: impl Iterator<Item = (&'a Part, &'a Bits)>,
     ) -> Result<Packed, Error> {
         let (mut segments, mut alive, mut documents) = (Vec::new(), Vec::new(), 0);
+        let mut vectors = VectorsWriter::default();
         for (part, dropped) in parts.filter(|(part, dropped)| dropped.count() < part.documents()) {
             segments.push(with_all_norms(part, definition)?);
             let (mut kept, mut bytes) = (
@@ -82,6 +91,7 @@ impl Packed {
             dropped.iter().for_each(|doc| kept.remove(doc));
             write_alive_bitset(&kept, &mut bytes)?;
             alive.push((dropped.count() > 0).then(|| AliveBitSet::open(OwnedBytes::new(bytes))));
+            vectors.add_part(&part.vectors, dropped, documents)?;
             documents += part.documents() - dropped.count();
         }
         let folder = Folder::empty();
@@ -90,6 +100,7 @@ impl Packed {
         }
         Ok(Packed {
             pieces: folder.pieces(),
+            vectors: vectors.finish(),
             documents,
         })
     }
@@ -99,7 +110,11 @@ impl Packed {
     }
 
     pub fn bytes(&self) -> usize {
-        self.pieces.iter().map(HasLen::len).sum()
+        self.sections().map(HasLen::len).sum()
+    }
+
+    fn sections(&self) -> impl Iterator<Item = &FileSlice> {
+        self.pieces.iter().chain([&self.vectors])
     }
 
     /// Writes an in-memory part. The index id is included, so that no two indexes share a file.
@@ -109,8 +124,7 @@ impl Packed {
             writer.write(disk, &number.to_le_bytes())?;
         }
         Ok(self
-            .pieces
-            .iter()
+            .sections()
             .try_for_each(|piece| writer.write(disk, &piece.read_bytes()?))?)
     }
 
@@ -123,12 +137,11 @@ impl Packed {
             .iter()
             .map(|number| u64::from_le_bytes(*number) as usize)
             .collect();
-        if head
+        let needed = head
             .iter()
             .skip(2)
-            .try_fold(HEAD_BYTES, |sum, length| sum.checked_add(*length))
-            != Some(file.len())
-        {
+            .try_fold(HEAD_BYTES, |sum, length| sum.checked_add(*length));
+        if needed.is_none_or(|needed| needed > file.len()) {
             return Err(ErrorKind::Storage.because("a file is not a valid index part"));
         }
         let mut end = HEAD_BYTES;
@@ -138,6 +151,7 @@ impl Packed {
         });
         Ok(Packed {
             pieces,
+            vectors: file.slice_from(end),
             documents: head[1] as u32,
         })
     }

@@ -1,6 +1,8 @@
 //! Iterates over the matches in a part.
 
+use super::Address;
 use crate::part::Bits;
+use std::borrow::Borrow;
 
 /// The sentinel that follows the last document.
 pub(super) const END: u32 = tantivy::TERMINATED;
@@ -59,11 +61,11 @@ pub(super) struct Listed<F> {
 }
 
 /// Returns a cursor over a set, or `None` if it is empty.
-pub(super) fn of_set(set: Bits, score: f32) -> Option<Boxed<'static>> {
+pub(super) fn of_set<'a>(set: impl Borrow<Bits> + 'a, score: f32) -> Option<Boxed<'a>> {
     Some(Box::new(Listed {
-        doc: set.from(0)?,
-        count: set.count(),
-        from: move |doc| set.from(doc),
+        doc: set.borrow().from(0)?,
+        count: set.borrow().count(),
+        from: move |doc| set.borrow().from(doc),
         score,
     }))
 }
@@ -129,5 +131,61 @@ impl Cursor for Constant<'_> {
 
     fn drain(&mut self, found: &mut Bits) {
         self.0.drain(found);
+    }
+}
+
+/// A cursor over computed matches.
+pub(super) struct Computed<'a> {
+    /// The matches from the current one on.
+    rest: &'a [(Address, f32)],
+    boost: f32,
+    highest: f32,
+}
+
+impl<'a> Computed<'a> {
+    /// Returns a cursor over those of a view's sorted matches that are in the part at index `place`.
+    pub fn of(matches: &'a [(Address, f32)], place: usize, boost: f32) -> Option<Boxed<'a>> {
+        let from =
+            &matches[matches.partition_point(|(address, _)| usize::from(address.part) < place)..];
+        let rest = &from[..from.partition_point(|(address, _)| usize::from(address.part) == place)];
+        let highest = rest.iter().map(|(_, score)| *score).reduce(f32::max)?;
+        Some(Box::new(Computed {
+            rest,
+            boost,
+            highest,
+        }))
+    }
+
+    /// Adding 0 normalizes -0 to 0.
+    fn boosted(&self, score: f32) -> f32 {
+        (score * self.boost + 0.0).min(f32::MAX)
+    }
+}
+
+impl Cursor for Computed<'_> {
+    fn doc(&self) -> u32 {
+        self.rest.first().map_or(END, |(address, _)| address.doc)
+    }
+
+    fn seek(&mut self, target: u32) -> u32 {
+        // Numbers are distinct, so the target is no further than its distance from the current one.
+        let near = &self.rest[..self
+            .rest
+            .len()
+            .min(target.saturating_sub(self.doc()) as usize)];
+        self.rest = &self.rest[near.partition_point(|(address, _)| address.doc < target)..];
+        self.doc()
+    }
+
+    fn score(&mut self) -> f32 {
+        self.boosted(self.rest[0].1)
+    }
+
+    fn bound(&self) -> f32 {
+        self.boosted(self.highest)
+    }
+
+    fn cost(&self) -> u64 {
+        self.rest.len() as u64
     }
 }

@@ -1,9 +1,8 @@
 //! Explains how a score is computed.
 
 use super::{
-    View,
+    Address, Clause, Restriction, View,
     plan::{Plan, Weight},
-    term::{B, K1},
 };
 use crate::{Error, part::Part};
 use holdfast_lucene::{Occur, Query};
@@ -32,12 +31,36 @@ fn told(value: f32, description: impl Into<String>, details: Vec<Explanation>) -
 impl View {
     /// Explains the score of a document. Returns `None` if it does not exist or does not match.
     pub fn explain(&self, query: &Query, id: &str) -> Result<Option<Explanation>, Error> {
-        match self.find(id)? {
-            Some((place, doc)) => {
-                self.explain_plan(&Plan::new(self, query, Some(1.0))?, place, doc)
-            }
-            None => Ok(None),
+        self.explain_clause(&query.clone().into(), id)
+    }
+
+    /// Like [`explain`](Self::explain), for a clause.
+    pub fn explain_clause(&self, clause: &Clause, id: &str) -> Result<Option<Explanation>, Error> {
+        let Some((place, doc)) = self.find(id)? else {
+            return Ok(None);
+        };
+        let address = Address {
+            view: 0,
+            part: place as u16,
+            doc,
+        };
+        match &self.restriction {
+            Restriction::Filter(filter) if self.explain_at(filter, address)?.is_none() => Ok(None),
+            _ => self.explain_at(clause, address),
         }
+    }
+
+    /// Explains the score of the document or nested object at an address in this view.
+    pub fn explain_at(
+        &self,
+        clause: &Clause,
+        address: Address,
+    ) -> Result<Option<Explanation>, Error> {
+        self.explain_plan(
+            &Plan::of_clause(self, clause, Some(1.0))?,
+            address.part.into(),
+            address.doc,
+        )
     }
 
     fn explain_plan(
@@ -74,6 +97,7 @@ impl View {
                 ),
                 Vec::new(),
             ),
+            Plan::Scored(scored, _) => (format!("score of [{}]", scored.description), Vec::new()),
             Plan::Nothing | Plan::All(_) | Plan::Constant(..) => {
                 ("constant score".into(), Vec::new())
             }
@@ -92,6 +116,7 @@ impl View {
 impl Weight<'_> {
     fn explain(&self, part: &Part, doc: u32, frequency: f32) -> Explanation {
         let (bm25, average) = (self.within(part), self.statistics.average);
+        let (k1, b) = self.field.bm25;
         let length = FieldNormReader::id_to_fieldnorm(bm25.norm(doc)) as f32;
         let fact = |value, description: &str| told(value, description, Vec::new());
         let mut counts: Vec<_> = self
@@ -105,8 +130,8 @@ impl Weight<'_> {
         ));
         let lengths = vec![
             fact(frequency, "freq, occurrences in this document"),
-            fact(K1, "k1"),
-            fact(B, "b"),
+            fact(k1, "k1"),
+            fact(b, "b"),
             fact(length, "dl, length of the field, rounded above 40"),
             fact(average, "avgdl, average length of the field"),
         ];
@@ -118,7 +143,7 @@ impl Weight<'_> {
                 counts,
             ),
             told(
-                frequency / (frequency + K1 * (1.0 - B + B * length / average)),
+                frequency / (frequency + k1 * (1.0 - b + b * length / average)),
                 "tf, freq / (freq + k1 * (1 - b + b * dl / avgdl)) with:",
                 lengths,
             ),

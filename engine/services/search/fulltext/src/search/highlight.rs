@@ -1,9 +1,9 @@
 //! Highlights the words that a query matched. The text is analysed again, so the index needs no offsets.
 
 use super::{phrase::Matcher, selector::Selector};
-use crate::{Definition, Error, Field, Tokens, source::scalars};
+use crate::{Definition, Encoding, Error, Field, Tokens};
 use holdfast_lucene::{Phrase, Query, Test};
-use std::{borrow::Cow, cmp::Reverse, collections::BTreeSet, ops::Range};
+use std::{cmp::Reverse, collections::BTreeSet, ops::Range};
 
 /// Options for highlighted fragments.
 #[derive(Clone, Debug)]
@@ -45,23 +45,6 @@ pub struct Highlighter<'a> {
     phrases: Vec<(&'a str, &'a Phrase)>,
 }
 
-impl Definition {
-    /// Returns a document's values for a field, including those copied to it.
-    pub fn texts<'a>(&self, field: &Field, source: &'a str) -> Vec<Cow<'a, str>> {
-        let feeds = |path: &str| {
-            path == field.path
-                || self
-                    .field(path)
-                    .is_some_and(|other| other.copy_to.contains(&field.path))
-        };
-        let values = scalars(source)
-            .unwrap_or_default()
-            .into_iter()
-            .filter(|value| value.json != "null" && feeds(&value.path));
-        values.filter_map(|value| value.text().ok()).collect()
-    }
-}
-
 impl<'a> Highlighter<'a> {
     /// Creates a highlighter for a query.
     pub fn new(query: &'a Query) -> Result<Highlighter<'a>, Error> {
@@ -98,11 +81,14 @@ impl<'a> Highlighter<'a> {
             .iter()
             .map(|(name, _)| name)
             .chain(self.phrases.iter().map(|(name, _)| name));
-        if field.kind.is_numeric() || shape.fallback == 0 && !names.any(|name| applies(name)) {
+        if field.kind.is_numeric()
+            || field.encoding() != Encoding::Plain
+            || shape.fallback == 0 && !names.any(|name| applies(name))
+        {
             return Vec::new();
         }
         let (texts, mut found) = (definition.texts(field, source), Vec::new());
-        for text in &texts {
+        for text in texts.iter().filter(|text| !field.ignores(text)) {
             let marks = self.marks(&field.analyzer.tokens(text), &applies);
             let (mut rest, mut from) = (&marks[..], 0);
             while let Some(first) = rest.first() {

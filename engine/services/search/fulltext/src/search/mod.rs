@@ -4,10 +4,15 @@
 //! [cursor](cursor) for each part.
 
 mod boolean;
+mod clause;
 mod cursor;
 mod explain;
 mod highlight;
+mod intervals;
+mod matching;
 mod metadata;
+mod nearest;
+mod nested;
 mod phrase;
 mod plan;
 mod selector;
@@ -21,12 +26,16 @@ mod values;
 use crate::{
     Definition, Document, Error, Mutant,
     index::Head,
-    part::{Bits, Live, Part},
+    part::{Live, Part},
 };
+pub use clause::{Clause, Scored};
 pub use explain::Explanation;
 pub use highlight::{Fragments, Highlighter};
 use holdfast_lucene::Query;
-use plan::Plan;
+pub use intervals::{IntervalFilter, IntervalOrder, Intervals};
+pub use matching::Matching;
+pub use nested::Position;
+use serde_json::Value;
 pub use sorted::{By, Missing, Sort};
 use std::sync::{Arc, OnceLock};
 pub use stop::while_wanted;
@@ -36,6 +45,7 @@ pub use top::{Hit, Hits, Page};
 pub use values::Key;
 
 /// An immutable snapshot of one version of one index. It keeps its files readable.
+#[derive(Clone)]
 pub struct View {
     /// The name of the index.
     pub name: String,
@@ -48,8 +58,18 @@ pub struct View {
     aliases: Vec<String>,
     pub(crate) parts: Vec<(Arc<Part>, Arc<Live>)>,
     /// The field statistics, indexed by slot.
-    statistics: Vec<OnceLock<Box<Statistics>>>,
+    statistics: Arc<[OnceLock<Box<Statistics>>]>,
+    restriction: Restriction,
     mutant: Option<Mutant>,
+}
+
+/// A condition that every search of a view applies.
+#[derive(Clone)]
+enum Restriction {
+    None,
+    /// The filter of an alias, in Elasticsearch's syntax, which this crate does not parse.
+    Unparsed(Value),
+    Filter(Clause),
 }
 
 /// The location of a document within a [`Search`]. Addresses within one index are in write order.
@@ -64,6 +84,15 @@ impl Address {
     /// Returns the number of the document's view.
     pub fn view(self) -> usize {
         self.view.into()
+    }
+
+    /// Returns the address of the same document in a search where its view has this number.
+    #[must_use]
+    pub fn in_view(self, view: usize) -> Address {
+        Address {
+            view: view as u16,
+            ..self
+        }
     }
 }
 
@@ -93,8 +122,59 @@ impl View {
             aliases: head.aliases.keys().cloned().collect(),
             parts,
             statistics,
+            restriction: Restriction::None,
             mutant,
         }
+    }
+
+    /// Returns a view without documents, against which queries can be validated.
+    pub fn empty(definition: Arc<Definition>) -> View {
+        View::new(&Head::default(), 0, definition, Vec::new(), None)
+    }
+
+    pub(crate) fn with_alias_filter(&self, filter: Value) -> View {
+        View {
+            restriction: Restriction::Unparsed(filter),
+            ..self.clone()
+        }
+    }
+
+    /// Returns a view that is restricted to the filter of the alias by which it was requested, if there is one. Until
+    /// then, searches fail. `parse` receives the unrestricted view, and the filter in Elasticsearch's syntax.
+    pub fn filtered(
+        self: Arc<View>,
+        parse: impl FnOnce(&Arc<View>, &Value) -> Result<Clause, Error>,
+    ) -> Result<Arc<View>, Error> {
+        let Restriction::Unparsed(filter) = &self.restriction else {
+            return Ok(self);
+        };
+        let whole = Arc::new(View {
+            restriction: Restriction::None,
+            ..View::clone(&self)
+        });
+        let restriction = Restriction::Filter(parse(&whole, filter)?);
+        Ok(Arc::new(View {
+            restriction,
+            ..View::clone(&self)
+        }))
+    }
+
+    /// Returns whether the view was requested by an alias with a filter.
+    pub fn has_filter(&self) -> bool {
+        !matches!(self.restriction, Restriction::None)
+    }
+
+    /// Returns the number of documents that contain a term in a field.
+    pub fn document_frequency(&self, field: &crate::Field, term: &str) -> Result<u64, Error> {
+        self.count_with(field.slot, &self.term(field.slot, term)?)
+    }
+
+    /// Returns the number of documents, without nested objects.
+    pub fn documents(&self) -> u64 {
+        self.parts
+            .iter()
+            .map(|(_, live)| u64::from(live.roots))
+            .sum()
     }
 
     /// Finds a document by id. Returns its part and its number in that part.
@@ -141,47 +221,32 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Visits the matches in each part, with the address of its first document.
-    fn each_set(
-        self,
-        queries: &[Query],
-        mut visit: impl FnMut(Address, &Bits),
-    ) -> Result<(), Error> {
-        for ((number, view), query) in (0..).zip(self.0).zip(queries) {
-            let plan = Plan::new(view, query, None)?;
-            for (place, (part, live)) in view.parts.iter().enumerate() {
-                let Some(mut cursor) = plan.cursor(place, part)? else {
-                    continue;
-                };
-                let mut found = Bits::below(part.documents());
-                cursor.drain(&mut found);
-                found.remove_all(&live.hidden);
-                visit(
-                    Address {
-                        view: number,
-                        part: place as u16,
-                        doc: 0,
-                    },
-                    &found,
-                );
-            }
-        }
-        Ok(())
+    /// Returns the version of its index in which the document at an address was written.
+    pub fn version(self, address: Address) -> u64 {
+        self.part(address).version(address.doc)
+    }
+
+    /// Returns the key of [`By::Written`] for the document at an address.
+    pub fn written(self, address: Address) -> Key {
+        Key::Whole(top::written(self.part(address), address))
     }
 
     /// Counts the matches.
     pub fn count(self, queries: &[Query]) -> Result<u64, Error> {
-        let mut count = 0;
-        self.each_set(queries, |_, found| count += u64::from(found.count()))
-            .map(|()| count)
+        self.matching(&clauses(queries)).count()
     }
 
     /// Returns all matches, in order.
     pub fn matches(self, queries: &[Query]) -> Result<Vec<Address>, Error> {
-        let mut all = Vec::new();
-        self.each_set(queries, |first, found| {
-            all.extend(found.iter().map(|doc| Address { doc, ..first }))
-        })
-        .map(|()| all)
+        self.matching(&clauses(queries)).addresses()
     }
+
+    /// Finds a page of hits. Pages of the same versions neither skip nor repeat a document.
+    pub fn top(self, queries: &[Query], page: &Page<'_>) -> Result<Hits, Error> {
+        self.matching(&clauses(queries)).top(page)
+    }
+}
+
+fn clauses(queries: &[Query]) -> Vec<Clause> {
+    queries.iter().cloned().map(Clause::Query).collect()
 }

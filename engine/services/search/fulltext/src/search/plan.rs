@@ -1,15 +1,16 @@
 //! A query with its terms looked up and weighted.
 
 use super::{
-    View,
+    Clause, Scored, View,
     boolean::{Any, Every},
-    cursor::{Boxed, Constant, of_all, of_set},
+    cursor::{Boxed, Computed, Constant, of_all, of_set},
     phrase::PhraseCursor,
     selector::{Selector, Term},
     term::{Bm25, Statistics, SynonymCursor, TermCursor},
 };
 use crate::{
-    Error, Field, Kind,
+    Encoding, Error, Field, Kind, Relation,
+    definition::{Bounds, parse_hex},
     part::{Bits, Part, layout},
 };
 use holdfast_lucene::{Fuzzy, Occur, Phrase, Query, Test};
@@ -32,6 +33,8 @@ pub(super) enum Plan<'a> {
     Bool(Vec<(Occur, Plan<'a>)>, usize),
     Best(Vec<Plan<'a>>, f32),
     Constant(Box<Plan<'a>>, f32),
+    /// Computed matches, with a boost.
+    Scored(&'a Scored, f32),
 }
 
 pub(super) enum Condition {
@@ -40,6 +43,8 @@ pub(super) enum Condition {
     Codes(Vec<RangeInclusive<u64>>),
     /// The document was written in one of these version ranges, which start at 1 or later.
     Versions(Vec<RangeInclusive<u64>>),
+    /// The range field has an interval in this relation to the bounds.
+    Related(Relation, Bounds),
 }
 
 /// The weight of a term or phrase.
@@ -73,12 +78,49 @@ struct Planner<'a> {
     expansions: usize,
 }
 
+/// Returns the score of a match that has no score of its own.
+fn constant_score(boost: Option<f32>) -> Result<f32, Error> {
+    match boost.unwrap_or(0.0) {
+        score @ 0.0..=MAX_BOOST => Ok(score),
+        score => Err(format!("boost must be between 0 and {MAX_BOOST:e}, not {score}").into()),
+    }
+}
+
+/// Returns the boost for a clause of a boolean query.
+fn boost_of(occur: Occur, boost: Option<f32>) -> Option<f32> {
+    boost.filter(|_| matches!(occur, Occur::Must | Occur::Should))
+}
+
 impl<'a> Planner<'a> {
+    fn clause(&mut self, clause: &'a Clause, boost: Option<f32>) -> Result<Plan<'a>, Error> {
+        let score = constant_score(boost)?;
+        Ok(match clause {
+            Clause::Query(query) => self.plan(query, boost)?,
+            Clause::Bool(clauses, minimum) => {
+                let plans = clauses.iter().map(|(occur, clause)| {
+                    Ok((*occur, self.clause(clause, boost_of(*occur, boost))?))
+                });
+                Plan::Bool(plans.collect::<Result<_, Error>>()?, *minimum)
+            }
+            Clause::Best(clauses, others) => {
+                let plans = clauses.iter().map(|clause| self.clause(clause, boost));
+                Plan::Best(plans.collect::<Result<_, _>>()?, others.clamp(0.0, 1.0))
+            }
+            Clause::Boost(clause, factor) => {
+                self.clause(clause, boost.map(|boost| boost * factor + 0.0))?
+            }
+            Clause::Constant(clause) => Plan::Constant(Box::new(self.clause(clause, None)?), score),
+            Clause::Scored(scored) => Plan::Scored(scored, score),
+            Clause::Related(name, relation, bounds) => Plan::Set(
+                self.view.definition.known(name)?.slot,
+                Condition::Related(*relation, *bounds),
+                score,
+            ),
+        })
+    }
+
     fn plan(&mut self, query: &'a Query, boost: Option<f32>) -> Result<Plan<'a>, Error> {
-        let score = boost.unwrap_or(0.0);
-        if !(0.0..=MAX_BOOST).contains(&score) {
-            return Err(format!("boost must be between 0 and {MAX_BOOST:e}, not {score}").into());
-        }
+        let score = constant_score(boost)?;
         Ok(match query {
             Query::All => Plan::All(score),
             Query::Nothing => Plan::Nothing,
@@ -87,11 +129,9 @@ impl<'a> Planner<'a> {
                 None => self.view.plan_metadata(name, test, score)?,
             },
             Query::Bool { clauses, minimum } => {
-                let scored =
-                    |occur: &Occur| boost.filter(|_| matches!(occur, Occur::Must | Occur::Should));
                 let plans = clauses
                     .iter()
-                    .map(|(occur, query)| Ok((*occur, self.plan(query, scored(occur))?)));
+                    .map(|(occur, query)| Ok((*occur, self.plan(query, boost_of(*occur, boost))?)));
                 Plan::Bool(plans.collect::<Result<_, Error>>()?, *minimum)
             }
             Query::Best(queries, others) => Plan::Best(
@@ -167,6 +207,13 @@ impl<'a> Planner<'a> {
                     words,
                 ));
             }
+            Test::Range(lower, upper) if field.encoding() == Encoding::Range => {
+                let [from, to] = [lower, upper].map(|end| end.text.as_deref().and_then(parse_hex));
+                return set(Condition::Related(
+                    Relation::Intersects,
+                    (from.unwrap_or(0), to.unwrap_or(u128::MAX)),
+                ));
+            }
             Test::Fuzzy(fuzzy) => return self.fuzzy(field, fuzzy, score),
             Test::Numbers(ranges) => {
                 return set(Condition::Codes(joined(
@@ -233,14 +280,18 @@ fn joined(mut ranges: Vec<(u64, u64)>) -> Vec<RangeInclusive<u64>> {
 }
 
 impl<'a> Plan<'a> {
-    /// Plans a query. Without a boost, all scores are 0.
-    pub fn new(view: &'a View, query: &'a Query, boost: Option<f32>) -> Result<Plan<'a>, Error> {
-        Query::check_clauses(query.clauses())?;
+    /// Plans a clause. Without a boost, all scores are 0.
+    pub fn of_clause(
+        view: &'a View,
+        clause: &'a Clause,
+        boost: Option<f32>,
+    ) -> Result<Plan<'a>, Error> {
+        Query::check_clauses(clause.leaves())?;
         Planner {
             view,
             expansions: 0,
         }
-        .plan(query, boost)
+        .clause(clause, boost)
     }
 
     /// Returns a cursor over the matches in the view's part at index `place`, including hidden ones, or `None` if there
@@ -299,6 +350,7 @@ impl<'a> Plan<'a> {
                     weight.within(part),
                 )?))
             }
+            Plan::Scored(scored, boost) => Computed::of(&scored.matches, place, *boost),
             Plan::Set(slot, condition, score) => of_set(condition.documents(part, *slot)?, *score),
             Plan::Bool(clauses, minimum) => combined(clauses, *minimum, place, part)?,
             Plan::Best(plans, others) => Any::of(
@@ -371,6 +423,14 @@ impl Condition {
                     .for_each(|doc| found.insert(doc));
             }
             (Condition::Codes(_), _) => {}
+            (Condition::Related(relation, bounds), _) => {
+                Selector::prefix("").each(field, &mut |text, term| {
+                    if relation.holds(text, *bounds) {
+                        field.each_with(term, |doc| found.insert(doc))?;
+                    }
+                    Ok(())
+                })?
+            }
             (Condition::Versions(ranges), _) => {
                 for range in ranges {
                     let docs =

@@ -15,8 +15,6 @@ use tantivy::{
     schema::IndexRecordOption,
 };
 
-pub(super) const K1: f32 = 1.2;
-pub(super) const B: f32 = 0.75;
 /// The number of documents in a block of postings. The last block is padded with [`END`].
 const BLOCK: usize = 128;
 
@@ -42,10 +40,11 @@ impl View {
             };
             let documents = sum(|totals| totals.documents);
             let average = (sum(|totals| totals.terms) as f64 / documents as f64) as f32;
+            let (k1, b) = self.definition.fields()[slot].bm25;
             let inverse = |norm| {
-                1.0 / (K1
-                    * ((1.0 - B)
-                        + B * FieldNormReader::id_to_fieldnorm(norm as u8) as f32 / average))
+                1.0 / (k1
+                    * ((1.0 - b)
+                        + b * FieldNormReader::id_to_fieldnorm(norm as u8) as f32 / average))
             };
             Box::new(Statistics {
                 documents,

@@ -1,17 +1,16 @@
 //! Finds a page of hits.
 
 use super::{
-    Address, By, Key, Search, Sort, View,
-    boolean::Every,
-    cursor::{Boxed, END, of_set},
-    plan::Plan,
+    Address, By, Key, Matching, Search, Sort, View,
+    cursor::{Boxed, END},
+    matching::Scoring,
     sorted::Sorted,
 };
 use crate::{
     Error, Mutant,
-    part::{Bits, Live, Part},
+    part::{Live, Part},
 };
-use holdfast_lucene::Query;
+
 use holdfast_planted::planted;
 use std::{cmp::Reverse, collections::BinaryHeap};
 
@@ -81,9 +80,10 @@ impl Matches<'_> {
     }
 }
 
-impl Search<'_> {
+impl Matching<'_> {
     /// Finds a page of hits. Pages of the same versions neither skip nor repeat a document.
-    pub fn top(self, queries: &[Query], page: &Page<'_>) -> Result<Hits, Error> {
+    pub fn top(self, page: &Page<'_>) -> Result<Hits, Error> {
+        let matching = page.within.map_or(self, |within| self.within(within));
         if page.after.len() > page.sort.len().max(1) + 1 {
             return Err(format!(
                 "the search-after position has {} values, but the sort has {} keys",
@@ -100,17 +100,14 @@ impl Search<'_> {
             let hits = if page.size == 0 {
                 Vec::new()
             } else {
-                self.top(
-                    queries,
-                    &Page {
-                        counted: 0,
-                        ..page.clone()
-                    },
-                )?
+                self.top(&Page {
+                    counted: 0,
+                    ..page.clone()
+                })?
                 .hits
             };
             return Ok(Hits {
-                total: self.count(queries)?.min(page.counted.saturating_add(1)),
+                total: self.count()?.min(page.counted.saturating_add(1)),
                 hits,
             });
         }
@@ -123,15 +120,15 @@ impl Search<'_> {
                 },
             ] => {
                 let mut best = Best::new(page)?;
-                self.each_part(queries, page, &mut |matches| {
+                matching.each_part(Scoring::On, &mut |matches| {
                     best.collect(matches);
                     Ok(())
                 })?;
-                (best.total, best.hits(self))
+                (best.total, best.hits(self.search))
             }
             _ => {
-                let mut sorted = Sorted::new(self, page)?;
-                self.each_part(queries, page, &mut |matches| sorted.collect(matches))?;
+                let mut sorted = Sorted::new(self.search, page)?;
+                matching.each_part(Scoring::On, &mut |matches| sorted.collect(matches))?;
                 (sorted.total, sorted.hits)
             }
         };
@@ -139,52 +136,6 @@ impl Search<'_> {
             total: total.min(page.counted.saturating_add(1)),
             hits,
         })
-    }
-
-    fn each_part(
-        self,
-        queries: &[Query],
-        page: &Page<'_>,
-        visit: &mut dyn FnMut(Matches<'_>) -> Result<(), Error>,
-    ) -> Result<(), Error> {
-        for ((number, view), query) in (0..).zip(self.0).zip(queries) {
-            let plan = Plan::new(view, query, Some(1.0))?;
-            for (place, (part, live)) in view.parts.iter().enumerate() {
-                let first = Address {
-                    view: number,
-                    part: place as u16,
-                    doc: 0,
-                };
-                let mut required = Vec::new();
-                if let Some(within) = page.within {
-                    let mut set = Bits::below(part.documents());
-                    let from = within[within.partition_point(|address| *address < first)..].iter();
-                    from.take_while(|address| {
-                        Address {
-                            doc: 0,
-                            ..**address
-                        } == first
-                    })
-                    .for_each(|address| set.insert(address.doc));
-                    let Some(set) = of_set(set, 0.0) else {
-                        continue;
-                    };
-                    required.push(set);
-                }
-                let Some(cursor) = plan.cursor(place, part)? else {
-                    continue;
-                };
-                required.push(cursor);
-                visit(Matches {
-                    view,
-                    part,
-                    live,
-                    first,
-                    cursor: Every::of(required, None, Vec::new()),
-                })?;
-            }
-        }
-        Ok(())
     }
 }
 

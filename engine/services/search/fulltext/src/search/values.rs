@@ -1,13 +1,22 @@
 //! Reads the values of fields, for sorting, facets and aggregations.
 
-use super::{Address, Search};
-use crate::{Error, ErrorKind, Field, Kind, definition::METADATA, part::PartField};
+use super::{Address, Search, selector::Selector};
+use crate::{
+    Encoding, Error, ErrorKind, Field, Kind, definition::METADATA, geo::Point, part::PartField,
+};
+use fnv::FnvHashMap;
 use holdfast_lucene::Number;
 use serde::{Deserialize, Serialize};
-use std::{cmp::Ordering, collections::BTreeMap, fmt};
+use std::{
+    cmp::Ordering,
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 /// The maximum number of distinct values to group by.
 const MAX_GROUPS: usize = 2_000_000;
+/// The number of values that are decoded at once.
+const BATCH: usize = 256;
 
 /// The value of a field.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -138,6 +147,9 @@ impl<'a> Search<'a> {
             return Ok(None);
         };
         let fault = match first.kind {
+            _ if !first.is_comparable() || first.encoding() == Encoding::Range => {
+                format!("is of type [{}]", first.type_name())
+            }
             Kind::Text | Kind::Completion => {
                 format!("is a text field; use a field of type [keyword], such as [{name}.keyword]")
             }
@@ -147,6 +159,7 @@ impl<'a> Search<'a> {
             }
             kind if fields.any(|other| {
                 std::mem::discriminant(&other.kind) != std::mem::discriminant(&kind)
+                    || other.encoding() != first.encoding()
             }) =>
             {
                 "has different types in different indexes".to_owned()
@@ -154,6 +167,21 @@ impl<'a> Search<'a> {
             _ => return Ok(Some(first)),
         };
         Err(format!("field [{name}] cannot be sorted or aggregated because it {fault}").into())
+    }
+
+    /// Returns the document id or a text field with `fielddata`, whose terms can be grouped although it has no column.
+    fn uninverted(self, name: &str) -> Option<&'a Field> {
+        let mut fields = self.0.iter().filter_map(|view| view.definition.field(name));
+        let is_allowed =
+            |field: &Field| field.slot == 0 || field.kind == Kind::Text && field.has_fielddata;
+        fields.clone().next().filter(|_| fields.all(is_allowed))
+    }
+
+    /// Like [`valued`](Self::valued), but also finds the fields that only [`groups`](Self::groups) and [`keys`](Self::keys)
+    /// can read.
+    pub fn groupable(self, name: &str) -> Result<Option<&'a Field>, Error> {
+        self.uninverted(name)
+            .map_or_else(|| self.valued(name), |field| Ok(Some(field)))
     }
 
     /// Splits sorted documents by part, and resolves a field in each part.
@@ -203,43 +231,235 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
+    /// Returns the points of sorted documents in a field.
+    pub fn points(self, name: &str, documents: &[Address]) -> Result<Vec<(Address, Point)>, Error> {
+        let mut fields = self.0.iter().filter_map(|view| view.definition.field(name));
+        if let Some(other) = fields.find(|field| field.encoding() != Encoding::Point) {
+            return Err(other
+                .rejects("a field of type [geo_point] is required")
+                .into());
+        }
+        let mut points = Vec::new();
+        for (field, run) in self.by_part(name, documents) {
+            super::stop::check()?;
+            each_code(field.map(|(_, here)| here), run, |address, code| {
+                points.extend(code.map(|code| (address, Point::decode(tantivy::u64_to_i64(code)))));
+            });
+        }
+        Ok(points)
+    }
+
+    /// Returns the values of sorted documents in a field, sorted by document and then by value. Equal numbers are repeated.
+    pub fn keys(self, name: &str, documents: &[Address]) -> Result<Vec<(Address, Key)>, Error> {
+        let mut keys = Vec::with_capacity(documents.len());
+        if self
+            .groupable(name)?
+            .is_some_and(|field| field.kind.is_numeric())
+        {
+            self.numbers(name, documents, &mut |address, key| {
+                keys.push((address, key))
+            })?;
+        } else {
+            for (key, group) in self.groups(name, documents)? {
+                keys.extend(group.into_iter().map(|address| (address, key.clone())));
+            }
+        }
+        keys.retain(|(_, key)| *key != Key::Missing);
+        keys.sort();
+        Ok(keys)
+    }
+
+    /// Counts sorted documents by their values in a field, in ascending order of the values. Documents without values are
+    /// under [`Key::Missing`].
+    pub fn counts(self, name: &str, documents: &[Address]) -> Result<Vec<(Key, u64)>, Error> {
+        if self.uninverted(name).is_some() {
+            return Ok(self
+                .groups(name, documents)?
+                .into_iter()
+                .map(|(key, group)| (key, group.len() as u64))
+                .collect());
+        }
+        self.valued(name)?;
+        let mut counts = Vec::new();
+        for (field, run) in self.by_part(name, documents) {
+            super::stop::check()?;
+            let mut codes = Vec::with_capacity(run.len());
+            let missing =
+                each_distinct_code(field.map(|(_, here)| here), run, |_, code| codes.push(code));
+            counts.extend((!missing.is_empty()).then_some((Key::Missing, missing.len() as u64)));
+            let Some((field, here)) = field else { continue };
+            let (codes, numbers): (Vec<u64>, Vec<u64>) = tally(codes).into_iter().unzip();
+            counts.extend(Key::decode(field, here, &codes)?.into_iter().zip(numbers));
+            if counts.len() > MAX_GROUPS {
+                add_up(&mut counts);
+                check_groups(name, counts.len())?;
+            }
+        }
+        add_up(&mut counts);
+        Ok(counts)
+    }
+
     /// Groups sorted documents by their values in a field. Documents without values are under [`Key::Missing`].
     pub fn groups(
         self,
         name: &str,
         documents: &[Address],
     ) -> Result<BTreeMap<Key, Vec<Address>>, Error> {
-        self.valued(name)?;
-        let (mut groups, mut missing) = (BTreeMap::<Key, Vec<Address>>::new(), Vec::new());
+        self.groups_among(name, documents, None)
+    }
+
+    /// Like [`groups`](Self::groups), but may omit the groups whose keys are not listed.
+    pub fn groups_among(
+        self,
+        name: &str,
+        documents: &[Address],
+        wanted: Option<&[Key]>,
+    ) -> Result<BTreeMap<Key, Vec<Address>>, Error> {
+        self.groupable(name)?;
+        let mut groups = BTreeMap::<Key, Vec<Address>>::new();
+        let mut missing = Vec::new();
         for (field, run) in self.by_part(name, documents) {
             super::stop::check()?;
-            let mut pairs = Vec::with_capacity(run.len());
-            each_code(
-                field.map(|(_, here)| here),
-                run,
-                |address, code| match code {
-                    Some(code) => pairs.push((code, address)),
-                    None => missing.push(address),
-                },
-            );
-            let Some((field, here)) = field else { continue };
-            pairs.sort_by_key(|(code, _)| *code);
-            pairs.dedup();
-            let alike = || pairs.chunk_by(|one, next| one.0 == next.0);
-            let codes: Vec<u64> = alike().map(|group| group[0].0).collect();
-            for (key, group) in Key::decode(field, here, &codes)?.into_iter().zip(alike()) {
-                groups
-                    .entry(key)
-                    .or_default()
-                    .extend(group.iter().map(|(_, address)| address));
+            match field {
+                None => missing.extend(run),
+                Some((field, here)) if field.slot == 0 || field.kind == Kind::Text => {
+                    missing.extend(group_by_terms(here, run, &mut groups)?)
+                }
+                Some((field, here)) => {
+                    let wanted = wanted.zip(here.keywords.as_ref()).map(|(keys, keywords)| {
+                        let ordinals = keys.iter().filter_map(|key| {
+                            keywords.dictionary().term_ord(key.to_string()).transpose()
+                        });
+                        ordinals.collect::<Result<BTreeSet<u64>, _>>()
+                    });
+                    let wanted = wanted.transpose()?;
+                    let mut by_code = FnvHashMap::<u64, Option<Vec<Address>>>::default();
+                    missing.extend(each_distinct_code(Some(here), run, |address, code| {
+                        let group = by_code.entry(code).or_insert_with(|| {
+                            wanted
+                                .as_ref()
+                                .is_none_or(|wanted| wanted.contains(&code))
+                                .then(Vec::new)
+                        });
+                        group.iter_mut().for_each(|group| group.push(address));
+                    }));
+                    let mut found: Vec<_> = by_code
+                        .into_iter()
+                        .filter_map(|(code, group)| Some((code, group?)))
+                        .collect();
+                    found.sort_unstable_by_key(|(code, _)| *code);
+                    let (codes, found): (Vec<u64>, Vec<_>) = found.into_iter().unzip();
+                    for (key, group) in Key::decode(field, here, &codes)?.into_iter().zip(found) {
+                        groups.entry(key).or_default().extend(group);
+                    }
+                }
             }
-            if groups.len() > MAX_GROUPS {
-                return Err(format!("the matching documents exceed the limit of {MAX_GROUPS} distinct values in [{name}]").into());
-            }
+            check_groups(name, groups.len())?;
         }
         groups.extend((!missing.is_empty()).then_some((Key::Missing, missing)));
         Ok(groups)
     }
+}
+
+fn check_groups(name: &str, count: usize) -> Result<(), Error> {
+    if count > MAX_GROUPS {
+        return Err(format!(
+            "the matching documents exceed the limit of {MAX_GROUPS} distinct values in [{name}]"
+        )
+        .into());
+    }
+    Ok(())
+}
+
+/// Sorts counts by key, and adds those of equal keys. The sort takes advantage of each part's sorted run.
+fn add_up(counts: &mut Vec<(Key, u64)>) {
+    counts.sort_by(|(one, _), (other, _)| one.cmp(other));
+    counts.dedup_by(|(key, count), (kept, sum)| {
+        *sum += if key == kept { *count } else { 0 };
+        key == kept
+    });
+}
+
+/// Returns the distinct codes in ascending order, each with its frequency.
+fn tally(mut codes: Vec<u64>) -> Vec<(u64, u64)> {
+    let (low, high) = codes.iter().fold((u64::MAX, 0), |(low, high), code| {
+        (low.min(*code), high.max(*code))
+    });
+    if low > high || high - low > 4 * codes.len() as u64 {
+        codes.sort_unstable();
+        return codes
+            .chunk_by(PartialEq::eq)
+            .map(|run| (run[0], run.len() as u64))
+            .collect();
+    }
+    let mut counts = vec![0_u32; (high - low) as usize + 1];
+    codes
+        .iter()
+        .for_each(|code| counts[(code - low) as usize] += 1);
+    (low..=high)
+        .zip(counts)
+        .filter(|(_, count)| *count > 0)
+        .map(|(code, count)| (code, count.into()))
+        .collect()
+}
+
+/// Groups documents of one part by reading all postings of a field. Returns those without terms.
+fn group_by_terms(
+    field: &PartField,
+    run: &[Address],
+    groups: &mut BTreeMap<Key, Vec<Address>>,
+) -> Result<Vec<Address>, Error> {
+    let mut has_terms = vec![false; run.len()];
+    Selector::prefix("").each(field, &mut |text, term| {
+        let mut group = Vec::new();
+        field.each_with(term, |doc| {
+            if let Ok(place) = run.binary_search_by_key(&doc, |address| address.doc) {
+                has_terms[place] = true;
+                group.push(run[place]);
+            }
+        })?;
+        if !group.is_empty() {
+            groups
+                .entry(Key::Text(text.to_owned()))
+                .or_default()
+                .extend(group);
+        }
+        Ok(())
+    })?;
+    Ok(run
+        .iter()
+        .zip(has_terms)
+        .filter(|(_, has_terms)| !has_terms)
+        .map(|(address, _)| *address)
+        .collect())
+}
+
+/// Visits each code of each document once. Returns the documents without codes.
+fn each_distinct_code(
+    field: Option<&PartField>,
+    documents: &[Address],
+    mut visit: impl FnMut(Address, u64),
+) -> Vec<Address> {
+    let mut missing = Vec::new();
+    let Some(column) = field
+        .and_then(|field| field.column.as_ref())
+        .filter(|column| column.get_cardinality().is_multivalue())
+    else {
+        each_code(field, documents, |address, code| match code {
+            Some(code) => visit(address, code),
+            None => missing.push(address),
+        });
+        return missing;
+    };
+    let mut codes = Vec::new();
+    for address in documents {
+        codes.extend(column.values_for_doc(address.doc));
+        missing.extend(codes.is_empty().then_some(*address));
+        codes.sort_unstable();
+        codes.dedup();
+        codes.drain(..).for_each(|code| visit(*address, code));
+    }
+    missing
 }
 
 fn each_code(
@@ -248,6 +468,23 @@ fn each_code(
     mut visit: impl FnMut(Address, Option<u64>),
 ) {
     let column = field.and_then(|field| field.column.as_ref());
+    if let Some(column) = column.filter(|column| column.get_cardinality().is_full()) {
+        // Reading in batches avoids a dynamic call for each value.
+        let (mut docs, mut codes) = ([0; BATCH], [0; BATCH]);
+        for batch in documents.chunks(BATCH) {
+            docs.iter_mut()
+                .zip(batch)
+                .for_each(|(doc, address)| *doc = address.doc);
+            column
+                .values
+                .get_vals(&docs[..batch.len()], &mut codes[..batch.len()]);
+            batch
+                .iter()
+                .zip(&codes)
+                .for_each(|(address, code)| visit(*address, Some(*code)));
+        }
+        return;
+    }
     for address in documents {
         let mut codes = column
             .into_iter()

@@ -1,15 +1,19 @@
 //! All indexes of a node.
 
+mod aliases;
 mod names;
 mod parts;
+mod quarantine;
 mod saved;
+mod templates;
 
 use crate::{
-    Action, Command, Definition, Document, Done, Error, ErrorKind, ExtendedCommand, IndexInfo,
-    Mutant, View, Write, WriteOptions, Written,
+    Action, Command, ConditionalWrite, Definition, Document, Done, Error, ErrorKind,
+    ExtendedCommand, IndexInfo, Mutant, TemplateKind, View, Written,
     definition::Format,
+    edition::Edition,
     files::Files,
-    index::{Head, Index},
+    index::{Deferred, Head, ID_TIME_SHIFT, Index},
     options::Options,
     reading,
 };
@@ -19,7 +23,7 @@ use holdfast_segments::Segments;
 pub use names::Absent;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+use std::{borrow::Cow, collections::BTreeMap, path::PathBuf, sync::Arc};
 
 /// The maximum number of indexes.
 const MAX_INDEXES: usize = 1000;
@@ -72,6 +76,19 @@ pub struct Store {
     files: Files,
     indexes: BTreeMap<String, Index>,
     common: Common,
+    later: Later,
+    /// Whether a corrupt file quarantines its index instead of failing the store.
+    quarantines: bool,
+}
+
+/// The common state that data version 22 added.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Later {
+    is_upgraded: bool,
+    /// The JSON of each template.
+    templates: BTreeMap<(TemplateKind, String), String>,
+    /// The JSON of the alias filter for each index of a pin, if any index has one.
+    pin_filters: BTreeMap<u64, Vec<Option<String>>>,
 }
 
 /// The state that is not specific to an index.
@@ -98,7 +115,7 @@ struct Pin {
 impl Common {
     /// Generates an id. Ids are derived from the time, so that those of two clusters are unlikely to collide.
     fn next_id(&mut self) -> u64 {
-        self.last_id = (self.last_id + 1).max((self.now as u64) << 18);
+        self.last_id = (self.last_id + 1).max((self.now as u64) << ID_TIME_SHIFT);
         self.last_id
     }
 
@@ -106,17 +123,6 @@ impl Common {
         self.pins.get_mut(&pin).ok_or_else(|| {
             ErrorKind::NoPin.because("No search context found: it has expired or was closed")
         })
-    }
-}
-
-impl Done {
-    /// Records the result of a write. A storage error aborts the command.
-    fn record(&mut self, written: Result<Written, Error>) -> Result<(), Error> {
-        match written {
-            Err(error) if error.kind == ErrorKind::Storage => return Err(error),
-            written => self.written.push(written),
-        }
-        Ok(())
     }
 }
 
@@ -170,9 +176,48 @@ impl Store {
                     store.define(names, &parse(definition)?, Format::Extended)?
                 }
                 ExtendedCommand::Write(writes) => {
-                    for (write, options) in writes {
-                        done.record(store.write_bounded(disk, write, options)?)?;
+                    for (write, options) in writes.iter().cloned() {
+                        done.written.push(store.write_bounded(
+                            disk,
+                            &ConditionalWrite {
+                                options,
+                                ..write.into()
+                            },
+                        )?);
                     }
+                }
+                ExtendedCommand::Upgrade => store.upgrade(),
+                _ if !store.later.is_upgraded => {
+                    return Err("the store has not been upgraded".to_owned().into());
+                }
+                ExtendedCommand::ConditionalWrite(writes) => {
+                    for write in writes {
+                        done.written.push(store.write_bounded(disk, write)?);
+                    }
+                }
+                ExtendedCommand::Alias(actions) => store.apply_alias_actions(actions)?,
+                ExtendedCommand::Rollover(name, definition, actions) => {
+                    store.create(name, &parse(definition)?, Format::Extended)?;
+                    store
+                        .apply_alias_actions(actions)
+                        .inspect_err(|_| drop(store.indexes.remove(name)))?;
+                }
+                ExtendedCommand::Close(names) | ExtendedCommand::Open(names) => {
+                    for name in store.resolve(names, Absent::Refused)? {
+                        let index = store.index(&name)?;
+                        Arc::make_mut(&mut index.definition).state.is_closed =
+                            matches!(command, ExtendedCommand::Close(_));
+                        index.forget_view();
+                    }
+                }
+                ExtendedCommand::PutTemplate(kind, name, body) => {
+                    store.put_template(*kind, name, body)?
+                }
+                ExtendedCommand::CreateTemplate(kind, name, body) => {
+                    store.create_template(*kind, name, body)?
+                }
+                ExtendedCommand::DeleteTemplates(kind, pattern) => {
+                    store.delete_templates(*kind, pattern)?
                 }
             }
             Ok(done)
@@ -183,7 +228,20 @@ impl Store {
     /// commands.
     pub fn is_extended(&self) -> bool {
         let mut indexes = self.indexes.values();
-        indexes.any(|index| index.definition.extended_from.is_some())
+        self.is_upgraded() || indexes.any(|index| index.definition.extended_from.is_some())
+    }
+
+    /// Returns whether [`ExtendedCommand::Upgrade`] has been applied.
+    pub fn is_upgraded(&self) -> bool {
+        self.later.is_upgraded
+    }
+
+    fn upgrade(&mut self) {
+        if !std::mem::replace(&mut self.later.is_upgraded, true) {
+            self.indexes
+                .values_mut()
+                .for_each(|index| index.define(index.definition.upgraded()));
+        }
     }
 
     fn step(
@@ -210,10 +268,17 @@ impl Store {
                 self.define(names, &parse(definition)?, Format::Original)?
             }
             Command::Drop(names) => self.drop_indexes(names)?,
-            Command::Alias(changes) => self.change_aliases(changes)?,
+            Command::Alias(changes) => self.change_aliases(
+                changes
+                    .iter()
+                    .map(|change| (change.clone(), Default::default()))
+                    .collect(),
+                &[],
+            )?,
             Command::Write(writes) => {
                 for write in writes {
-                    done.record(self.write_bounded(disk, write, &WriteOptions::default())?)?;
+                    done.written
+                        .push(self.write_bounded(disk, &write.clone().into())?);
                 }
             }
             Command::Pin(names, keep) => {
@@ -249,13 +314,19 @@ impl Store {
         if self.indexes.len() == MAX_INDEXES {
             return Err(format!("too many indexes: the limit is {MAX_INDEXES}").into());
         }
-        let options = Options::of("index definition", definition)?;
-        let definition = Definition::empty().changed_in(
+        let edition = if self.is_upgraded() {
+            Edition::Current
+        } else {
+            Edition::Original
+        };
+        let composed = self.with_templates(name, definition)?;
+        let options = Options::of("index definition", &composed)?;
+        let definition = Definition::empty(edition).changed_in(
             format,
             options.value("settings"),
             options.value("mappings"),
         )?;
-        let aliases = names::first_aliases(name, options.value("aliases"))?;
+        let aliases = aliases::of_new_index(name, options.value("aliases"), edition)?;
         options.finish()?;
         let index = Index::new(
             Head::new(self.common.next_id(), name),
@@ -263,7 +334,7 @@ impl Store {
             self.options.mutant,
         );
         self.indexes.insert(name.to_owned(), index);
-        self.change_aliases(&aliases)
+        self.change_aliases(aliases, &[])
             .inspect_err(|_| drop(self.indexes.remove(name)))
     }
 
@@ -281,7 +352,13 @@ impl Store {
             .into_iter()
             .zip(&names)
         {
-            self.index(name)?.define(definition);
+            let index = self.index(name)?;
+            match &mut index.quarantine {
+                Some(quarantine) => quarantine
+                    .deferred
+                    .push(Deferred::Define(change.to_string())),
+                None => index.define(definition),
+            }
         }
         Ok(())
     }
@@ -290,58 +367,102 @@ impl Store {
         names
             .iter()
             .try_for_each(|name| self.index(name).map(drop))?;
-        let parts = names
-            .iter()
-            .filter_map(|name| self.indexes.remove(name))
-            .flat_map(|index| index.parts);
-        parts
-            .filter_map(|held| held.file)
-            .for_each(|file| self.segments.forget(file));
+        for index in names.iter().filter_map(|name| self.indexes.remove(name)) {
+            index
+                .files()
+                .for_each(|(file, _)| self.segments.forget(file));
+        }
         Ok(())
     }
 
     /// Writes a document, and indexes the buffers if they are full. Analysis can make a command's documents hundreds of
     /// times larger than their source.
+    ///
+    /// The outer error is a storage error, which aborts the command.
     fn write_bounded(
         &mut self,
         disk: &mut dyn Disk,
-        write: &Write,
-        options: &WriteOptions,
+        write: &ConditionalWrite,
     ) -> Result<Result<Written, Error>, Error> {
-        let written = reading(disk, || self.write(write, options));
+        let (name, id, write) = match self.route(write) {
+            Ok(routed) => routed,
+            Err(error) => return Ok(Err(error)),
+        };
+        let written = self.write_to(disk, &name, &id, &write, self.common.now)?;
         if self.is_buffer_full() {
             self.tidy(disk)?;
         }
         Ok(written)
     }
 
-    fn write(&mut self, write: &Write, options: &WriteOptions) -> Result<Written, Error> {
-        let alias = self.behind_alias(&write.index)?;
-        let (name, now) = (alias.as_ref().unwrap_or(&write.index), self.common.now);
-        if !self.indexes.contains_key(name)
-            && !matches!(write.action, Action::Delete | Action::Update(_, None))
-        {
-            self.create(name, &Value::Null, Format::Original)?;
+    /// Finds or creates the index for a write. Returns its name, the document's id, and the write with the routing of its
+    /// alias.
+    fn route<'a>(
+        &mut self,
+        conditional: &'a ConditionalWrite,
+    ) -> Result<(String, String, Cow<'a, ConditionalWrite>), Error> {
+        let write = &conditional.write;
+        let behind_alias = self.behind_alias(&write.index)?;
+        if conditional.requires_alias && behind_alias.is_none() {
+            let message = format!(
+                "no such index [{0}] and [require_alias] request flag is [true] and [{0}] is not an alias",
+                write.index
+            );
+            return Err(Error {
+                message,
+                ..Error::no_index(&write.index)
+            });
+        }
+
+        let name = behind_alias.unwrap_or_else(|| write.index.clone());
+        let needs_index = conditional.external_version.is_some()
+            || !matches!(write.action, Action::Delete | Action::Update(_, None));
+        if needs_index && !self.indexes.contains_key(&name) {
+            self.create(&name, &Value::Null, Format::Original)?;
         }
         let id = write
             .id
             .clone()
             .unwrap_or_else(|| format!("{:016x}", self.common.next_id()));
-        self.index(name)?.write(&id, write, options, now)
+
+        let definition = &self.index(&name)?.definition;
+        if definition.is_closed() {
+            return Err(Error::closed(&name));
+        }
+        let mut routed = Cow::Borrowed(conditional);
+        if let Some(routing) = definition
+            .alias_options(&write.index)
+            .and_then(|options| options.get("index_routing")?.as_str())
+        {
+            routed
+                .to_mut()
+                .options
+                .routing
+                .get_or_insert_with(|| routing.to_owned());
+        }
+        Ok((name, id, routed))
     }
 
     fn pin(&mut self, names: &str, until: i64) -> Result<u64, Error> {
         if self.common.pins.len() == MAX_PINS {
             return Err(format!("too many open scrolls and points in time: the limit is {MAX_PINS}; close those no longer in use").into());
         }
-        let heads = self
-            .resolve(names, Absent::Refused)?
-            .into_iter()
-            .map(|name| &self.indexes[&name].head);
+        let open = self.resolve_open(names, Absent::Refused)?;
+        let filters: Vec<_> = open
+            .iter()
+            .map(|name| {
+                self.alias_filter(name, names)
+                    .map(|filter| filter.to_string())
+            })
+            .collect();
+        let heads = open.iter().map(|name| &self.indexes[name].head);
         let versions = heads
             .map(|head| (head.name.clone(), head.id, head.version))
             .collect();
         let id = self.common.next_id();
+        if filters.iter().any(Option::is_some) {
+            self.later.pin_filters.insert(id, filters);
+        }
         self.common.pins.insert(
             id,
             Pin {
@@ -356,6 +477,9 @@ impl Store {
     fn expire(&mut self) {
         let now = self.common.now;
         self.common.pins.retain(|_, pin| pin.until > now);
+        self.later
+            .pin_filters
+            .retain(|pin, _| self.common.pins.contains_key(pin));
         // Later pins have later versions. In reverse order, the oldest version is inserted last and wins.
         let pins = self
             .common
@@ -408,6 +532,22 @@ impl Store {
         reading(disk, || self.indexes[&name].get(id)).map(|document| (name, document))
     }
 
+    /// Returns the definition of the single index that a name resolves to.
+    pub fn definition(&self, name: &str) -> Result<Arc<Definition>, Error> {
+        Ok(self.indexes[&self.only(name)?].definition.clone())
+    }
+
+    /// Returns the routing that the latest document with this id was written with.
+    pub fn routing(
+        &self,
+        disk: &mut dyn Disk,
+        name: &str,
+        id: &str,
+    ) -> Result<Option<String>, Error> {
+        let name = self.only(name)?;
+        reading(disk, || self.indexes[&name].routing_of(id))
+    }
+
     /// Returns a version of an index, or its newest one.
     pub fn view(
         &mut self,
@@ -415,21 +555,36 @@ impl Store {
         name: &str,
         version: Option<u64>,
     ) -> Result<Arc<View>, Error> {
-        let name = self.only(name)?;
-        self.seal(disk, &name)?;
-        self.index(&name)?.view(version)
+        let index = self.only(name)?;
+        let filter = self.alias_filter(&index, name);
+        self.filtered_view(disk, &index, version, filter)
     }
 
-    /// Returns the newest versions of the named indexes.
+    fn filtered_view(
+        &mut self,
+        disk: &mut dyn Disk,
+        name: &str,
+        version: Option<u64>,
+        filter: Option<Value>,
+    ) -> Result<Arc<View>, Error> {
+        self.index(name)?.check_readable()?;
+        self.seal(disk, name)?;
+        let view = self.index(name)?.view(version)?;
+        Ok(filter.map_or(view.clone(), |filter| {
+            Arc::new(view.with_alias_filter(filter))
+        }))
+    }
+
+    /// Returns the newest versions of the named indexes. Patterns skip closed indexes.
     pub fn views(
         &mut self,
         disk: &mut dyn Disk,
         names: &str,
         absent: Absent,
     ) -> Result<Vec<Arc<View>>, Error> {
-        self.resolve(names, absent)?
-            .iter()
-            .map(|name| self.view(disk, name, None))
+        let open = self.resolve_open(names, absent)?;
+        open.iter()
+            .map(|name| self.filtered_view(disk, name, None, self.alias_filter(name, names)))
             .collect()
     }
 
@@ -439,11 +594,25 @@ impl Store {
         disk: &mut dyn Disk,
         pin: u64,
     ) -> Result<(Vec<Arc<View>>, String), Error> {
+        let mut filters = self
+            .later
+            .pin_filters
+            .get(&pin)
+            .cloned()
+            .unwrap_or_default()
+            .into_iter();
         let pin = self.common.pin(pin)?.clone();
         let views =
             pin.versions.iter().map(
                 |(name, id, version)| match self.index(name)?.head.id == *id {
-                    true => self.view(disk, name, Some(*version)),
+                    true => {
+                        let filter = filters
+                            .next()
+                            .flatten()
+                            .map(|filter| parse(&filter))
+                            .transpose()?;
+                        self.filtered_view(disk, name, Some(*version), filter)
+                    }
                     false => Err(Error::no_index(name)),
                 },
             );

@@ -2,14 +2,10 @@
 
 use super::Store;
 use crate::{
-    AliasChange, Error, ErrorKind,
-    options::{Options, excerpt, fits},
+    Error, ErrorKind,
+    options::{excerpt, fits},
 };
-use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The maximum number of aliases per index.
-const MAX_ALIASES: usize = 1000;
+use std::collections::BTreeSet;
 
 /// The handling of a name that matches no index. A wildcard pattern is always allowed to match nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +38,7 @@ impl Error {
     }
 }
 
-fn check_name(name: &str) -> Result<(), Error> {
+pub(super) fn check_name(name: &str) -> Result<(), Error> {
     let is_odd = |letter: char| {
         letter.is_uppercase()
             || letter.is_whitespace()
@@ -61,25 +57,6 @@ fn check_name(name: &str) -> Result<(), Error> {
         ))),
         false => Ok(()),
     }
-}
-
-/// Reads the `aliases` of a new index.
-pub(super) fn first_aliases(index: &str, aliases: &Value) -> Result<Vec<AliasChange>, String> {
-    let read = |(alias, options): (&str, _)| {
-        let options = Options::of(alias, options)?;
-        let takes_writes = options.flag("is_write_index")?;
-        options.finish().map(|()| AliasChange {
-            indexes: index.to_owned(),
-            alias: alias.to_owned(),
-            adds: true,
-            takes_writes,
-        })
-    };
-    Options::of("aliases", aliases)?
-        .others()
-        .into_iter()
-        .map(read)
-        .collect()
 }
 
 impl Store {
@@ -113,6 +90,24 @@ impl Store {
         Ok(found.into_iter().cloned().collect())
     }
 
+    /// Like [`resolve`](Self::resolve), without closed indexes. One that is named exactly is treated as absent.
+    pub(super) fn resolve_open(&self, names: &str, absent: Absent) -> Result<Vec<String>, Error> {
+        let mut found = self.resolve(names, absent)?;
+        let mut closed = found
+            .extract_if(.., |name| self.indexes[name].definition.is_closed())
+            .collect::<Vec<_>>()
+            .into_iter();
+        let is_named = |index: &String| {
+            names
+                .split(',')
+                .any(|name| name == index || self.indexes[index].head.aliases.contains_key(name))
+        };
+        match closed.find(is_named).filter(|_| absent == Absent::Refused) {
+            Some(name) => Err(Error::closed(&name)),
+            None => Ok(found),
+        }
+    }
+
     /// Resolves a name to exactly one index.
     pub(super) fn only(&self, name: &str) -> Result<String, Error> {
         let mut names = self.resolve(name, Absent::Refused)?;
@@ -124,6 +119,11 @@ impl Store {
             )
             .into()),
         }
+    }
+
+    /// Returns the name of the index that takes the writes to a name.
+    pub fn write_index(&self, name: &str) -> Result<String, Error> {
+        Ok(self.behind_alias(name)?.unwrap_or_else(|| name.to_owned()))
     }
 
     /// Returns the write index of an alias, or `None` if the name is not an alias.
@@ -154,49 +154,5 @@ impl Store {
             true => Ok(()),
             false => Err(ErrorKind::Exists.because(format!("index [{name}] already exists"))),
         }
-    }
-
-    pub(super) fn change_aliases(&mut self, changes: &[AliasChange]) -> Result<(), Error> {
-        let mut all: BTreeMap<_, _> = self
-            .indexes
-            .iter()
-            .map(|(name, index)| (name.clone(), index.head.aliases.clone()))
-            .collect();
-        for change @ AliasChange { alias, .. } in changes {
-            for name in self.resolve(&change.indexes, Absent::Refused)? {
-                let aliases = all.entry(name).or_default();
-                aliases.retain(|known, _| !fits(alias, known));
-                if !change.adds {
-                    continue;
-                }
-                check_name(alias)?;
-                if self.indexes.contains_key(alias) {
-                    return Err(ErrorKind::Exists.because(format!(
-                        "cannot create alias [{alias}]: an index with that name exists"
-                    )));
-                }
-                if aliases.len() == MAX_ALIASES {
-                    return Err(
-                        format!("too many aliases: the limit is {MAX_ALIASES} per index").into(),
-                    );
-                }
-                aliases.insert(alias.clone(), change.takes_writes);
-            }
-        }
-        let mut written = BTreeSet::new();
-        if let Some((alias, _)) = all
-            .values()
-            .flatten()
-            .find(|(alias, takes_writes)| **takes_writes == Some(true) && !written.insert(*alias))
-        {
-            return Err(format!("alias [{alias}] would have more than one write index").into());
-        }
-        for (index, aliases) in self.indexes.values_mut().zip(all.into_values()) {
-            if index.head.aliases != aliases {
-                index.head.aliases = aliases;
-                index.forget_view();
-            }
-        }
-        Ok(())
     }
 }

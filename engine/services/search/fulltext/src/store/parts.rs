@@ -171,7 +171,7 @@ impl Store {
     pub(super) fn part_files(&self) -> impl Iterator<Item = Segment> {
         self.indexes
             .values()
-            .flat_map(|index| &index.parts)
-            .filter_map(|held| held.file)
+            .flat_map(|index| index.files())
+            .map(|(file, _)| file)
     }
 }

@@ -1,10 +1,10 @@
 //! The on-disk form of the store: a set of segments, the first of which describes the others.
 
-use super::{Common, Store, StoreOptions};
+use super::{Common, Later, Store, StoreOptions};
 use crate::{
-    Absent, Definition, Error, Mutant,
+    Definition, Error, Mutant,
     files::Files,
-    index::{Deletion, Head, Held, Index},
+    index::{Deferred, Deletion, Head, Held, Index, Quarantine, Tombstones},
     reading,
 };
 use fnv::FnvHasher;
@@ -16,6 +16,28 @@ use std::{collections::BTreeMap, hash::Hasher};
 
 /// The manifest note that identifies the format.
 const FORMAT: &[u8] = b"HFTEXT1";
+/// The note of a state that is followed by [`Later`], and a [`LaterIndex`] for each index.
+const LATER_FORMAT: &[u8] = b"HFTEXT2";
+
+/// The state of an index that data version 22 added.
+#[derive(Default, Serialize, Deserialize)]
+struct LaterIndex {
+    tombstones: Tombstones,
+    deferred: Vec<Deferred>,
+}
+
+impl LaterIndex {
+    fn of(index: &Index) -> LaterIndex {
+        let deferred = index
+            .quarantine
+            .iter()
+            .flat_map(|quarantine| &quarantine.deferred);
+        LaterIndex {
+            tombstones: index.tombstones.clone(),
+            deferred: deferred.cloned().collect(),
+        }
+    }
+}
 
 #[derive(Serialize, Deserialize)]
 struct SavedIndex {
@@ -41,9 +63,8 @@ impl SavedIndex {
                 .map(|field| field.name.clone())
                 .collect(),
             parts: index
-                .parts
-                .iter()
-                .map(|held| held.deletions.clone())
+                .files()
+                .map(|(_, deletions)| deletions.clone())
                 .collect(),
         }
     }
@@ -65,6 +86,23 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
 impl Store {
     /// Opens the store in its last saved state, or an empty one.
     pub fn open(disk: &mut dyn Disk, options: StoreOptions) -> Result<Store, SegmentsError> {
+        Store::unloaded(disk, options)?.loaded(disk)
+    }
+
+    /// Like [`open`](Self::open), but a corrupt part makes only its own index unavailable. Use it where no other replica can
+    /// supply the file.
+    pub fn open_with_quarantine(
+        disk: &mut dyn Disk,
+        options: StoreOptions,
+    ) -> Result<Store, SegmentsError> {
+        Store {
+            quarantines: true,
+            ..Store::unloaded(disk, options)?
+        }
+        .loaded(disk)
+    }
+
+    fn unloaded(disk: &mut dyn Disk, options: StoreOptions) -> Result<Store, SegmentsError> {
         let segments = Segments::open(
             disk,
             Options {
@@ -73,17 +111,22 @@ impl Store {
                 mutant: None,
             },
         )?;
-        let mut store = Store {
+        Ok(Store {
             files: Files::new(options.cache_bytes),
             options,
             segments,
             indexes: BTreeMap::new(),
             common: Common::default(),
-        };
-        match store.load(disk) {
-            Ok(()) => Ok(store),
+            later: Later::default(),
+            quarantines: false,
+        })
+    }
+
+    fn loaded(mut self, disk: &mut dyn Disk) -> Result<Store, SegmentsError> {
+        match self.load(disk) {
+            Ok(()) => Ok(self),
             Err(error) => {
-                store.close(disk);
+                self.close(disk);
                 Err(error)
             }
         }
@@ -101,26 +144,55 @@ impl Store {
         let unreadable = || {
             std::io::Error::other("the indexes were written by a newer version: upgrade this node")
         };
-        let saved: Option<(Common, Vec<SavedIndex>)> = postcard::from_bytes(&bytes?)
-            .ok()
-            .filter(|_| version.note == FORMAT);
-        let (common, indexes) = saved.ok_or_else(unreadable)?;
-        self.common = common;
+        let bytes = bytes?;
+        let ((common, indexes), rest): ((Common, Vec<SavedIndex>), _) =
+            postcard::take_from_bytes(&bytes).map_err(|_| unreadable())?;
+        let (later, later_indexes): (Later, Vec<LaterIndex>) = match &version.note[..] {
+            FORMAT => Default::default(),
+            LATER_FORMAT => postcard::from_bytes(rest).map_err(|_| unreadable())?,
+            _ => return Err(unreadable().into()),
+        };
+        (self.common, self.later) = (common, later);
+
+        let mut later_indexes = later_indexes.into_iter();
         for saved in indexes {
+            let name = saved.head.name.clone();
+            let LaterIndex {
+                tombstones,
+                deferred,
+            } = later_indexes.next().unwrap_or_default();
             let mut index = Index::new(
                 saved.head.clone(),
                 saved.definition().ok_or_else(unreadable)?,
                 self.options.mutant,
             );
-            for deletions in saved.parts {
-                let file = files.next().ok_or_else(unreadable)?;
-                index.parts.push(Held::new(
-                    self.open_part(disk, file, &index.definition)?,
-                    Some(file),
-                    deletions,
-                ));
+            index.tombstones = tombstones;
+            let parts = saved
+                .parts
+                .into_iter()
+                .map(|deletions| Some((files.next()?, deletions)));
+            let parts: Vec<_> = parts.collect::<Option<_>>().ok_or_else(unreadable)?;
+            let opened = parts.iter().map(|(file, deletions)| {
+                Ok(Held::new(
+                    self.open_part(disk, *file, &index.definition)?,
+                    Some(*file),
+                    deletions.clone(),
+                ))
+            });
+            match opened.collect() {
+                Ok(parts) => index.parts = parts,
+                Err(cause @ SegmentsError::Damaged { .. }) if self.quarantines => {
+                    index.quarantine = Some(Quarantine {
+                        unopened: parts,
+                        ..Quarantine::new(&name, &cause)
+                    });
+                    self.files.clear_damage();
+                }
+                Err(error) => return Err(error),
             }
-            self.indexes.insert(saved.head.name, index);
+            self.indexes.insert(name.clone(), index);
+            self.apply_deferred(disk, &name, deferred)
+                .map_err(|error| self.cause(&error))?;
         }
         Ok(())
     }
@@ -138,8 +210,16 @@ impl Store {
                 .flat_map(|index| &mut index.parts)
                 .for_each(Vec::clear);
         }
+        let later: Vec<LaterIndex> = self.indexes.values().map(LaterIndex::of).collect();
+        let mut state = encode(&(&self.common, indexes));
+        let mut format = FORMAT;
+        if self.is_upgraded() || later.iter().any(|index| !index.deferred.is_empty()) {
+            state.extend(encode(&(&self.later, later)));
+            format = LATER_FORMAT;
+        }
+
         let mut writer = self.segments.create(disk)?;
-        if let Err(error) = writer.write(disk, &encode(&(&self.common, indexes))) {
+        if let Err(error) = writer.write(disk, &state) {
             self.segments.abandon(disk, writer);
             return Err(error.into());
         }
@@ -147,7 +227,7 @@ impl Store {
             .into_iter()
             .chain(self.part_files())
             .collect();
-        self.segments.commit(disk, files, FORMAT.to_vec())?;
+        self.segments.commit(disk, files, format.to_vec())?;
         self.files.close_unused(disk);
         Ok(())
     }
@@ -171,13 +251,24 @@ impl Store {
     pub fn digest(&mut self, disk: &mut dyn Disk) -> Result<u64, Error> {
         let mut hash = FnvHasher::default();
         hash.write(&encode(&self.common));
-        for view in self.views(disk, "*", Absent::Skipped)? {
+        if self.is_upgraded() {
+            hash.write(&encode(&(
+                &self.later,
+                Vec::from_iter(self.indexes.values().map(LaterIndex::of)),
+            )));
+        }
+        for name in Vec::from_iter(self.indexes.keys().cloned()) {
+            self.check_intact(&name)?;
+            self.seal(disk, &name)?;
+            let view = self.index(&name)?.view(None)?;
             hash.write(&encode(&SavedIndex {
                 parts: Vec::new(),
                 ..SavedIndex::of(&self.indexes[&view.name])
             }));
             for (part, live) in &view.parts {
-                for doc in (0..part.documents()).filter(|doc| !live.hidden.has(*doc)) {
+                for doc in (0..part.documents())
+                    .filter(|doc| !live.hidden.has(*doc) && part.level_of(*doc).is_none())
+                {
                     let document = reading(disk, || part.document(doc))?;
                     hash.write(&encode(&(
                         document.id,

@@ -1,51 +1,202 @@
 //! Aggregations. Each receives a list of documents, and passes subsets to its sub-aggregations. All counts are exact.
 
+mod composite;
+mod filters;
 mod histogram;
 mod metrics;
+mod pipelines;
 mod ranges;
+mod source;
 mod terms;
 
-use super::{
-    hits::{Scope, Wanted},
-    query,
-};
+use super::hits::{Scope, Wanted};
 use holdfast_fulltext::{
-    Address, Context, Error, Field, Key, Kind,
-    date::Rounding,
+    Address, Clause, Error, Kind,
     lucene::Query,
-    options::{Options, instead},
+    options::{Options, instead, text_of},
 };
-use serde_json::{Map, Value, json};
-use std::{collections::BTreeMap, rc::Rc};
+use serde_json::{Map, Value};
+use source::Source;
 
-/// The number of filters whose matches are cached during a search.
-const KEPT_FILTERS: usize = 8;
-
-const KNOWN: [&str; 19] = [
-    "avg",
-    "cardinality",
+/// The aggregations whose result is a list of buckets.
+const MULTI_BUCKET: [&str; 12] = [
+    "adjacency_matrix",
+    "composite",
     "date_histogram",
     "date_range",
-    "extended_stats",
-    "filter",
     "filters",
-    "global",
+    "geo_distance",
     "histogram",
-    "max",
-    "min",
-    "missing",
-    "percentiles",
+    "ip_range",
+    "multi_terms",
     "range",
+    "rare_terms",
+    "terms",
+];
+const SINGLE_BUCKET: [&str; 5] = ["filter", "global", "missing", "nested", "reverse_nested"];
+const METRICS: [&str; 15] = [
+    "avg",
+    "cardinality",
+    "extended_stats",
+    "geo_bounds",
+    "geo_centroid",
+    "max",
+    "median_absolute_deviation",
+    "min",
+    "percentile_ranks",
+    "percentiles",
     "stats",
     "sum",
-    "terms",
     "top_hits",
     "value_count",
+    "weighted_avg",
 ];
+/// The field in which a document can state how many documents it summarizes.
+const DOC_COUNT: &str = "_doc_count";
+
+/// One aggregation of a request.
+#[derive(Clone, Copy)]
+struct Named<'a> {
+    name: &'a str,
+    kind: &'a str,
+    body: &'a Value,
+    /// The sub-aggregations.
+    inner: &'a Value,
+    meta: Option<&'a Value>,
+}
+
+fn read_named(all: &Value) -> Result<Vec<Named<'_>>, String> {
+    let read = |(name, one)| {
+        let one = Options::of(name, one)?;
+        let (inner, meta) = (one.either("aggs", "aggregations")?, one.get("meta"));
+        let (kind, body) = one.other("one aggregation type")?;
+        let known = [
+            &MULTI_BUCKET[..],
+            &SINGLE_BUCKET,
+            &METRICS,
+            &pipelines::PARENT,
+            &pipelines::SIBLING,
+        ];
+        match known.iter().position(|kinds| kinds.contains(&kind)) {
+            None => Err(format!(
+                "aggregation [{kind}] is not supported{}",
+                instead(kind, &known.concat())
+            )),
+            Some(2..) if !inner.is_null() => Err(format!(
+                "[{kind}] has no buckets and does not accept sub-aggregations"
+            )),
+            Some(_) => Ok(Named {
+                name,
+                kind,
+                body,
+                inner,
+                meta,
+            }),
+        }
+    };
+    Options::of("aggs", all)?
+        .others()
+        .into_iter()
+        .map(read)
+        .collect()
+}
+
+/// Checks that each aggregation has a parent that it can be used with.
+fn check_parents(all: &Value, parent: Option<&str>) -> Result<(), String> {
+    let has_buckets = parent.is_some_and(|parent| MULTI_BUCKET.contains(&parent));
+    for Named {
+        name, kind, inner, ..
+    } in read_named(all)?
+    {
+        if pipelines::PARENT.contains(&kind) && !has_buckets {
+            return Err(format!(
+                "{kind} aggregation [{name}] must be declared inside of another aggregation that has several buckets"
+            ));
+        }
+        if kind == "composite" && has_buckets {
+            return Err(format!(
+                "[composite] aggregation cannot be used with a parent aggregation of type [{}]",
+                parent.unwrap_or_default()
+            ));
+        }
+        check_parents(inner, Some(kind))?;
+    }
+    Ok(())
+}
+
+/// Computes the aggregations of a search.
+pub(super) fn of_search(
+    scope: Scope<'_>,
+    all: &Value,
+    documents: &[Address],
+) -> Result<Value, Error> {
+    check_parents(all, None)?;
+    of(scope, all, documents)
+}
+
+/// Computes named aggregations, except for the pipelines that their parent applies.
+fn of(scope: Scope<'_>, all: &Value, documents: &[Address]) -> Result<Value, Error> {
+    let all = read_named(all)?;
+    let mut answers = Map::new();
+    for named in all
+        .iter()
+        .filter(|named| !pipelines::is_pipeline(named.kind))
+    {
+        let aggregation = Aggregation {
+            scope,
+            kind: named.kind,
+            options: Options::of(named.kind, named.body)?,
+            inner: named.inner,
+            documents,
+        };
+        let answer = if named.kind == "filter" {
+            aggregation.bucket(&aggregation.matching(named.body)?)?
+        } else {
+            aggregation.answer()?
+        };
+        answers.insert(
+            scope.key(aggregation.type_name()?, named.name),
+            named.with_meta(answer),
+        );
+    }
+    let mut answers = answers.into();
+    pipelines::add_siblings(scope, &all, &mut answers)?;
+    Ok(answers)
+}
+
+impl Named<'_> {
+    fn with_meta(&self, mut answer: Value) -> Value {
+        if let Some(meta) = self.meta {
+            answer["meta"] = meta.clone();
+        }
+        answer
+    }
+}
+
+impl Scope<'_> {
+    fn has_weights(&self) -> bool {
+        self.search.0.iter().any(|view| {
+            view.definition
+                .field(DOC_COUNT)
+                .is_some_and(|field| matches!(field.kind, Kind::Whole(_)))
+        })
+    }
+
+    fn doc_count(&self, documents: &[Address]) -> Result<u64, Error> {
+        if !self.has_weights() {
+            return Ok(documents.len() as u64);
+        }
+        let mut count = 0_u64;
+        self.search.numbers(DOC_COUNT, documents, &mut |_, key| {
+            count = count.saturating_add(key.number().unwrap_or(1.0) as u64)
+        })?;
+        Ok(count)
+    }
+}
 
 /// One aggregation over a set of documents.
 struct Aggregation<'a> {
-    scope: &'a Scope<'a>,
+    scope: Scope<'a>,
     kind: &'a str,
     options: Options<'a>,
     /// The sub-aggregations for each bucket.
@@ -54,287 +205,137 @@ struct Aggregation<'a> {
     documents: &'a [Address],
 }
 
-/// The field that an aggregation reads.
-struct Source<'a> {
-    name: String,
-    /// `None` if no index has the field.
-    field: Option<&'a Field>,
-    context: Context,
-    /// The value used for documents that have none.
-    missing: Option<Key>,
-}
-
-/// Computes named aggregations.
-pub(super) fn of(scope: &Scope<'_>, all: &Value, documents: &[Address]) -> Result<Value, Error> {
-    let mut answers = Map::new();
-    for (name, one) in Options::of("aggs", all)?.others() {
-        let one = Options::of(name, one)?;
-        let (inner, meta) = (one.either("aggs", "aggregations")?, one.get("meta"));
-        let (kind, body) = one.other("one aggregation type")?;
-        let aggregation = Aggregation {
-            scope,
-            kind,
-            options: Options::of(kind, body)?,
-            inner,
-            documents,
-        };
-        let mut answer = if kind == "filter" {
-            aggregation.bucket(&aggregation.matching(body)?)?
-        } else {
-            aggregation.answer()?
-        };
-        if let Some(meta) = meta {
-            answer["meta"] = meta.clone();
-        }
-        answers.insert(scope.key(aggregation.type_name()?, name), answer);
-    }
-    Ok(answers.into())
-}
-
 impl<'a> Aggregation<'a> {
     fn answer(&self) -> Result<Value, Error> {
-        let (search, kind) = (self.scope.search, self.kind);
-        let answer = match kind {
-            "terms" => self.terms()?,
+        let mut answer = match self.kind {
+            "terms" | "rare_terms" => self.terms()?,
+            "multi_terms" => self.multi_terms()?,
+            "composite" => self.composite()?,
             "histogram" | "date_histogram" => self.histogram()?,
-            "range" | "date_range" => self.ranges()?,
+            "range" | "date_range" | "geo_distance" => self.ranges()?,
+            "ip_range" => self.ip_ranges()?,
             "filters" => self.filters()?,
-            "global" => self.bucket(&search.matches(&vec![Query::All; search.0.len()])?)?,
-            "missing" => self.bucket(&self.matching(&json!({"bool": {"must_not": {"exists": {"field": self.options.required("field")?}}}}))?)?,
-            _ if !KNOWN.contains(&kind) => return Err(format!("aggregation [{kind}] is not supported{}", instead(kind, &KNOWN)).into()),
-            _ if !self.inner.is_null() => return Err(format!("[{kind}] has no buckets and does not accept sub-aggregations").into()),
+            "adjacency_matrix" => self.adjacency_matrix()?,
+            "global" | "missing" | "nested" | "reverse_nested" => self.single_bucket()?,
             "top_hits" => self.top_hits()?,
             _ => self.metric()?,
         };
-        self.options.finish()?;
-        if answer["buckets"] == json!([]) || answer["buckets"] == json!({}) {
-            // Without buckets the sub-aggregations were never parsed, but they must be validated regardless of the
-            // documents.
-            of(self.scope, self.inner, &[])?;
+        if let Some(Value::Array(buckets)) = answer.get_mut("buckets") {
+            if buckets.is_empty() {
+                // Without buckets the sub-aggregations were never parsed, but they must be validated regardless of the documents.
+                of(self.scope, self.inner, &[])?;
+            }
+            pipelines::apply_to_buckets(self.scope, self.kind, &read_named(self.inner)?, buckets)?;
+            if self.is_keyed()? {
+                answer["buckets"] = buckets.drain(..).map(|bucket| self.keyed(bucket)).collect();
+            }
         }
+        self.options.finish()?;
         Ok(answer)
+    }
+
+    /// Returns whether the buckets are returned as an object.
+    fn is_keyed(&self) -> Result<bool, String> {
+        Ok(match self.kind {
+            "filters" => {
+                self.options.flag("keyed")? != Some(false)
+                    && self.options.value("filters").is_object()
+            }
+            "terms" | "rare_terms" | "multi_terms" | "composite" | "adjacency_matrix" => false,
+            _ => self.options.flag("keyed")? == Some(true),
+        })
+    }
+
+    fn keyed(&self, mut bucket: Value) -> (String, Value) {
+        let name =
+            text_of(bucket.get("key_as_string").unwrap_or(&bucket["key"])).unwrap_or_default();
+        if let Some(members) = bucket.as_object_mut().filter(|_| self.kind == "filters") {
+            members.remove("key");
+        }
+        (name, bucket)
     }
 
     /// Returns the type name used for `typed_keys`.
     fn type_name(&self) -> Result<&str, Error> {
+        let kind = || {
+            self.source().map(|source| {
+                source
+                    .field
+                    .map(|field| field.kind)
+                    .filter(|kind| kind.is_numeric())
+            })
+        };
         Ok(match self.kind {
-            "terms" => match self.source()?.field.map(|field| field.kind) {
-                Some(Kind::Keyword) | None => "sterms",
-                Some(Kind::Real) => "dterms",
-                Some(_) => "lterms",
-            },
+            _ if !self.scope.is_typed => "",
+            "terms" => kind()?.map_or("sterms", |kind| {
+                if kind == Kind::Real {
+                    "dterms"
+                } else {
+                    "lterms"
+                }
+            }),
+            "rare_terms" => kind()?.map_or("srareterms", |_| "lrareterms"),
             "percentiles" => "tdigest_percentiles",
+            "percentile_ranks" => "tdigest_percentile_ranks",
             kind => kind,
         })
     }
 
+    fn source(&self) -> Result<Source<'a>, Error> {
+        Source::read(self.scope, self.kind, &self.options)
+    }
+
     fn bucket(&self, documents: &[Address]) -> Result<Value, Error> {
+        self.bucket_at(self.scope.path, documents)
+    }
+
+    /// Returns a bucket of the objects at a nested path.
+    fn bucket_at(&self, path: Option<&str>, documents: &[Address]) -> Result<Value, Error> {
         self.scope.budget.spend_buckets(1)?;
-        let mut bucket = of(self.scope, self.inner, documents)?;
-        bucket["doc_count"] = documents.len().into();
+        let mut bucket = of(Scope { path, ..self.scope }, self.inner, documents)?;
+        bucket["doc_count"] = self.scope.doc_count(documents)?.into();
         Ok(bucket)
     }
 
-    /// Formats buckets as a list, or as an object by key if `keyed` is set.
-    fn buckets(&self, buckets: Vec<Value>) -> Result<Value, Error> {
-        let name = |bucket: &Value| {
-            holdfast_fulltext::options::text_of(
-                bucket.get("key_as_string").unwrap_or(&bucket["key"]),
-            )
-            .unwrap_or_default()
-        };
-        Ok(match self.options.flag("keyed")? {
-            Some(true) => {
-                json!({"buckets": buckets.into_iter().map(|bucket| (name(&bucket), bucket)).collect::<Value>()})
-            }
-            _ => json!({"buckets": buckets}),
-        })
-    }
-
-    /// Returns the aggregation's documents that match a query.
-    fn matching(&self, query: &Value) -> Result<Vec<Address>, Error> {
-        let (search, mut kept) = (self.scope.search, self.scope.filters.borrow_mut());
-        let matches = match kept.iter().find(|(known, _)| known == query) {
-            Some((_, matches)) => matches.clone(),
-            None => {
-                let matches: Rc<[Address]> = search
-                    .matches(&query::read_all(search.0, query, self.scope.now)?)?
-                    .into();
-                kept.push((query.clone(), matches.clone()));
-                kept.truncate(KEPT_FILTERS);
-                matches
-            }
-        };
-        Ok(self
-            .documents
-            .iter()
-            .copied()
-            .filter(|address| matches.binary_search(address).is_ok())
-            .collect())
-    }
-
-    fn filters(&self) -> Result<Value, Error> {
-        let bucket = |query| self.bucket(&self.matching(query)?);
-        let buckets: Result<Value, Error> = match self.options.value("filters") {
-            Value::Object(named) => named
-                .iter()
-                .map(|(name, query)| Ok((name, bucket(query)?)))
-                .collect(),
-            _ => self.options.list("filters").iter().map(bucket).collect(),
-        };
-        Ok(json!({"buckets": buckets?}))
-    }
-
     fn top_hits(&self) -> Result<Value, Error> {
-        let mut wanted = Wanted::read(self.scope, &self.options, 3)?;
-        wanted.page.within = Some(self.documents);
+        let Scope {
+            search,
+            queries,
+            path,
+            ..
+        } = self.scope;
         // Under `global`, the documents need not match the query.
         let optional =
-            |query: &Query| Query::Best(vec![query.clone(), Query::All.boosted(0.0)], 0.0);
-        let found = self.scope.search.top(
-            &self.scope.queries.iter().map(optional).collect::<Vec<_>>(),
-            &wanted.page,
-        )?;
-        Ok(
-            json!({"hits": wanted.write(self.scope, wanted.total(found.total), &found.hits)?.value()?}),
-        )
-    }
-
-    fn source(&self) -> Result<Source<'a>, Error> {
-        if self.options.get("script").is_some() {
-            return Err(format!("[{}] does not support [script]", self.kind).into());
-        }
-        let name = self.options.required("field")?;
-        let (field, context) = (
-            self.scope.search.valued(&name)?,
-            query::read_context(&self.options, self.scope.now)?,
-        );
-        if context.format.is_some()
-            && field.is_some_and(|field| matches!(field.kind, Kind::Whole(_) | Kind::Real))
-        {
-            return Err(format!(
-                "[{}] supports [format] only for date fields, but [{name}] is numeric",
-                self.kind
-            )
-            .into());
-        }
-        let source = Source {
-            name,
-            field,
-            context,
-            missing: None,
-        };
-        Ok(Source {
-            missing: self
-                .options
-                .text("missing")?
-                .map(|text| source.key(text))
-                .transpose()?,
-            ..source
-        })
-    }
-
-    /// Visits the numeric values of the aggregation's documents.
-    fn numbers(
-        &self,
-        source: &Source<'_>,
-        mut visit: impl FnMut(Address, f64),
-    ) -> Result<(), Error> {
-        let missing = match &source.missing {
-            // Without a field, the type of `missing` was unknown when it was parsed.
-            Some(Key::Text(text)) if source.field.is_none() => Some(source.number(text)?),
-            missing => missing.as_ref().and_then(Key::number),
-        };
-        self.scope
-            .search
-            .numbers(&source.name, self.documents, &mut |address, key| {
-                key.number()
-                    .or(missing)
-                    .into_iter()
-                    .for_each(|number| visit(address, number))
-            })
-    }
-
-    /// Groups the aggregation's documents by value.
-    fn groups(&self, source: &Source<'_>) -> Result<BTreeMap<Key, Vec<Address>>, Error> {
-        let search = self.scope.search;
-        if source.name == "_index" {
-            let runs = self
+            |query: &Clause| Clause::Best(vec![query.clone(), Clause::ALL.boosted(0.0)], 0.0);
+        let mut clauses: Vec<Clause> = queries.iter().map(optional).collect();
+        if path.is_some() {
+            // A nested object has the score of its document.
+            let roots: Vec<Address> = self
                 .documents
-                .chunk_by(|one, next| one.view() == next.view());
-            return Ok(runs
-                .map(|run| {
-                    (
-                        Key::Text(search.0[run[0].view()].name.clone()),
-                        run.to_vec(),
-                    )
-                })
-                .collect());
+                .iter()
+                .map(|address| search.enclosing(*address, None))
+                .collect();
+            let scores = search.matching(&clauses).within(&roots).scored()?;
+            let score = |root: &Address| {
+                scores
+                    .binary_search_by_key(root, |(address, _)| *address)
+                    .map_or(0.0, |place| scores[place].1)
+            };
+            let own = |view| {
+                self.documents
+                    .iter()
+                    .zip(&roots)
+                    .filter(|(address, _)| address.view() == view)
+                    .map(|(address, root)| (*address, score(root)))
+                    .collect()
+            };
+            clauses = (0..search.0.len())
+                .map(|view| Clause::scored("top_hits", own(view), Query::Nothing))
+                .collect::<Result<_, _>>()?;
         }
-        let mut groups = search.groups(&source.name, self.documents)?;
-        if let (Some(without), Some(key)) = (groups.remove(&Key::Missing), &source.missing) {
-            let group = groups.entry(key.clone()).or_default();
-            group.extend(without);
-            group.sort();
-        }
-        Ok(groups)
-    }
-}
-
-impl Source<'_> {
-    fn date_field(&self) -> Option<&Field> {
-        self.field.filter(|field| field.kind == Kind::Date)
-    }
-
-    /// Parses a value of the field.
-    fn key(&self, text: String) -> Result<Key, String> {
-        match self.field {
-            Some(field) if field.kind == Kind::Date => Ok(Key::Whole(self.number(&text)? as i64)),
-            Some(field) if field.kind.is_numeric() => field.number(&text).map(Key::from),
-            _ => Ok(Key::Text(text)),
-        }
-    }
-
-    /// Parses a bound, which is a number or a date.
-    fn number(&self, text: &str) -> Result<f64, String> {
-        let number = text
-            .parse()
-            .ok()
-            .filter(|number: &f64| number.is_finite())
-            .ok_or_else(|| format!("[{text}] is not a number"));
-        let Context {
-            now, zone, format, ..
-        } = &self.context;
-        let format = match self.field {
-            Some(field) if field.kind != Kind::Date => return number,
-            field => format
-                .clone()
-                .or(field.map(|field| field.format.clone()))
-                .unwrap_or_default(),
-        };
-        format
-            .calculate(text, *now, zone, Rounding::Down)
-            .map(|date| date as f64)
-            .or_else(|fault| number.map_err(|_| fault))
-    }
-
-    /// Formats a number as a date, if the field is a date field.
-    fn date(&self, number: f64) -> Option<String> {
-        self.date_field().map(|field| {
-            self.context
-                .format
-                .as_ref()
-                .unwrap_or(&field.format)
-                .print(number as i64, &self.context.zone)
-        })
-    }
-
-    /// Sets a member to a number. For a date, also sets the `_as_string` member.
-    fn tell(&self, answer: &mut Value, name: &str, number: Option<f64>) {
-        answer[name] = number.into();
-        if let Some(text) = number.and_then(|number| self.date(number)) {
-            answer[format!("{name}_as_string")] = text.into();
-        }
+        Ok(Wanted::read(self.scope, &self.options, 3)?
+            .among(&clauses, self.documents)?
+            .value()?)
     }
 }
 

@@ -1,43 +1,155 @@
-//! The terms aggregation, and bucket ordering.
+//! The aggregations `terms`, `rare_terms` and `multi_terms`, and bucket ordering.
 
-use super::{Aggregation, Source};
-use crate::elastic::hits::{key_json, key_text};
+use super::{Aggregation, Source, pipelines};
 use holdfast_fulltext::{
-    Address, Error, Key,
-    lucene::{Case, Pattern, Query},
-    options::Options,
+    Address, Encoding, Error, Key,
+    lucene::{Case, Pattern},
+    options::{Options, listed, text_of},
 };
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::{cmp::Ordering, collections::BTreeSet, hash::Hasher};
 
-pub(super) type Group = (Key, Vec<Address>);
+/// The maximum number of combinations of values in `multi_terms`.
+const MAX_COMBINATIONS: usize = 1_000_000;
+
+/// The documents with one key.
+pub(super) struct Group<K> {
+    pub key: K,
+    pub count: u64,
+    /// Empty until they are needed.
+    pub documents: Vec<Address>,
+}
+
+/// One key of `order`.
+enum Criterion<'a> {
+    Key,
+    Count,
+    /// A path such as `sold>price.max`, which names a sub-aggregation.
+    Value(&'a str),
+}
+
+/// The keys of `order`, each with whether it is descending.
+pub(super) struct Order<'a>(Vec<(Criterion<'a>, bool)>);
+
+impl<'a> Order<'a> {
+    pub fn read(options: &Options<'a>) -> Result<Order<'a>, String> {
+        let read = |level| {
+            let (path, direction) = Options::of("order", level)?.other("one key per list item")?;
+            let criterion = match path {
+                "_key" | "_term" | "_time" => Criterion::Key,
+                "_count" => Criterion::Count,
+                _ => Criterion::Value(path),
+            };
+            match direction.as_str().map(str::to_lowercase).as_deref() {
+                Some(direction @ ("asc" | "desc")) => Ok((criterion, direction == "desc")),
+                _ => Err(options.wrong("order", "asc or desc")),
+            }
+        };
+        listed(options.value("order"))
+            .iter()
+            .map(read)
+            .collect::<Result<_, _>>()
+            .map(Order)
+    }
+
+    fn or_by_count(self) -> Order<'a> {
+        if self.0.is_empty() {
+            Order(vec![(Criterion::Count, true)])
+        } else {
+            self
+        }
+    }
+
+    fn needs_documents(&self) -> bool {
+        self.0
+            .iter()
+            .any(|(criterion, _)| matches!(criterion, Criterion::Value(_)))
+    }
+}
 
 impl Aggregation<'_> {
     pub(super) fn terms(&self) -> Result<Value, Error> {
-        let (source, search) = (self.source()?, self.scope.search);
-        let (mut groups, least) = (
-            self.groups(&source)?,
-            self.options.count("min_doc_count")?.unwrap_or(1),
-        );
-        if least == 0 {
-            let everything = search.groups(
-                &source.name,
-                &search.matches(&vec![Query::All; search.0.len()])?,
-            )?;
-            for key in everything.into_keys().filter(|key| *key != Key::Missing) {
-                groups.entry(key).or_default();
-            }
+        let source = self.source()?;
+        let is_rare = self.kind == "rare_terms";
+        let (order, size, counts) = if is_rare {
+            // It tunes an approximation, but counts are exact here.
+            self.options.ignore(&["precision"]);
+            (
+                Order(vec![(Criterion::Count, false)]),
+                usize::MAX,
+                1..=self.options.count("max_doc_count")?.unwrap_or(1) as u64,
+            )
+        } else {
+            (
+                Order::read(&self.options)?.or_by_count(),
+                self.size()?,
+                self.options.count("min_doc_count")?.unwrap_or(1) as u64..=u64::MAX,
+            )
+        };
+
+        let mut counted = source.counts(self.documents)?;
+        if counts.contains(&0) {
+            counted.extend(
+                source
+                    .counts(&self.everything()?)?
+                    .into_iter()
+                    .map(|(key, _)| (key, 0)),
+            );
+            counted.sort_by(|(one, _), (other, _)| one.cmp(other));
+            counted.dedup_by(|(next, _), (kept, _)| next == kept);
         }
-        let mut groups: Vec<Group> = groups
-            .into_iter()
-            .filter(|(_, documents)| documents.len() >= least)
-            .collect();
         ["include", "exclude"]
             .into_iter()
-            .try_for_each(|option| self.choose(&source, option, &mut groups))?;
-        let groups = self.ordered(groups, &json!({"_count": "desc"}))?;
-        let (shown, others) =
-            groups.split_at(groups.len().min(self.options.count("size")?.unwrap_or(10)));
+            .try_for_each(|option| self.choose(&source, option, &mut counted))?;
+        let total: u64 = counted.iter().map(|(_, count)| count).sum();
+        let rare: u64 = counted
+            .iter()
+            .map(|(_, count)| count)
+            .filter(|count| !counts.contains(count))
+            .sum();
+        counted.retain(|(_, count)| counts.contains(count));
+
+        let mut groups: Vec<_> = counted
+            .into_iter()
+            .map(|(key, count)| Group {
+                key,
+                count,
+                documents: Vec::new(),
+            })
+            .collect();
+        let fill = |groups: &mut [Group<Key>], wanted: Option<&[Key]>| {
+            let mut found = source.groups(self.documents, wanted)?;
+            groups
+                .iter_mut()
+                .for_each(|group| group.documents = found.remove(&group.key).unwrap_or_default());
+            Ok::<_, Error>(())
+        };
+        if order.needs_documents() {
+            fill(&mut groups, None)?;
+        }
+        let mut groups = self.ordered(groups, &order, size)?;
+        if !order.needs_documents() && !self.inner.is_null() {
+            let wanted: Vec<Key> = groups.iter().map(|group| group.key.clone()).collect();
+            fill(&mut groups, Some(&wanted))?;
+        }
+
+        let buckets = groups.iter().map(|group| {
+            self.keyed_bucket(group, source.json(&group.key), source.text(&group.key))
+        });
+        let buckets = buckets.collect::<Result<Vec<_>, _>>()?;
+        if is_rare {
+            Ok(json!({"buckets": buckets}))
+        } else {
+            self.with_error_bounds(buckets, total - rare)
+        }
+    }
+
+    fn size(&self) -> Result<usize, String> {
+        Ok(self.options.count("size")?.unwrap_or(10))
+    }
+
+    /// Returns the response for the top buckets. `total` is the sum of the counts of all eligible ones.
+    fn with_error_bounds(&self, mut buckets: Vec<Value>, total: u64) -> Result<Value, Error> {
         // Ignored: these trade accuracy for memory, but counts are exact here.
         self.options.ignore(&[
             "shard_size",
@@ -45,131 +157,243 @@ impl Aggregation<'_> {
             "execution_hint",
             "collect_mode",
         ]);
-        let mut buckets = self.keyed_buckets(&source, shown)?;
         if self.options.flag("show_term_doc_count_error")? == Some(true) {
-            for bucket in &mut buckets {
-                bucket["doc_count_error_upper_bound"] = 0.into();
-            }
+            buckets
+                .iter_mut()
+                .for_each(|bucket| bucket["doc_count_error_upper_bound"] = 0.into());
         }
-        Ok(json!({
-            "doc_count_error_upper_bound": 0,
-            "sum_other_doc_count": others.iter().map(|(_, documents)| documents.len()).sum::<usize>(),
-            "buckets": buckets,
-        }))
+        let shown: u64 = buckets
+            .iter()
+            .filter_map(|bucket| bucket["doc_count"].as_u64())
+            .sum();
+        Ok(
+            json!({"doc_count_error_upper_bound": 0, "sum_other_doc_count": total - shown, "buckets": buckets}),
+        )
     }
 
-    /// Applies `include` or `exclude`, which is a regular expression or a list of values.
+    /// Applies `include` or `exclude`, which is a regular expression, a list of values or a partition.
     fn choose(
         &self,
         source: &Source<'_>,
         option: &'static str,
-        groups: &mut Vec<Group>,
+        counted: &mut Vec<(Key, u64)>,
     ) -> Result<(), String> {
+        let includes = option == "include";
         match self.options.value(option) {
             Value::Null => {}
+            Value::String(_)
+                if source
+                    .field
+                    .as_ref()
+                    .is_some_and(|field| field.encoding() != Encoding::Plain) =>
+            {
+                return Err(self
+                    .options
+                    .wrong(option, "a list of values for this field"));
+            }
             Value::String(pattern) => {
                 let mut pattern = Pattern::regexp(pattern, Case::Exact)?;
-                groups
-                    .retain(|(key, _)| pattern.matches(&key.to_string()) == (option == "include"));
+                counted.retain(|(key, _)| pattern.matches(&key.to_string()) == includes);
                 pattern.check()?;
             }
+            partition @ Value::Object(_) if includes => {
+                let options = Options::of("include", partition)?;
+                let valid = options
+                    .count("partition")?
+                    .zip(options.count("num_partitions")?)
+                    .filter(|(own, count)| own < count);
+                let (own, count) =
+                    valid.ok_or("[include] requires a [partition] below [num_partitions]")?;
+                options.finish()?;
+                counted.retain(|(key, _)| {
+                    let mut hasher = fnv::FnvHasher::default();
+                    hasher.write(key.to_string().as_bytes());
+                    (hasher.finish() ^ hasher.finish() >> 32) % count as u64 == own as u64
+                });
+            }
             _ => {
-                let keys: BTreeSet<Key> = self
+                let keys = self
                     .options
                     .texts(option)?
                     .into_iter()
                     .map(|text| source.key(text))
-                    .collect::<Result<_, _>>()?;
-                groups.retain(|(key, _)| keys.contains(key) == (option == "include"));
+                    .collect::<Result<BTreeSet<_>, _>>()?;
+                counted.retain(|(key, _)| keys.contains(key) == includes);
             }
         }
         Ok(())
     }
 
-    pub(super) fn keyed_buckets(
-        &self,
-        source: &Source<'_>,
-        groups: &[Group],
-    ) -> Result<Vec<Value>, Error> {
-        let bucket = |(key, documents): &Group| {
-            let mut bucket = self.bucket(documents)?;
-            bucket["key"] = key_json(key);
-            if let Some(text) = key
-                .number()
-                .and_then(|number| source.date(number))
-                .or_else(|| key_text(source.field?, key))
-            {
-                bucket["key_as_string"] = text.into();
-            }
-            Ok(bucket)
+    pub(super) fn multi_terms(&self) -> Result<Value, Error> {
+        let read = |term| {
+            let options = Options::of("terms", term)?;
+            let source = Source::read(self.scope, self.kind, &options)?;
+            options.finish()?;
+            Ok(source)
         };
-        groups.iter().map(bucket).collect()
+        let sources = self
+            .options
+            .list("terms")
+            .iter()
+            .map(read)
+            .collect::<Result<Vec<_>, Error>>()?;
+        if sources.len() < 2 {
+            return Err("[multi_terms] requires at least two [terms]"
+                .to_owned()
+                .into());
+        }
+
+        let mut groups = self.combinations(&sources, self.documents)?;
+        let minimum = self.options.count("min_doc_count")?.unwrap_or(1) as u64;
+        if minimum == 0 {
+            let all = self
+                .combinations(&sources, &self.everything()?)?
+                .into_iter();
+            groups.extend(all.map(|group| Group {
+                key: group.key,
+                count: 0,
+                documents: Vec::new(),
+            }));
+            groups.sort_by(|one, other| one.key.cmp(&other.key));
+            groups.dedup_by(|next, kept| next.key == kept.key);
+        }
+        groups.retain(|group| group.count >= minimum);
+        let total = groups.iter().map(|group| group.count).sum();
+
+        let bucket = |group: &Group<Vec<Key>>| {
+            let part = |(source, key): (&Source<'_>, &Key)| match source.text(key) {
+                Some(text) => text
+                    .parse::<bool>()
+                    .map_or_else(|_| text.clone().into(), Value::from),
+                None => source.json(key),
+            };
+            let key: Vec<Value> = sources.iter().zip(&group.key).map(part).collect();
+            let text = Vec::from_iter(key.iter().filter_map(text_of)).join("|");
+            self.keyed_bucket(group, key.into(), Some(text))
+        };
+        let groups = self.ordered(
+            groups,
+            &Order::read(&self.options)?.or_by_count(),
+            self.size()?,
+        )?;
+        self.with_error_bounds(groups.iter().map(bucket).collect::<Result<_, _>>()?, total)
     }
 
-    /// Sorts groups by `order`. The input is in ascending key order, which breaks ties.
-    pub(super) fn ordered(
+    /// Groups documents by their values in several fields, in ascending order.
+    fn combinations(
         &self,
-        mut groups: Vec<Group>,
-        usual: &Value,
-    ) -> Result<Vec<Group>, Error> {
-        for level in holdfast_fulltext::options::listed(self.options.get("order").unwrap_or(usual))
-            .iter()
-            .rev()
-        {
-            let (path, direction) = Options::of("order", level)?.other("one key per list item")?;
-            let is_descending = match direction.as_str().map(str::to_lowercase).as_deref() {
-                Some(direction @ ("asc" | "desc")) => direction == "desc",
-                _ => return Err(self.options.wrong("order", "asc or desc").into()),
-            };
-            let mut rated = groups
-                .into_iter()
-                .map(|group| Ok((self.rate(path, &group)?, group)))
-                .collect::<Result<Vec<_>, Error>>()?;
-            rated.sort_by(|(one, _), (other, _)| {
-                (*one == Key::Missing)
-                    .cmp(&(*other == Key::Missing))
-                    .then(if is_descending {
-                        other.cmp(one)
-                    } else {
-                        one.cmp(other)
-                    })
-            });
-            groups = rated.into_iter().map(|(_, group)| group).collect();
+        sources: &[Source<'_>],
+        documents: &[Address],
+    ) -> Result<Vec<Group<Vec<Key>>>, Error> {
+        let mut groups = vec![Group {
+            key: Vec::new(),
+            count: 0,
+            documents: documents.to_vec(),
+        }];
+        for source in sources {
+            for outer in std::mem::take(&mut groups) {
+                for (key, documents) in source
+                    .groups(&outer.documents, None)?
+                    .into_iter()
+                    .filter(|(key, _)| *key != Key::Missing)
+                {
+                    groups.push(Group {
+                        key: [&outer.key[..], &[key]].concat(),
+                        count: self.scope.doc_count(&documents)?,
+                        documents,
+                    });
+                }
+                if groups.len() > MAX_COMBINATIONS {
+                    return Err(format!("[multi_terms] exceeds the limit of {MAX_COMBINATIONS} combinations; use [composite]").into());
+                }
+            }
         }
         Ok(groups)
     }
 
-    /// Returns the value by which a group is ordered. A path such as `sold>price.max` names a sub-aggregation.
-    fn rate(&self, path: &str, (key, documents): &Group) -> Result<Key, Error> {
-        let names = match path {
-            "_key" => return Ok(key.clone()),
-            "_count" => return Ok(Key::Whole(documents.len() as i64)),
-            _ => path.split(['>', '.']),
-        };
-        let unknown = || {
-            format!("[order] refers to [{path}], which is not a numeric value of a sub-aggregation")
-        };
-        let first = names.clone().next().unwrap_or(path);
-        let inner = super::of(
-            self.scope,
-            &json!({first: self.inner.get(first).ok_or_else(unknown)?}),
-            documents,
-        )?;
-        let mut found = &inner;
-        for name in names {
-            let mut members = found.as_object().into_iter().flatten();
-            found = members
-                .find(|(key, _)| key.rsplit('#').next() == Some(name))
-                .ok_or_else(unknown)?
-                .1;
+    pub(super) fn keyed_bucket<K>(
+        &self,
+        group: &Group<K>,
+        key: Value,
+        text: Option<String>,
+    ) -> Result<Value, Error> {
+        let mut bucket = self.bucket(&group.documents)?;
+        bucket["doc_count"] = group.count.into();
+        bucket["key"] = key;
+        if let Some(text) = text {
+            bucket["key_as_string"] = text.into();
         }
-        match found
-            .get("value")
-            .or(found.get("doc_count"))
-            .unwrap_or(found)
-        {
-            Value::Null => Ok(Key::Missing),
-            number => Ok(Key::Real(number.as_f64().ok_or_else(unknown)?)),
+        Ok(bucket)
+    }
+
+    /// Returns the first `size` groups in an order. The input is in ascending key order, which breaks ties.
+    pub(super) fn ordered<K>(
+        &self,
+        groups: Vec<Group<K>>,
+        order: &Order<'_>,
+        size: usize,
+    ) -> Result<Vec<Group<K>>, Error> {
+        let column = |(criterion, _): &(Criterion<'_>, bool)| match criterion {
+            Criterion::Value(path) => groups
+                .iter()
+                .map(|group| self.value_at(path, &group.documents))
+                .collect(),
+            _ => Ok(Vec::new()),
+        };
+        let columns = order
+            .0
+            .iter()
+            .map(column)
+            .collect::<Result<Vec<Vec<Option<f64>>>, Error>>()?;
+        let compare = |one: &usize, other: &usize| {
+            let orders =
+                order
+                    .0
+                    .iter()
+                    .zip(&columns)
+                    .map(|((criterion, is_descending), values)| {
+                        let (first, second) = if *is_descending {
+                            (*other, *one)
+                        } else {
+                            (*one, *other)
+                        };
+                        match criterion {
+                            Criterion::Key => first.cmp(&second),
+                            Criterion::Count => groups[first].count.cmp(&groups[second].count),
+                            Criterion::Value(_) => {
+                                let by_presence =
+                                    values[*one].is_none().cmp(&values[*other].is_none());
+                                by_presence.then(
+                                    values[first]
+                                        .unwrap_or(0.0)
+                                        .total_cmp(&values[second].unwrap_or(0.0)),
+                                )
+                            }
+                        }
+                    });
+            orders
+                .fold(Ordering::Equal, Ordering::then)
+                .then(one.cmp(other))
+        };
+
+        let mut places: Vec<usize> = (0..groups.len()).collect();
+        if places.len() > size {
+            places.select_nth_unstable_by(size, compare);
+            places.truncate(size);
         }
+        places.sort_unstable_by(compare);
+        let mut groups: Vec<_> = groups.into_iter().map(Some).collect();
+        Ok(places
+            .into_iter()
+            .filter_map(|place| groups[place].take())
+            .collect())
+    }
+
+    /// Computes the number at a path for the documents of a bucket.
+    fn value_at(&self, path: &str, documents: &[Address]) -> Result<Option<f64>, Error> {
+        let first = pipelines::first_name(path, |name| self.inner.get(name).is_some());
+        let only = first.map_or(Value::Null, |name| json!({name: self.inner[name]}));
+        let bucket = super::of(self.scope, &only, documents)?;
+        Ok(pipelines::number_at(&bucket, path).map_err(|fault| format!("[order]: {fault}"))?)
     }
 }

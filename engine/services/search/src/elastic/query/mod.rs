@@ -1,63 +1,138 @@
 //! Parses the Elasticsearch query DSL: compound and term-level queries.
 
+mod geo;
+mod intervals;
+mod joins;
+mod like;
+mod scoring;
 mod text;
 
 use holdfast_fulltext::{
-    Context, Definition, Error, Field, ID, Kind, View,
+    Address, Clause, Context, Definition, Encoding, Error, Field, ID, Kind, Relation, Search, View,
     date::{DateFormat, Zone},
     lucene::{Case, End, Leaf, Occur, Query, Test},
     options::{Options, instead, listed, text_of},
 };
 use serde_json::{Value, json};
-use std::{cell::Cell, sync::Arc};
-pub(super) use text::fuzziness;
+use std::{
+    cell::{Cell, RefCell},
+    sync::Arc,
+};
+pub(super) use {joins::InnerHits, text::fuzziness};
 
-const KNOWN: [&str; 21] = [
+const KNOWN: [&str; 32] = [
     "bool",
+    "boosting",
     "constant_score",
     "dis_max",
+    "distance_feature",
     "exists",
+    "function_score",
     "fuzzy",
+    "geo_bounding_box",
+    "geo_distance",
     "ids",
+    "intervals",
+    "knn",
     "match",
     "match_all",
     "match_bool_prefix",
     "match_none",
     "match_phrase",
     "match_phrase_prefix",
+    "more_like_this",
     "multi_match",
+    "nested",
     "prefix",
     "query_string",
     "range",
     "regexp",
+    "script",
+    "script_score",
     "simple_query_string",
     "term",
     "terms",
     "wildcard",
 ];
-/// The maximum number of values in a `terms` query.
-const MAX_TERMS: usize = 65_536;
 
-/// Parses a query for an index. `null` matches everything.
-pub(super) fn read(view: &View, query: &Value, now: i64) -> Result<Query, Error> {
+/// A query that is ready to run on one index.
+pub(super) struct Parsed {
+    pub clause: Clause,
+    pub inner_hits: Vec<InnerHits>,
+}
+
+/// Parses a query for the objects at a nested path of an index, or for its documents. `null` matches everything.
+pub(super) fn parse(
+    view: &Arc<View>,
+    path: Option<&str>,
+    query: &Value,
+    now: i64,
+) -> Result<Parsed, Error> {
+    let clauses = Cell::new(0);
     let reader = Reader {
+        view,
         definition: &view.definition,
+        path,
         now,
-        clauses: Cell::new(0),
+        clauses: &clauses,
+        inner_hits: RefCell::default(),
     };
-    let query = if query.is_null() {
-        Ok(Query::All)
+    let clause = if query.is_null() {
+        Ok(Clause::ALL)
     } else {
         reader.query(query)
     };
-    query.map_err(|error| Error {
+    let clause = clause.map_err(|error| Error {
         index: Some(view.name.clone()),
         ..error
+    })?;
+    Ok(Parsed {
+        clause,
+        inner_hits: reader.inner_hits.take(),
     })
 }
 
-pub(super) fn read_all(views: &[Arc<View>], query: &Value, now: i64) -> Result<Vec<Query>, Error> {
-    views.iter().map(|view| read(view, query, now)).collect()
+pub(super) fn read(view: &Arc<View>, query: &Value, now: i64) -> Result<Clause, Error> {
+    parse(view, None, query, now).map(|parsed| parsed.clause)
+}
+
+pub(super) fn read_all(views: &[Arc<View>], query: &Value, now: i64) -> Result<Vec<Clause>, Error> {
+    read_all_at(views, None, query, now)
+}
+
+pub(super) fn read_all_at(
+    views: &[Arc<View>],
+    path: Option<&str>,
+    query: &Value,
+    now: i64,
+) -> Result<Vec<Clause>, Error> {
+    views
+        .iter()
+        .map(|view| Ok(parse(view, path, query, now)?.clause))
+        .collect()
+}
+
+/// Restricts views to the filters of the aliases by which they were requested.
+pub(crate) fn apply_alias_filters(
+    views: Vec<Arc<View>>,
+    now: i64,
+) -> Result<Vec<Arc<View>>, Error> {
+    views
+        .into_iter()
+        .map(|view| view.filtered(|whole, filter| read(whole, filter, now)))
+        .collect()
+}
+
+/// Validates the `filter` in the options of aliases.
+pub(crate) fn check_alias_filters<'a>(
+    definition: Arc<Definition>,
+    aliases: impl Iterator<Item = &'a Value>,
+    now: i64,
+) -> Result<(), Error> {
+    let view = Arc::new(View::empty(definition));
+    aliases
+        .filter_map(|options| options.get("filter"))
+        .try_for_each(|filter| read(&view, filter, now).map(drop))
 }
 
 /// Finds the queries within a query that have a `_name`.
@@ -67,10 +142,16 @@ pub(super) fn named(query: &Value) -> Vec<(&str, &Value)> {
     else {
         return Vec::new();
     };
-    let is_compound = matches!(kind.as_str(), "bool" | "dis_max" | "constant_score");
-    let name = options
-        .get("_name")
-        .or_else(|| options.values().find_map(|of_field| of_field.get("_name")));
+    let is_compound = matches!(
+        kind.as_str(),
+        "bool" | "dis_max" | "constant_score" | "boosting" | "function_score" | "script_score"
+    );
+    let name = options.get("_name").or_else(|| {
+        options
+            .values()
+            .filter(|_| !is_compound)
+            .find_map(|of_field| of_field.get("_name"))
+    });
     let inner = options
         .values()
         .filter(|_| is_compound)
@@ -99,20 +180,54 @@ pub(super) fn read_context(options: &Options<'_>, now: i64) -> Result<Context, S
 }
 
 struct Reader<'a> {
+    view: &'a Arc<View>,
     definition: &'a Definition,
+    /// The nested path of the objects that the query matches.
+    path: Option<&'a str>,
     now: i64,
     /// The number of leaves parsed so far.
-    clauses: Cell<usize>,
+    clauses: &'a Cell<usize>,
+    inner_hits: RefCell<Vec<InnerHits>>,
 }
 
 impl Reader<'_> {
-    fn query(&self, query: &Value) -> Result<Query, Error> {
+    fn search(&self) -> Search<'_> {
+        Search(std::slice::from_ref(self.view))
+    }
+
+    /// Returns the matches of a clause with their scores.
+    fn scored(&self, clause: &Clause) -> Result<Vec<(Address, f32)>, Error> {
+        self.search()
+            .matching(std::slice::from_ref(clause))
+            .at(self.path)
+            .scored()
+    }
+
+    fn addresses(&self, clause: &Clause) -> Result<Vec<Address>, Error> {
+        self.search()
+            .matching(std::slice::from_ref(clause))
+            .at(self.path)
+            .addresses()
+    }
+
+    /// Parses a member that must be a query.
+    fn required(&self, options: &Options<'_>, key: &'static str) -> Result<Clause, Error> {
+        self.query(
+            options
+                .get(key)
+                .ok_or_else(|| options.wrong(key, "a query"))?,
+        )
+    }
+
+    fn query(&self, query: &Value) -> Result<Clause, Error> {
         let (kind, mut body) = Options::of("query", query)?.other("one query type")?;
         let mut field = "";
         let long;
         let main = match kind {
             "match" | "match_phrase" | "match_phrase_prefix" | "match_bool_prefix" => Some("query"),
-            "term" | "prefix" | "wildcard" | "regexp" | "fuzzy" | "range" => Some("value"),
+            "term" | "prefix" | "wildcard" | "regexp" | "fuzzy" | "range" | "intervals" => {
+                Some("value")
+            }
             _ => None,
         };
         if let Some(main) = main {
@@ -125,31 +240,50 @@ impl Reader<'_> {
         options.ignore(&["_name"]);
         let boost = options.number("boost")?.unwrap_or(1.0) as f32;
         let query = self.of_kind(kind, field, &options)?;
-        if kind != "terms" {
+        // These have a member that is named after their field.
+        if !matches!(kind, "terms" | "geo_distance" | "geo_bounding_box") {
             options.finish()?;
         }
-        self.clauses.set(before + query.clauses());
+        self.clauses.set(before + query.leaves());
         Query::check_clauses(self.clauses.get())?;
         Ok(query.boosted(boost))
     }
 
-    fn of_kind(&self, kind: &str, field: &str, options: &Options<'_>) -> Result<Query, Error> {
+    fn of_kind(&self, kind: &str, field: &str, options: &Options<'_>) -> Result<Clause, Error> {
         Ok(match kind {
-            "match_all" => Query::All,
-            "match_none" => Query::Nothing,
             "bool" => self.boolean(options)?,
-            "constant_score" => Query::Constant(Box::new(self.query(options.value("filter"))?)),
+            "constant_score" => Clause::Constant(Box::new(self.required(options, "filter")?)),
             "dis_max" => {
-                let queries = options
+                let clauses = options
                     .list("queries")
                     .iter()
                     .map(|query| self.query(query))
                     .collect::<Result<_, _>>()?;
-                Query::Best(
-                    queries,
+                Clause::Best(
+                    clauses,
                     options.number("tie_breaker")?.unwrap_or(0.0) as f32,
                 )
             }
+            "range" => self.range(field, options)?,
+            "nested" => self.nested(options)?,
+            "knn" => self.nearest(options)?,
+            "function_score" => self.function_score(options)?,
+            "script_score" => self.script_score(options)?,
+            "script" => self.script(options)?,
+            "boosting" => self.boosting(options)?,
+            "distance_feature" => self.distance_feature(options)?,
+            "geo_distance" | "geo_bounding_box" => self.geo(kind, options)?,
+            "intervals" => self.intervals(field, options)?,
+            _ => self.lucene(kind, field, options)?.into(),
+        })
+    }
+
+    /// Parses a query that Lucene's syntax can express.
+    fn lucene(&self, kind: &str, field: &str, options: &Options<'_>) -> Result<Query, Error> {
+        Ok(match kind {
+            "match_all" => Query::All,
+            "match_none" => Query::Nothing,
+            "more_like_this" => self.more_like_this(options)?,
             "exists" => self.definition.exists(&options.required("field")?),
             "ids" => self.any_of(ID, &options.texts("values")?)?,
             "terms" => {
@@ -164,7 +298,6 @@ impl Reader<'_> {
                     })?,
                 )?
             }
-            "range" => self.range(field, options)?,
             "term" | "prefix" | "wildcard" | "regexp" | "fuzzy" => {
                 self.single(kind, field, options)?
             }
@@ -178,7 +311,7 @@ impl Reader<'_> {
         })
     }
 
-    fn boolean(&self, options: &Options<'_>) -> Result<Query, Error> {
+    fn boolean(&self, options: &Options<'_>) -> Result<Clause, Error> {
         let mut clauses = Vec::new();
         for (name, occur) in [
             ("must", Occur::Must),
@@ -193,24 +326,28 @@ impl Reader<'_> {
         let minimum = text::Minimum::read(options)?;
         let adjusts = options.flag("adjust_pure_negative")?.unwrap_or(true);
         if clauses.is_empty() {
-            return Ok(Query::All);
+            return Ok(Clause::ALL);
         }
         if clauses.iter().any(|(occur, _)| *occur != Occur::MustNot) {
-            return Ok(minimum.apply(Query::of(clauses)));
+            let optional = clauses
+                .iter()
+                .filter(|(occur, _)| *occur == Occur::Should)
+                .count();
+            return Ok(Clause::Bool(clauses, minimum.of(optional)));
         }
         if !adjusts {
-            return Ok(Query::Nothing);
+            return Ok(Clause::NOTHING);
         }
-
         // As in OpenSearch, a purely negative group has no minimum.
-        clauses.push((Occur::Filter, Query::All));
-        Ok(Query::of(clauses))
+        clauses.push((Occur::Filter, Clause::ALL));
+        Ok(Clause::Bool(clauses, 0))
     }
 
     fn any_of(&self, name: &str, values: &[String]) -> Result<Query, String> {
+        let limit = self.definition.limit("max_terms_count");
         match self.definition.queried(name) {
-            _ if values.len() > MAX_TERMS => Err(format!(
-                "the query has {} values, but the limit is {MAX_TERMS}",
+            _ if values.len() > limit => Err(format!(
+                "the query has {} values, but the limit is {limit} (index.max_terms_count)",
                 values.len()
             )),
             None => Ok(Query::Nothing),
@@ -218,7 +355,7 @@ impl Reader<'_> {
         }
     }
 
-    fn range(&self, name: &str, options: &Options<'_>) -> Result<Query, String> {
+    fn range(&self, name: &str, options: &Options<'_>) -> Result<Clause, String> {
         let end = |[beyond, from, old, includes]: [&'static str; 4]| {
             for (one, other) in [(beyond, from), (beyond, old), (from, old)] {
                 options.either(one, other)?;
@@ -232,18 +369,31 @@ impl Reader<'_> {
                 text: beyond.or(options.text(from)?).or(options.text(old)?),
             })
         };
-        let range = Leaf::Range(
-            end(["gt", "gte", "from", "include_lower"])?,
-            end(["lt", "lte", "to", "include_upper"])?,
-        );
+        let lower = end(["gt", "gte", "from", "include_lower"])?;
+        let upper = end(["lt", "lte", "to", "include_upper"])?;
         let context = read_context(options, self.now)?;
-        Ok(self
-            .definition
-            .queried(name)
-            .map(|field| field.query(&range, &context))
-            .transpose()?
-            .flatten()
-            .unwrap_or(Query::Nothing))
+        let relations = [
+            ("intersects", Relation::Intersects),
+            ("contains", Relation::Contains),
+            ("within", Relation::Within),
+        ];
+        let relation = options
+            .choice("relation", &relations)?
+            .unwrap_or(Relation::Intersects);
+        match self.definition.queried(name) {
+            None => Ok(Clause::NOTHING),
+            Some(field) if field.encoding() == Encoding::Range => {
+                field.related(relation, &lower, &upper, &context)
+            }
+            // A single value is within any range that it intersects.
+            Some(field) if relation == Relation::Contains => {
+                field.related(relation, &lower, &upper, &context)
+            }
+            Some(field) => Ok(field
+                .query(&Leaf::Range(lower, upper), &context)?
+                .unwrap_or(Query::Nothing)
+                .into()),
+        }
     }
 
     /// Parses a term-level query with one value, which is not analysed.
@@ -273,13 +423,19 @@ impl Reader<'_> {
             text::check_rewrite(options)?;
         }
         options.choice("flags", &[("ALL", ())])?;
+        let limit = self.definition.limit("max_regex_length");
+        if kind == "regexp" && value.len() > limit {
+            return Err(format!(
+                "the regular expression exceeds the limit of {limit} bytes (index.max_regex_length)"
+            ));
+        }
 
         let field: &Field = match self.definition.queried(name) {
-            Some(field) if !field.kind.is_numeric() => field,
+            Some(field) if !field.kind.is_numeric() && field.encoding() == Encoding::Plain => field,
             Some(field) if kind != "term" => {
                 return Err(format!(
                     "[{kind}] requires a text or keyword field, but [{name}] is of type [{}]",
-                    field.kind.name()
+                    field.type_name()
                 ));
             }
             _ => return self.any_of(name, &[value]),

@@ -115,6 +115,25 @@ impl Minimum {
         })
     }
 
+    /// Returns how many of a number of optional clauses must match. It may exceed that number, even if that is 0. Nothing
+    /// matches in that case.
+    pub fn of(&self, optional: usize) -> usize {
+        let optional = optional as i64;
+        let wanted = match self.0.iter().rfind(|(above, ..)| optional > *above) {
+            None if self.0.is_empty() => 0,
+            None => optional,
+            Some(&(_, amount, is_share)) => {
+                let count = if is_share {
+                    optional * amount / 100
+                } else {
+                    amount
+                };
+                if amount < 0 { optional + count } else { count }
+            }
+        };
+        wanted.max(0) as usize
+    }
+
     pub fn apply(&self, mut query: Query) -> Query {
         match &mut query {
             _ if self.0.is_empty() => {}
@@ -122,24 +141,10 @@ impl Minimum {
                 clauses,
                 minimum: minimum @ 0,
             } => {
-                let optional = clauses
+                *minimum = self.of(clauses
                     .iter()
                     .filter(|(occur, _)| *occur == Occur::Should)
-                    .count() as i64;
-                let wanted = self.0.iter().rfind(|(above, ..)| optional > *above).map_or(
-                    optional,
-                    |&(_, amount, is_share)| {
-                        let count = if is_share {
-                            optional * amount / 100
-                        } else {
-                            amount
-                        };
-                        if amount < 0 { optional + count } else { count }
-                    },
-                );
-                // The minimum may exceed the number of optional clauses, even if there are none. Nothing matches in
-                // that case.
-                *minimum = wanted.max(0) as usize;
+                    .count())
             }
             Query::Best(queries, _) => {
                 *queries = queries
@@ -240,6 +245,55 @@ fn analyze_prefix(asking: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Res
     Ok(())
 }
 
+/// Escapes the operators of the simple syntax that `flags` does not enable. Returns `None` for an unknown flag.
+fn with_operators(text: &str, flags: &str) -> Option<String> {
+    const ALL: &str = "+|-*\"()\\~ \t\n\r";
+    let operators = [
+        ("ALL", ALL),
+        ("-1", ALL),
+        ("NONE", ""),
+        ("AND", "+"),
+        ("OR", "|"),
+        ("NOT", "-"),
+        ("PREFIX", "*"),
+        ("PHRASE", "\""),
+        ("PRECEDENCE", "()"),
+        ("ESCAPE", "\\"),
+        ("WHITESPACE", " \t\n\r"),
+        ("FUZZY", "~"),
+        ("NEAR", "≈"),
+        ("SLOP", "≈"),
+    ];
+    let of_flag = |flag: &str| {
+        operators
+            .iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(flag.trim()))
+            .map(|(_, letters)| *letters)
+    };
+    let enabled: String = flags.split('|').map(of_flag).collect::<Option<_>>()?;
+    if enabled.contains(ALL) {
+        return Some(text.to_owned());
+    }
+
+    let mut escaped = String::new();
+    let mut letters = text.chars();
+    while let Some(letter) = letters.next() {
+        // After a phrase, `~` is a slop.
+        let operator = if letter == '~' && escaped.ends_with('"') {
+            '≈'
+        } else {
+            letter
+        };
+        let is_enabled = enabled.contains(operator);
+        escaped.extend((ALL.contains(letter) && !is_enabled).then_some('\\'));
+        escaped.push(letter);
+        if letter == '\\' && is_enabled {
+            escaped.extend(letters.next());
+        }
+    }
+    Some(escaped)
+}
+
 /// Makes the last of several words a prefix.
 fn open_last(words: &mut Query) {
     match words {
@@ -328,6 +382,9 @@ impl Reader<'_> {
                 ],
             )?,
         );
+        if way == Way::BoolPrefix && slop > 0 {
+            return Err("[slop] not allowed for type [bool_prefix]".to_owned());
+        }
         if is_phrase && slips.fuzziness.is_some() {
             return Err("[fuzziness] is not allowed for phrases".to_owned());
         }
@@ -395,7 +452,11 @@ impl Reader<'_> {
             Minimum::read(options)?,
             options.count("phrase_slop")?.unwrap_or(0) as u32,
         );
-        options.choice("flags", &[("ALL", ()), ("-1", ())])?;
+        let text = match options.text("flags")?.filter(|_| syntax == Syntax::Simple) {
+            Some(flags) => with_operators(&text, &flags)
+                .ok_or_else(|| options.wrong("flags", "names such as OR|AND|PREFIX"))?,
+            None => text,
+        };
         options.choice("allow_leading_wildcard", &[("true", ())])?;
         options.choice("enable_position_increments", &[("true", ())])?;
         check_rewrite(options)?;

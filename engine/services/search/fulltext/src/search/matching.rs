@@ -1,0 +1,174 @@
+//! Runs clauses over the parts of views.
+
+use super::{
+    Address, Clause, Restriction, Search,
+    boolean::Every,
+    cursor::{END, of_set},
+    plan::Plan,
+    top::Matches,
+};
+use crate::{
+    Error,
+    part::{Bits, Members},
+};
+
+/// The matches of one clause for each view of a [`Search`].
+#[derive(Clone, Copy)]
+pub struct Matching<'a> {
+    pub(super) search: Search<'a>,
+    clauses: &'a [Clause],
+    /// The nested path of the matches, or `None` for whole documents.
+    path: Option<&'a str>,
+    pub(super) within: Option<&'a [Address]>,
+}
+
+/// Whether a search computes scores.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scoring {
+    On,
+    Off,
+}
+
+impl<'a> Search<'a> {
+    /// Searches each view with its clause.
+    pub fn matching(self, clauses: &'a [Clause]) -> Matching<'a> {
+        Matching {
+            search: self,
+            clauses,
+            path: None,
+            within: None,
+        }
+    }
+}
+
+impl<'a> Matching<'a> {
+    /// Matches the nested objects at a path, or whole documents if it is `None`.
+    #[must_use]
+    pub fn at(self, path: Option<&'a str>) -> Matching<'a> {
+        Matching { path, ..self }
+    }
+
+    /// Matches only among these documents, which must be sorted.
+    #[must_use]
+    pub fn within(self, documents: &'a [Address]) -> Matching<'a> {
+        Matching {
+            within: Some(documents),
+            ..self
+        }
+    }
+
+    /// Visits the matches in each part, including hidden ones.
+    pub(super) fn each_part(
+        self,
+        scoring: Scoring,
+        visit: &mut dyn FnMut(Matches<'_>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        for ((number, view), clause) in (0..).zip(self.search.0).zip(self.clauses) {
+            let plan = Plan::of_clause(view, clause, (scoring == Scoring::On).then_some(1.0))?;
+            let filter = match &view.restriction {
+                Restriction::Unparsed(_) => {
+                    return Err(
+                        format!("the alias filter on [{}] has not been applied", view.name).into(),
+                    );
+                }
+                Restriction::Filter(filter) if self.path.is_none() => {
+                    Some(Plan::of_clause(view, filter, None)?)
+                }
+                _ => None,
+            };
+            let level = match self.path.map(|path| view.definition.level(path)) {
+                Some(None) => continue,
+                level => level.flatten(),
+            };
+
+            for (place, (part, live)) in view.parts.iter().enumerate() {
+                let first = Address {
+                    view: number,
+                    part: place as u16,
+                    doc: 0,
+                };
+                let mut required = match part.members(level) {
+                    Members::All => Vec::new(),
+                    Members::Some(members) => vec![of_set(members, 0.0)],
+                    Members::None => continue,
+                };
+                if let Some(within) = self.within {
+                    let from = &within[within.partition_point(|address| *address < first)..];
+                    let own = &from
+                        [..from.partition_point(|address| Address { doc: 0, ..*address } == first)];
+                    if own.is_empty() {
+                        continue;
+                    }
+                    let mut set = Bits::below(part.documents());
+                    own.iter().for_each(|address| set.insert(address.doc));
+                    required.push(of_set(set, 0.0));
+                }
+                for plan in filter.iter().chain([&plan]) {
+                    required.push(plan.cursor(place, part)?);
+                }
+                if let Some(required) = required.into_iter().collect() {
+                    visit(Matches {
+                        view,
+                        part,
+                        live,
+                        first,
+                        cursor: Every::of(required, None, Vec::new()),
+                    })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Visits the visible matches in each part, with the address of its first document.
+    pub(super) fn each_set(self, mut visit: impl FnMut(Address, Bits)) -> Result<(), Error> {
+        self.each_part(Scoring::Off, &mut |mut matches| {
+            let mut found = Bits::below(matches.part.documents());
+            matches.cursor.drain(&mut found);
+            found.remove_all(&matches.live.hidden);
+            visit(matches.first, found);
+            Ok(())
+        })
+    }
+
+    /// Counts the matches.
+    pub fn count(self) -> Result<u64, Error> {
+        let mut count = 0;
+        self.each_set(|_, found| count += u64::from(found.count()))?;
+        Ok(count)
+    }
+
+    /// Returns all matches, in order.
+    pub fn addresses(self) -> Result<Vec<Address>, Error> {
+        let mut all = Vec::new();
+        self.each_set(|first, found| {
+            all.reserve(found.count() as usize);
+            all.extend(found.iter().map(|doc| Address { doc, ..first }));
+        })?;
+        Ok(all)
+    }
+
+    /// Returns all matches with their scores, in order.
+    pub fn scored(self) -> Result<Vec<(Address, f32)>, Error> {
+        let mut all = Vec::new();
+        self.each_part(
+            Scoring::On,
+            &mut |Matches {
+                      mut cursor,
+                      live,
+                      first,
+                      ..
+                  }| {
+                let mut doc = cursor.doc();
+                while doc != END {
+                    if !live.hidden.has(doc) {
+                        all.push((Address { doc, ..first }, cursor.score()));
+                    }
+                    doc = cursor.advance();
+                }
+                Ok(())
+            },
+        )?;
+        Ok(all)
+    }
+}

@@ -1,0 +1,131 @@
+//! Changes by query that continue after their request. A task's progress is the note of a pin, so any node can report it.
+//! If its node stops, the pin expires and the task is no longer found.
+
+use super::{
+    Answer, Reply, Request,
+    by_query::{Tally, Work},
+    reply::{Object, describe},
+    search::pin_named,
+};
+use crate::handle::{Reach, SearchError};
+use holdfast_fulltext::{Command, ErrorKind, date::duration};
+use serde_json::{Value, json};
+use std::{sync::Arc, time::Duration};
+
+pub(crate) const TASK: &str = "search-by-query";
+/// The node name in task ids.
+const NODE: &str = "holdfast";
+/// The time for which a task is reported after its last batch, and after its end, in milliseconds.
+const KEEP_RUNNING: i64 = 2 * 60_000;
+const KEEP_COMPLETED: i64 = 60 * 60_000;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(super) struct Task {
+    pin: u64,
+    /// The indexes that it reads.
+    names: String,
+}
+
+impl Task {
+    fn describe(&self, is_completed: bool, tally: Option<&Tally>) -> Object {
+        let task = Object::default()
+            .with("node", NODE)
+            .with("id", self.pin)
+            .with("description", &self.names);
+        let task = task.raw(
+            "status",
+            tally.map(Tally::counts).unwrap_or_default().json(),
+        );
+        Object::default()
+            .with("completed", is_completed)
+            .raw("task", task.json())
+    }
+
+    async fn save(&self, reach: Reach<'_>, keep: i64, state: Object) -> Result<(), SearchError> {
+        reach
+            .propose(Command::Renew(self.pin, keep, state.json().to_owned()))
+            .await
+            .map(drop)
+    }
+
+    pub async fn report(&self, reach: Reach<'_>, tally: &Tally) -> Result<(), SearchError> {
+        self.save(reach, KEEP_RUNNING, self.describe(false, Some(tally)))
+            .await
+    }
+}
+
+/// Runs work in the background, and responds with the id of its task.
+pub(super) async fn spawn(reach: Reach<'_>, names: &str, work: Arc<Work>) -> Answer {
+    let backend = reach
+        .handle
+        .backend
+        .clone()
+        .ok_or_else(|| "[wait_for_completion] must be true on this node".to_owned())?;
+    // The work holds its views, so the pin needs no index.
+    let task = Task {
+        pin: reach
+            .propose(Command::Pin("-*".to_owned(), KEEP_RUNNING))
+            .await?
+            .pins[0],
+        names: names.to_owned(),
+    };
+    task.save(reach, KEEP_RUNNING, task.describe(false, None))
+        .await?;
+    let id = format!("{NODE}:{:x}", task.pin);
+
+    let (handle, identity, consistency, scope) = (
+        reach.handle.clone(),
+        reach.identity.cloned(),
+        reach.consistency,
+        reach.scope,
+    );
+    reach.backend.host.spawn(TASK, async move {
+        let reach = Reach {
+            handle: &handle,
+            backend: &backend,
+            consistency,
+            parameters: None,
+            identity: identity.as_ref(),
+            scope,
+        };
+        let state = match work.run(reach, Some(&task)).await {
+            Ok(tally) => task
+                .describe(true, Some(&tally))
+                .raw("response", tally.describe().json()),
+            Err(rejection) => task
+                .describe(true, None)
+                .with("error", describe(&rejection).1),
+        };
+        if let Err(error) = task.save(reach, KEEP_COMPLETED, state).await {
+            tracing::warn!(?error, "cannot record the result of a change by query");
+        }
+    });
+    Ok(json!({"task": id}).into())
+}
+
+pub(super) async fn get(request: &Request<'_>, id: &str) -> Answer {
+    let reach = request.reach;
+    let pin = pin_named(
+        id.strip_prefix(NODE)
+            .and_then(|id| id.strip_prefix(':'))
+            .unwrap_or(id),
+    )?;
+    let waits = request.flag("wait_for_completion");
+    let deadline = reach.now() + duration(request.parameter("timeout").unwrap_or("30s"))?;
+    let missing = || {
+        ErrorKind::NoDocument.because(format!(
+            "task [{id}] is not running, and its result is no longer stored"
+        ))
+    };
+    loop {
+        let found =
+            reach.look(move |store, disk| Ok(store.pinned(disk, pin).ok().map(|(_, note)| note)));
+        let note = found.await?.flatten().ok_or_else(missing)?;
+        let state: Value = note.parse().unwrap_or_default();
+        reach.searchable(state["task"]["description"].as_str().ok_or_else(missing)?)?;
+        if !waits || state["completed"] == true || reach.now() >= deadline {
+            return Ok(Reply::ok(note));
+        }
+        reach.backend.host.sleep(POLL_INTERVAL).await;
+    }
+}
