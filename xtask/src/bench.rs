@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The name and description of each benchmark.
-pub const BENCHES: [(&str, &str); 29] = [
+pub const BENCHES: [(&str, &str); 30] = [
     (
         "together",
         "all services on one cluster: idle memory and CPU; each service under mixed load and alone",
@@ -94,6 +94,10 @@ pub const BENCHES: [(&str, &str); 29] = [
         "full-text search: indexing and querying WordNet vs. plain tantivy; memory for a million documents",
     ),
     (
+        "opensearch",
+        "search over HTTP vs. OpenSearch on a million documents; 200,000 vectors vs. faiss",
+    ),
+    (
         "columns",
         "the column store: TPC-H, ClickBench and TPC-DS, vs. DuckDB",
     ),
@@ -171,11 +175,16 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     };
     let etcd = etcd.map(|home| home.to_string_lossy().into_owned());
     let script = root.join(format!("scenarios/benches/{name}.py"));
+    let comparison = root.join("engine/services/search/conformance/bench.py");
     let mut arguments = match name.as_str() {
         "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" | "together"
         | "isolation" => {
             vec![script.to_str().expect("the workspace's path is UTF-8")]
         }
+        "opensearch" => vec![
+            "-B",
+            comparison.to_str().expect("the workspace's path is UTF-8"),
+        ],
         "gnutella" => vec!["bench"],
         "etcd" => vec!["--json"],
         "large" => vec!["large", "--json"],
@@ -258,6 +267,16 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     if name == "together" || name == "isolation" {
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![Worker::new("python3".into()).with_engine(engine)]);
+    }
+    if name == "opensearch" {
+        let python = clients::require(root, &clients::FAISS, output)?.join("bin/python3");
+        let opensearch = clients::require(root, &clients::OPENSEARCH, output)?;
+        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
+        return Ok(vec![
+            Worker::new(python)
+                .with_engine(engine)
+                .with_variable(clients::OPENSEARCH.variable, opensearch),
+        ]);
     }
     if name == "search" {
         tools::provide(&[tools::WORDNET], output)?;

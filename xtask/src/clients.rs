@@ -116,6 +116,28 @@ pub const POLARS: Client = Client {
     needed_for: "the experiments benchmark",
 };
 
+/// A search server with the Elasticsearch API.
+pub(crate) const OPENSEARCH: Client = Client {
+    program: "opensearch",
+    source: Source::CondaProgram,
+    package: "opensearch",
+    version: "3.5.0",
+    with: &[],
+    variable: "HOLDFAST_OPENSEARCH",
+    needed_for: "comparing search results and speed",
+};
+
+/// Vector search in Python.
+pub(crate) const FAISS: Client = Client {
+    program: "faiss",
+    source: Source::PythonLibrary,
+    package: "faiss-cpu",
+    version: "1.16.1",
+    with: &["numpy==2.4.6"],
+    variable: "HOLDFAST_FAISS",
+    needed_for: "the vector search benchmark",
+};
+
 /// A DHT in JavaScript.
 pub const BITTORRENT_DHT: Client = Client {
     program: "bittorrent-dht",
@@ -186,6 +208,18 @@ pub fn ensure(root: &Path, client: &Client, output: Output) -> Result<Option<Pat
     std::fs::write(home.join(INSTALLED), client.with.join(" ")).map_err(io_error())?;
     output.note(&format!("installed {name}"));
     Ok(installed(&home, client))
+}
+
+/// Like [`ensure`], but fails if `client` cannot be installed.
+pub(crate) fn require(root: &Path, client: &Client, output: Output) -> Result<PathBuf, XtaskError> {
+    let Client {
+        package,
+        needed_for,
+        ..
+    } = client;
+    ensure(root, client, output)?.ok_or_else(|| {
+        XtaskError::Usage(format!("cannot install {package}, which is needed for {needed_for}; see its log in target/clients"))
+    })
 }
 
 fn installed(home: &Path, client: &Client) -> Option<PathBuf> {

@@ -67,7 +67,12 @@ pub(super) async fn check(client: Client) -> u64 {
 
 fn is_comparable(client: &Client, endpoint: &Endpoint) -> bool {
     let exempt = &client.workload.catalog.profile(endpoint).exempt;
+    let clocks = &client.world().plan().clocks;
+    let is_skewed = clocks
+        .iter()
+        .any(|clock| u128::from(clock.offset_ns.unsigned_abs()) > DEADLINE.as_nanos() / 2);
     endpoint.is_documented()
+        && !(is_skewed && exempt.skewed_agreement.contains(endpoint.id()))
         && endpoint.operation.method == Method::GET
         && !endpoint.is_stream()
         && !exempt.agreement.contains(endpoint.id())

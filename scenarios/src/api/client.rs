@@ -307,8 +307,13 @@ impl Client {
         }
 
         self.world().mark("replayed");
-        let needs_header =
-            request.has_header(IDEMPOTENCY_KEY) && !exempt.replay_header.contains(id);
+        let is_dry_run = request
+            .query
+            .iter()
+            .any(|(name, value)| exempt.dry_run.contains(name) && value != "false");
+        let needs_header = request.has_header(IDEMPOTENCY_KEY)
+            && !exempt.replay_header.contains(id)
+            && !is_dry_run;
         let checked = if second.status != first.response.status {
             Err(Mismatch::new(&first.response, &second))
         } else if needs_header && second.header("idempotent-replayed") != Some("true") {

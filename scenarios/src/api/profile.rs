@@ -89,6 +89,10 @@ pub(super) struct Exemptions {
     pub read_back: Names,
     /// Reads of the node's own state.
     pub agreement: Names,
+    /// Reads whose result is as of the node's clock, so that nodes whose clocks are far apart disagree.
+    pub skewed_agreement: Names,
+    /// Switches that turn a change into a dry run, which leaves no result to replay.
+    pub dry_run: Names,
     /// Reads whose result a restore or the passage of time changes.
     pub restore: Names,
 }

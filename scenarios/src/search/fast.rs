@@ -2,7 +2,7 @@
 
 use super::{
     INDEX, NAME,
-    model::{History, Note, ORDERS, Pages, Query, definition},
+    model::{History, Note, ORDERS, Pages, Query, definition, extension},
     reader::Reader,
 };
 use crate::{
@@ -15,8 +15,8 @@ use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_search::{
     Indexes, IndexesOptions,
     fulltext::{
-        Action, Command, Done, Effect, Error, ErrorKind, Merge, Merged, Mutant, Store,
-        StoreOptions, Write, reading,
+        Action, Command, Done, Effect, Error, ErrorKind, ExtendedCommand, Merge, Merged, Mutant,
+        Store, StoreOptions, Write, reading,
     },
 };
 use holdfast_sim::{
@@ -34,6 +34,8 @@ pub(super) const MARKS: &[&str] = &[
     "earlier-version-read",
     "killed",
     "merged",
+    "nearest-found",
+    "nested-found",
     "pinned-beyond-history",
     "power-cut",
     "version-expired",
@@ -45,6 +47,8 @@ const FOLDER: &str = "indexes";
 const NOW: UnixTime = UnixTime::from_nanos(0);
 /// Longer than any run, in milliseconds.
 const FOR_EVER: i64 = 1 << 40;
+/// The first byte of an [`ExtendedCommand`] in the log.
+const EXTENDED: u8 = 127;
 
 /// Runs one seed or plan.
 pub(super) fn run(run: &Run) -> Outcome {
@@ -89,6 +93,8 @@ struct World {
     /// The open readers. Each keeps its slot, so that removing a step does not affect the others.
     readers: [Option<Reader>; 5],
     is_damaged: bool,
+    /// Whether the index has the fields of [`extension`].
+    is_extended: bool,
 }
 
 impl Workload for World {
@@ -135,6 +141,7 @@ impl Workload for World {
             95..105 => self.persist(&mut process.indexes),
             105..107 => self.copy(process),
             107 => self.spoil(),
+            108..111 if !self.is_extended => self.extend(&mut process.indexes),
             _ => self.read(&mut process.indexes),
         }
     }
@@ -187,6 +194,7 @@ impl World {
             ids: draws.magnitude(10, 1500),
             readers: Default::default(),
             is_damaged: false,
+            is_extended: false,
             machine: Machine::new(plan.chance(), draws, &profile, MARKS, lane),
             profile,
         }
@@ -216,7 +224,22 @@ impl World {
         Ok(())
     }
 
-    fn append(&mut self, command: &Command, effects: Vec<Option<Effect>>) {
+    fn extend(&mut self, indexes: &mut Indexes) -> Result<(), Stop> {
+        self.machine
+            .log
+            .call(|| "upgrade, and add nested objects and vectors".to_owned());
+        let mappings = serde_json::json!({"mappings": extension()}).to_string();
+        for command in [
+            ExtendedCommand::Upgrade,
+            ExtendedCommand::Define(INDEX.into(), mappings),
+        ] {
+            self.append(&(EXTENDED, command), Vec::new());
+        }
+        self.is_extended = true;
+        self.catch_up(indexes).map(drop)
+    }
+
+    fn append(&mut self, command: &impl serde::Serialize, effects: Vec<Option<Effect>>) {
         let payload = postcard::to_stdvec(command)
             .expect("commands encode")
             .into();
@@ -253,7 +276,10 @@ impl World {
 
     fn write(&mut self) -> (Write, Option<Effect>) {
         let draws = &mut self.machine.draws;
-        let (id, note) = (format!("n{}", draws.range(0, self.ids)), Note::draw(draws));
+        let (id, note) = (
+            format!("n{}", draws.range(0, self.ids)),
+            Note::draw(draws, self.is_extended),
+        );
         let resize = Action::Update(serde_json::json!({"size": note.size}).to_string(), None);
         let (action, effect, new) = match (draws.range(0, 20), self.history.get(&id).cloned()) {
             (0, _) => (
@@ -374,7 +400,11 @@ impl World {
     fn new_reader(&mut self, indexes: &mut Indexes) -> Result<Reader, Stop> {
         let Machine { draws, log, .. } = &mut self.machine;
         let newest = self.history.newest();
-        let query = Query::draw(draws, 3, 2);
+        let query = if self.is_extended && draws.chance(0.25) {
+            Query::draw_extended(draws)
+        } else {
+            Query::draw(draws, 3, 2)
+        };
         let mut reader = Reader::new(Pages::new(query, draws.pick::<&str>(&ORDERS)));
         reader.pages.version = newest;
 
@@ -461,6 +491,12 @@ impl World {
         let scores = Vec::from_iter(reader.pages.hits.iter().map(|hit| hit.1.to_bits()));
         let Machine { trace, now, .. } = &mut self.machine;
         trace.record(*now, 0, 1, version, content_hash(&scores));
+        match reader.pages.query {
+            _ if scores.is_empty() => {}
+            Query::Parts(..) => self.machine.note("nested-found"),
+            Query::Nearest(..) => self.machine.note("nearest-found"),
+            _ => {}
+        }
         if is_old && reader.pin.is_some() {
             self.machine.note("pinned-beyond-history");
         } else if replaced.is_some() {

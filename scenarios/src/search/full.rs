@@ -1,8 +1,10 @@
 //! Writers and readers against full nodes. A reader requests each page from a random node.
+//!
+//! Nested objects, vectors and deletions by query go through the Elasticsearch API.
 
 use super::{
     INDEX, NAME,
-    model::{Change, History, Note, ORDERS, Pages, Query, definition},
+    model::{Change, History, Note, ORDERS, Pages, Query, definition, extension},
 };
 use crate::{
     FullLane, Run,
@@ -12,7 +14,7 @@ use crate::{
 };
 use holdfast_host::Host;
 use holdfast_node::{
-    client::{Client, ClientConfig, ClientError},
+    client::{Call, Client, ClientConfig, ClientError, Effect},
     config::NodeConfig,
     http::ProblemKind,
 };
@@ -21,7 +23,8 @@ use holdfast_search::{
     fulltext::Mutant,
 };
 use holdfast_sim::{draw::Draws, full::World};
-use serde_json::value::RawValue;
+use http::Method;
+use serde_json::{Value, json, value::RawValue};
 use std::{
     collections::BTreeMap,
     sync::{
@@ -32,6 +35,9 @@ use std::{
 };
 
 pub(super) const MARKS: &[&str] = &[
+    "deleted-by-query",
+    "nearest-found",
+    "nested-found",
     "paged-to-the-end",
     "search-unanswered",
     "unanswered-write-found",
@@ -63,6 +69,18 @@ struct Seen {
     unknown: Vec<Change>,
     /// The search results.
     results: Vec<Pages>,
+    /// Search results that do not name their version. `version` is the highest one observed before the search.
+    unversioned: Vec<Pages>,
+    deletions: Vec<Deletion>,
+}
+
+/// A deletion by query.
+struct Deletion {
+    query: Query,
+    /// The highest version observed before it.
+    before: u64,
+    /// A version that was read after it completed.
+    after: Option<u64>,
 }
 
 async fn simulate(world: World, run: Run) -> u64 {
@@ -95,6 +113,8 @@ pub(crate) async fn work(world: World) -> u64 {
         all.written.extend(seen.written);
         all.unknown.extend(seen.unknown);
         all.results.extend(seen.results);
+        all.unversioned.extend(seen.unversioned);
+        all.deletions.extend(seen.deletions);
     }
 
     cluster::settle(&world).await;
@@ -160,12 +180,34 @@ async fn turn_page(
     Ok(())
 }
 
+/// Sends a request to the index through the Elasticsearch API. Returns the status and the body.
+async fn elastic(
+    client: &Client,
+    method: Method,
+    path: &str,
+    body: &Value,
+) -> Option<(u16, Value)> {
+    let call = Call::new(
+        method,
+        format!("/elasticsearch/{INDEX}/{path}"),
+        Effect::Command,
+    )
+    .json(body);
+    let response = client.send(&call).await.ok()?;
+    Some((
+        response.status().as_u16(),
+        serde_json::from_slice(response.body()).ok()?,
+    ))
+}
+
 struct Searcher {
     world: World,
     /// One client per node.
     clients: Vec<Client>,
     /// The highest version that any client has observed.
     newest: Arc<AtomicU64>,
+    /// Whether the index is known to have the fields of [`extension`].
+    is_extended: bool,
     seen: Seen,
 }
 
@@ -184,6 +226,7 @@ impl Searcher {
                 .collect(),
             world,
             newest,
+            is_extended: false,
             seen: Seen::default(),
         }
     }
@@ -201,9 +244,22 @@ impl Searcher {
 
         let mut steps = self.world.steps(5..500);
         while let Some(mut draws) = steps.next().await {
-            let searches = draws.chance(0.5);
+            let next = draws.range(0, 100);
             self.write(&mut draws).await;
-            if searches && let Err((property, message)) = self.search(&mut draws).await {
+            let checked = match next {
+                0..45 => self.search(&mut draws).await,
+                45..65 if self.is_extended => self.search_extended(&mut draws).await,
+                45..65 => {
+                    self.extend(&mut draws).await;
+                    continue;
+                }
+                65..68 => {
+                    self.delete_by_query(&mut draws).await;
+                    continue;
+                }
+                _ => Ok(()),
+            };
+            if let Err((property, message)) = checked {
                 self.world.fail(property, message, None);
             }
         }
@@ -212,7 +268,9 @@ impl Searcher {
 
     async fn write(&mut self, draws: &mut Draws) {
         let id = format!("n{}", draws.range(0, IDS));
-        let note = draws.chance(0.75).then(|| Note::draw(draws));
+        let note = draws
+            .chance(0.75)
+            .then(|| Note::draw(draws, self.is_extended));
         let put = note.iter().map(|note| Put {
             id: id.clone(),
             document: RawValue::from_string(note.json()).expect("it is JSON"),
@@ -236,6 +294,94 @@ impl Searcher {
         if note.is_some() || reply.deleted > 0 {
             self.seen.written.push((version, (id, note)));
         }
+    }
+
+    /// Adds the fields of [`extension`], which fails until all nodes are upgraded.
+    async fn extend(&mut self, draws: &mut Draws) {
+        let response = elastic(
+            draws.pick(&self.clients),
+            Method::PUT,
+            "_mapping",
+            &extension(),
+        )
+        .await;
+        self.is_extended = matches!(response, Some((200, _)));
+    }
+
+    async fn delete_by_query(&mut self, draws: &mut Draws) {
+        let from = draws.range(0, 20);
+        let query = if self.is_extended && draws.chance(0.5) {
+            Query::Parts("red", from)
+        } else {
+            Query::Sizes(from, from + 3)
+        };
+        let (client, before) = (
+            draws.pick(&self.clients),
+            self.newest.load(Ordering::Relaxed),
+        );
+        let body = json!({"query": query.json()});
+        let after = match elastic(
+            client,
+            Method::POST,
+            "_delete_by_query?conflicts=proceed&scroll_size=2",
+            &body,
+        )
+        .await
+        {
+            Some((200, response)) if response["failures"] == json!([]) => {
+                everything(client, None).await.ok()
+            }
+            _ => None,
+        };
+        self.seen.deletions.push(Deletion {
+            query,
+            before,
+            after: after.map(|pages| pages.version),
+        });
+    }
+
+    async fn search_extended(&mut self, draws: &mut Draws) -> Result<(), Broken> {
+        let mut pages = Pages::new(Query::draw_extended(draws), "_score");
+        pages.version = self.newest.load(Ordering::Relaxed);
+        let body = json!({"query": pages.query.json(), "size": IDS, "aggs": {"tags": {"terms": {"field": "tag"}}}});
+        let response =
+            match elastic(draws.pick(&self.clients), Method::POST, "_search", &body).await {
+                Some((200, response)) => response,
+                Some((400 | 404, error)) => {
+                    return Err((
+                        "refusal",
+                        format!("expected hits for {}, got: {error}", pages.query),
+                    ));
+                }
+                _ => return Ok(()),
+            };
+
+        let items = |pointer| {
+            response
+                .pointer(pointer)
+                .and_then(Value::as_array)
+                .into_iter()
+                .flatten()
+        };
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let score = |hit: &Value| hit["_score"].as_f64().unwrap_or(f64::NAN) as f32;
+        let count = |value: &Value| value.as_u64().unwrap_or(u64::MAX);
+        pages.hits = items("/hits/hits")
+            .map(|hit| (text(&hit["_id"]), score(hit), hit["_source"].to_string()))
+            .collect();
+        pages.tags = items("/aggregations/tags/buckets")
+            .map(|bucket| (text(&bucket["key"]), count(&bucket["doc_count"])))
+            .collect();
+        (pages.total, pages.is_whole) = (count(&response["hits"]["total"]["value"]), true);
+        if pages.total > 0 {
+            self.world.mark(if matches!(pages.query, Query::Parts(..)) {
+                "nested-found"
+            } else {
+                "nearest-found"
+            });
+        }
+        self.seen.unversioned.push(pages);
+        Ok(())
     }
 
     /// Fetches all pages of a random query.
@@ -329,6 +475,21 @@ async fn check(world: &World, host: &Host, mut seen: Seen, newest: u64) -> Resul
             let changes = [&history.0[..], std::slice::from_ref(change)].concat();
             History(changes).check(&pages).is_ok()
         };
+        // A deletion by query may only delete a document that matches at that moment.
+        let deletions = seen
+            .deletions
+            .iter()
+            .filter(|one| one.before < version && one.after.is_none_or(|after| version <= after));
+        let mut matching =
+            deletions.flat_map(|one| history.survivors(&one.query, version - 1, version - 1));
+        let deleted = matching
+            .find(|id| explains(&((*id).to_owned(), None)))
+            .map(str::to_owned);
+        if let Some(id) = deleted {
+            history.0.push((id, None));
+            world.mark("deleted-by-query");
+            continue;
+        }
         let Some(place) = seen.unknown.iter().position(explains) else {
             let ids = Vec::from_iter(seen.unknown.iter().map(|(id, _)| id));
             let message = format!(
@@ -340,6 +501,38 @@ async fn check(world: &World, host: &Host, mut seen: Seen, newest: u64) -> Resul
         world.mark("unanswered-write-found");
     }
 
+    for Deletion {
+        query,
+        before,
+        after,
+    } in &seen.deletions
+    {
+        let left = after
+            .map(|after| history.survivors(query, *before, after))
+            .unwrap_or_default();
+        if !left.is_empty() {
+            return Err((
+                "model",
+                format!(
+                    "expected the deletion of {query} after version {before} to delete {left:?}"
+                ),
+            ));
+        }
+    }
+    for mut pages in seen.unversioned {
+        let error = history.check(&pages).err();
+        let fits_later = error.is_some()
+            && (pages.version + 1..=last.version).any(|version| {
+                pages.version = version;
+                history.check(&pages).is_ok()
+            });
+        if let Some(error) = error.filter(|_| !fits_later) {
+            return Err((
+                "model",
+                format!("{error}; no later version has these hits either"),
+            ));
+        }
+    }
     let mut results = seen.results.iter().chain([&last]);
     results.try_for_each(|pages| history.check(pages).map_err(|message| ("model", message)))
 }

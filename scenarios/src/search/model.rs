@@ -2,7 +2,7 @@
 
 use holdfast_sim::draw::Draws;
 use holdfast_worker::machine::{abbreviate, mismatch};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::{collections::BTreeMap, fmt};
 
 /// The vocabulary, most frequent words first.
@@ -20,6 +20,21 @@ pub(super) fn definition(history: &str) -> String {
     json!({"settings": {"history": history}, "mappings": {"properties": fields}}).to_string()
 }
 
+/// Returns the mappings that are added during a run. They require the current data version.
+pub(super) fn extension() -> Value {
+    let parts = json!({"type": "nested", "properties": {"tag": {"type": "keyword"}, "size": {"type": "long"}}});
+    json!({"properties": {"parts": parts, "place": {"type": "dense_vector", "dims": 3, "similarity": "l2_norm"}}})
+}
+
+/// Draws a vector. Many are equally far apart, and those with a large coordinate lose the small ones when quantized.
+fn place(draws: &mut Draws) -> [u64; 3] {
+    [
+        500 * draws.range(0, 3),
+        draws.range(0, 4),
+        draws.range(0, 4),
+    ]
+}
+
 fn word(draws: &mut Draws) -> &'static str {
     WORDS[(draws.unit().powi(2) * WORDS.len() as f64) as usize]
 }
@@ -30,10 +45,14 @@ pub(super) struct Note {
     texts: [Vec<Vec<&'static str>>; 3],
     tag: Option<&'static str>,
     pub size: Option<u64>,
+    /// Nested objects, each with a tag and a size.
+    parts: Vec<(&'static str, u64)>,
+    place: Option<[u64; 3]>,
 }
 
 impl Note {
-    pub fn draw(draws: &mut Draws) -> Note {
+    /// Generates a note. It has the fields of [`extension`] only if `is_extended`.
+    pub fn draw(draws: &mut Draws, is_extended: bool) -> Note {
         let counts = [
             draws.range(1, 3),
             draws.range(0, 2),
@@ -47,6 +66,10 @@ impl Note {
             }),
             tag: draws.chance(0.8).then(|| *draws.pick(&TAGS)),
             size: draws.chance(0.8).then(|| draws.range(0, 20)),
+            parts: (0..if is_extended { draws.range(0, 4) } else { 0 })
+                .map(|_| (*draws.pick(&TAGS), draws.range(0, 20)))
+                .collect(),
+            place: (is_extended && draws.chance(0.8)).then(|| place(draws)),
         }
     }
 
@@ -54,6 +77,16 @@ impl Note {
         let mut note = json!({"tag": self.tag, "size": self.size});
         for (field, values) in FIELDS.iter().zip(&self.texts) {
             note[field] = values.iter().map(|words| words.join(" ")).collect();
+        }
+        if !self.parts.is_empty() {
+            note["parts"] = self
+                .parts
+                .iter()
+                .map(|(tag, size)| json!({"tag": tag, "size": size}))
+                .collect();
+        }
+        if let Some(place) = self.place {
+            note["place"] = json!(place);
         }
         note.to_string()
     }
@@ -73,6 +106,10 @@ pub(super) enum Query {
     Sizes(u64, u64),
     /// Clauses with `+`, `-` or no sign, and a boost.
     Group(Vec<(&'static str, Query)>, u64),
+    /// Notes with parts that have both the tag and at least the size. The score is the number of such parts.
+    Parts(&'static str, u64),
+    /// The given number of matches of a filter that are nearest to a vector.
+    Nearest([u64; 3], usize, Box<Query>),
 }
 
 impl Query {
@@ -102,6 +139,43 @@ impl Query {
         }
     }
 
+    /// Generates a random query on the fields of [`extension`]. Lucene's syntax cannot express it.
+    pub fn draw_extended(draws: &mut Draws) -> Query {
+        if draws.chance(0.5) {
+            return Query::Parts(draws.pick::<&str>(&TAGS), draws.range(0, 20));
+        }
+        let filter = if draws.chance(0.5) {
+            Query::All
+        } else {
+            Query::draw(draws, 2, 1)
+        };
+        Query::Nearest(
+            place(draws),
+            draws.magnitude(1, 30) as usize,
+            Box::new(filter),
+        )
+    }
+
+    /// Returns the query in Elasticsearch's syntax.
+    pub fn json(&self) -> Value {
+        match self {
+            Query::Parts(tag, size) => {
+                let filter =
+                    json!([{"term": {"parts.tag": tag}}, {"range": {"parts.size": {"gte": size}}}]);
+                let query = json!({"constant_score": {"filter": {"bool": {"filter": filter}}}});
+                json!({"nested": {"path": "parts", "score_mode": "sum", "query": query}})
+            }
+            Query::Nearest(place, k, filter) => {
+                json!({"knn": {"field": "place", "query_vector": place, "k": k, "filter": filter.json()}})
+            }
+            _ => json!({"query_string": {"query": self.to_string()}}),
+        }
+    }
+
+    pub fn matches(&self, note: &Note) -> bool {
+        self.scores(&[note])[0].is_some()
+    }
+
     /// Returns the score of each note, or `None` if it does not match.
     fn scores(&self, notes: &[&Note]) -> Vec<Option<f64>> {
         let count =
@@ -115,6 +189,36 @@ impl Query {
         };
         match self {
             Query::All => constant(1.0, &|_| true),
+            Query::Parts(tag, size) => {
+                let counts = notes.iter().map(|note| {
+                    note.parts
+                        .iter()
+                        .filter(|part| part.0 == *tag && part.1 >= *size)
+                        .count()
+                });
+                counts
+                    .map(|count| (count > 0).then_some(count as f64))
+                    .collect()
+            }
+            Query::Nearest(target, k, filter) => {
+                let square = |place: [u64; 3]| -> u64 {
+                    place
+                        .iter()
+                        .zip(target)
+                        .map(|(one, other)| one.abs_diff(*other).pow(2))
+                        .sum()
+                };
+                let allowed = filter.scores(notes).into_iter().zip(notes).enumerate();
+                let mut nearest = Vec::from_iter(allowed.filter_map(|(index, (score, note))| {
+                    Some((square(score.and(note.place)?), index))
+                }));
+                nearest.sort_unstable();
+                let mut scores = vec![None; notes.len()];
+                for (square, index) in nearest.into_iter().take(*k) {
+                    scores[index] = Some(1.0 / (1.0 + square as f64));
+                }
+                scores
+            }
             Query::Prefix(prefix) => constant(1.0, &|note| {
                 note.words(0).any(|word| word.starts_with(prefix))
             }),
@@ -178,6 +282,7 @@ impl fmt::Display for Query {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Query::All => write!(f, "*:*"),
+            Query::Parts(..) | Query::Nearest(..) => write!(f, "{}", self.json()),
             Query::Words(field, words) => {
                 write!(f, "{}:\"{}\"", FIELDS[*field], words.join(" "))
             }
@@ -248,6 +353,20 @@ impl History {
 
     pub fn get(&self, id: &str) -> Option<&Note> {
         self.0.iter().rfind(|(known, _)| known == id)?.1.as_ref()
+    }
+
+    /// Returns the ids in a version that match a query and were last written up to version `written`.
+    pub fn survivors(&self, query: &Query, written: u64, version: u64) -> Vec<&str> {
+        let later = &self.0[written as usize..version as usize];
+        let (ids, notes) = self.at(written);
+        let matching = ids
+            .into_iter()
+            .zip(notes)
+            .filter(|(_, note)| query.matches(note));
+        matching
+            .map(|(id, _)| id)
+            .filter(|id| later.iter().all(|(changed, _)| changed != id))
+            .collect()
     }
 
     /// Returns the documents of a version, in write order.

@@ -1,8 +1,9 @@
 //! Pages through a search result in the fast lane, interleaved with other operations.
 
-use super::model::Pages;
+use super::model::{Pages, Query};
 use holdfast_search::fulltext::{
-    Asking, By, Error, Key, Mismatch, Missing, Page, Search, Sort, View, lucene::Syntax,
+    Address, Asking, By, Clause, Error, Key, Mismatch, Missing, Page, Search, Sort, View,
+    lucene::{self, Syntax},
 };
 use std::{slice::from_ref, sync::Arc};
 
@@ -13,6 +14,45 @@ pub(super) struct Reader {
     /// The view used for the last page. It is lost when the process exits.
     pub view: Option<Arc<View>>,
     pub after: Vec<Key>,
+}
+
+fn clause(view: &Arc<View>, query: &Query) -> Result<Clause, Error> {
+    let search = Search(from_ref(view));
+    let parse = |text: &str| -> Result<Clause, Error> {
+        let asking = Asking {
+            mismatch: Mismatch::FieldsForgiven,
+            ..Asking::new(&view.definition, 0)
+        };
+        let parsed = asking
+            .parse(Syntax::Classic, text)
+            .map_err(|error| error.to_string())?;
+        Ok(Clause::Query(parsed.query))
+    };
+    let scored: Vec<(Address, f32)> = match query {
+        Query::Parts(tag, size) => {
+            let inner = parse(&format!("+parts.tag:{tag} +parts.size:[{size} TO *]"))?;
+            let parts = search
+                .matching(from_ref(&inner))
+                .at(Some("parts"))
+                .addresses()?;
+            let notes = Vec::from_iter(parts.into_iter().map(|part| search.enclosing(part, None)));
+            notes
+                .chunk_by(|one, next| one == next)
+                .map(|same| (same[0], same.len() as f32))
+                .collect()
+        }
+        Query::Nearest(place, k, filter) => {
+            let (filter, field) = (clause(view, filter)?, view.definition.known("place")?);
+            search.matching(from_ref(&filter)).nearest(
+                field,
+                &place.map(|number| number as f32),
+                *k,
+                None,
+            )?
+        }
+        _ => return parse(&query.to_string()),
+    };
+    Ok(Clause::scored("", scored, lucene::Query::Nothing)?)
 }
 
 impl Reader {
@@ -26,14 +66,7 @@ impl Reader {
     }
 
     pub fn turn_page(&mut self, view: Arc<View>, size: usize) -> Result<(), Error> {
-        let asking = Asking {
-            mismatch: Mismatch::FieldsForgiven,
-            ..Asking::new(&view.definition, 0)
-        };
-        let query = asking
-            .parse(Syntax::Classic, &self.pages.query.to_string())
-            .map_err(|error| error.to_string())?
-            .query;
+        let query = clause(&view, &self.pages.query)?;
         let sort = self.pages.order.split(',').map(|level| match level {
             "_score" => Sort {
                 by: By::Score,
@@ -68,9 +101,10 @@ impl Reader {
                 ..Page::default()
             },
         );
-        let found = search.top(from_ref(&query), &page)?;
+        let matching = search.matching(from_ref(&query));
+        let found = matching.top(&page)?;
         let tags = search
-            .groups("tag", &search.matches(from_ref(&query))?)?
+            .groups("tag", &matching.addresses()?)?
             .into_iter()
             .filter(|(tag, _)| *tag != Key::Missing);
         self.pages.tags = tags

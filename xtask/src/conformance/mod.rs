@@ -1,5 +1,6 @@
 //! `cargo xtask conformance`: test suites that install a large third-party program and start it on loopback.
 
+mod search;
 mod upgrade;
 
 use crate::{Verdict, XtaskError, test};
@@ -20,6 +21,7 @@ enum Suite {
     /// Compare the key-value store with a real etcd, and run etcd's clients against it
     #[command(visible_alias = "kv")]
     Etcd,
+    Search(search::Arguments),
     Upgrade(upgrade::Arguments),
 }
 
@@ -34,6 +36,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
             };
             test::run(root, &tests)
         }
+        Suite::Search(arguments) => search::run(root, arguments),
         Suite::Upgrade(arguments) => upgrade::run(root, arguments),
     }
 }

@@ -111,6 +111,10 @@ impl Fields {
         Ok(())
     }
 
+    pub fn names(&self, name: &str) -> bool {
+        self.0.iter().any(|(pattern, _)| pattern == name)
+    }
+
     /// Returns the values in a source, by field.
     pub fn of(&self, definition: &Definition, source: &str) -> Result<Map<String, Value>, String> {
         let mut values = Map::new();

@@ -10,7 +10,8 @@ use super::{
     sort::{self, Level, key_json, key_of},
 };
 use holdfast_fulltext::{
-    Address, Clause, Document, Error, Hit, Hits, Page, Position, Search, options::Options, source,
+    Address, Clause, Document, Error, Explanation, Hit, Hits, Page, Position, Search,
+    options::Options, source,
 };
 use serde_json::{Map, Value, json};
 use std::{
@@ -72,6 +73,8 @@ pub(super) struct Scope<'a> {
     pub path: Option<&'a str>,
     pub now: i64,
     pub is_typed: bool,
+    /// Whether totals are bare numbers.
+    pub is_total_bare: bool,
     pub budget: &'a Budget,
     pub filters: &'a Filters,
 }
@@ -339,6 +342,9 @@ impl<'a> Wanted<'a> {
     /// Returns the member `total`, unless counting is disabled.
     pub fn total(&self, total: u64) -> Option<Value> {
         let counted = self.page.counted;
+        if self.scope.is_total_bare {
+            return Some(total.into());
+        }
         (counted > 0).then(|| json!({"value": total.min(counted), "relation": if total > counted { "gte" } else { "eq" }}))
     }
 
@@ -404,6 +410,19 @@ impl<'a> Wanted<'a> {
         }
         answer = answer.with("_score", self.has_scores.then_some(hit.score));
 
+        let metadata = [
+            ("_id", json!(document.id)),
+            ("_index", json!(view.name)),
+            ("_seq_no", json!(document.version - 1)),
+            ("_version", json!(document.revision)),
+        ];
+        let wanted = metadata
+            .into_iter()
+            .filter(|(name, _)| self.fields.names(name));
+        extras
+            .fields
+            .extend(wanted.map(|(name, value)| (name.to_owned(), json!([value]))));
+
         let (path, source) = scoped_source(document, position);
         if let Some(filter) = &self.source {
             answer = answer.raw(
@@ -450,7 +469,9 @@ impl<'a> Wanted<'a> {
         let explanation = self
             .explains
             .then(|| view.explain_at(&self.scope.queries[number], hit.address))
-            .transpose()?;
+            .transpose()?
+            .flatten();
+        let explanation = explanation.map(|of_query| explained(hit.score, of_query));
         let filled = |members: Map<String, Value>| (!members.is_empty()).then_some(members);
         answer = answer
             .maybe("matched_queries", (!matched.is_empty()).then_some(matched))
@@ -503,6 +524,18 @@ impl<'a> Wanted<'a> {
 pub(super) struct Extras {
     pub fields: Map<String, Value>,
     pub inner_hits: Vec<(String, Object)>,
+}
+
+/// Returns the explanation of a score, which `rescore` may have changed from that of the query.
+fn explained(score: f32, of_query: Explanation) -> Explanation {
+    if of_query.value == score {
+        return of_query;
+    }
+    Explanation {
+        value: score,
+        description: "rescored from:".to_owned(),
+        details: vec![of_query],
+    }
 }
 
 fn nested_identity(position: &Position) -> Value {

@@ -207,7 +207,8 @@ impl<'a> Request<'a> {
                 .reach
                 .describe(self.names(), Absent::Skipped)
                 .await?
-                .is_empty()
+                .iter()
+                .all(|index| index.definition.is_closed())
         {
             return Err(Error::no_index(self.names()).into());
         }

@@ -66,6 +66,7 @@ impl Progress {
             path: None,
             now: self.now,
             is_typed: self.is_typed,
+            is_total_bare: self.is_total_bare,
             budget: &budget,
             filters: &filters,
         };
@@ -105,8 +106,9 @@ impl Progress {
         let found = ranking::find(scope, &mut wanted, &shown, rescore)?;
         let total = match self.total.unwrap_or(found.total) {
             _ if self.is_total_bare && !is_counted => Some(json!(-1)),
-            total if self.is_total_bare => Some(json!(total)),
-            total if self.total.is_some() => Some(json!({"value": total, "relation": "eq"})),
+            total if self.total.is_some() && !self.is_total_bare => {
+                Some(json!({"value": total, "relation": "eq"}))
+            }
             total => wanted.total(total),
         };
 

@@ -5,12 +5,14 @@
     reason = "these tests run real programs"
 )]
 
+mod applications;
 mod clients;
 mod cluster;
 mod commands;
 mod files;
 mod lucene;
 mod odd_input;
+mod opensearch;
 mod options;
 mod round_trip;
 

@@ -2,7 +2,7 @@
 
 use crate::{Random, call, elastic, items};
 use holdfast_fixtures::Engine;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Returns a value with one of its parts replaced, renamed or left out.
 fn spoilt(value: &Value, odd: &[Value], random: &mut Random) -> Value {
@@ -77,4 +77,33 @@ fn odd_requests_are_answered_or_refused() {
     let before = node.out(&["search", "list", "--json"]);
     node.restart();
     assert_eq!(node.out(&["search", "list", "--json"]), before);
+}
+
+#[test]
+fn random_scripts_and_templates_are_answered_or_rejected() {
+    const SCRIPT: &str = "doc['n'].value doc['k'] params.p params ctx . ( ) [ ] ? : ; , 'é 0 -1 9223372036854775807 1e308 / % * - ! == && = += ++ if { } \
+        def x return null .size() .substring( .get( Math.abs( (int) 'é日'";
+    const TEMPLATE: &str = r#"{{ }} {{{ }}} {{#p}} {{/p}} {{^p}} {{.}} {{p.0}} {{#toJson}}p{{/toJson}} {{#join}} {{/join}} {{= é " 1 , [ ]"#;
+    let Some(node) = Engine::start("search-scripts") else {
+        return;
+    };
+    elastic(&node, "POST", "t/_doc", r#"{"n": 0}"#);
+    let (mut random, mut accepted) = (Random::new(), 0);
+    let [script, template] = [SCRIPT, TEMPLATE].map(|pieces| Vec::from_iter(pieces.split(' ')));
+    for _ in 0..1000 {
+        let params = json!({"p": [1, "\"é"]});
+        let search = json!({"script_fields": {"s": {"script": {"source": random.text(&script, 6), "params": params}}}});
+        let rendering = json!({"source": format!(r#"{{"a": "{}"}}"#, random.text(&template, 6)), "params": params});
+        for (path, body) in [("t/_search", search), ("_render/template", rendering)] {
+            let (status, response) = call(
+                &node,
+                "POST",
+                &format!("/elasticsearch/{path}"),
+                &body.to_string(),
+            );
+            assert!(matches!(status, 200 | 400), "{body}: {response}");
+            accepted += u32::from(status == 200);
+        }
+    }
+    assert!(accepted > 100, "{accepted}");
 }

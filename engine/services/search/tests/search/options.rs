@@ -75,7 +75,6 @@ format PUT t/_mapping {"properties": {"d": {"type": "date", "format": "MM/dd/yyy
 ignore_malformed PUT t/_settings {"index.mapping.ignore_malformed": true}
 source PUT u {"settings": {"index.mapping.source.mode": "synthetic"}}
 copy_to PUT u {"mappings": {"properties": {"f": {"type": "text", "fields": {"g": {"type": "text", "copy_to": "h"}}}}}}
-stored_fields GET t/_doc/1?stored_fields=f {}
 size GET t/_count?size=1 {}
 aggregations POST t/_search {"aggs": {}, "aggregations": {"a": {"max": {"field": "f"}}}}
 _seq_no POST t/_search {"aggs": {"a": {"max": {"field": "_seq_no"}}}}

@@ -104,7 +104,9 @@ impl Delimiter {
             None if letter.is_numeric() => Class::Digit,
             None if letter.is_uppercase() => Class::Upper,
             None if letter.is_lowercase() => Class::Lower,
+            // As in Lucene, a character outside the Basic Multilingual Plane, such as an emoji, is never a delimiter.
             None if letter.is_alphabetic()
+                || letter > '\u{ffff}'
                 || unicode_normalization::char::is_combining_mark(letter) =>
             {
                 Class::Letter

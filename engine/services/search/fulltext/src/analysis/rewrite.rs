@@ -68,16 +68,6 @@ pub(super) struct Words {
 }
 
 impl Words {
-    fn new(words: Vec<String>, ignores_case: bool) -> Words {
-        let words = words
-            .into_iter()
-            .map(|word| if ignores_case { lowercase(&word) } else { word });
-        Words {
-            words: words.collect(),
-            ignores_case,
-        }
-    }
-
     fn read(
         options: &Options<'_>,
         list: &'static str,
@@ -86,10 +76,13 @@ impl Words {
         options
             .get(list)
             .ok_or_else(|| options.wrong(list, "a list of words"))?;
-        Ok(Words::new(
-            options.texts(list)?,
-            options.flag(case)?.unwrap_or(false),
-        ))
+        let ignores_case = options.flag(case)?.unwrap_or(false);
+        let words = options.texts(list)?.into_iter();
+        let words = words.map(|word| if ignores_case { lowercase(&word) } else { word });
+        Ok(Words {
+            words: words.collect(),
+            ignores_case,
+        })
     }
 
     fn has(&self, term: &str) -> bool {
@@ -113,11 +106,8 @@ pub(super) struct Decompounder {
 
 impl Decompounder {
     fn read(options: &Options<'_>) -> Result<Decompounder, String> {
-        options
-            .get("word_list")
-            .ok_or_else(|| options.wrong("word_list", "a list of words"))?;
         Ok(Decompounder {
-            words: Words::new(options.texts("word_list")?, true),
+            words: Words::read(options, "word_list", "word_list_case")?,
             min_word: options.count("min_word_size")?.unwrap_or(5),
             lengths: options.count("min_subword_size")?.unwrap_or(2)
                 ..=options.count("max_subword_size")?.unwrap_or(15).min(255),

@@ -189,7 +189,7 @@ mod tests {
         let settings = json!({"mapping.source.mode": "synthetic"});
         assert!(Definition::validate_new(&settings, &Value::Null).is_err());
 
-        let old = Definition::new(&settings, &mappings("old")).expect("it loads");
+        let old = Definition::restore(settings, &mappings("old"), &[]).expect("it loads");
         assert_eq!(old.saved_settings(), *old.settings());
         assert_eq!(
             old.validate_change(&Value::Null, &mappings("old")),

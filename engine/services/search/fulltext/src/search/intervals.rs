@@ -8,9 +8,6 @@ use holdfast_lucene::{Occur, Query, Test};
 use std::collections::{BTreeMap, BTreeSet};
 use tantivy::{DocSet, TERMINATED, postings::Postings, schema::IndexRecordOption};
 
-/// The maximum number of rules in a set without overlaps, whose orders are all tried.
-const MAX_DISJOINT: usize = 5;
-
 /// A rule of an interval query.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -128,18 +125,11 @@ fn unordered(lists: &[&[Interval]]) -> Vec<Interval> {
     lists.iter().copied().flatten().filter_map(cover).collect()
 }
 
-/// Tries all orders of the lists from index `fixed` on.
-fn disjoint(lists: &mut [&[Interval]], fixed: usize) -> Vec<Interval> {
-    if fixed == lists.len() {
-        return ordered(lists);
-    }
-    let mut found = Vec::new();
-    for other in fixed..lists.len() {
-        lists.swap(fixed, other);
-        found.extend(disjoint(lists, fixed + 1));
-        lists.swap(fixed, other);
-    }
-    found
+/// Puts the intervals of each list before or after those that span all earlier lists, as Lucene does.
+fn disjoint(lists: &[&[Interval]]) -> Vec<Interval> {
+    lists[1..].iter().fold(lists[0].to_vec(), |span, next| {
+        minimal([ordered(&[&span, next]), ordered(&[next, &span])].concat())
+    })
 }
 
 impl IntervalFilter {
@@ -242,12 +232,6 @@ impl Search<'_> {
                 }
             }
             Intervals::All(rules, order, max_gaps) => {
-                if *order == IntervalOrder::Disjoint && rules.len() > MAX_DISJOINT {
-                    return Err(format!(
-                        "[unordered_no_overlap] is limited to {MAX_DISJOINT} rules"
-                    )
-                    .into());
-                }
                 let each = rules.iter().map(find).collect::<Result<Vec<_>, _>>()?;
                 // Equal rules share one list.
                 let is_same = |one: &Intervals, other: &Intervals| matches!((one, other), (Intervals::Term(one), Intervals::Term(other)) if one == other);
@@ -263,13 +247,13 @@ impl Search<'_> {
                     let lists = shared
                         .iter()
                         .map(|found| found.get(address).map(Vec::as_slice));
-                    let Some(mut lists) = lists.collect::<Option<Vec<_>>>() else {
+                    let Some(lists) = lists.collect::<Option<Vec<_>>>() else {
                         continue;
                     };
                     let mut intervals = minimal(match order {
                         IntervalOrder::Ordered => ordered(&lists),
                         IntervalOrder::Unordered => unordered(&lists),
-                        IntervalOrder::Disjoint => disjoint(&mut lists, 0),
+                        IntervalOrder::Disjoint => disjoint(&lists),
                     });
                     intervals.retain(|interval| max_gaps.is_none_or(|max| interval.gaps <= max));
                     found.insert(*address, intervals);

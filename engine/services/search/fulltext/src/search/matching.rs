@@ -67,9 +67,11 @@ impl<'a> Matching<'a> {
             let plan = Plan::of_clause(view, clause, (scoring == Scoring::On).then_some(1.0))?;
             let filter = match &view.restriction {
                 Restriction::Unparsed(_) => {
-                    return Err(
-                        format!("the alias filter on [{}] has not been applied", view.name).into(),
-                    );
+                    return Err(format!(
+                        "the alias filter on [{}] has not been applied",
+                        view.name
+                    )
+                    .into());
                 }
                 Restriction::Filter(filter) if self.path.is_none() => {
                     Some(Plan::of_clause(view, filter, None)?)

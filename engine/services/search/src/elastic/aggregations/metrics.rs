@@ -47,11 +47,12 @@ impl Aggregation<'_> {
             "median_absolute_deviation" => {
                 // It tunes an approximation, but the result is exact here.
                 self.options.number("compression")?;
-                let middle = quantile(&mut numbers, 0.5).unwrap_or(0.0);
+                let place = (numbers.len() as f64 - 1.0) / 2.0;
+                let middle = interpolated(&mut numbers, place).unwrap_or(0.0);
                 numbers
                     .iter_mut()
                     .for_each(|number| *number = (*number - middle).abs());
-                return Ok(json!({"value": quantile(&mut numbers, 0.5)}));
+                return Ok(json!({"value": interpolated(&mut numbers, place)}));
             }
             _ => {}
         }
@@ -134,7 +135,14 @@ impl Aggregation<'_> {
                 keyed[format!("{point:?}")] = rank.into();
                 rank
             } else {
-                let value = quantile(&mut numbers, point / 100.0);
+                // A histogram does not interpolate.
+                let rank = (point / 100.0 * numbers.len() as f64).ceil().max(1.0) - 1.0;
+                let place = if self.options.get("hdr").is_some() {
+                    rank
+                } else {
+                    point / 100.0 * (numbers.len() as f64 - 1.0)
+                };
+                let value = interpolated(&mut numbers, place);
                 source.set(&mut keyed, &format!("{point:?}"), value);
                 value
             };
@@ -223,9 +231,9 @@ fn extent(numbers: impl Iterator<Item = f64>) -> Option<(f64, f64)> {
         .reduce(|(low, high), (number, _)| (low.min(number), high.max(number)))
 }
 
-/// Returns a quantile, interpolated between the two nearest numbers. Their order changes.
-fn quantile(numbers: &mut [f64], fraction: f64) -> Option<f64> {
-    let place = fraction * numbers.len().checked_sub(1)? as f64;
+/// Returns the number at a fractional index in ascending order. It reorders the numbers.
+fn interpolated(numbers: &mut [f64], place: f64) -> Option<f64> {
+    numbers.get(place as usize)?;
     let (_, below, higher) = numbers.select_nth_unstable_by(place as usize, f64::total_cmp);
     let above = higher.iter().copied().reduce(f64::min).unwrap_or(*below);
     Some(*below + (above - *below) * place.fract())

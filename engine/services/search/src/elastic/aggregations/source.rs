@@ -39,15 +39,15 @@ impl<'a> Source<'a> {
             return Err(format!("[{kind}] does not support [script]").into());
         }
         let name = options.required("field")?;
-        let declared = options
+        let value_type = options
             .text("value_type")?
-            .map(|name| declared(&name))
-            .transpose()?;
-        let field = scope
-            .search
-            .groupable(&name)?
-            .map(Cow::Borrowed)
-            .or(declared.map(Cow::Owned));
+            .or(kind.starts_with("date_").then(|| "date".to_owned()));
+        let field = match scope.search.groupable(&name)? {
+            Some(field) => Some(Cow::Borrowed(field)),
+            None => value_type
+                .map(|name| declared(&name).map(Cow::Owned))
+                .transpose()?,
+        };
         let context = query::read_context(options, scope.now)?;
         if context.format.is_some()
             && field

@@ -75,6 +75,7 @@ pub(super) fn parse(
         path,
         now,
         clauses: &clauses,
+        boost: &Cell::new(1.0),
         inner_hits: RefCell::default(),
     };
     let clause = if query.is_null() {
@@ -187,6 +188,8 @@ struct Reader<'a> {
     now: i64,
     /// The number of leaves parsed so far.
     clauses: &'a Cell<usize>,
+    /// The product of the boosts that Lucene passes down to the current query.
+    boost: &'a Cell<f32>,
     inner_hits: RefCell<Vec<InnerHits>>,
 }
 
@@ -239,7 +242,15 @@ impl Reader<'_> {
         // Read by `named`.
         options.ignore(&["_name"]);
         let boost = options.number("boost")?.unwrap_or(1.0) as f32;
+        let outer = self.boost.get();
+        self.boost
+            .set(if matches!(kind, "boosting" | "script_score") {
+                1.0
+            } else {
+                outer * boost
+            });
         let query = self.of_kind(kind, field, &options)?;
+        self.boost.set(outer);
         // These have a member that is named after their field.
         if !matches!(kind, "terms" | "geo_distance" | "geo_bounding_box") {
             options.finish()?;

@@ -149,6 +149,11 @@ impl Reader<'_> {
             .choice("boost_mode", &[&others[..], &COMBINATIONS].concat())?
             .unwrap_or(COMBINATIONS[0].1);
         let max_boost = options.number("max_boost")?.unwrap_or(f32::MAX.into());
+        // A boost applies to the score of the query before the functions, but the caller multiplies the result by it.
+        let outer = Some(self.boost.get())
+            .filter(|boost| *boost > 0.0)
+            .unwrap_or(1.0);
+        matches.iter_mut().for_each(|(_, score)| *score *= outer);
         for ((_, score), total) in matches
             .iter_mut()
             .zip(totals)
@@ -170,7 +175,7 @@ impl Reader<'_> {
                 },
             ) as f32;
         }
-        above_minimum("function_score", options, matches, &query)
+        Ok(above_minimum("function_score", options, matches, &query)?.boosted(outer.recip()))
     }
 
     /// Returns the value of a function for each match.
