@@ -195,8 +195,8 @@ async fn elastic(
     .json(body);
     let response = client.send(&call).await.ok()?;
     Some((
-        response.status().as_u16(),
-        serde_json::from_slice(response.body()).ok()?,
+        response.status.as_u16(),
+        serde_json::from_slice(&response.body).ok()?,
     ))
 }
 

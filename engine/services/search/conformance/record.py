@@ -31,9 +31,16 @@ def pruned(value: Any) -> Any:
 
 def record(server: Server, output: str, seeds: range) -> None:
     lines = []
+    server.connection.close()
+    server.connection.timeout = 20
     for seed in seeds:
         for method, path, body in Generator(seed).requests():
-            status, response = server.call(method, path, body)
+            try:
+                status, response = server.call(method, path, body)
+            except TimeoutError:
+                print(f"OpenSearch did not respond to {method} {path} {json.dumps(body)}", file=sys.stderr)
+                server.connection.close()
+                continue
             # A failure of OpenSearch itself says nothing about the right result.
             if status < 500:
                 expected = {} if "error" in response else pruned(response)

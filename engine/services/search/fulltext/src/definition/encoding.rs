@@ -182,6 +182,7 @@ impl Field {
     }
 
     /// Returns a key of this field as a number for calculations. Dates are in milliseconds.
+    #[inline]
     pub fn measure(&self, key: &Key) -> Option<f64> {
         match (self.encoding, key) {
             (Encoding::Unsigned, Key::Whole(shifted)) => Some(shifted.abs_diff(i64::MIN) as f64),

@@ -1,5 +1,7 @@
 //! Bit sets of the documents in a part.
 
+use std::ops::Range;
+
 /// A set of numbers below a bound.
 #[derive(Clone, Debug)]
 pub(crate) struct Bits(Vec<u64>);
@@ -17,6 +19,25 @@ impl Bits {
     #[inline]
     pub fn insert(&mut self, doc: u32) {
         self.0[doc as usize / 64] |= 1 << (doc % 64);
+    }
+
+    pub fn insert_range(&mut self, docs: Range<u32>) {
+        let words = docs.start.div_ceil(64)..docs.end / 64;
+        if words.is_empty() {
+            return docs.for_each(|doc| self.insert(doc));
+        }
+        self.0[words.start as usize..words.end as usize].fill(u64::MAX);
+        (docs.start..words.start * 64)
+            .chain(words.end * 64..docs.end)
+            .for_each(|doc| self.insert(doc));
+    }
+
+    /// Adds the members of another set that are at or after `first`.
+    pub fn insert_from(&mut self, other: &Bits, first: u32) {
+        let mut mask = u64::MAX << (first % 64);
+        for (word, other) in self.0.iter_mut().zip(&other.0).skip(first as usize / 64) {
+            *word |= other & std::mem::replace(&mut mask, u64::MAX);
+        }
     }
 
     pub fn remove(&mut self, doc: u32) {
@@ -46,6 +67,12 @@ impl Bits {
     }
 
     pub fn iter(&self) -> impl Iterator<Item = u32> {
-        std::iter::successors(self.from(0), |doc| self.from(doc + 1))
+        (0_u32..).zip(&self.0).flat_map(|(place, word)| {
+            let rests =
+                std::iter::successors(Some(*word), |rest| Some(rest & rest.wrapping_sub(1)));
+            rests
+                .take_while(|rest| *rest != 0)
+                .map(move |rest| place * 64 + rest.trailing_zeros())
+        })
     }
 }

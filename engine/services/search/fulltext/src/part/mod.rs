@@ -7,6 +7,7 @@ mod levels;
 mod live;
 mod packed;
 mod vectors;
+mod zones;
 
 use crate::{Definition, Error, ErrorKind, Kind};
 pub(crate) use bits::Bits;
@@ -16,7 +17,7 @@ pub(crate) use live::{Live, Totals};
 pub(crate) use packed::Packed;
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
 };
 use tantivy::{
     InvertedIndexReader, SegmentReader, TantivyDocument,
@@ -85,6 +86,7 @@ pub(crate) struct PartField {
     pub keywords: Option<StrColumn>,
     /// The codes of numbers, the ordinals of keywords, or the lengths of texts.
     pub column: Option<Column<u64>>,
+    zones: OnceLock<Vec<zones::Zone>>,
 }
 
 /// The rounded lengths of a text field.
@@ -135,6 +137,7 @@ impl Part {
             norms: None,
             keywords: None,
             column: None,
+            zones: OnceLock::new(),
         };
         self.fields.get(slot).unwrap_or(&EMPTY)
     }
@@ -215,6 +218,7 @@ impl PartField {
             norms,
             keywords,
             column,
+            zones: OnceLock::new(),
         })
     }
 

@@ -52,9 +52,8 @@ pub(super) fn drain_singly(cursor: &mut (impl Cursor + ?Sized), found: &mut Bits
 }
 
 /// A precomputed set of documents with a constant score.
-pub(super) struct Listed<F> {
-    /// Returns the first member at or after a document.
-    from: F,
+struct Listed<S> {
+    set: S,
     doc: u32,
     count: u32,
     score: f32,
@@ -65,29 +64,31 @@ pub(super) fn of_set<'a>(set: impl Borrow<Bits> + 'a, score: f32) -> Option<Boxe
     Some(Box::new(Listed {
         doc: set.borrow().from(0)?,
         count: set.borrow().count(),
-        from: move |doc| set.borrow().from(doc),
+        set,
         score,
     }))
 }
 
 /// Returns a cursor over all `count` documents.
 pub(super) fn of_all(count: u32, score: f32) -> Boxed<'static> {
+    let mut set = Bits::below(count);
+    set.insert_range(0..count);
     Box::new(Listed {
-        from: move |doc| (doc < count).then_some(doc),
+        set,
         doc: 0,
         count,
         score,
     })
 }
 
-impl<F: Fn(u32) -> Option<u32>> Cursor for Listed<F> {
+impl<S: Borrow<Bits>> Cursor for Listed<S> {
     fn doc(&self) -> u32 {
         self.doc
     }
 
     fn seek(&mut self, target: u32) -> u32 {
         if target > self.doc {
-            self.doc = (self.from)(target).unwrap_or(END);
+            self.doc = self.set.borrow().from(target).unwrap_or(END);
         }
         self.doc
     }
@@ -102,6 +103,10 @@ impl<F: Fn(u32) -> Option<u32>> Cursor for Listed<F> {
 
     fn cost(&self) -> u64 {
         self.count.into()
+    }
+
+    fn drain(&mut self, found: &mut Bits) {
+        found.insert_from(self.set.borrow(), std::mem::replace(&mut self.doc, END));
     }
 }
 

@@ -13,6 +13,7 @@ use std::{
     cmp::{Ordering, Reverse},
     collections::{BTreeSet, BinaryHeap},
 };
+use wide::{i16x8, i32x4};
 
 /// The largest code of a query. With 4,096 dimensions, a sum of products still fits in 32 bits.
 const MAX_QUERY_CODE: f32 = 4095.0;
@@ -37,14 +38,41 @@ impl PartialOrd for Nearness {
     }
 }
 
-/// Computes an inner product. The compiler turns the loop into vector instructions.
-#[inline(never)]
-fn product(query: &[i16], codes: &[u8]) -> i32 {
-    let products = query
-        .iter()
-        .zip(codes)
-        .map(|(one, other)| i32::from(*one).wrapping_mul((*other as i8).into()));
-    products.fold(0, i32::wrapping_add)
+/// The codes of a query, arranged for SIMD. A pair of lanes has the even and the odd ones of 16 dimensions.
+struct Codes {
+    lanes: Vec<[i16x8; 2]>,
+    rest: Vec<i16>,
+}
+
+impl Codes {
+    fn new(codes: &[i16]) -> Codes {
+        let (chunks, rest) = codes.as_chunks::<16>();
+        let split = |chunk: &[i16; 16]| {
+            [0, 1].map(|odd| i16x8::new(std::array::from_fn(|lane| chunk[2 * lane + odd])))
+        };
+        Codes {
+            lanes: chunks.iter().map(split).collect(),
+            rest: rest.to_vec(),
+        }
+    }
+
+    /// Computes the inner product with signed bytes.
+    fn product(&self, bytes: &[u8]) -> i32 {
+        let (chunks, rest) = bytes.as_chunks::<16>();
+        let mut sums = i32x4::ZERO;
+        for ([even, odd], chunk) in self.lanes.iter().zip(chunks) {
+            let pairs = i16x8::new(std::array::from_fn(|lane| {
+                i16::from_le_bytes([chunk[2 * lane], chunk[2 * lane + 1]])
+            }));
+            sums += ((pairs << 8_i32) >> 8_i32).dot(*even) + (pairs >> 8_i32).dot(*odd);
+        }
+        let rest = self
+            .rest
+            .iter()
+            .zip(rest)
+            .map(|(one, other)| i32::from(*one) * i32::from(*other as i8));
+        sums.reduce_add() + rest.sum::<i32>()
+    }
 }
 
 /// The vector of a query.
@@ -52,7 +80,7 @@ struct Target<'a> {
     similarity: Similarity,
     exact: &'a [f32],
     length: f64,
-    codes: Vec<i16>,
+    codes: Codes,
     scale: f64,
     error: f64,
 }
@@ -61,7 +89,7 @@ impl Target<'_> {
     /// Returns the lower and upper bound of the nearness of a rounded vector, by the Cauchy-Schwarz inequality.
     fn bounds(&self, entry: &Entry, codes: &[u8]) -> (f64, f64) {
         let (error, length) = (f64::from(entry.error), f64::from(entry.length));
-        let estimate = f64::from(product(&self.codes, codes)) * self.scale * f64::from(entry.scale);
+        let estimate = f64::from(self.codes.product(codes)) * self.scale * f64::from(entry.scale);
         let margin = self.length * (error + ROUNDING * length) + self.error * (length + error);
         let (estimate, margin) = match self.similarity {
             Similarity::Cosine => (
@@ -126,7 +154,7 @@ impl Matching<'_> {
             similarity,
             exact: vector,
             length: length(vector),
-            codes,
+            codes: Codes::new(&codes),
             scale: scale.into(),
             error: error.into(),
         };

@@ -400,27 +400,28 @@ impl Condition {
             (Condition::Terms(selector), _) => selector.each(field, &mut |_, term| {
                 field.each_with(term, |doc| found.insert(doc))
             })?,
-            (Condition::Codes(ranges), Some(column)) if column.values.num_vals() > 0 => {
-                let from = ranges
-                    .first()
-                    .map_or(u64::MAX, |first| *first.start())
-                    .max(column.min_value());
-                let to = ranges
-                    .last()
-                    .map_or(0, |last| *last.end())
-                    .min(column.max_value());
-                let mut docs = Vec::new();
-                if from <= to {
-                    column.get_docids_for_value_range(from..=to, 0..part.documents(), &mut docs);
+            (Condition::Codes(ranges), Some(column)) => {
+                if let (Some(first), Some(last)) = (ranges.first(), ranges.last()) {
+                    field.add_within(
+                        &(*first.start()..=*last.end()),
+                        part.documents(),
+                        &mut found,
+                    );
                 }
-                let is_within = |code| {
-                    ranges
-                        .get(ranges.partition_point(|range| *range.end() < code))
-                        .is_some_and(|range| range.contains(&code))
-                };
-                docs.into_iter()
-                    .filter(|doc| ranges.len() == 1 || column.values_for_doc(*doc).any(is_within))
-                    .for_each(|doc| found.insert(doc));
+                if ranges.len() > 1 {
+                    let is_within = |code| {
+                        ranges
+                            .get(ranges.partition_point(|range| *range.end() < code))
+                            .is_some_and(|range| range.contains(&code))
+                    };
+                    for doc in found
+                        .clone()
+                        .iter()
+                        .filter(|doc| !column.values_for_doc(*doc).any(is_within))
+                    {
+                        found.remove(doc);
+                    }
+                }
             }
             (Condition::Codes(_), _) => {}
             (Condition::Related(relation, bounds), _) => {

@@ -1,7 +1,7 @@
 //! Sorts hits by fields. Within a part, values are compared as integers, and only those of the page are decoded.
 
 use super::{
-    Address, Hit, Key, Page, Search, View,
+    Address, Hit, Key, Matching, Page, Search, View,
     cursor::END,
     top::{Matches, written},
 };
@@ -166,6 +166,85 @@ fn ranks_of(levels: &[Level<'_>], keys: &[Key]) -> Result<Vec<i128>, Error> {
         .zip(keys)
         .map(|(level, key)| level.rank_of(key))
         .collect()
+}
+
+impl Matching<'_> {
+    /// Counts the matches, and finds those that can be on a first page that is sorted by a numeric field. Returns `None` for
+    /// other pages.
+    pub(super) fn contenders(self, page: &Page<'_>) -> Result<Option<(u64, Vec<Address>)>, Error> {
+        let Some((sort, name)) = page
+            .sort
+            .first()
+            .and_then(|sort| Some((sort, sort.field()?)))
+        else {
+            return Ok(None);
+        };
+        let is_numeric = self
+            .search
+            .valued(name)?
+            .is_some_and(|field| field.kind.is_numeric());
+        if !is_numeric || !page.after.is_empty() || page.least_score.is_some() || page.size == 0 {
+            return Ok(None);
+        }
+
+        let mut parts = Vec::new();
+        self.each_set(|first, found| {
+            parts.push((
+                first,
+                found,
+                Level::new(sort, &self.search.0[first.view()], self.search.part(first)),
+            ))
+        })?;
+        let rank = |code: Option<u64>| sort.rank(code.map(i128::from));
+        // Blocks of documents, each with the best rank that it may contain.
+        let mut blocks = Vec::new();
+        for part @ (first, _, level) in &parts {
+            match level.field.and_then(|(_, here)| here.zones()) {
+                Some(zones) => blocks.extend(zones.iter().map(|zone| {
+                    (
+                        rank(Some(zone.lowest)).min(rank(Some(zone.highest))),
+                        zone.docs.clone(),
+                        part,
+                    )
+                })),
+                None => blocks.push((i128::MIN, 0..self.search.part(*first).documents(), part)),
+            }
+        }
+        blocks.sort_by_key(|(best, ..)| *best);
+
+        let (mut best_ranks, mut worst, mut contenders) =
+            (BinaryHeap::new(), i128::MAX, Vec::new());
+        for (best, docs, (first, found, level)) in blocks {
+            if best > worst {
+                break;
+            }
+            for doc in docs.filter(|doc| found.has(*doc)) {
+                let rank = rank(level.code(doc));
+                if rank <= worst {
+                    contenders.push((rank, Address { doc, ..*first }));
+                    best_ranks.push(rank);
+                    if best_ranks.len() > page.size {
+                        best_ranks.pop();
+                        worst = *best_ranks.peek().expect("the page is not empty");
+                    }
+                }
+            }
+        }
+        let mut contenders = Vec::from_iter(
+            contenders
+                .into_iter()
+                .filter(|(rank, _)| *rank <= worst)
+                .map(|(_, address)| address),
+        );
+        contenders.sort_unstable();
+        Ok(Some((
+            parts
+                .iter()
+                .map(|(_, found, _)| u64::from(found.count()))
+                .sum(),
+            contenders,
+        )))
+    }
 }
 
 /// The top hits so far, in sort order.

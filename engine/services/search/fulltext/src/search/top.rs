@@ -128,8 +128,15 @@ impl Matching<'_> {
             }
             _ => {
                 let mut sorted = Sorted::new(self.search, page)?;
-                matching.each_part(Scoring::On, &mut |matches| sorted.collect(matches))?;
-                (sorted.total, sorted.hits)
+                let contenders = matching.contenders(page)?;
+                let among = contenders
+                    .as_ref()
+                    .map_or(matching, |(_, addresses)| matching.within(addresses));
+                among.each_part(Scoring::On, &mut |matches| sorted.collect(matches))?;
+                (
+                    contenders.map_or(sorted.total, |(total, _)| total),
+                    sorted.hits,
+                )
             }
         };
         Ok(Hits {

@@ -33,6 +33,7 @@ pub enum Key {
 
 impl Key {
     /// Returns the value if it is a number.
+    #[inline]
     pub fn number(&self) -> Option<f64> {
         match self {
             Key::Whole(whole) => Some(*whole as f64),
@@ -47,6 +48,7 @@ impl Key {
             .ok_or_else(|| format!("[{self}] is not a valid score").into())
     }
 
+    #[inline]
     fn of_number(field: &Field, code: u64) -> Key {
         match field.kind {
             Kind::Real => Key::Real(tantivy::u64_to_f64(code)),
@@ -206,7 +208,7 @@ impl<'a> Search<'a> {
         self,
         name: &str,
         documents: &[Address],
-        visit: &mut dyn FnMut(Address, Key),
+        visit: &mut (impl FnMut(Address, Key) + ?Sized),
     ) -> Result<(), Error> {
         if self
             .valued(name)?
@@ -291,12 +293,75 @@ impl<'a> Search<'a> {
             let (codes, numbers): (Vec<u64>, Vec<u64>) = tally(codes).into_iter().unzip();
             counts.extend(Key::decode(field, here, &codes)?.into_iter().zip(numbers));
             if counts.len() > MAX_GROUPS {
-                add_up(&mut counts);
+                add_up(&mut counts, Key::cmp);
                 check_groups(name, counts.len())?;
             }
         }
-        add_up(&mut counts);
+        add_up(&mut counts, Key::cmp);
         Ok(counts)
+    }
+
+    /// Like [`counts`](Self::counts) without [`Key::Missing`], but keeps only the `size` most frequent values, and of equally
+    /// frequent ones the lowest. Also returns the sum of all counts.
+    pub fn most_frequent(
+        self,
+        name: &str,
+        documents: &[Address],
+        size: usize,
+    ) -> Result<(Vec<(Key, u64)>, u64), Error> {
+        if self.uninverted(name).is_some()
+            || self
+                .valued(name)?
+                .is_none_or(|field| field.kind.is_numeric())
+        {
+            let mut counts = self.counts(name, documents)?;
+            counts.retain(|(key, _)| *key != Key::Missing);
+            return Ok(keep_most_frequent(counts, size));
+        }
+
+        // The keywords share one buffer, because most of them are dropped.
+        let (mut texts, mut counts) = (Vec::new(), Vec::new());
+        for (field, run) in self.by_part(name, documents) {
+            super::stop::check()?;
+            let Some((here, keywords)) =
+                field.and_then(|(_, here)| Some((here, here.keywords.as_ref()?)))
+            else {
+                continue;
+            };
+            let mut codes = Vec::with_capacity(run.len());
+            each_distinct_code(Some(here), run, |_, code| codes.push(code));
+            let (codes, numbers): (Vec<u64>, Vec<u64>) = tally(codes).into_iter().unzip();
+            let mut numbers = numbers.into_iter();
+            keywords
+                .dictionary()
+                .sorted_ords_to_term_cb(&codes, |text| {
+                    counts.extend(
+                        numbers
+                            .next()
+                            .map(|count| (texts.len()..texts.len() + text.len(), count)),
+                    );
+                    texts.extend_from_slice(text);
+                })?;
+            if counts.len() > MAX_GROUPS {
+                add_up(&mut counts, |one, other| {
+                    texts[one.clone()].cmp(&texts[other.clone()])
+                });
+                check_groups(name, counts.len())?;
+            }
+        }
+        add_up(&mut counts, |one, other| {
+            texts[one.clone()].cmp(&texts[other.clone()])
+        });
+        let (kept, total) = keep_most_frequent(counts, size);
+        let key = |text: std::ops::Range<usize>| {
+            Key::Text(String::from_utf8_lossy(&texts[text]).into_owned())
+        };
+        Ok((
+            kept.into_iter()
+                .map(|(text, count)| (key(text), count))
+                .collect(),
+            total,
+        ))
     }
 
     /// Groups sorted documents by their values in a field. Documents without values are under [`Key::Missing`].
@@ -326,27 +391,46 @@ impl<'a> Search<'a> {
                     missing.extend(group_by_terms(here, run, &mut groups)?)
                 }
                 Some((field, here)) => {
-                    let wanted = wanted.zip(here.keywords.as_ref()).map(|(keys, keywords)| {
+                    // For few documents, the table below would cost more than it saves.
+                    let keywords = here
+                        .keywords
+                        .as_ref()
+                        .filter(|keywords| keywords.num_terms() <= 16 * run.len());
+                    let wanted = wanted.zip(keywords).map(|(keys, keywords)| {
                         let ordinals = keys.iter().filter_map(|key| {
                             keywords.dictionary().term_ord(key.to_string()).transpose()
                         });
                         ordinals.collect::<Result<BTreeSet<u64>, _>>()
                     });
                     let wanted = wanted.transpose()?;
-                    let mut by_code = FnvHashMap::<u64, Option<Vec<Address>>>::default();
-                    missing.extend(each_distinct_code(Some(here), run, |address, code| {
-                        let group = by_code.entry(code).or_insert_with(|| {
-                            wanted
-                                .as_ref()
-                                .is_none_or(|wanted| wanted.contains(&code))
-                                .then(Vec::new)
-                        });
-                        group.iter_mut().for_each(|group| group.push(address));
-                    }));
-                    let mut found: Vec<_> = by_code
-                        .into_iter()
-                        .filter_map(|(code, group)| Some((code, group?)))
-                        .collect();
+                    let mut found: Vec<(u64, Vec<Address>)> = Vec::new();
+                    if let Some(wanted) = wanted {
+                        // Ordinals are dense, so a table finds the group of each.
+                        let mut places =
+                            vec![u32::MAX; wanted.last().map_or(0, |last| *last as usize + 1)];
+                        (0..)
+                            .zip(&wanted)
+                            .for_each(|(place, code)| places[*code as usize] = place);
+                        found.extend(wanted.into_iter().map(|code| (code, Vec::new())));
+                        missing.extend(each_distinct_code(Some(here), run, |address, code| {
+                            if let Some((_, group)) = places
+                                .get(code as usize)
+                                .and_then(|place| found.get_mut(*place as usize))
+                            {
+                                group.push(address);
+                            }
+                        }));
+                        found.retain(|(_, group)| !group.is_empty());
+                    } else {
+                        let mut places = FnvHashMap::default();
+                        missing.extend(each_distinct_code(Some(here), run, |address, code| {
+                            let place = *places.entry(code).or_insert_with(|| {
+                                found.push((code, Vec::new()));
+                                found.len() - 1
+                            });
+                            found[place].1.push(address);
+                        }));
+                    }
                     found.sort_unstable_by_key(|(code, _)| *code);
                     let (codes, found): (Vec<u64>, Vec<_>) = found.into_iter().unzip();
                     for (key, group) in Key::decode(field, here, &codes)?.into_iter().zip(found) {
@@ -372,12 +456,26 @@ fn check_groups(name: &str, count: usize) -> Result<(), Error> {
 }
 
 /// Sorts counts by key, and adds those of equal keys. The sort takes advantage of each part's sorted run.
-fn add_up(counts: &mut Vec<(Key, u64)>) {
-    counts.sort_by(|(one, _), (other, _)| one.cmp(other));
+fn add_up<K>(counts: &mut Vec<(K, u64)>, compare: impl Fn(&K, &K) -> Ordering) {
+    counts.sort_by(|(one, _), (other, _)| compare(one, other));
     counts.dedup_by(|(key, count), (kept, sum)| {
-        *sum += if key == kept { *count } else { 0 };
-        key == kept
+        let is_same = compare(key, kept).is_eq();
+        *sum += if is_same { *count } else { 0 };
+        is_same
     });
+}
+
+/// Keeps the `size` highest counts, and of equal ones the first. Also returns the sum of all counts.
+fn keep_most_frequent<K>(mut counts: Vec<(K, u64)>, size: usize) -> (Vec<(K, u64)>, u64) {
+    let mut numbers = Vec::from_iter(counts.iter().map(|(_, count)| *count));
+    let total = numbers.iter().sum();
+    if size < numbers.len() {
+        let (higher, &mut limit, _) =
+            numbers.select_nth_unstable_by(size, |one, other| other.cmp(one));
+        let mut ties = 0..higher.iter().filter(|count| **count == limit).count();
+        counts.retain(|(_, count)| *count > limit || *count == limit && ties.next().is_some());
+    }
+    (counts, total)
 }
 
 /// Returns the distinct codes in ascending order, each with its frequency.

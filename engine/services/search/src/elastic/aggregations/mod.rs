@@ -340,6 +340,7 @@ impl<'a> Aggregation<'a> {
 }
 
 /// Adds a document to a bucket that is filled in order, unless it was already added for another of its values.
+#[inline]
 fn add_once(bucket: &mut Vec<Address>, address: Address) {
     if bucket.last() != Some(&address) {
         bucket.push(address);

@@ -133,17 +133,34 @@ impl<'a> Source<'a> {
 
     /// Counts sorted documents by value, in ascending order of the values.
     pub fn counts(&self, documents: &[Address]) -> Result<Vec<(Key, u64)>, Error> {
-        let mut counts =
-            if self.name == "_index" || self.missing.is_some() || self.scope.has_weights() {
-                let groups = self.groups(documents, None)?.into_iter();
-                groups
-                    .map(|(key, group)| Ok((key, self.scope.doc_count(&group)?)))
-                    .collect::<Result<_, Error>>()?
-            } else {
-                self.scope.search.counts(&self.name, documents)?
-            };
+        let mut counts = if self.counts_by_groups() {
+            let groups = self.groups(documents, None)?.into_iter();
+            groups
+                .map(|(key, group)| Ok((key, self.scope.doc_count(&group)?)))
+                .collect::<Result<_, Error>>()?
+        } else {
+            self.scope.search.counts(&self.name, documents)?
+        };
         counts.retain(|(key, _): &(Key, u64)| *key != Key::Missing);
         Ok(counts)
+    }
+
+    /// Like [`counts`](Self::counts), but may keep only the `size` most frequent values. Also returns the sum of all counts.
+    pub fn most_frequent(
+        &self,
+        documents: &[Address],
+        size: usize,
+    ) -> Result<(Vec<(Key, u64)>, u64), Error> {
+        if self.counts_by_groups() {
+            let counts = self.counts(documents)?;
+            let total = counts.iter().map(|(_, count)| count).sum();
+            return Ok((counts, total));
+        }
+        self.scope.search.most_frequent(&self.name, documents, size)
+    }
+
+    fn counts_by_groups(&self) -> bool {
+        self.name == "_index" || self.missing.is_some() || self.scope.has_weights()
     }
 
     /// Returns a key as it appears in a bucket. Dates are in milliseconds.

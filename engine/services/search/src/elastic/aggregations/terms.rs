@@ -7,7 +7,7 @@ use holdfast_fulltext::{
     options::{Options, listed, text_of},
 };
 use serde_json::{Value, json};
-use std::{cmp::Ordering, collections::BTreeSet, hash::Hasher};
+use std::{cmp::Ordering, collections::BTreeSet, hash::Hasher, ops::RangeInclusive};
 
 /// The maximum number of combinations of values in `multi_terms`.
 const MAX_COMBINATIONS: usize = 1_000_000;
@@ -87,28 +87,16 @@ impl Aggregation<'_> {
             )
         };
 
-        let mut counted = source.counts(self.documents)?;
-        if counts.contains(&0) {
-            counted.extend(
-                source
-                    .counts(&self.everything()?)?
-                    .into_iter()
-                    .map(|(key, _)| (key, 0)),
-            );
-            counted.sort_by(|(one, _), (other, _)| one.cmp(other));
-            counted.dedup_by(|(next, _), (kept, _)| next == kept);
-        }
-        ["include", "exclude"]
-            .into_iter()
-            .try_for_each(|option| self.choose(&source, option, &mut counted))?;
-        let total: u64 = counted.iter().map(|(_, count)| count).sum();
-        let rare: u64 = counted
-            .iter()
-            .map(|(_, count)| count)
-            .filter(|count| !counts.contains(count))
-            .sum();
-        counted.retain(|(_, count)| counts.contains(count));
-
+        let is_unfiltered = counts == (1..=u64::MAX)
+            && ["include", "exclude"]
+                .iter()
+                .all(|option| self.options.value(option).is_null());
+        let (counted, total) = match order.0[..] {
+            [(Criterion::Count, true)] if is_unfiltered => {
+                source.most_frequent(self.documents, size)?
+            }
+            _ => self.eligible(&source, &counts)?,
+        };
         let mut groups: Vec<_> = counted
             .into_iter()
             .map(|(key, count)| Group {
@@ -140,8 +128,33 @@ impl Aggregation<'_> {
         if is_rare {
             Ok(json!({"buckets": buckets}))
         } else {
-            self.with_error_bounds(buckets, total - rare)
+            self.with_error_bounds(buckets, total)
         }
+    }
+
+    /// Counts the values that pass `include` and `exclude`, and whose counts are in a range. Also returns the sum of the counts.
+    fn eligible(
+        &self,
+        source: &Source<'_>,
+        counts: &RangeInclusive<u64>,
+    ) -> Result<(Vec<(Key, u64)>, u64), Error> {
+        let mut counted = source.counts(self.documents)?;
+        if counts.contains(&0) {
+            counted.extend(
+                source
+                    .counts(&self.everything()?)?
+                    .into_iter()
+                    .map(|(key, _)| (key, 0)),
+            );
+            counted.sort_by(|(one, _), (other, _)| one.cmp(other));
+            counted.dedup_by(|(next, _), (kept, _)| next == kept);
+        }
+        ["include", "exclude"]
+            .into_iter()
+            .try_for_each(|option| self.choose(source, option, &mut counted))?;
+        counted.retain(|(_, count)| counts.contains(count));
+        let total = counted.iter().map(|(_, count)| count).sum();
+        Ok((counted, total))
     }
 
     fn size(&self) -> Result<usize, String> {
