@@ -81,6 +81,8 @@ class Generator:
         document: Json = {"id": self.count}
         for kind in TYPES:
             values = [self.value(kind) for _ in range(self.random.choice([0, 1, 1, 1, 2]))]
+            # In `composite`, OpenSearch counts a document again for each repeated value.
+            values = [value for place, value in enumerate(values) if value not in values[:place]]
             if values:
                 document[kind] = values[0] if len(values) == 1 or kind in SINGLE_VALUED else values
         for inner in LEVELS[path]:

@@ -41,6 +41,9 @@ def record(server: Server, output: str, seeds: range) -> None:
                 print(f"OpenSearch did not respond to {method} {path} {json.dumps(body)}", file=sys.stderr)
                 server.connection.close()
                 continue
+            # OpenSearch rejects some alias filters in templates, and the other requests need the template.
+            if path.startswith("/_index_template") and status != 200:
+                break
             # A failure of OpenSearch itself says nothing about the right result.
             if status < 500:
                 expected = {} if "error" in response else pruned(response)

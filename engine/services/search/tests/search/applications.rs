@@ -1,4 +1,4 @@
-//! What applications use beyond queries: vectors, index management, tasks and the unprefixed port.
+//! Tests of vectors, index management, tasks, languages, corruption and the unprefixed port.
 
 use crate::{Random, call, elastic, items, put_all, text};
 use holdfast_fixtures::Engine;
