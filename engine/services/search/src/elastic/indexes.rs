@@ -76,13 +76,14 @@ pub(super) async fn refresh(request: &Request<'_>) -> Answer {
     Ok(Object::default().raw("_shards", SHARDS).into())
 }
 
-/// Adds each setting under its dotted name, as text.
+/// Adds each setting under its dotted name, as text. Analysis keeps its types, because clients compare it with their own.
 fn flatten(name: String, value: &Value, flat: &mut Vec<(String, Value)>) {
     let text = |value: &Value| text_of(value).map_or(value.clone(), Value::from);
     match value {
         Value::Object(members) => members
             .iter()
             .for_each(|(key, member)| flatten(format!("{name}.{key}"), member, flat)),
+        _ if name.starts_with("index.analysis.") => flat.push((name, value.clone())),
         Value::Array(items) => flat.push((name, items.iter().map(text).collect())),
         _ => flat.push((name, text(value))),
     }
