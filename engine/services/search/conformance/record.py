@@ -8,8 +8,9 @@ import json
 import sys
 from typing import Any
 
-from generate import Generator
+
 from servers import Server, opensearch
+from workload import Generator
 
 # Members that describe timing, shards and sequence numbers, or that the manual lists as different.
 OMITTED = {"took", "_shards", "_index", "_seq_no", "_primary_term", "items", "max_score", "sort", "type"}
