@@ -22,7 +22,6 @@ pub struct Arguments {
 
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let opensearch = clients::require(root, &clients::OPENSEARCH, Output::Text)?;
-    let engine = cargo::build_one(root, "engine", Output::Text)?;
     let recording = arguments
         .record
         .clone()
@@ -38,15 +37,13 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         .args([&opensearch, &recording]);
     stdout_of(record.args([arguments.from, arguments.seeds].map(|number| number.to_string())))?;
 
-    let mut replay = cargo::command(root);
+    let mut replay = Command::new(std::env::current_exe().map_err(XtaskError::io("find xtask"))?);
     replay.args([
         "test",
         "--package=holdfast-search",
-        "--test=search",
+        "--strict",
         "opensearch",
     ]);
-    replay
-        .env(crate::test::ENGINE, engine)
-        .env("HOLDFAST_SEARCH_RECORDING", recording);
+    replay.env("HOLDFAST_SEARCH_RECORDING", recording);
     Ok(Verdict::of(succeeds(&mut replay)?))
 }

@@ -8,7 +8,6 @@ import json
 import sys
 from typing import Any
 
-
 from servers import Server, opensearch
 from workload import Generator
 
