@@ -12,6 +12,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
 };
+use tantivy::columnar::StrColumn;
 
 /// The maximum number of distinct values to group by.
 const MAX_GROUPS: usize = 2_000_000;
@@ -69,16 +70,27 @@ impl Key {
                 .collect());
         };
         let mut keys = Vec::with_capacity(codes.len());
-        match keywords
-            .dictionary()
-            .sorted_ords_to_term_cb(codes, |text| {
-                keys.push(Key::Text(String::from_utf8_lossy(text).into_owned()))
-            })? {
-            true => Ok(keys),
-            false => Err(ErrorKind::Storage
-                .because("a column refers to a keyword that is missing from its dictionary")),
-        }
+        each_keyword(keywords, codes, |text| {
+            keys.push(Key::Text(String::from_utf8_lossy(text).into_owned()))
+        })?;
+        Ok(keys)
     }
+}
+
+/// Visits the keywords with these ordinals, which must be in ascending order.
+fn each_keyword(
+    keywords: &StrColumn,
+    ordinals: &[u64],
+    visit: impl FnMut(&[u8]),
+) -> Result<(), Error> {
+    if keywords
+        .dictionary()
+        .sorted_ords_to_term_cb(ordinals, visit)?
+    {
+        return Ok(());
+    }
+    Err(ErrorKind::Storage
+        .because("a column refers to a keyword that is missing from its dictionary"))
 }
 
 impl From<Number> for Key {
@@ -332,16 +344,14 @@ impl<'a> Search<'a> {
             each_distinct_code(Some(here), run, |_, code| codes.push(code));
             let (codes, numbers): (Vec<u64>, Vec<u64>) = tally(codes).into_iter().unzip();
             let mut numbers = numbers.into_iter();
-            keywords
-                .dictionary()
-                .sorted_ords_to_term_cb(&codes, |text| {
-                    counts.extend(
-                        numbers
-                            .next()
-                            .map(|count| (texts.len()..texts.len() + text.len(), count)),
-                    );
-                    texts.extend_from_slice(text);
-                })?;
+            each_keyword(keywords, &codes, |text| {
+                counts.extend(
+                    numbers
+                        .next()
+                        .map(|count| (texts.len()..texts.len() + text.len(), count)),
+                );
+                texts.extend_from_slice(text);
+            })?;
             if counts.len() > MAX_GROUPS {
                 add_up(&mut counts, |one, other| {
                     texts[one.clone()].cmp(&texts[other.clone()])
