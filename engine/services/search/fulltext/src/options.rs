@@ -23,7 +23,7 @@ impl<'a> Options<'a> {
         Ok(Options {
             name,
             members: value.as_object(),
-            asked: RefCell::default(),
+            asked: RefCell::new(Vec::with_capacity(16)),
         })
     }
 

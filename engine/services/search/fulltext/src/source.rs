@@ -38,7 +38,7 @@ struct Members<'a>(Vec<Member<'a>>);
 
 impl<'de> Deserialize<'de> for Members<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Members(Vec::new()))
+        deserializer.deserialize_map(Members(Vec::with_capacity(8)))
     }
 }
 
@@ -301,6 +301,15 @@ pub struct Selection {
     pub excludes: Vec<String>,
 }
 
+/// Returns whether a pattern can match a member of the object at `path`, which is empty for the root.
+fn can_fit_below(pattern: &str, path: &str) -> bool {
+    let literal = pattern.split('*').next().unwrap_or_default();
+    let continues = literal
+        .strip_prefix(path)
+        .is_some_and(|rest| rest.starts_with('.'));
+    path.is_empty() || continues || (literal.len() < pattern.len() && path.starts_with(literal))
+}
+
 impl Selection {
     /// Returns the selected parts of an object.
     pub fn of(&self, source: &str) -> String {
@@ -316,6 +325,11 @@ impl Selection {
         let wanted = if names(wanted) { &[] } else { wanted };
         let kept = match json.trim_start().as_bytes().first() {
             _ if names(&self.excludes) => return None,
+            _ if !wanted.is_empty()
+                && !wanted.iter().any(|pattern| can_fit_below(pattern, path)) =>
+            {
+                return None;
+            }
             _ if wanted.is_empty() && self.excludes.is_empty() => return Some(json.to_owned()),
             Some(b'{') => object(members(json).ok()?.into_iter().filter_map(|(name, json)| {
                 let path = if path.is_empty() {
@@ -335,5 +349,30 @@ impl Selection {
             _ => return wanted.is_empty().then(|| json.to_owned()),
         };
         (wanted.is_empty() || kept.len() > 2).then_some(kept)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_selection_descends_only_where_a_pattern_can_match() {
+        let source = r#"{"a":{"b":[{"c":1},{"d":2}]},"ab":{"c":3},"e":4}"#;
+        for (pattern, selected) in [
+            ("e", r#"{"e":4}"#),
+            ("a.b.c", r#"{"a":{"b":[{"c":1}]}}"#),
+            ("a*c", r#"{"a":{"b":[{"c":1}]},"ab":{"c":3}}"#),
+            ("a.*d", r#"{"a":{"b":[{"d":2}]}}"#),
+            ("*.d", r#"{"a":{"b":[{"d":2}]}}"#),
+            ("ab.c", r#"{"ab":{"c":3}}"#),
+            ("a.c", "{}"),
+        ] {
+            let selection = Selection {
+                includes: vec![pattern.to_owned()],
+                excludes: Vec::new(),
+            };
+            assert_eq!(selection.of(source), selected, "{pattern}");
+        }
     }
 }

@@ -51,7 +51,7 @@ fn read_action(
     let options = Options::of(verb, &options)?;
     let index = options
         .text("_index")?
-        .or(index.map(str::to_owned))
+        .or_else(|| index.map(str::to_owned))
         .ok_or("[_index] is missing")?;
     let id = if matches!(verb, "update" | "delete") {
         Some(options.required("_id")?)

@@ -10,6 +10,9 @@ use serde_json::{Value, json};
 /// The `_shards` member, which reports success for the only shard.
 pub(super) const SHARDS: &str = r#"{"total":1,"successful":1,"skipped":0,"failed":0}"#;
 
+/// The initial capacity of an object, which holds the result of a write.
+const INITIAL_BYTES: usize = 224;
+
 /// A JSON object built member by member, so that documents are embedded exactly as they were sent.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Object(String);
@@ -18,12 +21,22 @@ impl Object {
     /// Adds a member whose value is already JSON.
     pub fn raw(mut self, name: &'static str, json: &str) -> Object {
         let before = if self.0.pop().is_some() { ",\"" } else { "{\"" };
+        self.0
+            .reserve((name.len() + json.len() + 5).max(INITIAL_BYTES.saturating_sub(self.0.len())));
         self.0.extend([before, name, "\":", json, "}"]);
         self
     }
 
     pub fn with(self, name: &'static str, value: impl Serialize) -> Object {
-        self.raw(name, &serde_json::to_string(&value).expect("values encode"))
+        // Most values are short, and need no allocation.
+        let mut short = std::io::Cursor::new([0; 64]);
+        if serde_json::to_writer(&mut short, &value).is_err() {
+            return self.raw(name, &serde_json::to_string(&value).expect("values encode"));
+        }
+        self.raw(
+            name,
+            str::from_utf8(&short.get_ref()[..short.position() as usize]).expect("JSON is UTF-8"),
+        )
     }
 
     pub fn maybe(self, name: &'static str, value: Option<impl Serialize>) -> Object {

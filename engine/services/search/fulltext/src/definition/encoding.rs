@@ -79,7 +79,8 @@ impl Relation {
 }
 
 fn hex(code: u128) -> String {
-    format!("{code:032x}")
+    let digit = |place: u32| char::from(b"0123456789abcdef"[(code >> (4 * place)) as usize & 15]);
+    (0..32).rev().map(digit).collect()
 }
 
 pub(crate) fn parse_hex(text: &str) -> Option<u128> {
