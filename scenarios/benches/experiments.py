@@ -69,8 +69,8 @@ def false_alarms():
     command = ["cargo", "run", "--quiet", "--package", "holdfast-experiment", "--example", "false_alarms"]
     lines = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True).stdout.splitlines()
     assert lines, "the example has not run"
-    cases = [line.rsplit(maxsplit=4) for line in lines]
-    return [row(f"false alarms: {name}", 100 * float(rate), "%", f"of {count}; {float(promise):.0%} are promised") for name, count, rate, promise, _ in cases]
+    cases = [line.rsplit(maxsplit=5) for line in lines]
+    return [row(f"false alarms: {name}", 100 * float(rate), "%", f"of {count}; {float(promise):.0%} are promised; power {power}") for name, count, rate, promise, _, power in cases]
 
 
 def main(count):

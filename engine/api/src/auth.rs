@@ -298,7 +298,8 @@ impl Authenticator {
 /// Moves the API key from the query of a GET request into its headers. Browser WebSockets, event streams and some
 /// client libraries cannot send headers.
 pub fn take_from_query<B>(request: &mut Request<B>) {
-    if request.method() != Method::GET {
+    // GrowthBook's SDK has one setting for the targets of its event stream and of this request, which changes nothing.
+    if request.method() != Method::GET && !request.uri().path().starts_with("/api/eval/") {
         return;
     }
     if let Some((uri, key)) = without_key(request.uri()) {

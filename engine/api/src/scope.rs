@@ -4,6 +4,11 @@ use std::{borrow::Cow, collections::BTreeSet, fmt, str::FromStr};
 /// The areas whose operations check the names that a grant's prefix must match.
 const PREFIX_AREAS: [&str; 6] = ["kv", "documents", "search", "columns", "flags", "models"];
 
+/// Returns whether one verb grants another. A client that may read rules could evaluate them itself.
+fn allows(verb: &str, required: &str) -> bool {
+    verb == required || (verb, required) == ("read", "evaluate")
+}
+
 /// A permission that an operation requires: `area:verb`, or a single word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Scope(&'static str);
@@ -135,7 +140,8 @@ impl Grant {
         let halves = (grant.split_once(':'), scope.0.split_once(':'));
         match halves {
             (Some((area, "*")), Some((required, _))) => area == required,
-            (Some(("*", verb)), Some((_, required))) => verb == required,
+            (Some(("*", verb)), Some((_, required))) => allows(verb, required),
+            (Some((area, verb)), Some((own, required))) => area == own && allows(verb, required),
             _ => false,
         }
     }
@@ -152,7 +158,8 @@ impl Grant {
         }
         match (own.split_once(':'), other.split_once(':')) {
             (Some((area, "*")), Some((other, _))) => area == other,
-            (Some(("*", verb)), Some((_, other))) => verb == other,
+            (Some(("*", verb)), Some((_, other))) => allows(verb, other),
+            (Some((area, verb)), Some((own, other))) => area == own && allows(verb, other),
             _ => false,
         }
     }
@@ -213,7 +220,7 @@ impl Grant {
         };
         match self.parts().0.split_once(':') {
             Some((area, verb)) => {
-                let is_verb = ["read", "write", "infer", "*"].contains(&verb);
+                let is_verb = ["read", "write", "infer", "evaluate", "*"].contains(&verb);
                 is_area(area) && area != verb && is_verb && self.has_plain_prefix()
             }
             None => self.0 == "*" || self.0 == Scope::ADMIN.0,

@@ -50,13 +50,19 @@ pub(crate) fn in_tables(planted: &Planted) -> Services {
     let services = OFFERED.iter().filter_map(|service| service.tables);
     let services = services.fold(Services::new(), |all, add| add(all, planted));
     #[cfg(feature = "experiments")]
-    let services = services.with(crate::bridges::experiments_flags::tables(planted));
+    let services = crate::bridges::experiments_flags::add_tables(services, planted);
     #[cfg(feature = "bank")]
     let services = services.with(crate::bridges::bank::tables(planted));
     #[cfg(not(feature = "standard"))]
     let services = services.partial();
     services
-        .coupled(&["flags", "flag-drafts", "flag-holds", "experiments"])
+        .coupled(&[
+            "flags",
+            "flag-drafts",
+            "flag-holds",
+            "experiments",
+            "experiment-ramps",
+        ])
         .coupled(&["journal", "journal-batches"])
         .coupled(&[
             OUTBOX,

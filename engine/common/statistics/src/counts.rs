@@ -18,6 +18,29 @@ pub fn proportion_p(control: (u64, u64), treatment: (u64, u64)) -> Option<f64> {
     (variance > 0.0).then(|| 2.0 * normal::tail(gap / variance.sqrt()))
 }
 
+/// Returns the p-value of Pearson's test that two samples have the same distribution over the arms.
+///
+/// Arms without units are excluded. Returns `None` if fewer than two remain, or an expected count is below 5.
+pub fn homogeneity_p(one: &[u64], other: &[u64]) -> Option<f64> {
+    let sizes = [one, other].map(|counts| counts.iter().sum::<u64>() as f64);
+    let (mut statistic, mut arms) = (0.0, 0);
+    for (first, second) in one
+        .iter()
+        .zip(other)
+        .filter(|(first, second)| **first + **second > 0)
+    {
+        arms += 1;
+        for (count, size) in [*first, *second].into_iter().zip(sizes) {
+            let expected = (first + second) as f64 * size / (sizes[0] + sizes[1]);
+            if expected < 5.0 {
+                return None;
+            }
+            statistic += (count as f64 - expected) * (count as f64 - expected) / expected;
+        }
+    }
+    (arms > 1).then(|| chi_square::tail(statistic, f64::from(arms - 1)))
+}
+
 /// Returns the p-value of Pearson's test that units were assigned to the arms in proportion to the weights.
 ///
 /// Arms of weight 0 and their units are excluded. Returns `None` if the lengths differ, a weight is negative or not

@@ -17,7 +17,7 @@ mod planning;
 mod quantiles;
 
 pub use boundaries::{group_sequential_bounds, spending};
-pub use counts::{proportion_p, sample_ratio_p};
+pub use counts::{homogeneity_p, proportion_p, sample_ratio_p};
 pub use difference::{Difference, Posterior, Test};
 pub use distributions::normal::normal_quantile;
 pub use moments::{Comoments, Estimate, Moments};

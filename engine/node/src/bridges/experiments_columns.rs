@@ -44,13 +44,6 @@ impl Store for Tables {
 /// Rewords an error about an internal statement, which the client did not write.
 fn reword(problem: Problem) -> Problem {
     match problem.kind {
-        P::BadRequest => Problem::new(
-            P::WrongStatus,
-            format!(
-                "experiment_exposures or experiment_events was altered; restore its original columns: {}",
-                problem.detail
-            ),
-        ),
         P::QuotaReached => Problem::new(
             P::QuotaReached,
             "the query needs more memory than columns.query_bytes has left: raise that limit",
@@ -59,35 +52,42 @@ fn reword(problem: Problem) -> Problem {
     }
 }
 
+fn text(cell: Option<&[u8]>) -> Option<&str> {
+    str::from_utf8(cell?).ok()
+}
+
 fn take(reading: &mut Reading, batch: &Batch) -> Sql<usize> {
-    let (times, texts, values) = match &batch.columns[..] {
-        [
-            Array::Int(times),
-            Array::Text(a),
-            Array::Text(b),
-            Array::Text(c),
-        ] => (times, [a, b, c], None),
-        [
-            Array::Int(times),
-            Array::Text(a),
-            Array::Text(b),
-            Array::Text(c),
-            Array::Float(values),
-        ] => (times, [a, b, c], Some(values)),
-        _ => {
-            return Err(
-                ErrorKind::Exists.because("an experiments table has columns of the wrong type")
-            );
-        }
+    let wrong = || ErrorKind::Exists.because("an experiments table has columns of the wrong type");
+    let [
+        Array::Int(times),
+        Array::Text(a),
+        Array::Text(b),
+        Array::Text(c),
+        rest @ ..,
+    ] = &batch.columns[..]
+    else {
+        return Err(wrong());
     };
+    let (values, rest) = match rest {
+        [Array::Float(values), rest @ ..] => (Some(values), rest),
+        _ => (None, rest),
+    };
+    let mut added = [None; 2];
+    for (place, column) in added.iter_mut().zip(rest) {
+        let Array::Text(column) = column else {
+            return Err(wrong());
+        };
+        *place = Some(column);
+    }
     for (row, time) in times.iter().enumerate() {
-        let texts = texts.map(|column| column.get(row).and_then(|text| str::from_utf8(text).ok()));
+        let texts = [a, b, c].map(|column| text(column.get(row)));
+        let added = added.map(|column| text(column?.get(row)));
         let value = values
             .filter(|_| !batch.columns[4].is_null(row))
             .map(|values| values.value(row));
         if let Some(time) = time {
             reading
-                .take(*time, texts, value)
+                .take_wide(*time, texts, value, added)
                 .map_err(|why| ErrorKind::Exists.because(why))?;
         }
     }

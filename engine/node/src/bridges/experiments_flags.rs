@@ -1,16 +1,22 @@
 //! Lets experiments change flags, and records flag evaluations as exposures.
 
 use holdfast_api::{Planted, launch::StartContext};
-use holdfast_experiments::{Experiments, ExperimentsHandle, FlagChange, FlagTables, Refresh};
+use holdfast_experiments::{
+    Experiments, ExperimentsHandle, FlagChange, FlagTables, Ramps, Refresh,
+};
 use holdfast_flags_service::{
     LiveFlags,
-    holds::{Edit, Overlay, is_off},
+    holds::{self, Edit, Overlay, is_off},
 };
-use holdfast_tables::{Change, Fault, Reader, SqlError};
+use holdfast_tables::{Change, Fault, Reader, Services, SqlError};
 use serde_json::Value;
 
-/// Returns the experiments table service.
-pub(crate) fn tables(planted: &Planted) -> Experiments {
+/// Adds the table services of experiments.
+pub(crate) fn add_tables(services: Services, planted: &Planted) -> Services {
+    services.with(tables(planted)).with(Ramps::new(&Flags))
+}
+
+fn tables(planted: &Planted) -> Experiments {
     Experiments {
         flags: &Flags,
         mutant: planted.get(),
@@ -81,5 +87,41 @@ impl FlagTables for Flags {
 
     fn is_off(&self, tables: Reader<'_>, set: &str, flag: &str) -> Result<bool, SqlError> {
         is_off(tables, set, flag)
+    }
+
+    fn replace(
+        &self,
+        change: &mut Change<'_>,
+        flags: &FlagChange,
+        terms: &str,
+        phase: &str,
+    ) -> Result<(), Fault<String>> {
+        edit(flags, |edit, overlays| {
+            edit.replace(change, overlays, terms, phase)
+        })
+    }
+
+    fn eligibility(&self, tables: Reader<'_>, set: &str, flag: &str) -> Result<Value, SqlError> {
+        holds::eligibility(tables, set, flag)
+    }
+
+    fn pauses(
+        &self,
+        tables: Reader<'_>,
+        set: &str,
+        flag: &str,
+        since: i64,
+    ) -> Result<Vec<(i64, Option<i64>)>, SqlError> {
+        let micros = |nanos: u64| (nanos / 1_000).cast_signed();
+        let pauses = holds::pauses(
+            tables,
+            set,
+            flag,
+            since.saturating_mul(1_000).cast_unsigned(),
+        )?;
+        Ok(pauses
+            .into_iter()
+            .map(|(begin, end)| (micros(begin), end.map(micros)))
+            .collect())
     }
 }

@@ -6,6 +6,8 @@ mod bank;
 mod embedded;
 pub mod etcd;
 pub mod keys;
+#[cfg(all(feature = "experiments", feature = "columns"))]
+mod parquet;
 pub mod process;
 pub mod serve;
 
@@ -183,7 +185,13 @@ impl Command {
             #[cfg(feature = "payouts")]
             Command::Payouts(payouts) => os::run(|host| payouts.run(host, connection)),
             #[cfg(feature = "experiments")]
-            Command::Experiments(command) => os::run(|host| command.run(host, connection)),
+            Command::Experiments(command) => {
+                #[cfg(feature = "columns")]
+                let parquet = Some(parquet::to_csv as _);
+                #[cfg(not(feature = "columns"))]
+                let parquet = None;
+                os::run(|host| command.run(host, connection, parquet))
+            }
             #[cfg(feature = "models")]
             Command::Models(command) => os::run(|host| command.run(host, connection)),
             #[cfg(feature = "gnutella")]

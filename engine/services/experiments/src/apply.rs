@@ -3,15 +3,16 @@
 
 use crate::record::{Place, Record, unknown, unstarted};
 use holdfast_api::{Problem, ProblemKind as P};
-use holdfast_experiment::{Assignment, Design, Mutant, SLOTS};
+use holdfast_experiment::{Design, Mutant, SLOTS};
 use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// The maximum number of concurrently running experiments.
 const MAX_RUNNING: usize = 200;
 
-/// A rule that takes precedence over a flag's own rules.
+/// A rule that an experiment lays over a flag's own rules.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FlagRule {
     /// The flag.
@@ -55,6 +56,36 @@ pub trait FlagTables: Send + Sync + 'static {
     fn release(&self, change: &mut Change<'_>, flags: &FlagChange) -> Result<(), Fault<String>>;
     /// Returns whether a flag in a set is disabled.
     fn is_off(&self, tables: Reader<'_>, set: &str, flag: &str) -> Result<bool, SqlError>;
+
+    /// Replaces the rules that the experiment holds. `phase` names the old ones.
+    fn replace(
+        &self,
+        _change: &mut Change<'_>,
+        _flags: &FlagChange,
+        _terms: &str,
+        _phase: &str,
+    ) -> Result<(), Fault<String>> {
+        Err(Fault::Refused(
+            "these flags do not support ramps".to_owned(),
+        ))
+    }
+
+    /// Returns the condition under which a flag's own rules leave a unit to an experiment.
+    fn eligibility(&self, _tables: Reader<'_>, _set: &str, _flag: &str) -> Result<Value, SqlError> {
+        Ok(true.into())
+    }
+
+    /// Returns the times since `since` at which a flag was disabled, each with the time at which it was enabled again.
+    /// Times are microseconds since 1970.
+    fn pauses(
+        &self,
+        _tables: Reader<'_>,
+        _set: &str,
+        _flag: &str,
+        _since: i64,
+    ) -> Result<Vec<(i64, Option<i64>)>, SqlError> {
+        Ok(Vec::new())
+    }
 }
 
 /// The table of experiments, and the commands that change it.
@@ -109,11 +140,11 @@ impl From<ExperimentsError> for Problem {
     }
 }
 
-fn conflict(words: String) -> Fault<ExperimentsError> {
+pub(crate) fn conflict(words: String) -> Fault<ExperimentsError> {
     Fault::Refused(ExperimentsError::Conflict(words))
 }
 
-fn of_flags(fault: Fault<String>) -> Fault<ExperimentsError> {
+pub(crate) fn of_flags(fault: Fault<String>) -> Fault<ExperimentsError> {
     match fault {
         Fault::Refused(words) => conflict(words),
         Fault::Sql(error) => Fault::Sql(error),
@@ -134,40 +165,7 @@ impl FlagChange {
     }
 }
 
-impl FlagRule {
-    pub(crate) fn of_start(design: &Design, first_slot: u32) -> Vec<FlagRule> {
-        let assignment = Assignment { design, first_slot };
-        let rules = assignment
-            .rules()
-            .map(|(flag, variants, condition, choice)| FlagRule {
-                flag: flag.to_owned(),
-                variants: variants.into_iter().map(str::to_owned).collect(),
-                condition: condition.to_string(),
-                choice: choice.to_string(),
-            });
-        rules.collect()
-    }
-
-    pub(crate) fn of_shipping(design: &Design, variant: &str) -> Result<Vec<FlagRule>, Problem> {
-        let assignment = Assignment {
-            design,
-            first_slot: 0,
-        };
-        let rules = assignment
-            .shipped(variant)
-            .map_err(Problem::bad_request)?
-            .into_iter()
-            .map(|(flag, condition, level)| FlagRule {
-                flag: flag.to_owned(),
-                variants: vec![level.to_owned()],
-                condition: condition.to_string(),
-                choice: serde_json::Value::from(level).to_string(),
-            });
-        Ok(rules.collect())
-    }
-}
-
-fn now(change: &Change<'_>) -> i64 {
+pub(crate) fn now(change: &Change<'_>) -> i64 {
     (change.time().as_nanos() / 1_000).cast_signed()
 }
 

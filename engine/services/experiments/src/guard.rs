@@ -1,7 +1,7 @@
-//! Monitors guardrails on the leader, and stops an experiment when one is violated.
+//! Monitors guardrails on the leader, stops an experiment when one is violated, and otherwise advances its ramp.
 
 use crate::{
-    Experiments, ExperimentsHandle, FlagChange, FlagRule,
+    Experiments, ExperimentsHandle, FlagChange, Ramps,
     apply::{Command, Order},
     record::Record,
 };
@@ -20,6 +20,9 @@ const RETRY: Duration = Duration::from_secs(20);
 const LONGEST: Duration = Duration::from_secs(3_600);
 const WORK: &str = "watching the guardrails of ";
 const ACTOR: &str = "guardrail";
+const SCHEDULER: &str = "schedule";
+/// The delay after which a phase that a broken guardrail or split holds back is considered again.
+const HELD: Duration = Duration::from_secs(300);
 
 /// The task that monitors guardrails. It is aborted on drop.
 pub struct Guard(TaskHandle);
@@ -101,19 +104,59 @@ impl Task for Guardrails {
     }
 }
 
-/// Checks the guardrails of an experiment. Returns the delay until the next check.
+/// Checks the guardrails of an experiment, and begins its next phase if that is due. Returns the delay until the next
+/// check.
 async fn watch(handle: &ExperimentsHandle, record: &Record) -> Result<Duration, Problem> {
     let design = record.design(handle.mutant)?;
-    if !design.plan.metrics.iter().any(|metric| metric.stops) {
+    let stops = design.plan.metrics.iter().any(|metric| metric.stops);
+    if !stops && design.schedule(0).is_empty() {
         return Ok(LONGEST);
     }
-    let report = handle.analyse(record).await?;
-    if let Some(reason) = breach(&design, &report) {
-        stop(handle, &design, reason).await?;
+    let progress = handle.progress(record).await?;
+    let next = progress.next_phase(record);
+    let due = next.filter(|(time, _)| *time <= handle.now() && !progress.is_paused());
+
+    if stops || due.is_some() {
+        let report = handle.analyse(progress.design.clone(), None).await?;
+        let mut comparisons = report.metrics.iter().flat_map(|metric| &metric.comparisons);
+        let is_healthy =
+            report.split.is_healthy && comparisons.all(|one| one.status != Status::Broken);
+        if let Some(reason) = breach(&design, &report) {
+            stop(handle, &design, reason).await?;
+        } else if let Some((_, traffic)) = due.filter(|_| is_healthy) {
+            if let Some(raise) = handle
+                .raise(record, progress.design, traffic, SCHEDULER)
+                .await?
+            {
+                handle
+                    .backend
+                    .propose_to::<Ramps>(caller(SCHEDULER, "experimentsRamp"), &raise)
+                    .await?
+                    .outcome?;
+            }
+            return Ok(Duration::ZERO);
+        }
     }
+
+    let micros = |time: i64| Duration::from_micros(time.cast_unsigned());
     let (every, delay) = (design.look_every(), design.plan.delay.unwrap_or_default().0);
-    let left = every - (handle.now() - delay - design.start.unwrap_or(0)).rem_euclid(every);
-    Ok(Duration::from_micros(left.cast_unsigned()).min(LONGEST))
+    let look = micros(every - (handle.now() - delay - design.start.unwrap_or(0)).rem_euclid(every));
+    let phase = match next.map(|(time, _)| time - handle.now()) {
+        None => LONGEST,
+        Some(left @ 1..) => micros(left),
+        Some(_) if due.is_some() => HELD,
+        Some(_) if stops => RETRY,
+        Some(_) => PAUSE,
+    };
+    Ok(look.min(phase).min(LONGEST))
+}
+
+fn caller(actor: &str, operation: &str) -> Caller {
+    Caller {
+        actor: actor.to_owned(),
+        operation: operation.to_owned(),
+        idempotency: None,
+    }
 }
 
 /// Describes the first violated guardrail that is configured to stop the experiment.
@@ -136,7 +179,7 @@ fn breach(design: &Design, report: &Report) -> Option<String> {
 /// Stops an experiment, and makes its flags serve the control to all units.
 async fn stop(handle: &ExperimentsHandle, design: &Design, reason: String) -> Result<(), Problem> {
     let control = design.variants().next().expect("there is a control");
-    let rules = FlagRule::of_shipping(design, control)?;
+    let rules = handle.shipping_rules(design, control).await?;
     let flags = FlagChange::of(design, ACTOR, "is stopped by a guardrail")
         .map(|change| FlagChange { rules, ..change });
     let flags = flags.filter(|_| !planted!(handle.mutant, FlagLeftOn));
@@ -146,11 +189,7 @@ async fn stop(handle: &ExperimentsHandle, design: &Design, reason: String) -> Re
         is_automatic: true,
         flags,
     };
-    let caller = Caller {
-        actor: ACTOR.to_owned(),
-        operation: "experimentsStop".to_owned(),
-        idempotency: None,
-    };
+    let caller = caller(ACTOR, "experimentsStop");
     handle
         .backend
         .propose_to::<Experiments>(

@@ -1,8 +1,11 @@
 //! The node-local state of the service, and the analysis of stored rows.
 
-use crate::{Experiments, FlagTables, record::Record, witness::Pending};
+use crate::{Experiments, FlagTables, witness::Pending};
 use holdfast_api::{Backend, Problem, ProblemKind as P, units};
-use holdfast_experiment::{EVENTS, EXPOSURES, Exposed, Horizon, Join, Mutant, Report, events::Row};
+use holdfast_experiment::{
+    ALIAS_EVENT, EVENTS, EXPOSURES, Exposed, Join, Mutant,
+    events::{Attributes, Row},
+};
 use holdfast_host::BoxFuture;
 use serde::Deserialize;
 use std::{
@@ -55,6 +58,36 @@ impl Table {
         create: "CREATE TABLE IF NOT EXISTS experiment_events (event text NOT NULL, occurred_at timestamptz NOT NULL, \
                  unit text NOT NULL, value double precision, id text) ORDER BY (event, occurred_at)",
     };
+
+    /// The same tables with the columns for attributes, which are added when a row first needs them.
+    pub(crate) const WIDE_EXPOSURES: Table = Table {
+        columns: &[
+            "experiment",
+            "occurred_at",
+            "unit",
+            "variant",
+            "cluster_id",
+            "attributes",
+        ],
+        ..Table::EXPOSURES
+    };
+    pub(crate) const WIDE_EVENTS: Table = Table {
+        columns: &[
+            "event",
+            "occurred_at",
+            "unit",
+            "value",
+            "id",
+            "currency",
+            "attributes",
+        ],
+        ..Table::EVENTS
+    };
+
+    /// Returns the columns that its `create` statement lacks.
+    pub(crate) fn added_columns(&self) -> &'static [&'static str] {
+        &self.columns[Table::EVENTS.columns.len()..]
+    }
 }
 
 /// An analysis that consumes the rows of a query.
@@ -73,8 +106,23 @@ impl Reading {
     pub fn take(
         &mut self,
         time: i64,
+        texts: [Option<&str>; 3],
+        value: Option<f64>,
+    ) -> Result<(), String> {
+        self.take_wide(time, texts, value, [None; 2])
+    }
+
+    /// Like [`take`](Self::take), with the query's next two text columns: an exposure's attributes, or an event's currency
+    /// and attributes.
+    ///
+    /// # Errors
+    /// Fails if the table contains an exposure that does not match the plan.
+    pub fn take_wide(
+        &mut self,
+        time: i64,
         [unit, name, further]: [Option<&str>; 3],
         value: Option<f64>,
+        added: [Option<&str>; 2],
     ) -> Result<(), String> {
         let Some((unit, name)) = unit.zip(name) else {
             return Ok(());
@@ -90,11 +138,15 @@ impl Reading {
             cluster: further,
         };
         match self {
+            Reading::Exposures(exposed) if name == ALIAS_EVENT => {
+                further.inspect(|user| _ = exposed.aliases().link(unit, user));
+                Ok(())
+            }
             Reading::Exposures(exposed) => exposed
-                .take(&row)
+                .take_with(&row, &Attributes::stored(None, added[0]))
                 .map_err(|why| format!("invalid row in {EXPOSURES}: {why}")),
             Reading::Events(join) => {
-                join.take(&row);
+                join.take_with(&row, &Attributes::stored(added[0], added[1]));
                 Ok(())
             }
         }
@@ -139,7 +191,7 @@ pub struct Shared {
     pub(crate) flushing: tokio::sync::Mutex<()>,
     store: Option<Box<dyn Store>>,
     /// Serializes analyses, to bound their memory use.
-    analysing: tokio::sync::Mutex<()>,
+    pub(crate) analysing: tokio::sync::Mutex<()>,
     warnings: Mutex<BTreeMap<String, String>>,
 }
 
@@ -203,39 +255,5 @@ impl ExperimentsHandle {
             .iter()
             .map(|(work, why)| format!("{work} fails: {why}"))
             .collect()
-    }
-
-    /// Computes the report of an experiment from the currently stored rows.
-    pub(crate) async fn analyse(&self, record: &Record) -> Result<Report, Problem> {
-        let (store, host, design) = (
-            self.store()?,
-            &self.backend.host,
-            Arc::new(record.design(self.mutant)?),
-        );
-        let _turn = self.analysing.lock().await;
-        let known = self.now() - design.plan.delay.unwrap_or_default().0;
-        let horizon = record
-            .stopped
-            .map_or(Horizon::Running(known), Horizon::Stopped);
-        let (exposures, events) = (design.exposures_query(), design.events_query(horizon));
-        let mut reading = store
-            .scan(
-                &exposures,
-                Box::new(Reading::Exposures(Exposed::new(design, horizon))),
-            )
-            .await?;
-        loop {
-            let step = move |_: &mut dyn holdfast_host::Disk| match *reading {
-                Reading::Exposures(exposed) => Err(Box::new(Reading::Events(exposed.join()))),
-                Reading::Events(mut join) => match join.end_pass() {
-                    true => Err(Box::new(Reading::Events(join))),
-                    false => Ok(join.report()),
-                },
-            };
-            match host.blocking(step).await {
-                Ok(report) => return Ok(report),
-                Err(unfinished) => reading = store.scan(&events, unfinished).await?,
-            }
-        }
     }
 }

@@ -1,8 +1,9 @@
 //! Converts a file of exposures or events into table rows. Nothing is stored until the whole file is validated.
 
+use crate::Table;
 use holdfast_experiment::{
-    Design, Mutant,
-    events::{self, Fault, Kind, Options, Row, Summary, format_time},
+    ALIAS_EVENT, Admission, Aliases, Design, Mutant,
+    events::{self, Attributes, Each, Fault, Kind, Options, Row, Summary, format_time},
 };
 use holdfast_planted::planted;
 use holdfast_tabular::{Quoting, RowWriter};
@@ -26,13 +27,8 @@ pub(crate) struct FileOptions {
 }
 
 impl FileOptions {
-    fn read(
-        &self,
-        kind: Kind,
-        mut file: &[u8],
-        each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
-    ) -> Result<Summary, Fault> {
-        events::read_with(kind, &mut file, &self.events, &self.table, each)
+    fn read(&self, kind: Kind, mut file: &[u8], each: &mut Each<'_>) -> Result<Summary, Fault> {
+        events::read_with_attributes(kind, &mut file, &self.events, &self.table, each)
     }
 }
 
@@ -41,8 +37,8 @@ impl FileOptions {
 pub(crate) struct Rows(pub Vec<Vec<u8>>);
 
 impl Rows {
-    /// Adds a row of either table: a text cell, the time, and three more cells.
-    pub fn push(&mut self, first: &str, time: i64, rest: [Option<&str>; 3]) {
+    /// Adds a row of either table: a text cell, the time, and the other cells.
+    pub fn push(&mut self, first: &str, time: i64, rest: &[Option<&str>]) {
         if self.0.last().is_none_or(|piece| piece.len() > PIECE_BYTES) {
             self.0.push(Vec::new());
         }
@@ -50,7 +46,7 @@ impl Rows {
         let mut row = RowWriter::new(piece, Quoting::Always);
         row.text(first);
         row.value(Some(format_time(time)));
-        for cell in rest {
+        for cell in rest.iter().copied() {
             match cell {
                 Some(text) => row.text(text),
                 None => row.value(cell),
@@ -60,17 +56,77 @@ impl Rows {
     }
 }
 
+/// The rows of an upload: without attributes, with them, and the links from anonymous ids to user ids.
+#[derive(Default)]
+struct Upload {
+    rows: [Rows; 3],
+    aliases: Aliases,
+}
+
+/// The rows to store, by table.
+pub(crate) type Batches = Vec<(Table, Rows)>;
+
+impl Upload {
+    /// Adds a row. `added` has the cells of the columns for attributes.
+    fn push(
+        &mut self,
+        first: &str,
+        row: &Row<'_>,
+        rest: [Option<&str>; 2],
+        added: &[Option<&str>],
+        attributes: &Attributes<'_>,
+    ) {
+        let cells = [Some(row.unit), rest[0], rest[1]];
+        if added.iter().all(Option::is_none) {
+            self.rows[0].push(first, row.time, &cells);
+        } else {
+            self.rows[1].push(first, row.time, &[&cells, added].concat());
+        }
+        if let Some(anonymous) = attributes
+            .anonymous_id()
+            .filter(|anonymous| self.aliases.link(anonymous, row.unit))
+        {
+            self.rows[2].push(
+                ALIAS_EVENT,
+                row.time,
+                &[Some(anonymous), None, Some(row.unit)],
+            );
+        }
+    }
+
+    fn into_batches(self, [narrow, wide]: [Table; 2]) -> Batches {
+        [narrow, wide, Table::EVENTS]
+            .into_iter()
+            .zip(self.rows)
+            .collect()
+    }
+}
+
+/// Returns attributes as a JSON object, unless there are none.
+pub(crate) fn to_json<'a>(
+    attributes: impl IntoIterator<Item = (&'a str, String)>,
+) -> Option<String> {
+    let all: BTreeMap<&str, String> = attributes.into_iter().collect();
+    (!all.is_empty()).then(|| serde_json::to_string(&all).expect("strings encode"))
+}
+
 /// Reads events. A missing ID is derived from the event's content and the number of identical events before it in the
 /// file. The event therefore counts once if it is uploaded again, even within a longer export.
 pub(crate) fn of_events(
     file: &[u8],
     options: &FileOptions,
     mutant: Option<Mutant>,
-) -> Result<(Rows, Summary), Fault> {
-    let (mut rows, mut text) = (Rows::default(), String::new());
+) -> Result<(Batches, Summary), Fault> {
+    let (mut upload, mut text) = (Upload::default(), String::new());
     let mut equals: HashMap<u64, u32, BuildHasherDefault<Xxh3Default>> = HashMap::default();
-    let summary = options.read(Kind::Events, file, &mut |row| {
-        let value = row.value.map(|value| format!("{value:?}"));
+    let summary = options.read(Kind::Events, file, &mut |row, attributes| {
+        if row.name == ALIAS_EVENT || row.name.starts_with("$sql/") {
+            return Err(format!("the event name `{}` is reserved", row.name));
+        }
+        let (value, json) = (
+            row.value.map(|value| format!("{value:?}")),
+            to_json(attributes.all()),
+        );
         if row.id.is_none() {
             text.clear();
             let _ = write!(
@@ -81,20 +137,26 @@ pub(crate) fn of_events(
                 row.name,
                 value.as_deref().unwrap_or_default()
             );
+            text.extend(json.iter().flat_map(|json| ["\n", json]));
             let hash = xxh3_128(text.as_bytes()) as u64;
             let number = equals.entry(hash).or_default();
             *number += u32::from(!planted!(mutant, TwinsMerged));
             text.clear();
             let _ = write!(text, "{hash:016x}-{number}");
         }
-        rows.push(
+        upload.push(
             row.name,
-            row.time,
-            [Some(row.unit), value.as_deref(), row.id.or(Some(&text))],
+            row,
+            [value.as_deref(), row.id.or(Some(&text))],
+            &[attributes.currency(), json.as_deref()],
+            attributes,
         );
         Ok(())
     })?;
-    Ok((rows, summary))
+    Ok((
+        upload.into_batches([Table::EVENTS, Table::WIDE_EVENTS]),
+        summary,
+    ))
 }
 
 fn experiment_of<'r>(row: &Row<'r>) -> Result<&'r str, String> {
@@ -104,7 +166,7 @@ fn experiment_of<'r>(row: &Row<'r>) -> Result<&'r str, String> {
 /// Returns the experiments that a file of exposures refers to.
 pub(crate) fn experiments(file: &[u8], options: &FileOptions) -> Result<BTreeSet<String>, Fault> {
     let mut names = BTreeSet::new();
-    options.read(Kind::Exposures, file, &mut |row| {
+    options.read(Kind::Exposures, file, &mut |row, _| {
         let name = experiment_of(row)?;
         match names.contains(name) {
             true => Ok(()),
@@ -127,19 +189,56 @@ pub(crate) fn of_exposures(
     options: &FileOptions,
     only: Option<&str>,
     designs: &BTreeMap<String, Result<Design, String>>,
-) -> Result<(Rows, Summary), Fault> {
-    let mut rows = Rows::default();
-    let summary = options.read(Kind::Exposures, file, &mut |row| {
-        let id = row
-            .experiment
-            .or(only)
-            .map_or_else(|| experiment_of(row), Ok)?;
-        let design = designs
-            .get(id)
-            .ok_or_else(|| format!("the row belongs to another experiment, `{id}`"))?;
-        let variant = design.as_ref().map_err(String::clone)?.variant_of(row)?;
-        rows.push(id, row.time, [Some(row.unit), Some(variant), row.cluster]);
-        Ok(())
-    })?;
-    Ok((rows, summary))
+) -> Result<(Batches, Summary), Fault> {
+    let mut flag = None;
+    loop {
+        let (mut upload, mut admissions, mut excluded) = (Upload::default(), BTreeMap::new(), 0);
+        let mut summary = options.read(Kind::Exposures, file, &mut |row, attributes| {
+            let id = only.map_or_else(|| experiment_of(row), Ok)?;
+            let (id, design) = designs.get_key_value(id).expect("each has a design");
+            let design = design.as_ref().map_err(String::clone)?;
+            let admission = admissions
+                .entry(id)
+                .or_insert_with(|| Admission::new(design, flag.as_deref()));
+            let Some(row) = admission.admit(design, row, attributes) else {
+                excluded += 1;
+                return Ok(());
+            };
+            if let Some(other) = row.experiment.filter(|own| own != id) {
+                return Err(format!("the row belongs to another experiment, `{other}`"));
+            }
+            let segments = design
+                .segments()
+                .iter()
+                .filter_map(|name| Some((name.as_str(), attributes.get(name)?)));
+            upload.push(
+                id,
+                &row,
+                [Some(design.variant_of(&row)?), row.cluster],
+                &[to_json(segments).as_deref()],
+                attributes,
+            );
+            Ok(())
+        })?;
+
+        let sole = admissions
+            .values()
+            .next()
+            .map_or(Ok(None), Admission::sole_flag);
+        flag = sole.map_err(|reason| Fault {
+            line: None,
+            column: None,
+            reason,
+        })?;
+        if flag.is_none() {
+            (summary.rows, summary.skipped) = (summary.rows - excluded, summary.skipped + excluded);
+            summary
+                .notes
+                .extend(admissions.values().flat_map(Admission::notes));
+            return Ok((
+                upload.into_batches([Table::EXPOSURES, Table::WIDE_EXPOSURES]),
+                summary,
+            ));
+        }
+    }
 }

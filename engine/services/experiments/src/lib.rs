@@ -4,10 +4,11 @@
 //! the crate `holdfast-experiment` recomputes each report. [`ExperimentsHandle`] holds the node-local state.
 //!
 //! Invariants after every command:
-//! - The plan of a started experiment never changes.
+//! - The plan of a started experiment never changes, and its traffic only grows.
 //! - Running experiments in the same layer share no slot.
 //! - An experiment's rules are installed in its flags if and only if it is running.
 
+mod analysis;
 pub mod api;
 mod apply;
 mod compat;
@@ -16,7 +17,9 @@ mod handle;
 mod intake;
 mod launch;
 mod lifecycle;
+mod ramps;
 mod record;
+mod rules;
 mod witness;
 
 pub use apply::{Experiments, FlagChange, FlagRule, FlagTables};
@@ -24,4 +27,5 @@ pub use compat::*;
 pub use guard::Guard;
 pub use handle::{ExperimentsHandle, ExperimentsSection, Reading, Refresh, Store, Table};
 pub use launch::MANIFEST;
+pub use ramps::Ramps;
 pub use record::{Experiment, State};

@@ -190,7 +190,7 @@ impl Place {
         let mut place = Place {
             layer: design.plan.layer.clone(),
             first_slot: 0,
-            slots: design.slots(),
+            slots: design.reserved_slots(),
             drawn_by: Some(design.drawn_by().to_owned()),
             holdout: design
                 .plan

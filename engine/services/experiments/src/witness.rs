@@ -1,7 +1,10 @@
 //! Records exposures from flag evaluations. They are briefly buffered in memory, so that no evaluation waits for disk
 //! I/O.
 
-use crate::{ExperimentsHandle, Table, intake::Rows};
+use crate::{
+    ExperimentsHandle, Table,
+    intake::{Rows, to_json},
+};
 use holdfast_experiment::{Assigner, Assignment, Design, Mutant};
 use holdfast_planted::planted;
 use serde_json::Value;
@@ -22,6 +25,7 @@ const MAX_COMPILED: usize = 1_000;
 const MAX_NAME_BYTES: usize = 512;
 /// The number of consecutive failures after which a warning is raised.
 const TOLD_AT: u32 = 3;
+const TABLES: [Table; 2] = [Table::EXPOSURES, Table::WIDE_EXPOSURES];
 const WORK: &str = "storing exposures from flags";
 
 /// The rules of a running experiment, compiled from the `terms` stored with its flags: its start time, first slot and
@@ -34,9 +38,11 @@ struct Compiled {
 
 #[derive(Default)]
 pub(crate) struct Pending {
-    compiled: BTreeMap<String, Option<Arc<Compiled>>>,
+    /// The latest terms of each experiment, and their rules.
+    compiled: BTreeMap<String, (String, Option<Arc<Compiled>>)>,
     seen: BTreeSet<u64>,
-    rows: Rows,
+    /// The rows for each of [`TABLES`].
+    rows: [Rows; 2],
     waiting: usize,
     /// The number of exposures dropped since the last successful flush because the buffer was full.
     dropped: u64,
@@ -54,6 +60,7 @@ fn named(context: &Value, attribute: &str) -> Option<String> {
         Value::String(text) => text.clone(),
         Value::Number(number) if number.is_f64() => number.as_f64()?.to_string(),
         Value::Number(number) => number.to_string(),
+        Value::Bool(value) => value.to_string(),
         _ => return None,
     };
     (name.len() <= MAX_NAME_BYTES && !name.contains(char::is_control)).then_some(name)
@@ -65,7 +72,12 @@ impl ExperimentsHandle {
     }
 
     fn compiled(&self, id: &str, terms: &str) -> Option<Arc<Compiled>> {
-        if let Some(known) = self.pending().compiled.get(id) {
+        if let Some((_, known)) = self
+            .pending()
+            .compiled
+            .get(id)
+            .filter(|(own, _)| own == terms)
+        {
             return known.clone();
         }
         let compile = || {
@@ -95,7 +107,9 @@ impl ExperimentsHandle {
         if pending.compiled.len() >= MAX_COMPILED {
             pending.compiled.clear();
         }
-        pending.compiled.insert(id.to_owned(), compiled.clone());
+        pending
+            .compiled
+            .insert(id.to_owned(), (terms.to_owned(), compiled.clone()));
         compiled
     }
 
@@ -138,11 +152,20 @@ impl ExperimentsHandle {
         // Truncate to a whole second, so that an event in the same second without a fraction does not precede the
         // exposure. This node's clock may lag the leader's.
         let time = (self.now() / 1_000_000 * 1_000_000).max(own.started);
-        pending.rows.push(
-            id,
-            time,
-            [Some(&unit), Some(&variant), cluster.flatten().as_deref()],
-        );
+        let segments = own
+            .design
+            .segments()
+            .iter()
+            .filter_map(|name| Some((name.as_str(), named(context, name)?)));
+        let (cluster, attributes) = (cluster.flatten(), to_json(segments));
+        let cells = [
+            Some(&*unit),
+            Some(&variant),
+            cluster.as_deref(),
+            attributes.as_deref(),
+        ];
+        let table = usize::from(attributes.is_some());
+        pending.rows[table].push(id, time, &cells[..3 + table]);
         if !std::mem::replace(&mut pending.has_flusher, true) {
             self.backend
                 .host
@@ -183,19 +206,28 @@ impl ExperimentsHandle {
             if pending.waiting == 0 {
                 return Ok(());
             }
-            let pieces = pending.rows.0.clone();
-            pending.rows.0.push(Vec::new());
+            let pieces = pending.rows.each_mut().map(|rows| {
+                let pieces = rows.0.clone();
+                rows.0.push(Vec::new());
+                pieces
+            });
             (pieces, pending.waiting)
         };
-        let stored = async {
-            self.store()?
-                .append(Table::EXPOSURES, &pieces.concat())
-                .await
+        let mut stored = Ok(());
+        for (table, pieces) in TABLES
+            .into_iter()
+            .zip(&pieces)
+            .filter(|(_, pieces)| !pieces.is_empty())
+        {
+            if stored.is_ok() {
+                stored = self.append(table, &pieces.concat()).await;
+            }
         }
-        .await;
         let mut pending = self.pending();
         if stored.is_ok() || planted!(self.mutant, ExposuresDropped) {
-            pending.rows.0.drain(..pieces.len());
+            for (rows, pieces) in pending.rows.iter_mut().zip(&pieces) {
+                rows.0.drain(..pieces.len());
+            }
             pending.waiting -= count;
             let dropped = std::mem::take(&mut pending.dropped);
             if dropped > 0 {
@@ -205,7 +237,9 @@ impl ExperimentsHandle {
                 );
             }
         }
-        pending.rows.0.retain(|piece| !piece.is_empty());
+        for rows in &mut pending.rows {
+            rows.0.retain(|piece| !piece.is_empty());
+        }
         stored.map_err(|problem| problem.detail)
     }
 

@@ -3,19 +3,21 @@
 mod apply;
 mod clients;
 mod compare;
+mod compat;
 mod drafts;
+mod edit;
+mod effects;
 mod evaluate;
 mod read;
+mod usage;
 
-pub use apply::{
-    Apply, ApplyRequest, FaultReply, InForceReply, Rollback, RollbackRequest, SwitchOff, SwitchOn,
-    SwitchRequest,
-};
+pub use apply::{FaultReply, InForceReply, SwitchOff, SwitchOn, SwitchRequest};
 pub use clients::{Clients, ClientsReply, LeftOutReply};
 pub use compare::{Compare, CompareRequest, ComparedReply, DifferenceReply, MoveReply};
+pub use compat::{Apply, ApplyRequest, Propose, ProposeRequest, Rollback, RollbackRequest};
 pub use drafts::{
-    Approve, DraftReply, DraftRequest, DraftsReply, ListDrafts, Propose, ProposeRequest, Protect,
-    ProtectRequest, Review, ReviewReply, Unprotect, Withdraw,
+    Approve, DraftReply, DraftRequest, DraftsReply, ListDrafts, Protect, ProtectRequest, Review,
+    ReviewReply, Unprotect, Withdraw,
 };
 pub use evaluate::{ContextParameter, Evaluate, EvaluateRequest, EvaluatedReply, Explain};
 pub use read::{
@@ -25,8 +27,13 @@ pub use read::{
 
 use crate::{
     DEFAULT_SET, Drafts, Flags, LiveFlags, grpc::with_flagd, holds::Holds, libraries::PATHS,
+    usage::UsageTables,
 };
+use apply::{ApplyFile, Restore};
+use drafts::ProposeFile;
+use edit::{Create, SetPercentage};
 use holdfast_api::{Parts, Scope, launch::Manifest, table::Service, typed_paths};
+use usage::{ListStale, ShowUsage};
 
 holdfast_api::export_service!(DEFINITION);
 
@@ -43,22 +50,30 @@ const DEFINITION: Service = Service {
     about: "Feature flags in flagd format, with targeting rules and variants. Official OpenFeature clients use `/ofrep/v1`.",
     paths: typed_paths!("flags":
         List;
-        Show, Apply;
+        Show, ApplyFile;
         Compare;
-        History, Rollback;
+        History, Restore;
         Evaluate;
         Explain;
         Clients;
-        ListDrafts, Propose;
+        ListDrafts, ProposeFile;
         Review, Approve, Withdraw;
         Protect, Unprotect;
         SwitchOn;
         SwitchOff;
+        Create;
+        SetPercentage;
+        ShowUsage;
+        ListStale;
     ),
     foreign: PATHS,
     tables: Some(|services, planted| {
         let mutant = planted.get();
-        services.with(Flags { mutant }).with(Drafts).with(Holds)
+        services
+            .with(Flags { mutant })
+            .with(Drafts)
+            .with(Holds)
+            .with(UsageTables)
     }),
     begin: Some(|node| {
         let flags = LiveFlags::new(node.backend.clone());
@@ -69,7 +84,9 @@ const DEFINITION: Service = Service {
     page: Some(include_str!("console.js")),
 };
 
-/// The scope of evaluations and other reads.
+/// The scope of evaluations that reveal no rules. [`READS`] includes it.
+pub const EVALUATES: Scope = Scope::new("flags:evaluate");
+/// The scope of reads.
 pub const READS: Scope = Scope::new("flags:read");
 /// The scope of changes.
 pub const WRITES: Scope = Scope::new("flags:write");

@@ -1,6 +1,6 @@
 //! Clients that subscribe to changes over HTTP. One task per node notifies them all.
 
-use crate::{LiveFlags, Sets, live::Waited};
+use crate::{LiveFlags, Sets, connect, live::Waited};
 use bytes::Bytes;
 use holdfast_api::{
     Listener, Problem, ReplyBody,
@@ -36,10 +36,48 @@ struct Seats {
 
 /// The event format for one kind of client.
 #[derive(Clone, Copy)]
-pub(crate) struct News {
-    pub name: Option<&'static str>,
-    /// Builds the event data for a version.
-    pub data: fn(&str) -> String,
+pub(crate) enum News {
+    /// Server-sent events, with their name and the function that builds their data for a version.
+    Events(Option<&'static str>, fn(&str) -> String),
+    /// flagd's messages in the Connect protocol.
+    Connect,
+}
+
+impl News {
+    /// Returns the first chunk of a stream.
+    fn opening(self, known: u64) -> Bytes {
+        match self {
+            // A client that disconnects before the first change resumes with this id. Some clients ignore an id without data.
+            News::Events(..) => event(Some("opened"), &known.to_string(), "{}"),
+            News::Connect => connect::message("provider_ready", &[]),
+        }
+    }
+
+    fn change(self, flags: &LiveFlags, set: &str, version: &str) -> Bytes {
+        match self {
+            News::Events(name, data) => event(name, version, &data(version)),
+            News::Connect => connect::message("configuration_change", &flags.keys(set)),
+        }
+    }
+
+    fn keepalive(self) -> Bytes {
+        match self {
+            News::Events(..) => SIGN_OF_LIFE,
+            News::Connect => connect::message("keep_alive", &[]),
+        }
+    }
+}
+
+fn event(name: Option<&str>, id: &str, data: &str) -> Bytes {
+    let mut bytes = Vec::new();
+    Event {
+        name,
+        id: Some(id),
+        retry: Some(RETRY),
+        data,
+    }
+    .write(&mut bytes);
+    bytes.into()
 }
 
 struct Seat {
@@ -78,16 +116,7 @@ pub(crate) fn listen(
     };
     let mut seats = flags.audience().seats();
     let changed = flags.changed();
-    // A client that disconnects before the first change resumes with this id. Some clients ignore an id without data.
-    let opened = Event {
-        name: Some("opened"),
-        id: Some(&known.to_string()),
-        retry: Some(RETRY),
-        data: "{}",
-    };
-    let mut bytes = Vec::new();
-    opened.write(&mut bytes);
-    let _ = seat.pieces.try_send(bytes.into());
+    let _ = seat.pieces.try_send(news.opening(known));
     // Runs under the lock; the task notifies all other subscribers of concurrent changes.
     seat.tell(flags, host.now());
     seats.taken.push(seat);
@@ -127,18 +156,9 @@ impl Seat {
         let version = flags.version(&self.set);
         let piece = if version > self.known {
             self.known = version;
-            let id = version.to_string();
-            let event = Event {
-                name: self.news.name,
-                id: Some(&id),
-                retry: Some(RETRY),
-                data: &(self.news.data)(&id),
-            };
-            let mut bytes = Vec::new();
-            event.write(&mut bytes);
-            bytes.into()
+            self.news.change(flags, &self.set, &version.to_string())
         } else if now.since(self.sent_at) >= flags.backend().limits.progress {
-            SIGN_OF_LIFE
+            self.news.keepalive()
         } else {
             return !self.pieces.is_closed();
         };

@@ -8,6 +8,35 @@ const COLUMNS = ["flag", "is_on", "default_variant", "has_rules", "variants", "s
 // Names may have slashes.
 const path = (flag) => flag.split("/").map(encodeURIComponent).join("/");
 
+/** @type {(route: string, body: object) => Promise<any>} */
+const post = (route, body) =>
+  read(`/v1/flags/${route}`, { method: "POST", body: JSON.stringify(body), headers: { "Content-Type": "application/json" } });
+
+/**
+ * Returns the form that gives a variant to a percentage of users.
+ * @param {string} set
+ * @param {string} flag
+ * @returns {HTMLElement[]}
+ */
+function rollout(set, flag) {
+  const result = make("div", { "aria-live": "polite" });
+  const variant = make("input", { id: "variant", value: "on", autocomplete: "off", required: "" });
+  const percent = make("input", { id: "percent", type: "number", min: "0", max: "100", required: "" });
+  /** @param {Event} event */
+  const submit = async (event) => {
+    event.preventDefault();
+    const body = { set, variant: variant.value, percent: Number(percent.value) };
+    if (!confirm(`Give ${body.variant} of ${flag} to ${body.percent} % of users?`)) return;
+    const shown = await post(`percentage/${path(flag)}`, body).then(({ version }) => make("p", {}, `Version ${version} is active.`), fault);
+    result.replaceChildren(shown);
+  };
+  return [
+    make("form", { submit, class: "buttons" }, make("label", { for: "variant" }, "Variant"), variant,
+      make("label", { for: "percent" }, "Percentage"), percent, make("button", {}, "Roll out")),
+    result,
+  ];
+}
+
 export function page(main, leaving, [kind, set, flag]) {
   if (kind === "ask") return ask(main, leaving, set, flag);
   const found = make("div");
@@ -31,14 +60,19 @@ export function page(main, leaving, [kind, set, flag]) {
     const verb = is_on ? "off" : "on";
     const turn = async () => {
       if (!confirm(`Switch ${flag} ${verb} for all users?`)) return;
-      const options = { method: "POST", body: JSON.stringify({ set }), headers: { "Content-Type": "application/json" } };
-      await read(`/v1/flags/${verb}/${path(flag)}`, options).then(list, (error) => found.prepend(fault(error)));
+      await post(`${verb}/${path(flag)}`, { set }).then(list, (error) => found.prepend(fault(error)));
     };
     return make("button", { type: "button", "aria-label": `Switch ${flag} ${verb}`, click: turn }, `Switch ${verb}`);
   };
   const submit = (event) => { event.preventDefault(); list() };
+  const key = make("input", { id: "key", autocomplete: "off", required: "" });
+  const create = async (event) => {
+    event.preventDefault();
+    await post(`create/${path(key.value)}`, { set: name.value }).then(list, (error) => found.prepend(fault(error)));
+  };
   main.append(make("h1", {}, "Feature flags"),
-    make("form", { submit, class: "buttons" }, make("label", { for: "set" }, "Flag set"), name, make("button", {}, "Show")), found);
+    make("form", { submit, class: "buttons" }, make("label", { for: "set" }, "Flag set"), name, make("button", {}, "Show")), found,
+    make("form", { submit: create, class: "buttons" }, make("label", { for: "key" }, "New flag"), key, make("button", {}, "Create")));
   list();
 }
 
@@ -61,5 +95,5 @@ function ask(main, leaving, set, flag) {
   main.append(make("p", {}, make("a", { href: `#flags/set/${encodeURIComponent(set)}` }, "All flags")), make("h1", {}, flag),
     make("form", { submit, class: "buttons" }, make("label", { for: "user" }, "User"), user,
       make("label", { for: "attributes" }, "Other attributes"), more, make("button", {}, "Evaluate")),
-    answer);
+    answer, ...rollout(set, flag));
 }

@@ -8,7 +8,7 @@ mod messages {
 
 use crate::{
     LiveFlags, LiveSet, Sets,
-    api::READS,
+    api::{EVALUATES, READS},
     ofrep::{selected, selector},
 };
 use holdfast_api::{
@@ -78,7 +78,7 @@ resolved! {
     ResolvedObject, Kind::Object, |value| value.as_object().map(to_struct);
 }
 
-fn whole(value: &Value) -> Option<i64> {
+pub(crate) fn whole(value: &Value) -> Option<i64> {
     let is_whole = |number: &f64| number.fract() == 0.0 && number.abs() < i64::MAX as f64;
     let number = value.as_f64().filter(is_whole);
     value.as_i64().or(number.map(|number| number as i64))
@@ -179,8 +179,8 @@ pub fn with_flagd(
         }
     }
     services
-        .with(Access::Scope(READS), face::<V1>(flags, backend))
-        .with(Access::Scope(READS), face::<V2>(flags, backend))
+        .with(Access::Scope(EVALUATES), face::<V1>(flags, backend))
+        .with(Access::Scope(EVALUATES), face::<V2>(flags, backend))
         .with(Access::Scope(READS), face::<SYNC>(flags, backend))
 }
 
@@ -192,8 +192,9 @@ fn status(problem: Problem) -> Status {
 }
 
 /// Checks the prefix of the caller's scope.
-fn check_access(caller: Option<&Identity>, set: &str) -> Result<(), Status> {
-    let checked = caller.map_or(Ok(()), |caller| caller.check_name(READS, set));
+fn check_access(caller: Option<&Identity>, service: usize, set: &str) -> Result<(), Status> {
+    let scope = if service == SYNC { READS } else { EVALUATES };
+    let checked = caller.map_or(Ok(()), |caller| caller.check_name(scope, set));
     checked.map_err(|problem| Status::permission_denied(problem.detail))
 }
 
@@ -271,22 +272,25 @@ impl<const SERVICE: usize> Face<SERVICE> {
             .await?;
         let context = asked.into_inner().context.unwrap_or_default();
         let context = Value::Object(from_struct(context));
-        let flags = set.flags.flags().filter_map(|flag| {
-            let answer = set.evaluate(flag.key(), &context, self.flags.time());
-            let value = match answer.value? {
-                Value::Bool(value) => AnyValue::BoolValue(*value),
-                Value::String(text) => AnyValue::StringValue(text.clone()),
-                Value::Object(members) => AnyValue::ObjectValue(to_struct(members)),
-                number => AnyValue::DoubleValue(number.as_f64()?),
-            };
-            let told = AnyFlag {
-                reason: answer.reason.as_str().to_owned(),
-                variant: answer.variant.unwrap_or_default().to_owned(),
-                value: Some(value),
-                metadata: Some(to_struct(flag.metadata())),
-            };
-            Some((flag.key().to_owned(), told))
-        });
+        let flags = self
+            .flags
+            .evaluate_all(&set, &context)
+            .into_iter()
+            .filter_map(|(flag, answer)| {
+                let value = match answer.value? {
+                    Value::Bool(value) => AnyValue::BoolValue(*value),
+                    Value::String(text) => AnyValue::StringValue(text.clone()),
+                    Value::Object(members) => AnyValue::ObjectValue(to_struct(members)),
+                    number => AnyValue::DoubleValue(number.as_f64()?),
+                };
+                let told = AnyFlag {
+                    reason: answer.reason.as_str().to_owned(),
+                    variant: answer.variant.unwrap_or_default().to_owned(),
+                    value: Some(value),
+                    metadata: Some(to_struct(flag.metadata())),
+                };
+                Some((flag.key().to_owned(), told))
+            });
         Ok(Response::new(ResolvedAll {
             flags: flags.collect(),
             metadata: Some(versioned(&set, None)),
@@ -294,7 +298,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
     }
 
     async fn set(&self, caller: Option<&Identity>, name: &str) -> Result<Arc<LiveSet>, Status> {
-        check_access(caller, name)?;
+        check_access(caller, SERVICE, name)?;
         self.flags.set(name, None).await.map_err(status)
     }
 
@@ -352,7 +356,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
         let caller = asked.extensions().get::<Identity>().cloned();
         let is_wanted = move |set: &str| {
             name.as_ref().is_none_or(|name| name == set)
-                && check_access(caller.as_ref(), set).is_ok()
+                && check_access(caller.as_ref(), SERVICE, set).is_ok()
         };
         let mut known: BTreeMap<String, Arc<LiveSet>> = sets
             .all()
@@ -386,7 +390,11 @@ impl<const SERVICE: usize> Face<SERVICE> {
             asked.extensions().get(),
             selected(&headers, &asked.get_ref().selector),
         );
-        Ok(Response::new(definition(&*set.await?, library(&headers))))
+        Ok(Response::new(definition(
+            &self.flags,
+            &*set.await?,
+            library(&headers),
+        )))
     }
 
     async fn follow(&self, asked: Request<SyncRequest>) -> Result<Told<Definition>, Status> {
@@ -395,10 +403,11 @@ impl<const SERVICE: usize> Face<SERVICE> {
         let library = library(&headers);
         let now = self.set(asked.extensions().get(), &name).await?;
         let mut known = now.version;
-        self.told(definition(&now, library), move |sets| {
+        let flags = self.flags.clone();
+        self.told(definition(&flags, &now, library), move |sets| {
             let set = sets.get(&name).filter(|set| set.version != known)?;
             known = set.version;
-            Some(definition(set, library))
+            Some(definition(&flags, set, library))
         })
     }
 }
@@ -421,9 +430,9 @@ fn versioned(set: &LiveSet, metadata: Option<&Map<String, Value>>) -> Struct {
 }
 
 /// Returns the flag file for a client that evaluates locally.
-fn definition(set: &LiveSet, library: Library) -> Definition {
+fn definition(flags: &LiveFlags, set: &LiveSet, library: Library) -> Definition {
     Definition {
-        flag_configuration: set.written(library).text.clone(),
+        flag_configuration: flags.fetch(set, library).to_owned(),
         sync_context: None,
     }
 }

@@ -6,7 +6,7 @@ use crate::{
     drafts::is_protected,
     service::{FlagsError, New, count, definition_of, put},
 };
-use holdfast_flags::{FlagSet, retarget, rules_and_variants};
+use holdfast_flags::{is_disabled, overlay, retarget, rules_and_variants};
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -73,8 +73,8 @@ pub(crate) struct Hold {
     pub flag: String,
     pub holder: String,
     pub terms: String,
-    before: Value,
-    rules: Value,
+    pub before: Value,
+    pub rules: Value,
     variants: Value,
 }
 
@@ -164,9 +164,57 @@ pub(crate) fn kept<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, st
 /// # Errors
 /// Fails if the tables cannot be read.
 pub fn is_off(reader: Reader<'_>, set: &str, flag: &str) -> Result<bool, SqlError> {
-    let read = definition_of(reader, set, None)?
-        .and_then(|applied| FlagSet::read(&applied.definition).ok());
-    Ok(read.is_some_and(|(flags, _)| flags.get(flag).is_some_and(|flag| !flag.is_on())))
+    let current = definition_of(reader, set, None)?;
+    Ok(current.is_some_and(|current| is_disabled(&current.definition, flag)))
+}
+
+/// Returns the times since `since` at which a flag was disabled, each with the time at which it was enabled again.
+/// Times are nanoseconds since the epoch. Only the retained versions are known.
+///
+/// # Errors
+/// Fails if the tables cannot be read.
+pub fn pauses(
+    reader: Reader<'_>,
+    set: &str,
+    flag: &str,
+    since: u64,
+) -> Result<Vec<(u64, Option<u64>)>, SqlError> {
+    let sql = "SELECT applied_at, definition FROM flag_definitions WHERE set_name = ?1 AND applied_at >= ?2 ORDER BY version";
+    let states = reader.all(sql, params![set, since.cast_signed()], |row| {
+        Ok((
+            row.get::<_, i64>(0)?.cast_unsigned(),
+            is_disabled(&row.get::<_, String>(1)?, flag),
+        ))
+    })?;
+    let runs: Vec<(u64, bool)> = states
+        .chunk_by(|one, next| one.1 == next.1)
+        .map(|run| run[0])
+        .collect();
+    let off = runs.iter().enumerate().filter(|(_, (_, is_off))| *is_off);
+    Ok(off
+        .map(|(index, (time, _))| (*time, runs.get(index + 1).map(|(time, _)| *time)))
+        .collect())
+}
+
+/// Returns the condition under which a flag's own rules leave a user to an experiment.
+///
+/// # Errors
+/// Fails if the tables cannot be read.
+pub fn eligibility(reader: Reader<'_>, set: &str, flag: &str) -> Result<Value, SqlError> {
+    if let Some(hold) = of_set(reader, set)?
+        .into_iter()
+        .find(|hold| hold.flag == flag)
+    {
+        // An experiment that an earlier version started has no such condition, and adding it would change variants.
+        let condition = overlay::eligibility(&hold.before);
+        let is_used = hold.rules["if"][0]["and"]
+            .as_array()
+            .is_some_and(|all| all.contains(&condition));
+        return Ok(if is_used { condition } else { true.into() });
+    }
+    let rules = definition_of(reader, set, None)?
+        .and_then(|current| rules_and_variants(&current.definition, flag));
+    Ok(overlay::eligibility(&rules.unwrap_or_default().0))
 }
 
 impl Edit<'_> {
@@ -244,7 +292,33 @@ impl Edit<'_> {
         overlays: &[Overlay<'_>],
         terms: &str,
     ) -> Result<(), Fault<String>> {
-        let (mut definition, others) = (self.current(**change)?, of_set(**change, self.set)?);
+        let definition = self.current(**change)?;
+        self.hold_in(change, definition, overlays, terms)
+    }
+
+    /// Replaces the rules of the flags that the experiment holds. The history records the old ones under `phase`.
+    ///
+    /// # Errors
+    /// Returns a message explaining why the flags cannot be changed.
+    pub fn replace(
+        &self,
+        change: &mut Change<'_>,
+        overlays: &[Overlay<'_>],
+        terms: &str,
+        phase: &str,
+    ) -> Result<(), Fault<String>> {
+        let definition = self.restore(change, &format!("{} ({phase})", self.holder))?;
+        self.hold_in(change, definition, overlays, terms)
+    }
+
+    fn hold_in(
+        &self,
+        change: &mut Change<'_>,
+        mut definition: String,
+        overlays: &[Overlay<'_>],
+        terms: &str,
+    ) -> Result<(), Fault<String>> {
+        let others = of_set(**change, self.set)?;
         for overlay in overlays {
             if let Some(Hold { flag, holder, .. }) =
                 others.iter().find(|hold| hold.flag == overlay.flag)
@@ -271,6 +345,15 @@ impl Edit<'_> {
         change: &mut Change<'_>,
         lasting: &[Overlay<'_>],
     ) -> Result<(), Fault<String>> {
+        let mut definition = self.restore(change, self.holder)?;
+        lasting
+            .iter()
+            .try_for_each(|overlay| self.overlay(&mut definition, overlay).map(drop))?;
+        self.put(change, &definition)
+    }
+
+    /// Ends the experiment's holds, and records their rules under `name`. Returns the file without them.
+    fn restore(&self, change: &mut Change<'_>, name: &str) -> Result<String, Fault<String>> {
         let mut definition = self.current(**change)?;
         for hold in of_set(**change, self.set)?
             .iter()
@@ -279,16 +362,12 @@ impl Edit<'_> {
             definition = retarget(&definition, &hold.flag, &hold.before).unwrap_or(definition);
         }
         change.execute(
-            "INSERT INTO flag_ended_holds SELECT set_name, flag, holder, rules FROM flag_holds WHERE set_name = ?1 AND holder = ?2",
-            params![self.set, self.holder],
+            "INSERT INTO flag_ended_holds SELECT set_name, flag, ?3, rules FROM flag_holds WHERE set_name = ?1 AND holder = ?2", params![self.set, self.holder, name],
         )?;
         change.execute(
             "DELETE FROM flag_holds WHERE set_name = ?1 AND holder = ?2",
             params![self.set, self.holder],
         )?;
-        lasting
-            .iter()
-            .try_for_each(|overlay| self.overlay(&mut definition, overlay).map(drop))?;
-        self.put(change, &definition)
+        Ok(definition)
     }
 }

@@ -8,7 +8,9 @@
 pub mod api;
 mod audience;
 mod compat;
+mod connect;
 mod drafts;
+mod export;
 pub mod grpc;
 pub mod holds;
 pub mod libraries;
@@ -16,6 +18,7 @@ mod live;
 mod mutant;
 pub mod ofrep;
 mod service;
+mod usage;
 
 pub use compat::*;
 pub use drafts::{Drafts, MAX_DRAFTS};

@@ -1,16 +1,18 @@
 use crate::{
     Mutant,
     audience::Audience,
+    export::Export,
     holds::{self, Hold},
     service::{changes, definition_of, sets},
+    usage::{Counts, Usage},
 };
 use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
-use holdfast_flags::{Answer, FlagSet, Given, LeftOut, Library, Step};
+use holdfast_flags::{Answer, AttributeTypes, Flag, FlagSet, Format, LeftOut, Library, Step};
 use holdfast_host::Moment;
 use holdfast_planted::planted;
 use serde_json::Value;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, OnceLock, atomic::AtomicU64},
     time::Duration,
 };
@@ -34,6 +36,7 @@ pub struct LiveFlags(Arc<Inner>);
 struct Inner {
     backend: Arc<Backend>,
     audience: Audience,
+    usage: Usage,
     sets: watch::Sender<Arc<Sets>>,
     /// Held during a cluster read, so that concurrent callers share its result.
     asking: tokio::sync::Mutex<()>,
@@ -78,11 +81,14 @@ pub struct LiveSet {
     pub flags: Arc<FlagSet>,
     /// The flag file.
     pub definition: String,
+    pub(crate) name: String,
     pub(crate) holds: Vec<Hold>,
+    types: OnceLock<AttributeTypes>,
+    projects: OnceLock<BTreeSet<String>>,
     /// Lazily exported files for client libraries.
-    written: [OnceLock<Written>; Library::ALL.len()],
+    written: [OnceLock<Export>; Library::ALL.len()],
     /// The counter for Unleash's random rollouts.
-    draws: AtomicU64,
+    pub(crate) draws: AtomicU64,
     /// A planted bug: the version is part of the salt.
     is_salted: bool,
 }
@@ -99,16 +105,47 @@ pub struct Written {
 impl LiveSet {
     /// Returns the set exported for a client library that evaluates locally.
     pub fn written(&self, library: Library) -> &Written {
-        self.written[library as usize].get_or_init(|| {
-            let Given { mut file, left_out } = self.flags.give(&self.definition, library);
-            if matches!(library, Library::Unleash | Library::GrowthBook) {
-                file["flagSetVersion"] = self.version.into();
-            }
-            Written {
-                text: file.to_string(),
-                left_out,
-            }
+        &self.export(library).written
+    }
+
+    pub(crate) fn export(&self, library: Library) -> &Export {
+        let export = || {
+            Export::new(
+                &self.flags,
+                &self.definition,
+                &self.holds,
+                self.version,
+                library,
+            )
+        };
+        self.written[library as usize].get_or_init(export)
+    }
+
+    /// Returns the types that the rules expect of attributes that arrive as text.
+    pub(crate) fn types(&self) -> &AttributeTypes {
+        self.types.get_or_init(|| {
+            let is_flagd = self.flags.format() == Format::Flagd;
+            let file = is_flagd.then(|| serde_json::from_str(&self.definition).ok());
+            AttributeTypes::of(&file.flatten().unwrap_or_default())
         })
+    }
+
+    /// Returns the projects that the features of a file in Unleash's format belong to.
+    pub(crate) fn projects(&self) -> &BTreeSet<String> {
+        self.projects.get_or_init(|| {
+            let file: Value = serde_json::from_str(&self.written(Library::Unleash).text)
+                .expect("it was written as JSON");
+            let features = file["features"].as_array().into_iter().flatten();
+            features
+                .filter_map(|feature| Some(feature["project"].as_str()?.to_owned()))
+                .collect()
+        })
+    }
+
+    /// Returns the hold of the experiment that gives a context its variant of a flag, if one does.
+    pub(crate) fn enrolling(&self, flag: &Flag, context: &Value, time: u64) -> Option<&Hold> {
+        let hold = self.holds.iter().find(|hold| hold.flag == flag.key());
+        hold.filter(|_| flag.is_on() && self.flags.meets_first_condition(flag, context, time))
     }
 
     /// Evaluates a flag for a context. `time` is in seconds since the epoch.
@@ -144,6 +181,7 @@ impl LiveFlags {
     /// Creates a node's in-memory flag sets.
     pub fn new(backend: Arc<Backend>) -> LiveFlags {
         LiveFlags(Arc::new(Inner {
+            usage: Usage::new(backend.clone()),
             backend,
             audience: Audience::default(),
             sets: watch::Sender::default(),
@@ -160,15 +198,50 @@ impl LiveFlags {
 
     /// Evaluates a flag that the client is about to use, and records the exposure for any experiment.
     pub(crate) fn expose<'s>(&self, set: &'s LiveSet, key: &str, context: &Value) -> Answer<'s> {
-        let answer = set.evaluate(key, context, self.time());
+        let time = self.time();
+        let answer = set.evaluate(key, context, time);
+        let Some(flag) = set.flags.get(key) else {
+            return answer;
+        };
+        self.usage()
+            .count(&set.name, [(key, answer.variant, Counts::SINGLE)]);
         let hold = set
-            .holds
-            .iter()
-            .find(|hold| hold.flag == key && answer.variant.is_some());
+            .enrolling(flag, context, time)
+            .filter(|_| answer.variant.is_some());
         if let Some((hold, witness)) = hold.zip(self.0.witness.get()) {
             witness(&hold.holder, &hold.terms, context);
         }
         answer
+    }
+
+    /// Evaluates all flags of a set. The client may use none of them, so this is no exposure.
+    pub(crate) fn evaluate_all<'s>(
+        &self,
+        set: &'s LiveSet,
+        context: &Value,
+    ) -> Vec<(&'s Flag, Answer<'s>)> {
+        let time = self.time();
+        let all: Vec<_> = set
+            .flags
+            .flags()
+            .map(|flag| (flag, set.evaluate(flag.key(), context, time)))
+            .collect();
+        self.usage().count(
+            &set.name,
+            all.iter()
+                .map(|(flag, answer)| (flag.key(), answer.variant, Counts::BULK)),
+        );
+        all
+    }
+
+    /// Returns the file for a library that is fetching a set.
+    pub(crate) fn fetch<'s>(&self, set: &'s LiveSet, library: Library) -> &'s str {
+        self.usage().note_fetch(&set.name, library);
+        &set.written(library).text
+    }
+
+    pub(crate) fn usage(&self) -> &Usage {
+        &self.0.usage
     }
 
     /// Plants a bug.
@@ -241,6 +314,13 @@ impl LiveFlags {
     /// Returns this node's version of a set, or 0 if the set is unknown.
     pub(crate) fn version(&self, name: &str) -> u64 {
         self.0.sets.borrow().get(name).map_or(0, |set| set.version)
+    }
+
+    /// Returns the names of the flags in this node's version of a set.
+    pub(crate) fn keys(&self, name: &str) -> Vec<String> {
+        let sets = self.0.sets.borrow();
+        let flags = sets.get(name).into_iter().flat_map(|set| set.flags.flags());
+        flags.map(|flag| flag.key().to_owned()).collect()
     }
 
     pub(crate) fn audience(&self) -> &Audience {
@@ -387,7 +467,10 @@ impl LiveFlags {
                 version: set.version,
                 flags: before.map_or_else(|| Arc::new(flags), |before| before.flags.clone()),
                 definition: set.definition,
+                name: name.clone(),
                 holds,
+                types: OnceLock::new(),
+                projects: OnceLock::new(),
                 written: Default::default(),
                 draws: self.0.backend.host.unix_time().as_nanos().into(),
                 is_salted: planted!(self.mutant(), SaltedByVersion),

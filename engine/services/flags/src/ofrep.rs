@@ -2,7 +2,7 @@
 
 use crate::{
     DEFAULT_SET, LiveSet, Mutant,
-    api::{READS, live},
+    api::{EVALUATES, live},
     audience::{News, listen},
 };
 use data_encoding::BASE64URL_NOPAD;
@@ -19,7 +19,7 @@ use holdfast_api::{
 use holdfast_flags::{Answer, ErrorCode, Flag};
 use holdfast_planted::planted;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
@@ -58,7 +58,7 @@ const PATH: Path = Path {
     operations: &[],
 };
 
-/// Declares an operation of a third-party protocol.
+/// Declares an operation of a third-party protocol that reveals no rules.
 pub(crate) const fn operation(id: &'static str, method: Method, run: Run) -> Operation {
     let is_get = matches!(method, Method::GET);
     let body = RequestBody {
@@ -70,7 +70,7 @@ pub(crate) const fn operation(id: &'static str, method: Method, run: Run) -> Ope
         head: Head::No,
         id,
         summary: "Compatibility endpoint for feature flag clients",
-        access: Access::Scope(READS),
+        access: Access::Scope(EVALUATES),
         effect: Effect::Read,
         parameters: &[],
         types: None,
@@ -141,6 +141,18 @@ impl<'a> Evaluation<'a> {
     }
 }
 
+/// Reads a JSON body, whatever its content type. An empty body is an empty object.
+pub(crate) async fn json_body<T: DeserializeOwned>(call: &mut Call<'_>) -> Result<T, Problem> {
+    let body = call.read_body().await?;
+    call.reserve(holdfast_api::budget::json_bytes(&body))
+        .await?;
+    holdfast_api::call::decode(if body.trim_ascii().is_empty() {
+        b"{}"
+    } else {
+        &body
+    })
+}
+
 /// Reads the context of a request.
 async fn context(call: &mut Call<'_>) -> Result<Result<Value, Response<ReplyBody>>, Problem> {
     let body = call.read_body().await?;
@@ -161,7 +173,7 @@ async fn context(call: &mut Call<'_>) -> Result<Result<Value, Response<ReplyBody
     })
 }
 
-fn response(status: StatusCode, body: String) -> Response<ReplyBody> {
+pub(crate) fn response(status: StatusCode, body: String) -> Response<ReplyBody> {
     let mut response = json_response(body);
     *response.status_mut() = status;
     response
@@ -235,12 +247,7 @@ async fn all(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let name = selected(headers, "");
     call.check_name(name)?;
     let set = live(call.parts).set(name, wanted).await?;
-    let time = live(call.parts).time();
-    let answers: Vec<(&Flag, Answer<'_>)> = set
-        .flags
-        .flags()
-        .map(|flag| (flag, set.evaluate(flag.key(), &context, time)))
-        .collect();
+    let answers = live(call.parts).evaluate_all(&set, &context);
     let flags: Vec<Evaluation<'_>> = answers
         .iter()
         .map(|(flag, answer)| Evaluation::new(&set, flag.key(), Some(flag), answer))
@@ -293,9 +300,8 @@ async fn events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let seen = last_event_id(&call.head.headers)?.or(shown);
     let seen = seen.filter(|_| !planted!(live(call.parts).mutant(), ResumedFromNow));
     let known = seen.unwrap_or(known);
-    let news = News {
-        name: None,
-        data: |id| json!({"type": "refetchEvaluation", "etag": id}).to_string(),
-    };
+    let news = News::Events(None, |id| {
+        json!({"type": "refetchEvaluation", "etag": id}).to_string()
+    });
     listen(live(call.parts), name, known, news)
 }

@@ -1,30 +1,27 @@
 //! The commands of `engine experiments` that read or write files. The others are derived from the operations.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
+mod analyse;
+
+use analyse::Analyse;
+pub use analyse::ParquetToCsv;
 use clap::{Args, Subcommand};
 use holdfast_api::{client::decode, percent_encode};
 use holdfast_cli::{
     Connection, Failure, finish,
-    os::{
-        Output,
-        files::{files_within, is_folder, open_input, read_input},
-    },
+    os::{Output, files::read_input},
     print_json,
     upload::{about, upload},
 };
 use holdfast_client::{Call, ClientError, Effect};
-use holdfast_experiment::{
-    Design, Exposed, Horizon, Report, Sizing,
-    events::{self, Kind, Options, Row},
-};
+use holdfast_experiment::{Design, Report, Sizing, events::Options};
 use holdfast_experiments::api::{EVENTS_PATH, EXPOSURES_PATH, Taken};
 use holdfast_host::Host;
 use http::Method;
 use std::{
-    io::{self, Read, Write},
+    io::{self, Write},
     path::{Path, PathBuf},
     process::ExitCode,
-    sync::Arc,
     time::Duration,
 };
 
@@ -34,25 +31,19 @@ const MAX_PLAN_BYTES: u64 = 1 << 20;
 const SAMPLE: &str = r#"A plan, in JSON or YAML:
   {"id": "checkout", "variants": ["control", "treatment"], "window": "7d",
    "metrics": [{"name": "converted", "kind": "proportion", "event": "purchase"}]}
-Exposures have the columns time, unit and variant. Events have time, unit and event, and may have value and id."#;
+Exposures have the columns time, unit and variant. Events have time, unit and event, and may have value and id.
+
+A file with one row per user needs no plan:
+
+  userid,group,converted,revenue"#;
 
 #[derive(Debug, Subcommand)]
 pub enum Experiments {
-    /// Analyse the files in a directory, without a server
+    /// Analyse a table with one row per user, or a directory with a plan, exposures and events, without a server
     #[command(alias = "analyze", after_help = SAMPLE)]
     Analyse {
-        /// Directory containing plan.json or plan.yaml, and files or directories whose names start with `exposures` and
-        /// `events`
-        #[arg(value_name = "DIR")]
-        folder: PathBuf,
-        /// Plan file, if it is not in the directory
-        #[arg(long, value_name = "FILE")]
-        plan: Option<PathBuf>,
-        /// Cutoff time of the files, if the experiment is still running [default: the files are complete]
-        #[arg(long, value_name = "TIME")]
-        as_of: Option<String>,
         #[command(flatten)]
-        choices: Choices,
+        input: Box<Analyse>,
         #[command(flatten)]
         form: Form,
     },
@@ -154,16 +145,16 @@ impl Form {
 }
 
 impl Experiments {
-    pub async fn run(self, host: Host, connection: Connection) -> ExitCode {
+    /// Runs the command. Without `parquet`, Parquet files are rejected.
+    pub async fn run(
+        self,
+        host: Host,
+        connection: Connection,
+        parquet: Option<ParquetToCsv>,
+    ) -> ExitCode {
         let (host, connection) = (&host, &connection);
         finish(match self {
-            Experiments::Analyse {
-                folder,
-                plan,
-                as_of,
-                choices,
-                form,
-            } => analyse(&folder, plan.as_deref(), as_of.as_deref(), &choices).and_then(|report| {
+            Experiments::Analyse { input, form } => input.run(parquet).and_then(|report| {
                 let json = connection
                     .json
                     .then(|| serde_json::to_vec(&report).expect("a report encodes"));
@@ -250,110 +241,4 @@ impl Files {
         }
         Ok(())
     }
-}
-
-/// Reads a file, which may be gzip-compressed. Returns its warnings.
-fn read(
-    file: &Path,
-    kind: Kind,
-    (options, table): (&Options, &holdfast_tabular::Options),
-    each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
-) -> Result<Vec<String>, Failure> {
-    let mut source: Box<dyn Read> = open_input(file).map_err(|error| about(file, error))?;
-    let summary = events::read_with(kind, &mut source, options, table, each)
-        .map_err(|fault| about(file, fault))?;
-    summary
-        .notes
-        .iter()
-        .for_each(|note| eprintln!("{}: {note}", file.display()));
-    let name = file.file_name().unwrap_or_default().to_string_lossy();
-    Ok(Vec::from_iter((summary.skipped > 0).then(|| {
-        format!("Skipped {} invalid rows in {name}.", summary.skipped)
-    })))
-}
-
-fn analyse(
-    folder: &Path,
-    plan: Option<&Path>,
-    as_of: Option<&str>,
-    choices: &Choices,
-) -> Result<Report, Failure> {
-    if !is_folder(folder) {
-        return Err(about(
-            folder,
-            "is not a directory. Specify a directory with a plan, exposures and events; see --help for an example",
-        ));
-    }
-    let all = files_within(folder).map_err(|error| about(folder, error))?;
-    let named = |begin: &str, sample: &str| {
-        let is_named = |file: &&PathBuf| {
-            let inner = file.strip_prefix(folder).unwrap_or(file);
-            let is_hidden = file
-                .file_name()
-                .is_some_and(|name| name.to_string_lossy().starts_with(['.', '_', '~']));
-            inner.to_string_lossy().to_lowercase().starts_with(begin) && !is_hidden
-        };
-        let found: Vec<&PathBuf> = all.iter().filter(is_named).collect();
-        (!found.is_empty()).then_some(found).ok_or_else(|| {
-            about(
-                folder,
-                format!("has no {sample}; see --help for an example"),
-            )
-        })
-    };
-    let design = design(plan.map_or_else(
-        || named("plan.", "plan.json").map(|found| found[0].as_path()),
-        Ok,
-    )?)?;
-    let (exposures, events) = (
-        named("exposure", "exposures.csv")?,
-        named("event", "events.csv")?,
-    );
-    let mut options = choices.over(&design.plan.files)?;
-    if let Some(attribute) = &design.plan.cluster {
-        options
-            .columns
-            .entry("cluster".to_owned())
-            .or_insert(attribute.clone());
-    }
-    let as_of = as_of
-        .map(|time| events::parse_time(time, &options))
-        .transpose()
-        .map_err(|why| Failure::Invalid(format!("--as-of: {why}")))?;
-    let (mut exposed, mut warnings) = (
-        Exposed::new(
-            Arc::new(design),
-            as_of.map_or(Horizon::Whole, Horizon::Running),
-        ),
-        Vec::new(),
-    );
-    for file in exposures {
-        warnings.extend(read(
-            file,
-            Kind::Exposures,
-            (&options, &choices.table),
-            &mut |row| exposed.take(row),
-        )?);
-    }
-    let mut join = exposed.join();
-    loop {
-        for file in &events {
-            let mut take = |row: &Row<'_>| {
-                join.take(row);
-                Ok(())
-            };
-            warnings.extend(
-                read(file, Kind::Events, (&options, &choices.table), &mut take)?
-                    .into_iter()
-                    .filter(|new| !warnings.contains(new))
-                    .collect::<Vec<_>>(),
-            );
-        }
-        if !join.end_pass() {
-            break;
-        }
-    }
-    let mut report = join.report();
-    report.warnings.extend(warnings);
-    Ok(report)
 }

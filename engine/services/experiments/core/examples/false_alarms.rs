@@ -1,4 +1,4 @@
-//! Prints the false positive rate of each case, and fails if one exceeds 1.1 times its nominal rate.
+//! Prints the false positive rate and the power of each case, and fails if one exceeds 1.1 times its nominal rate.
 //!
 //! Usage: `false_alarms [EXPERIMENTS] [CASE]`. The defaults are 20,000 experiments and all cases.
 
@@ -23,7 +23,11 @@ fn main() -> ExitCode {
         let is_over = rate > 1.1 * case.promise;
         is_any_over |= is_over;
         let (name, promise, word) = (case.name, case.promise, if is_over { "OVER" } else { "ok" });
-        println!("{name:<30} {experiments:>7} {rate:.4} {promise:.2} {word}");
+        let runs = experiments.div_ceil(10);
+        let power = case.detections(seed, runs).map_or("-".to_owned(), |found| {
+            format!("{:.3}", f64::from(found) / f64::from(runs))
+        });
+        println!("{name:<36} {experiments:>7} {rate:.4} {promise:.2} {word} {power}");
     }
     ExitCode::from(u8::from(is_any_over))
 }

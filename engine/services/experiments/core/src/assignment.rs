@@ -267,8 +267,6 @@ pub struct Assigner {
 impl Assigner {
     /// Returns the variant for a flag evaluation context.
     ///
-    /// Like JavaScript, rules round integers above 2⁵³, so such IDs must be passed as strings.
-    ///
     /// # Errors
     /// Returns the reason why the unit is excluded.
     pub fn assign(&self, context: &Value) -> Result<String, Skip> {

@@ -32,6 +32,9 @@ pub struct Case {
     /// The plan fields, excluding those common to all cases.
     plan: [&'static str; 3],
     world: World,
+    units: usize,
+    /// The share of `new` in each third of the experiment, if it is not that of the plan's hash.
+    ramp: Option<[f64; 3]>,
     alarm: Alarm,
 }
 
@@ -52,6 +55,14 @@ enum World {
     Several,
     /// Clusters have unequal sizes and their own baselines, and their units arrive on any day.
     Clustered,
+    /// One unit in twenty-five places an order, of a widely varying value.
+    RareOrders,
+    /// Half of the units spend an amount from a Pareto distribution with infinite variance.
+    HeavyTailed,
+    /// The probability of an event rises from 10 % to 50 % during the experiment.
+    Rising,
+    /// Units that arrive at weekends have an event three times as often, and of twice the value.
+    Weekly,
     /// Units have no events.
     Silent,
 }
@@ -71,6 +82,8 @@ const BY_CLUSTER: &str = r#""variants": ["control", "new"], "cluster": "company"
 const FACTORS: &str =
     r#""factors": [{"name": "a", "levels": [0, 1]}, {"name": "b", "levels": [0, 1]}]"#;
 
+const DECLARED: &str = r#""variants": {"control": 90, "new": 10},
+    "ramp": [{"after": "5d", "weights": {"control": 50, "new": 50}}, {"after": "10d", "weights": {"control": 10, "new": 90}}]"#;
 const FIXED: &str = r#""method": "fixed""#;
 const SEQUENTIAL: &str = r#""method": "sequential""#;
 const GROUPED: &str = r#""method": "group_sequential""#;
@@ -88,6 +101,9 @@ const GUARDRAIL: &str = r#"{"name": "m", "kind": "proportion", "event": "e", "ro
 const PLANNED: &str =
     r#"{"name": "m", "kind": "proportion", "event": "e", "baseline": 0.3, "effect": "25%"}"#;
 
+const RAMP: Option<[f64; 3]> = Some([0.1, 0.5, 0.9]);
+/// The factor by which other arms exceed the control when power is measured.
+const LIFT: f64 = 1.25;
 const COMMON: World = World::Chance(0.3);
 const RARE: World = World::Chance(0.02);
 
@@ -97,6 +113,8 @@ const fn case(name: &'static str, plan: [&'static str; 3], world: World) -> Case
         promise: 0.05,
         plan,
         world,
+        units: UNITS,
+        ramp: None,
         alarm: Alarm::Status,
     }
 }
@@ -126,6 +144,23 @@ pub const CASES: &[Case] = &[
     Case { alarm: Alarm::Split, promise: 0.01, ..case("split", [TWO, SEQUENTIAL, SHARE], World::Silent) },
     case("sequential-ratio-of-few-orders", [TWO, SEQUENTIAL, RATIO], World::FewOrders),
     case("group-sequential-ratio-of-few-orders", [TWO, GROUPED, RATIO], World::FewOrders),
+    case("fixed-rare-denominator", [TWO, FIXED, RATIO], World::RareOrders),
+    Case { units: 5 * UNITS, ..case("fixed-uneven-rare-denominator", [UNEVEN, FIXED, RATIO], World::RareOrders) },
+    Case { units: 56, ..case("fixed-tiny-proportion", [TWO, FIXED, SHARE], COMMON) },
+    Case { units: 56, ..case("fixed-tiny-skewed-mean", [TWO, FIXED, MEAN], World::Skewed) },
+    Case { units: 56, ..case("group-sequential-tiny-proportion", [TWO, GROUPED, SHARE], COMMON) },
+    Case { units: 56, ..case("sequential-tiny-proportion", [TWO, SEQUENTIAL, SHARE], COMMON) },
+    case("fixed-heavy-tail", [TWO, FIXED, MEAN], World::HeavyTailed),
+    case("fixed-uneven-heavy-tail", [UNEVEN, FIXED, MEAN], World::HeavyTailed),
+    case("sequential-uneven-heavy-tail", [UNEVEN, SEQUENTIAL, MEAN], World::HeavyTailed),
+    Case { ramp: RAMP, ..case("fixed-ramp", [DECLARED, FIXED, SHARE], World::Rising) },
+    Case { ramp: RAMP, ..case("fixed-undeclared-ramp", [TWO, FIXED, SHARE], World::Rising) },
+    Case { ramp: RAMP, ..case("group-sequential-ramp", [DECLARED, GROUPED, SHARE], World::Rising) },
+    Case { ramp: RAMP, ..case("sequential-undeclared-ramp", [TWO, SEQUENTIAL, SHARE], World::Rising) },
+    Case { ramp: RAMP, ..case("fixed-ramp-weekly-ratio", [DECLARED, FIXED, RATIO], World::Weekly) },
+    case("fixed-weekly", [TWO, FIXED, MEAN], World::Weekly),
+    case("group-sequential-weekly", [TWO, GROUPED, SHARE], World::Weekly),
+    case("sequential-weekly", [TWO, SEQUENTIAL, MEAN], World::Weekly),
 ];
 
 /// A simulated unit.
@@ -165,34 +200,60 @@ fn log_normal(rng: &mut ChaCha8Rng, deviation: f64) -> f64 {
 }
 
 impl Rows {
-    fn draw(design: &Design, world: World, rng: &mut ChaCha8Rng) -> Rows {
+    /// Draws an experiment in which the other arms exceed the control by the factor `lift`.
+    fn draw(design: &Design, case: &Case, lift: f64, rng: &mut ChaCha8Rng) -> Rows {
+        let world = case.world;
         let (mut rows, drawing) = (Rows::default(), design.drawing());
         if world == World::Clustered {
             let cluster = |_| (name(rng), log_normal(rng, 0.5));
             rows.clusters = (0..CLUSTERS).map(cluster).collect();
         }
-        for unit in 0..UNITS {
+        for unit in 0..case.units {
             let cluster = (world == World::Clustered).then(|| {
                 let place = rng.random::<f64>();
                 (place * (1.0 + place) / 2.0 * CLUSTERS as f64) as usize
             });
             let name = name(rng);
+            let arm = match case.ramp {
+                Some(shares) => usize::from(rng.random_bool(shares[unit % DAYS as usize / 5])),
+                None => drawing(cluster.map_or(&name, |at| &rows.clusters[at].0)),
+            };
             rows.people.push(Person {
-                arm: drawing(cluster.map_or(&name, |at| &rows.clusters[at].0)),
+                arm,
                 time: unit as i64 % DAYS * DAY + rng.random_range(1..DAY),
                 name,
                 cluster,
             });
-            rows.behave(unit, world, rng);
+            rows.behave(unit, world, if arm == 0 { 1.0 } else { lift }, rng);
         }
         rows
     }
 
-    fn behave(&mut self, unit: usize, world: World, rng: &mut ChaCha8Rng) {
+    fn behave(&mut self, unit: usize, world: World, lift: f64, rng: &mut ChaCha8Rng) {
         let person = &self.people[unit];
-        let mut add = |since: i64, value| self.events.push((unit, person.time + since, value));
+        let day = person.time / DAY;
+        let mut add = |since: i64, value: f64| {
+            self.events.push((
+                unit,
+                person.time + since,
+                if since < 0 { value } else { value * lift },
+            ))
+        };
         match world {
-            World::Chance(chance) if rng.random_bool(chance) => add(1, 1.0),
+            World::Chance(chance) if rng.random_bool(chance * lift) => add(1, 1.0),
+            World::Rising if rng.random_bool(lift * (0.1 + 0.4 * day as f64 / DAYS as f64)) => {
+                add(1, 1.0)
+            }
+            World::Weekly if rng.random_bool(lift * if day % 7 < 5 { 0.2 } else { 0.6 }) => {
+                add(
+                    1,
+                    if day % 7 < 5 { 20.0 } else { 40.0 } * log_normal(rng, 0.6),
+                );
+            }
+            World::RareOrders if rng.random_bool(0.04) => add(1, 30.0 * log_normal(rng, 1.0)),
+            World::HeavyTailed if rng.random_bool(0.5) => {
+                add(1, libm::pow(1.0 - rng.random::<f64>(), -1.0 / 1.5))
+            }
             World::Harmed if rng.random_bool([0.3, 0.285][person.arm]) => add(1, 1.0),
             World::Skewed if rng.random_bool(0.4) => add(1, 20.0 * log_normal(rng, 1.0)),
             World::FewOrders if rng.random_bool(0.05) => add(1, 30.0 * log_normal(rng, 0.6)),
@@ -256,16 +317,27 @@ impl Case {
     ///
     /// A sample ratio mismatch counts only in the case `split`, because that check has its own false positive rate.
     pub fn false_alarms(&self, seed: u64, experiments: u32, mutant: Option<Mutant>) -> u32 {
+        self.simulate(seed, experiments, 1.0, mutant)
+    }
+
+    /// Simulates experiments in which the other arms' probabilities and values are 25 % higher, and returns how many show
+    /// an effect. Returns `None` for a case that tests no improvement.
+    pub fn detections(&self, seed: u64, experiments: u32) -> Option<u32> {
+        let has_effect = !matches!(self.world, World::Harmed | World::Silent);
+        has_effect.then(|| self.simulate(seed, experiments, LIFT, None))
+    }
+
+    fn simulate(&self, seed: u64, experiments: u32, lift: f64, mutant: Option<Mutant>) -> u32 {
         let (design, mut rng) = (self.design(mutant), ChaCha8Rng::seed_from_u64(seed));
         let alarms = (0..experiments)
-            .filter(|_| self.ever_alarms(&design, &Rows::draw(&design, self.world, &mut rng)));
+            .filter(|_| self.ever_alarms(&design, &Rows::draw(&design, self, lift, &mut rng)));
         alarms.count() as u32
     }
 
     fn design(&self, mutant: Option<Mutant>) -> Arc<Design> {
-        let [arms, method, metrics] = self.plan;
+        let ([arms, method, metrics], units) = (self.plan, self.units);
         let plan = format!(
-            r#"{{"id": "calibration", "window": "1d", "duration": "{DAYS}d", "units": {UNITS}, {arms}, {method}, "metrics": [{metrics}]}}"#
+            r#"{{"id": "calibration", "window": "1d", "duration": "{DAYS}d", "units": {units}, {arms}, {method}, "metrics": [{metrics}]}}"#
         );
         let mut design = Design::read(&plan).expect("the plan of a case is right");
         (design.start, design.mutant) = (Some(0), mutant);
@@ -296,6 +368,8 @@ impl Case {
                 // The mixture p-value is already the minimum over all looks.
                 Alarm::Mixture => false,
                 Alarm::Status if last.method == Method::Fixed => false,
+                // Which changes of the split are found depends on the day, so the last report says little about earlier ones.
+                Alarm::Status if self.ramp.is_some() => earlier.any(on),
                 Alarm::Status => earlier.any(|day| is_apart(design, &last, day) && on(day)),
             }
     }

@@ -4,6 +4,7 @@ use crate::{
     Design, Join, Mutant, Sizing,
     plan::{Correction, Method, Metric, Role},
     report::{Comparison, MetricResult, Point, Status, VariantValue},
+    segments::Segment,
     series::{Cell, Look, Series},
     sizing::SPENDING,
     sql, text,
@@ -169,7 +170,9 @@ impl Contrast {
         let arms = self.estimates_by(look, Cell::effective)?;
         let mut difference = Difference::contrast(&arms)?;
         let shares = || self.terms.iter().map(|(_, arm)| design.arms[*arm].share);
-        if shares().fold(0.0, f64::max) > UNEVEN * shares().fold(1.0, f64::min) {
+        if look.is_stratified
+            || shares().fold(0.0, f64::max) > UNEVEN * shares().fold(1.0, f64::min)
+        {
             let (mut squares, mut noise) = (0.0, 0.0);
             for (weight, arm) in arms {
                 let count = arm.count as f64;
@@ -337,8 +340,10 @@ impl Judge<'_> {
             .baseline
             .zip(self.metric.effect)
             .map(|(baseline, effect)| baseline.abs() * effect.0);
-        let has_counts =
-            self.metric.kind.is_binary() && plan.cluster.is_none() && contrast.terms.len() == 2;
+        let has_counts = self.metric.kind.is_binary()
+            && plan.cluster.is_none()
+            && contrast.terms.len() == 2
+            && !last.is_some_and(|look| look.is_stratified);
         let counts = |side: Estimate| ((side.level * side.count as f64).round() as u64, side.count);
         Comparison {
             name: contrast.name.clone(),
@@ -381,34 +386,60 @@ fn reduction(look: &Look) -> Option<f64> {
     (look.theta.is_some() && plain > 0.0).then(|| 1.0 - adjusted / plain)
 }
 
-fn metric_result(join: &Join, place: usize, sizing: &Sizing) -> MetricResult {
-    let (design, series) = (&*join.design, Series::of(join, place));
-    let (plan, metric) = (&design.plan, &design.plan.metrics[place]);
-    let method = metric.method(plan);
-    // A test with a planned end stops at the first look that has the planned units. A single-look test prefers the
-    // planned duration, or the complete files.
-    let goal = sizing.units.filter(|_| match method {
-        Method::Sequential => false,
-        Method::GroupSequential => true,
-        Method::Fixed => plan.duration.is_none() && join.horizon.time().is_some(),
-    });
-    let reached = goal.and_then(|goal| series.looks.iter().position(|look| look.units() >= goal));
-    let looks = &series.looks[..reached.map_or(series.looks.len(), |at| at + 1)];
-    let is_cut_short = goal.is_some() && plan.duration.is_none() && join.horizon.time().is_some();
-    let is_final = reached.is_some() || (series.schedule.is_complete && !is_cut_short);
-    let tests = if plan.correction == Correction::None {
-        1
-    } else {
-        family(design, metric.role)
-    };
+/// The looks of a metric that count: those up to this time, and whether that is the planned end.
+#[derive(Clone, Copy)]
+struct End {
+    time: i64,
+    is_final: bool,
+}
+
+impl End {
+    fn of(join: &Join, metric: &Metric, series: &Series, sizing: &Sizing) -> End {
+        let plan = &join.design.plan;
+        // A test with a planned end stops at the first look that has the planned units. A single-look test prefers the
+        // planned duration, or the complete files.
+        let is_open = plan.duration.is_none() && join.horizon.time().is_some();
+        let goal = sizing.units.filter(|_| match metric.method(plan) {
+            Method::Sequential => false,
+            Method::GroupSequential => true,
+            Method::Fixed => is_open,
+        });
+        match goal.and_then(|goal| series.looks.iter().find(|look| look.units() >= goal)) {
+            Some(look) => End {
+                time: look.time,
+                is_final: true,
+            },
+            None => End {
+                time: i64::MAX,
+                is_final: series.schedule.is_complete && !(goal.is_some() && is_open),
+            },
+        }
+    }
+}
+
+/// Compares the arms of a series. `tests` is the number of comparisons that share the significance level.
+fn metric_result(
+    join: &Join,
+    place: usize,
+    series: &Series,
+    end: End,
+    (method, planned, tests): (Method, Option<u64>, usize),
+) -> MetricResult {
+    let (design, is_final) = (&*join.design, end.is_final);
+    let metric = &design.plan.metrics[place];
+    let looks = &series.looks[..series.looks.partition_point(|look| look.time <= end.time)];
     let judge = Judge {
         design,
         metric,
         method,
-        looks,
+        looks: if join.obstacle(place).is_some() {
+            &[]
+        } else {
+            looks
+        },
         is_final,
-        planned: sizing.units,
-        divided: plan.alpha.0 / tests as f64,
+        planned,
+        divided: design.plan.alpha.0 / tests as f64,
     };
     let last = looks.last();
     let variant = |(arm, name): (usize, &str)| {
@@ -447,13 +478,17 @@ fn metric_result(join: &Join, place: usize, sizing: &Sizing) -> MetricResult {
     }
 }
 
-/// Corrects the p-values of the metrics of one role. A comparison without a p-value counts as not significant.
-fn correct(design: &Design, role: Role, results: &mut [MetricResult]) {
+/// Corrects the p-values of the results of one role. A comparison without a p-value counts as not significant.
+fn correct(
+    design: &Design,
+    role: Role,
+    correction: Correction,
+    results: &mut [(usize, MetricResult)],
+) {
     let (plan, contrasts) = (&design.plan, contrasts(design, role));
-    let metrics = plan
-        .metrics
-        .iter()
-        .zip(results)
+    let metrics = results
+        .iter_mut()
+        .map(|(place, result)| (&plan.metrics[*place], result))
         .filter(|(metric, _)| metric.role == role);
     let mut all: Vec<_> = metrics
         .flat_map(|(metric, result)| {
@@ -471,7 +506,7 @@ fn correct(design: &Design, role: Role, results: &mut [MetricResult]) {
         .iter()
         .map(|(_, _, one)| one.adjusted_p.unwrap_or(1.0))
         .collect();
-    let own = match plan.correction {
+    let own = match correction {
         Correction::Holm => holm(&own),
         Correction::BenjaminiHochberg => benjamini_hochberg(&own),
         Correction::None => own,
@@ -487,20 +522,73 @@ fn correct(design: &Design, role: Role, results: &mut [MetricResult]) {
     }
 }
 
-/// Computes the results of all metrics.
-pub(crate) fn results(join: &Join, sizing: &Sizing) -> Vec<MetricResult> {
-    let design = &join.design;
-    let mut results: Vec<_> = (0..design.plan.metrics.len())
-        .map(|place| metric_result(join, place, sizing))
-        .collect();
-    for role in [Role::Primary, Role::Secondary, Role::Guardrail] {
-        correct(design, role, &mut results);
-    }
-    for (metric, result) in design.plan.metrics.iter().zip(&mut results) {
-        for at in 0..result.comparisons.len() {
-            result.comparisons[at].words =
-                text::reading(join, metric, result, &result.comparisons[at]);
+/// Computes the results of all metrics, and those of the primary metrics in each segment.
+pub(crate) fn results(
+    join: &Join,
+    sizing: &Sizing,
+    segments: &[Segment],
+) -> [Vec<MetricResult>; 2] {
+    let (design, plan) = (&join.design, &join.design.plan);
+    let (mut whole, mut parts) = (Vec::new(), Vec::new());
+    for (place, metric) in plan.metrics.iter().enumerate() {
+        let series = Series::of(join, place, None);
+        let (end, method) = (End::of(join, metric, &series, sizing), metric.method(plan));
+        let tests = if plan.correction == Correction::None {
+            1
+        } else {
+            family(design, metric.role)
+        };
+        whole.push((
+            place,
+            metric_result(join, place, &series, end, (method, sizing.units, tests)),
+        ));
+
+        // A segment has no planned size, which group-sequential boundaries would need.
+        let method = if method == Method::Fixed {
+            method
+        } else {
+            Method::Sequential
+        };
+        for segment in segments.iter().filter(|_| metric.role == Role::Primary) {
+            let result = metric_result(
+                join,
+                place,
+                &Series::of(join, place, Some(segment)),
+                end,
+                (method, None, 1),
+            );
+            let name = format!("{} [{}]", result.name, segment.name);
+            parts.push((
+                place,
+                MetricResult {
+                    name,
+                    role: Role::Secondary,
+                    sql: sql::unavailable("it is a segment"),
+                    ..result
+                },
+            ));
         }
     }
-    results
+
+    for role in [Role::Primary, Role::Secondary, Role::Guardrail] {
+        correct(design, role, plan.correction, &mut whole);
+    }
+    correct(design, Role::Primary, Correction::Holm, &mut parts);
+    [whole, parts].map(|results| {
+        let described = results.into_iter().map(|(place, mut result)| {
+            for index in 0..result.comparisons.len() {
+                result.comparisons[index].words = match join.obstacle(place) {
+                    Some(reason) => format!("No result: {reason}"),
+                    None => text::reading(
+                        join,
+                        &plan.metrics[place],
+                        &result,
+                        &result.comparisons[index],
+                    ),
+                };
+            }
+            result
+        });
+        described.collect()
+    })
 }

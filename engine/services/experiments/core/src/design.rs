@@ -1,7 +1,8 @@
 //! Validates a plan, and derives its arms and the per-unit measures.
 
 use crate::{
-    Assignment, Mutant, Plan, Sizing,
+    Assignment, Mutant, Plan, Sizing, Timeline,
+    extension::{Extension, Source},
     plan::{Factor, Kind, Method, Metric, Role, Term},
     quantity::DAY,
 };
@@ -28,7 +29,13 @@ pub struct Design {
     pub(crate) factors: Vec<Factor>,
     pub(crate) arms: Vec<Arm>,
     pub(crate) events: Vec<String>,
+    /// The source of each event.
+    pub(crate) sources: Vec<Source>,
     pub(crate) measures: Vec<Measure>,
+    pub(crate) extension: Extension,
+    pub(crate) timeline: Option<Timeline>,
+    /// For each metric of a table with one row per unit, the measure that marks the units without a value. Otherwise empty.
+    pub(crate) omissions: Vec<usize>,
     /// For each metric, the measure of its value, and that of its denominator or pre-exposure period.
     pub(crate) inputs: Vec<(usize, Option<usize>)>,
 }
@@ -58,7 +65,7 @@ pub(crate) enum Fold {
     Values,
 }
 
-fn require(holds: bool, field: &str, why: &str) -> Result<(), String> {
+pub(crate) fn require(holds: bool, field: &str, why: &str) -> Result<(), String> {
     holds.then_some(()).ok_or_else(|| format!("{field}: {why}"))
 }
 
@@ -73,7 +80,10 @@ fn check_id(id: &str, field: &str) -> Result<(), String> {
     )
 }
 
-fn check_names<'a>(names: impl IntoIterator<Item = &'a String>, field: &str) -> Result<(), String> {
+pub(crate) fn check_names<'a>(
+    names: impl IntoIterator<Item = &'a String>,
+    field: &str,
+) -> Result<(), String> {
     let mut seen = BTreeSet::new();
     names.into_iter().try_for_each(|name| {
         let is_odd = |letter: char| letter.is_control() || letter == '\\';
@@ -302,7 +312,7 @@ fn check_settings(plan: &Plan) -> Result<(), String> {
 }
 
 /// Returns the index of an item in a list, appending the item if it is absent.
-fn place<T: PartialEq>(list: &mut Vec<T>, item: T) -> usize {
+pub(crate) fn place<T: PartialEq>(list: &mut Vec<T>, item: T) -> usize {
     list.iter()
         .position(|known| *known == item)
         .unwrap_or_else(|| {
@@ -323,7 +333,11 @@ impl Design {
             "must not exceed 64 KiB",
         )?;
         let json = holdfast_flags::to_json(text).map_err(|fault| fault.to_string())?;
-        let mut reader = serde_json::Deserializer::from_str(json.trim_start_matches('\u{feff}'));
+        let json = json.trim_start_matches('\u{feff}');
+        if let Some((plan, extension)) = Extension::split(json)? {
+            return Design::extended(plan, extension);
+        }
+        let mut reader = serde_json::Deserializer::from_str(json);
         let plan =
             serde_path_to_error::deserialize(&mut reader).map_err(|error| error.to_string())?;
         reader.end().map_err(|error| error.to_string())?;
@@ -335,6 +349,10 @@ impl Design {
     /// # Errors
     /// Returns the invalid field and the reason.
     pub fn new(plan: Plan) -> Result<Design, String> {
+        Design::extended(plan, Extension::default())
+    }
+
+    fn extended(plan: Plan, extension: Extension) -> Result<Design, String> {
         check_settings(&plan)?;
         let factors = factors(&plan)?;
         let start = plan
@@ -347,7 +365,11 @@ impl Design {
             arms: arms(&factors),
             factors,
             events: Vec::new(),
+            sources: Vec::new(),
             measures: Vec::new(),
+            extension,
+            timeline: None,
+            omissions: Vec::new(),
             inputs: Vec::new(),
             plan,
         };
@@ -359,6 +381,12 @@ impl Design {
             .events
             .iter()
             .try_for_each(|event| check_names([event], "event"))?;
+        let sources = design
+            .events
+            .iter()
+            .map(|name| design.extension.source(name));
+        design.sources = sources.collect::<Result<_, _>>()?;
+        design.extension.check(&design)?;
         let is_sized = Sizing::of(&design)?.units.is_some();
         require(
             is_sized || design.plan.method != Method::GroupSequential,
@@ -455,8 +483,19 @@ impl Design {
                 "the plan randomizes by cluster, but the `cluster` column is missing or empty"
                     .to_owned(),
             ),
-            false => self.arm(exposure.name),
+            false => self
+                .arm(exposure.name)
+                .or_else(|error| self.numbered_arm(exposure.name).ok_or(error)),
         }
+    }
+
+    /// Returns the arm for 0 (the control), 1 and so on, unless a variant's own name is a number.
+    fn numbered_arm(&self, text: &str) -> Option<usize> {
+        let is_clear =
+            self.factors.len() == 1 && self.variants().all(|name| name.parse::<f64>().is_err());
+        text.parse()
+            .ok()
+            .filter(|index| is_clear && *index < self.arms.len())
     }
 
     /// Returns the names of the variants, with the control first.

@@ -5,11 +5,14 @@
 //! always visited in hash order.
 
 use crate::{
-    Design, Mutant,
+    Aliases, Design, Mutant,
     design::{Fold, Measure},
+    phases::Phases,
+    quality::{Quality, midnights},
     quantity::DAY,
+    segments::Profiles,
 };
-use holdfast_events::{MAX_VALUE, Row};
+use holdfast_events::{Attributes, MAX_VALUE, Row};
 use holdfast_planted::planted;
 use std::{collections::BTreeMap, sync::Arc};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
@@ -48,12 +51,16 @@ pub(crate) struct Unit {
     key: u64,
     check: u16,
     pub arm: u16,
+    /// The unit's cluster or, in a plan with segments, its [profile](Profiles).
     pub cluster: u32,
     /// The time of the unit's first exposure.
     pub time: i64,
 }
 
-fn key(unit: &str) -> (u64, u16) {
+/// The hash that identifies a unit.
+pub(crate) type Key = (u64, u16);
+
+pub(crate) fn key(unit: &str) -> Key {
     let hash = xxh3_128(unit.as_bytes());
     (hash as u64, (hash >> 64) as u16)
 }
@@ -81,6 +88,7 @@ pub(crate) struct Tally {
     /// The alphabetically first name that differs from an event of the plan only in case.
     pub miscased: Option<String>,
     pub last_event: Option<i64>,
+    pub quality: Vec<Quality>,
 }
 
 /// A function that returns the arm that the rules assign to an ID.
@@ -97,6 +105,8 @@ pub struct Exposed {
     clusters: BTreeMap<u128, u32>,
     cluster_arms: Vec<u16>,
     drawing: Option<Drawing>,
+    aliases: Aliases,
+    profiles: Profiles,
     tally: Tally,
 }
 
@@ -110,7 +120,10 @@ impl Exposed {
             clusters: BTreeMap::new(),
             cluster_arms: Vec::new(),
             drawing: design.has_flags().then(|| Box::new(design.drawing()) as _),
+            aliases: Aliases::default(),
+            profiles: Profiles::default(),
             tally: Tally {
+                quality: vec![Quality::default(); design.events.len()],
                 events: vec![[0; 3]; design.events.len()],
                 around: vec![[0; 2]; design.events.len()],
                 ..Tally::default()
@@ -119,11 +132,24 @@ impl Exposed {
         }
     }
 
+    /// Returns the links between anonymous ids and user ids, which apply to all exposures and events.
+    pub fn aliases(&mut self) -> &mut Aliases {
+        &mut self.aliases
+    }
+
     /// Adds an exposure.
     ///
     /// # Errors
     /// Fails if the plan has no such variant, or if a required cluster is missing.
     pub fn take(&mut self, row: &Row<'_>) -> Result<(), String> {
+        self.take_with(row, &Attributes::default())
+    }
+
+    /// Like [`take`](Self::take), with the attributes that segments need.
+    ///
+    /// # Errors
+    /// Fails if the plan has no such variant, or if a required cluster is missing.
+    pub fn take_with(&mut self, row: &Row<'_>, attributes: &Attributes<'_>) -> Result<(), String> {
         let (design, tally) = (&self.design, &mut self.tally);
         tally.exposure_rows += 1;
         if let Some(other) = row.experiment.filter(|id| *id != design.plan.id) {
@@ -152,7 +178,11 @@ impl Exposed {
             .as_ref()
             .map(|draw| draw(named.unwrap_or(row.unit)));
         tally.misassigned += u64::from(drawn.is_some_and(|drawn| drawn != usize::from(arm)));
-        let cluster = named.map_or(0, |name| self.cluster(name, arm));
+        let cluster = match named {
+            Some(name) => self.cluster(name, arm),
+            None if design.segments().is_empty() => 0,
+            None => self.profiles.intern(design.segments(), attributes),
+        };
         let (key, check) = key(row.unit);
         self.units.push(Unit {
             key,
@@ -184,11 +214,17 @@ impl Exposed {
 
     /// Sorts the units, and keeps one exposure of each.
     fn tidy(&mut self) {
-        let design = &self.design;
+        let (design, profiles) = (&self.design, &self.profiles);
         self.units
             .sort_unstable_by_key(|unit| (unit.key, unit.check));
         self.units.dedup_by(|again, first| {
             let is_same = (again.key, again.check) == (first.key, first.check);
+            if is_same && !design.segments().is_empty() {
+                let earlier = std::cmp::min_by_key(*first, *again, |unit| {
+                    (unit.time, profiles.get(unit.cluster))
+                });
+                (first.cluster, again.cluster) = (earlier.cluster, earlier.cluster);
+            }
             if is_same && !planted!(design.mutant, ArrivalDecides) {
                 first.time = first.time.min(again.time);
             }
@@ -206,10 +242,19 @@ impl Exposed {
     pub fn bytes(&self) -> usize {
         self.units.len() * (size_of::<Unit>() + 4 + 4 * offsets(&self.design.measures).1)
             + self.cluster_arms.len() * 48
+            + self.aliases.bytes()
+            + self.profiles.bytes()
     }
 
     /// Finishes collecting exposures and starts the join.
     pub fn join(mut self) -> Join {
+        let users = self.aliases.resolved();
+        let mut has_joined_ids = false;
+        for unit in self.units.iter_mut().filter(|_| !users.is_empty()) {
+            if let Some(user) = users.get(&(unit.key, unit.check)) {
+                ((unit.key, unit.check), has_joined_ids) = (*user, true);
+            }
+        }
         self.tidy();
         let (design, mut units, mut tally) = (self.design, self.units, self.tally);
         let first = units.iter().map(|unit| unit.time).min().unwrap_or(0);
@@ -228,7 +273,10 @@ impl Exposed {
         units.retain_mut(|unit| {
             let is_mixed =
                 unit.arm == MIXED || self.cluster_arms.get(unit.cluster as usize) == Some(&MIXED);
-            unit.cluster = ranks.get(unit.cluster as usize).copied().unwrap_or(0);
+            unit.cluster = ranks
+                .get(unit.cluster as usize)
+                .copied()
+                .unwrap_or(unit.cluster);
             tally.late += u64::from(unit.time >= end);
             tally.mixed_units += u64::from(is_mixed && unit.time < end);
             !is_mixed && unit.time < end
@@ -242,6 +290,12 @@ impl Exposed {
         (1..directory.len()).for_each(|at| directory[at] += directory[at - 1]);
         let (offsets, width) = offsets(&design.measures);
         Join {
+            phases: Phases::of(&design, origin, &units, ranks.len()),
+            profiles: self.profiles,
+            midnights: midnights(&design),
+            currencies: Vec::new(),
+            users,
+            has_joined_ids,
             horizon: self.horizon,
             origin,
             clusters: ranks.len(),
@@ -290,6 +344,8 @@ fn sum_in(words: &[u32]) -> i128 {
 struct Held {
     unit: u32,
     event: u16,
+    /// The position of its currency in [`Join::currencies`] plus one, or 0.
+    currency: u16,
     id: u64,
     time: i64,
     value: f64,
@@ -306,6 +362,14 @@ pub struct Join {
     /// For each quantile measure, the values with their units.
     pub(crate) values: Vec<Vec<(f64, u32)>>,
     pub(crate) tally: Tally,
+    pub(crate) phases: Phases,
+    pub(crate) profiles: Profiles,
+    /// Whether some exposure or event was attributed through an anonymous id.
+    pub(crate) has_joined_ids: bool,
+    /// The user of each anonymous id.
+    users: BTreeMap<Key, Key>,
+    midnights: [i64; 3],
+    currencies: Vec<[u8; 3]>,
     /// The index of the first unit for each key prefix.
     directory: Vec<u32>,
     shift: u32,
@@ -328,15 +392,25 @@ impl Join {
 
     /// Adds an event.
     pub fn take(&mut self, row: &Row<'_>) {
-        let event = self.design.events.iter().position(|name| name == row.name);
+        self.take_with(row, &Attributes::default());
+    }
+
+    /// Like [`take`](Self::take), with the event's currency and the attributes that filters need.
+    pub fn take_with(&mut self, row: &Row<'_>, attributes: &Attributes<'_>) {
+        let mut is_known = false;
+        for event in 0..self.design.sources.len() {
+            if self.design.sources[event].name == row.name {
+                is_known = true;
+                if self.passes(event, row, attributes) {
+                    self.take_as(event, row, attributes);
+                }
+            }
+        }
         if self.is_first_pass {
             self.tally.event_rows += 1;
-            let is_miscased = event.is_none()
-                && self
-                    .design
-                    .events
-                    .iter()
-                    .any(|name| name.eq_ignore_ascii_case(row.name));
+            let mut sources = self.design.sources.iter();
+            let is_miscased =
+                !is_known && sources.any(|source| source.name.eq_ignore_ascii_case(row.name));
             if is_miscased
                 && self
                     .tally
@@ -347,19 +421,45 @@ impl Join {
                 self.tally.miscased = Some(row.name.to_owned());
             }
             self.tally.last_event = self.tally.last_event.max(Some(row.time));
-            event
-                .into_iter()
-                .for_each(|event| self.tally.events[event][0] += 1);
         }
+    }
+
+    /// Applies the filter of an event of the plan.
+    fn passes(&mut self, event: usize, row: &Row<'_>, attributes: &Attributes<'_>) -> bool {
+        let Some(filter) = &self.design.sources[event].filter else {
+            return true;
+        };
+        let find = |name: &str| match name {
+            "value" => row.value.map(|value| value.to_string()),
+            _ => attributes.get(name),
+        };
+        let quality = &mut self.tally.quality[event];
+        quality.filtered += 1;
+        for name in filter.attributes() {
+            if !quality.attributes.contains(name) && find(name).is_some() {
+                quality.attributes.insert(name.to_owned());
+            }
+        }
+        filter.holds(find)
+    }
+
+    fn take_as(&mut self, event: usize, row: &Row<'_>, attributes: &Attributes<'_>) {
+        self.tally.events[event][0] += u64::from(self.is_first_pass);
         let id = row
             .id
             .filter(|_| !planted!(self.design.mutant, RepeatsCounted));
-        let Some(event) = event.filter(|_| self.is_first_pass || id.is_some()) else {
+        if !self.is_first_pass && id.is_none() {
             return;
-        };
+        }
+        let code = attributes
+            .currency()
+            .map(|code| std::array::from_fn(|letter| code.as_bytes()[letter].to_ascii_uppercase()));
         let held = Held {
             unit: 0,
             event: event as u16,
+            currency: code.map_or(0, |code| {
+                crate::design::place(&mut self.currencies, code) as u16 + 1
+            }),
             id: id.map_or(0, |id| xxh3_64(id.as_bytes()).max(1)),
             time: row.time,
             // Adding 0 normalizes -0 to 0.
@@ -368,9 +468,31 @@ impl Join {
                 .filter(|value| value.abs() <= MAX_VALUE)
                 .map_or(f64::NAN, |value| value + 0.0),
         };
-        self.waiting.push((key(row.unit), held));
+        let own = key(row.unit);
+        let user = self.users.get(&own);
+        self.has_joined_ids |= user.is_some();
+        self.waiting.push((*user.unwrap_or(&own), held));
         if self.waiting.len() == BATCH {
             self.place_waiting();
+        }
+    }
+
+    /// Counts what [`Quality`] needs of an event that is `since` after its unit's exposure.
+    fn inspect(&mut self, held: &Held, since: i64) {
+        let is_amount =
+            |measure: &Measure| measure.fold != Fold::Count && self.counts(measure, held);
+        let has_amount =
+            held.currency > 0 && !held.value.is_nan() && self.design.measures.iter().any(is_amount);
+        let quality = &mut self.tally.quality[usize::from(held.event)];
+        if has_amount {
+            quality
+                .currencies
+                .insert(self.currencies[usize::from(held.currency) - 1]);
+        }
+        quality.zeros += u64::from(held.value == 0.0);
+        if self.midnights.contains(&held.time.rem_euclid(DAY)) {
+            quality.midnights += 1;
+            quality.midnights_before += u64::from((1 - DAY..0).contains(&since));
         }
     }
 
@@ -404,6 +526,9 @@ impl Join {
                 .saturating_sub(self.units[held.unit as usize].time);
             if self.is_first_pass && (-DAY..DAY).contains(&since) {
                 self.tally.around[usize::from(held.event)][usize::from(since >= 0)] += 1;
+            }
+            if self.is_first_pass {
+                self.inspect(&held, since);
             }
             match held.id {
                 0 => self.add(held),
@@ -505,6 +630,8 @@ impl Join {
             + 4 * (self.directory.len() + self.cells.len())
             + size_of_val(&self.held[..])
             + values
+            + 64 * self.users.len()
+            + self.profiles.bytes()
     }
 
     /// Returns the count or the sum of a measure for a unit.

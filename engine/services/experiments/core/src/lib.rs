@@ -10,30 +10,42 @@
 //! - A unit counts for a metric only after its window has closed. Each look therefore adds new units and changes no
 //!   earlier ones, as sequential tests require.
 
+mod admission;
+mod aliases;
 mod assignment;
 pub mod calibration;
 mod compare;
 mod design;
+mod extension;
 mod join;
 mod mutant;
 mod page;
+mod phases;
 pub mod plan;
+mod quality;
 mod quantity;
 mod ratio;
 pub mod report;
+mod segments;
 mod series;
 mod sizing;
 mod sql;
+mod strata;
+mod table;
 mod text;
 mod verdict;
 
+pub use admission::Admission;
+pub use aliases::{ALIAS_EVENT, Aliases};
 pub use assignment::{Assigner, Assignment, SLOTS, Skip};
 pub use design::Design;
 pub use holdfast_events as events;
 pub use join::{Exposed, Horizon, Join};
 pub use mutant::Mutant;
+pub use phases::Timeline;
 pub use plan::Plan;
 pub use quantity::{Share, Span};
 pub use report::Report;
 pub use sizing::{Need, Sizing};
 pub use sql::{EVENTS, EXPOSURES};
+pub use table::{TableOptions, analyse_table};

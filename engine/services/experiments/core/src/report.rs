@@ -26,7 +26,7 @@ pub struct Report {
     pub next: String,
     /// Data quality warnings.
     pub warnings: Vec<String>,
-    /// The metrics, in the plan's order.
+    /// The metrics in the plan's order, followed by the primary ones in each segment, such as `revenue [country = NL]`.
     pub metrics: Vec<MetricResult>,
     /// The cutoff time of the data. Absent when complete files are analysed.
     pub as_of: Option<String>,

@@ -5,6 +5,8 @@ use crate::{
     join::Unit,
     plan::{Kind, Metric},
     ratio::Sums,
+    segments::Segment,
+    strata::{Strata, Weighted},
 };
 use holdfast_planted::planted;
 use holdfast_statistics::{Comoments, Estimate, clustered_quantile, quantile, quantile_interval};
@@ -106,6 +108,8 @@ pub(crate) struct Look {
     pub time: i64,
     pub cells: Vec<Cell>,
     pub theta: Option<f64>,
+    /// Whether its estimates combine several phases.
+    pub is_stratified: bool,
 }
 
 impl Look {
@@ -132,6 +136,9 @@ struct Reading<'a> {
     join: &'a Join,
     metric: &'a Metric,
     inputs: (usize, Option<usize>),
+    segment: Option<&'a Segment>,
+    /// The measure that marks the units without a value.
+    omission: Option<usize>,
     window: i64,
     schedule: Schedule,
     /// The number of looks. The step after the last look holds the units whose window is open.
@@ -139,7 +146,7 @@ struct Reading<'a> {
 }
 
 impl Series {
-    pub fn of(join: &Join, place: usize) -> Series {
+    pub fn of(join: &Join, place: usize, segment: Option<&Segment>) -> Series {
         let metric = &join.design.plan.metrics[place];
         let window = join.design.window(metric);
         let schedule = Schedule::of(join, window);
@@ -147,6 +154,8 @@ impl Series {
             join,
             metric,
             inputs: join.design.inputs[place],
+            segment,
+            omission: join.design.omissions.get(place).copied(),
             window,
             schedule,
             open: schedule.looks(),
@@ -167,6 +176,14 @@ impl Series {
 }
 
 impl Reading<'_> {
+    fn includes(&self, unit: usize) -> bool {
+        self.segment
+            .is_none_or(|segment| segment.profiles[self.join.units[unit].cluster as usize])
+            && self
+                .omission
+                .is_none_or(|measure| self.join.measured(unit, measure) == 0.0)
+    }
+
     /// Returns the first step that includes a unit.
     fn step(&self, unit: &Unit) -> usize {
         let over = unit.time
@@ -198,57 +215,98 @@ impl Reading<'_> {
         (measured(self.inputs.0), self.inputs.1.map(measured))
     }
 
-    fn ratio(&self, sums: &Sums, units: u64) -> Cell {
+    fn ratio(&self, strata: &Strata, arm: usize, units: u64) -> Cell {
+        let (sums, weighted) = (strata.total(arm), strata.weighted(arm));
         let moments = &sums.moments;
-        let mut estimate = moments.ratio();
+        let mut estimate = weighted
+            .as_ref()
+            .map_or_else(|| moments.ratio(), Weighted::ratio);
         if let Some(estimate) = estimate
             .as_mut()
             .filter(|_| planted!(self.join.design.mutant, EventsAsUnits))
         {
             estimate.variance /= moments.x().mean().max(1.0);
         }
-        let value = estimate.map(|estimate| estimate.value);
         let below = moments.x().mean();
+        let efficiency = weighted.map_or(1.0, |weighted| {
+            weighted.effective_size() / moments.count() as f64
+        });
         Cell {
             units,
-            value: value.or((below != 0.0).then(|| moments.y().mean() / below)),
+            value: estimate
+                .map(|estimate| estimate.value)
+                .or((below != 0.0).then(|| moments.y().mean() / below)),
             estimate,
-            effective_size: Some(sums.effective_size()),
+            effective_size: Some((sums.effective_size() as f64 * efficiency).round() as u64),
             is_sparse: sums.is_sparse(),
             ..Cell::default()
         }
     }
 
-    fn of_units(&self) -> Vec<Look> {
-        let arms = self.join.design.arms.len();
-        let mut cohorts = vec![Sums::default(); (self.open + 1) * arms];
-        for (place, unit) in self.join.units.iter().enumerate() {
-            let (y, x) = self.pair(place);
-            cohorts[self.step(unit) * arms + usize::from(unit.arm)].push(y, x.unwrap_or(0.0));
+    fn mean(strata: &Strata, arm: usize, theta: Option<f64>) -> Cell {
+        let total = strata.total(arm).moments;
+        let plain = Cell {
+            units: total.count(),
+            value: (total.count() > 0).then(|| total.y().mean()),
+            estimate: Some(theta.map_or(total.y().estimate(), |theta| total.adjusted(theta))),
+            plain_variance: total.y().estimate().variance,
+            ..Cell::default()
+        };
+        let Some(weighted) = strata.weighted(arm) else {
+            return plain;
+        };
+        let estimate = weighted.adjusted(theta.unwrap_or(0.0));
+        Cell {
+            value: estimate.map(|estimate| estimate.level).or(plain.value),
+            estimate,
+            plain_variance: weighted
+                .adjusted(0.0)
+                .map_or(0.0, |estimate| estimate.variance),
+            effective_size: Some(weighted.effective_size().round() as u64),
+            ..plain
         }
-        let (mut totals, mut pooled) = (vec![Sums::default(); arms], Comoments::default());
-        let looks = cohorts.chunks(arms).enumerate().map(|(step, cohort)| {
-            for (total, new) in totals.iter_mut().zip(cohort) {
-                total.merge(new);
-                pooled.merge(&new.moments);
+    }
+
+    fn of_units(&self) -> Vec<Look> {
+        let (arms, phases) = (self.join.design.arms.len(), &self.join.phases);
+        // The step and the phase both grow with time, so their sum identifies the pair.
+        let mut cohorts = vec![Sums::default(); (self.open + phases.count()) * arms];
+        let mut pairs = vec![None; self.open + phases.count()];
+        for (place, unit) in self
+            .join
+            .units
+            .iter()
+            .enumerate()
+            .filter(|(place, _)| self.includes(*place))
+        {
+            let ((y, x), step, phase) =
+                (self.pair(place), self.step(unit), phases.index(unit.time));
+            cohorts[(step + phase) * arms + usize::from(unit.arm)].push(y, x.unwrap_or(0.0));
+            pairs[step + phase] = Some((step, phase));
+        }
+
+        let cohorts = pairs.into_iter().zip(cohorts.chunks(arms));
+        let mut cohorts = cohorts
+            .filter_map(|(pair, cohort)| Some((pair?, cohort)))
+            .peekable();
+        let (mut strata, mut pooled) = (Strata::new(phases.count(), arms), Comoments::default());
+        let looks = (0..=self.open).map(|step| {
+            while let Some(((_, phase), cohort)) = cohorts.next_if(|((own, _), _)| *own == step) {
+                for (arm, new) in cohort.iter().enumerate() {
+                    strata.at(phase, arm).merge(new);
+                    pooled.merge(&new.moments);
+                }
             }
             let theta = self.metric.cuped.map(|_| pooled.theta());
-            let cell = |sums @ Sums { moments: total, .. }: &Sums| match self.metric.kind {
-                Kind::Ratio => self.ratio(sums, total.count()),
-                _ => Cell {
-                    units: total.count(),
-                    value: (total.count() > 0).then(|| total.y().mean()),
-                    estimate: Some(
-                        theta.map_or(total.y().estimate(), |theta| total.adjusted(theta)),
-                    ),
-                    plain_variance: total.y().estimate().variance,
-                    ..Cell::default()
-                },
+            let cell = |arm| match self.metric.kind {
+                Kind::Ratio => self.ratio(&strata, arm, strata.total(arm).moments.count()),
+                _ => Self::mean(&strata, arm, theta),
             };
             Look {
                 time: self.schedule.time(step),
-                cells: totals.iter().map(cell).collect(),
+                cells: (0..arms).map(cell).collect(),
                 theta,
+                is_stratified: strata.is_stratified(),
             }
         });
         looks.collect()
@@ -272,19 +330,23 @@ impl Reading<'_> {
                 (total.1, total.2) = (total.1 + y, total.2 + x.unwrap_or(1.0));
                 counts[usize::from(unit.arm)] += 1;
             }
-            let mut sums = vec![Sums::default(); arms];
-            totals
+            let mut strata = Strata::new(self.join.phases.count(), arms);
+            for (cluster, total) in totals.iter().enumerate() {
+                if let Some((arm, y, x)) = total {
+                    strata
+                        .at(self.join.phases.of_cluster(cluster), usize::from(*arm))
+                        .push(*y, *x);
+                }
+            }
+            let cells = counts
                 .iter()
-                .flatten()
-                .for_each(|(arm, y, x)| sums[usize::from(*arm)].push(*y, *x));
-            let cells = sums
-                .iter()
-                .zip(&counts)
-                .map(|(sums, units)| self.ratio(sums, *units));
+                .enumerate()
+                .map(|(arm, units)| self.ratio(&strata, arm, *units));
             Look {
                 time: self.schedule.time(step),
                 cells: cells.collect(),
                 theta: None,
+                is_stratified: strata.is_stratified(),
             }
         });
         looks.collect()
@@ -296,8 +358,9 @@ impl Reading<'_> {
         let (units, arms) = (&self.join.units, self.join.design.arms.len());
         let is_clustered = self.join.design.plan.cluster.is_some();
         let (mut values, mut counts) = (vec![Vec::new(); arms], vec![vec![0; self.open + 1]; arms]);
-        units
-            .iter()
+        (0..units.len())
+            .filter(|place| self.includes(*place))
+            .map(|place| &units[place])
             .for_each(|unit| counts[usize::from(unit.arm)][self.step(unit)] += 1);
         // Groups are numbered densely, so that units without values add no cost to a look.
         let mut numbers = vec![
@@ -309,7 +372,10 @@ impl Reading<'_> {
             }
         ];
         let mut groups = vec![0; arms];
-        for (value, place) in &self.join.values[self.inputs.0] {
+        for (value, place) in self.join.values[self.inputs.0]
+            .iter()
+            .filter(|(_, place)| self.includes(*place as usize))
+        {
             let unit = &units[*place as usize];
             let (arm, number) = (
                 usize::from(unit.arm),
@@ -358,6 +424,7 @@ impl Reading<'_> {
                 time: self.schedule.time(step),
                 cells: (0..arms).map(|arm| cell(arm, step)).collect(),
                 theta: None,
+                is_stratified: false,
             });
         looks.collect()
     }

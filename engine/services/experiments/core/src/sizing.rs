@@ -133,7 +133,7 @@ impl Sizing {
         let kept = 1.0 - plan.holdout.as_ref().map_or(0.0, |holdout| holdout.share.0);
         let daily = plan
             .units_per_day
-            .map(|units| units as f64 * plan.traffic.0 * kept);
+            .map(|units| units as f64 * design.final_traffic().0 * kept);
         let expected = daily
             .zip(plan.duration)
             .map(|(daily, span)| (daily * span.0 as f64 / DAY as f64) as u64);

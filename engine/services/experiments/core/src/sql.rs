@@ -1,7 +1,7 @@
 //! SQL queries over the two tables: those that feed an analysis, and those that reproduce it in another engine.
 
 use crate::{
-    Design, Horizon, Join,
+    ALIAS_EVENT, Design, Horizon, Join,
     design::{Fold, Measure},
     plan::Kind,
 };
@@ -35,9 +35,55 @@ impl Design {
 
     /// Returns the query for the events of an analysis. Its columns are time, unit, event, id and value.
     pub fn events_query(&self, horizon: Horizon) -> String {
-        let names: Vec<String> = self.events.iter().map(|name| quoted(name)).collect();
+        self.stored_events_query("", horizon)
+    }
+
+    /// Returns the queries that replace [`exposures_query`](Self::exposures_query) and its counterpart for events once a
+    /// table has the columns for attributes. They add the attributes and the currency, as far as they are needed.
+    pub fn wide_queries(&self, horizon: Horizon) -> [String; 2] {
+        let has_filters = self.sources.iter().any(|source| source.filter.is_some());
+        let columns = if has_filters {
+            ", currency, attributes"
+        } else {
+            ", currency"
+        };
+        [
+            self.exposures_query()
+                .replacen(" FROM ", ", attributes FROM ", 1),
+            self.stored_events_query(columns, horizon),
+        ]
+    }
+
+    /// Returns the query for the links between anonymous ids and user ids, with the columns of exposures.
+    pub fn aliases_query() -> String {
+        format!("SELECT occurred_at, unit, event, id FROM {EVENTS} WHERE event = '{ALIAS_EVENT}'")
+    }
+
+    /// Returns the name and the query of each event that is defined in SQL, with the columns of events.
+    pub fn derived_queries(&self) -> Vec<(&str, String)> {
+        let sources = self.events.iter().zip(&self.sources).enumerate();
+        let queries = sources.filter_map(|(event, (name, source))| {
+            let has_values = self.measures.iter().any(|measure| measure.event == event && measure.fold != Fold::Count);
+            let query = format!(
+                "SELECT CAST(occurred_at AS timestamptz), CAST(unit AS text), CAST({} AS text), CAST(NULL AS text), \
+                 CAST({} AS double precision) FROM (\n{}\n) AS source",
+                quoted(&source.name),
+                if has_values { "value" } else { "NULL" },
+                source.sql.as_ref()?,
+            );
+            Some((name.as_str(), query))
+        });
+        queries.collect()
+    }
+
+    fn stored_events_query(&self, columns: &str, horizon: Horizon) -> String {
+        let names: Vec<String> = self
+            .sources
+            .iter()
+            .map(|source| quoted(&source.name))
+            .collect();
         let mut query = format!(
-            "SELECT occurred_at, unit, event, id, value FROM {EVENTS} WHERE event IN ({})",
+            "SELECT occurred_at, unit, event, id, value{columns} FROM {EVENTS} WHERE event IN ({})",
             names.join(", ")
         );
         let earliest = self
@@ -123,6 +169,11 @@ fn common(join: &Join, window: i64, measures: &[&Measure], look: i64) -> String 
     )
 }
 
+/// Returns the comment that stands for the query of a metric that has none.
+pub(crate) fn unavailable(reason: &str) -> String {
+    format!("-- No query reproduces this metric: {reason}")
+}
+
 /// Returns a query that computes a metric at a look: for each variant, its value and the sums needed for its variance.
 pub(crate) fn of_metric(join: &Join, place: usize, look: i64) -> String {
     let design = &join.design;
@@ -132,6 +183,19 @@ pub(crate) fn of_metric(join: &Join, place: usize, look: i64) -> String {
         .flatten()
         .map(|at| &design.measures[at])
         .collect();
+    let is_derived = |measure: &&Measure| {
+        design.sources[measure.event].filter.is_some()
+            || design.sources[measure.event].sql.is_some()
+    };
+    let obstacles = [
+        (!design.omissions.is_empty(), "it is a column of a file"),
+        (measures.iter().any(is_derived), "it uses a derived event"),
+        (join.phases.count() > 1, "it is stratified by phase"),
+        (join.has_joined_ids, "anonymous ids are joined to user ids"),
+    ];
+    if let Some((_, reason)) = obstacles.into_iter().find(|(applies, _)| *applies) {
+        return unavailable(reason);
+    }
     let common = common(join, design.window(metric), &measures, look);
     if let Some(share) = metric.quantile {
         return format!(

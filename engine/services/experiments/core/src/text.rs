@@ -49,6 +49,18 @@ pub(crate) fn percent(share: f64) -> String {
     }
 }
 
+/// The relative effect below which a report prints 0 %.
+const NEGLIGIBLE: f64 = 1e-5;
+
+/// Formats a relative effect. All parts of a report round it once, to the same digits.
+fn relative(effect: f64) -> String {
+    percent(if effect.abs() < NEGLIGIBLE {
+        0.0
+    } else {
+        effect
+    })
+}
+
 /// Formats a time with one-second precision.
 pub(crate) fn moment(micros: i64) -> String {
     let time = holdfast_events::format_time(micros - micros.rem_euclid(1_000_000));
@@ -96,7 +108,7 @@ pub(crate) fn change(metric: &MetricResult, one: &Comparison) -> String {
     let ((factor, unit), effect) = (metric.scale(), one.absolute.map_or(0.0, |test| test.effect));
     let size = one.relative.map_or_else(
         || format!("{}{unit}", number(factor * effect.abs())),
-        |test| percent(test.effect.abs()),
+        |test| relative(test.effect.abs()),
     );
     format!(
         "is {size} {}",
@@ -178,7 +190,10 @@ fn missing_result(join: &Join, metric: &Metric, result: &MetricResult, one: &Com
             () if !one.looks.is_empty() && plan.method == Method::Fixed && !result.is_final => {
                 "No result before the planned end: this test allows only one look.".to_owned()
             }
-            () if is_few || one.absolute.is_some() => {
+            () if join.phases.has_varying_split() && !is_few && one.absolute.is_none() && result.variants.iter().all(|variant| variant.stderr.is_none()) => {
+            "No result: the variants were never assigned at the same time.".to_owned()
+        }
+        () if is_few || one.absolute.is_some() => {
                 format!("No result: each variant needs at least {LEAST_UNITS} {noun}.")
             }
             () if is_all_zero => {
@@ -217,9 +232,13 @@ pub(crate) fn reading(
         _ if is_apart => "Not significant after the multiple-comparison correction".to_owned(),
         _ => "No significant difference".to_owned(),
     };
-    let lift = one
-        .relative
-        .map(|test| format!("{} %, ", signed((1000.0 * test.effect).round() / 10.0)));
+    let lift = one.relative.map(|test| {
+        format!(
+            "{}{}, ",
+            if test.effect >= NEGLIGIBLE { "+" } else { "" },
+            relative(test.effect)
+        )
+    });
     let (factor, unit) = result.scale();
     format!(
         "{verdict}: {}{}{unit} (likely {}).",

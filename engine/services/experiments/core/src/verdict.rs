@@ -23,17 +23,27 @@ impl Join {
     pub fn report(&self) -> Report {
         let plan = &self.design.plan;
         let sizing = Sizing::of(&self.design).expect("the design was checked");
-        let (split, metrics) = (self.split(), results(self, &sizing));
+        let (split, (segments, outside_segments)) = (self.split(), self.segments());
+        let [mut metrics, of_segments] = results(self, &sizing, &segments);
         let (decision, headline, next) = self.advice(&split, &metrics, &sizing);
+        let mut warnings = [self.phase_warnings(), self.exposure_warnings()].concat();
+        // The events of a table with one row per unit are not the user's.
+        if self.design.omissions.is_empty() {
+            warnings.extend([self.event_warnings(), self.quality_warnings()].concat());
+        }
+        warnings.extend(
+            [
+                self.outlier_warnings(),
+                self.size_warnings(&metrics, &sizing),
+                outside_segments,
+            ]
+            .concat(),
+        );
+        metrics.extend(of_segments);
         Report {
             experiment: plan.id.clone(),
             hypothesis: plan.hypothesis.clone(),
-            warnings: [
-                self.exposure_warnings(),
-                self.event_warnings(),
-                self.size_warnings(&metrics, &sizing),
-            ]
-            .concat(),
+            warnings,
             as_of: self.horizon.time().map(format_time),
             method: plan.method,
             correction: plan.correction,
@@ -70,7 +80,7 @@ impl Join {
         };
         let (total, planned) = (
             drawn.iter().sum::<u64>(),
-            arms.iter().map(|arm| arm.share).collect::<Vec<_>>(),
+            self.phases.planned_shares(&self.units),
         );
         // The chi-square test needs five expected units in each variant.
         let p_value = sample_ratio_p(drawn, &planned)
@@ -99,6 +109,10 @@ impl Join {
             ),
             None => format!(
                 "The split cannot be checked yet: there are only {} {noun}.",
+                count(total)
+            ),
+            Some(_) if is_healthy && self.phases.has_undeclared_change() => format!(
+                "The {} {noun} are divided as planned overall, but not at all times.",
                 count(total)
             ),
             Some(_) if is_healthy => format!(
@@ -218,6 +232,11 @@ impl Join {
                 ));
             }
         }
+        warnings
+    }
+
+    fn outlier_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
         for (metric, (measure, _)) in self.design.plan.metrics.iter().zip(&self.design.inputs) {
             if self.design.measures[*measure].fold != Fold::Sum || metric.cap.is_some() {
                 continue;

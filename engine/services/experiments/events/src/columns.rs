@@ -37,10 +37,16 @@ pub enum Field {
     Currency,
     Experiment,
     Cluster,
+    /// The id that the unit had before it logged in.
+    Anonymous,
+    /// The feature flag of an exposure.
+    Flag,
+    /// The event name in a file of exposures, which may also have other events.
+    Trigger,
 }
 
 /// The number of fields.
-pub const FIELDS: usize = 9;
+pub const FIELDS: usize = 12;
 
 impl Field {
     /// Returns the name of this field in messages and options.
@@ -56,14 +62,19 @@ impl Field {
             (Field::Currency, _) => "currency",
             (Field::Experiment, _) => "experiment",
             (Field::Cluster, _) => "cluster",
+            (Field::Anonymous, _) => "anonymous id",
+            (Field::Flag, _) => "flag",
+            (Field::Trigger, _) => "event name",
         }
     }
 
     fn all_of(kind: Kind) -> &'static [Field] {
         use Field::*;
         match kind {
-            Kind::Exposures => &[Time, Date, Unit, Name, Experiment, Cluster],
-            Kind::Events => &[Time, Date, Unit, Name, Value, Id, Currency],
+            Kind::Exposures => &[
+                Time, Date, Unit, Anonymous, Name, Experiment, Cluster, Flag, Trigger,
+            ],
+            Kind::Events => &[Time, Date, Unit, Anonymous, Name, Value, Id, Currency],
         }
     }
 }
@@ -78,8 +89,19 @@ const DATES: &str = "date|event_date|exposure_date|datum|fecha|day|dt|jour|día"
 const UNITS: &str = "unit|unit_id|user_id|user|targeting_key|user_key|uid|distinct_id|subject_id|subject|visitor_id|visitor|customer_id|\
     customer|person_id|member_id|participant_id|participant|nutzer_id|nutzer|benutzer_id|benutzer|kunden_id|kundennummer|kunde|besucher_id|\
     besucher|id_utilisateur|utilisateur_id|utilisateur|id_client|visiteur|id_usuario|id_de_usuario|usuario_id|usuario|id_cliente|cliente|\
-    visitante|anonymous_id|anon_id|user_pseudo_id|client_id|device_id|stable_id|cookie_id|context_key|entity_id|account_id|user_name|\
+    visitante|anonymous_id|anon_id|anon_distinct_id|previous_id|user_pseudo_id|client_id|device_id|stable_id|cookie_id|context_key|entity_id|account_id|user_name|\
     session_id";
+/// The keys of the unit columns that identify a browser or a device.
+const ANONYMOUS: [&str; 6] = [
+    "anonymousid",
+    "anonid",
+    "anondistinctid",
+    "previousid",
+    "userpseudoid",
+    "deviceid",
+];
+const FLAGS: &str = "feature_flag|flag_key|feature_flag_key|feature_key|flag_name|flag";
+const TRIGGERS: &str = "event|event_name|event_type|type";
 const VARIANTS: &str = "variant|variant_name|variant_key|variant_id|variation|variation_name|variation_key|variation_id|experiment_variant|\
     feature_flag_response|variante|arm|treatment|treatment_group|test_group|experiment_group|ab_group|group|group_name|assignment|bucket|\
     condition|branch|testgruppe|gruppe|groupe|traitement|grupo|tratamiento|cohort";
@@ -94,7 +116,8 @@ const EXPERIMENTS: &str = "experiment_key|experiment_id|experiment_name|experime
 const CLUSTERS: &str = "cluster_id|cluster_key|cluster|grappe|conglomerado";
 
 /// The JSON objects, and prefixes of flattened columns, whose members are treated as top-level columns.
-const CONTAINERS: [&str; 7] = [
+const CONTAINERS: [&str; 8] = [
+    "eventparams",
     "properties",
     "eventproperties",
     "props",
@@ -122,6 +145,8 @@ fn vocabulary(kind: Kind) -> &'static Vocabulary<Field> {
             (Name, VARIANTS),
             (Experiment, EXPERIMENTS),
             (Cluster, CLUSTERS),
+            (Flag, FLAGS),
+            (Trigger, TRIGGERS),
         ])
     });
     static OF_EVENTS: LazyLock<Vocabulary<Field>> = LazyLock::new(|| {
@@ -287,7 +312,23 @@ impl Layout {
             Field::Unit => {
                 candidates.extend(free().filter(|column| key(&self.names[*column]) == "id"))
             }
+            // Amplitude's `event_id` is a counter on each device.
+            Field::Id if self.names.iter().any(|name| name == "amplitude_id") => {
+                candidates.retain(|column| self.names[*column] != "event_id");
+            }
             _ => {}
+        }
+        let is_anonymous = |column: &usize| {
+            let name = self.names[*column].rsplit('.').next().unwrap_or_default();
+            field == Field::Unit && ANONYMOUS.contains(&key(name).as_str())
+        };
+        if candidates.first().is_some_and(|best| !is_anonymous(best)) {
+            let anonymous: Vec<usize> = candidates
+                .extract_if(.., |column| is_anonymous(column))
+                .collect();
+            if let Some(column) = anonymous.first() {
+                self.columns[Field::Anonymous as usize] = Some(*column);
+            }
         }
         let Some((&best, others)) = candidates.split_first() else {
             return;
@@ -350,6 +391,13 @@ impl Layout {
     pub fn name(&self, field: Field) -> Option<String> {
         self.column(field)
             .map(|column| shorten(&self.names[column]))
+    }
+
+    /// Returns whether a column describes its row in a way that no field does. Times of delivery and unnamed columns,
+    /// such as row numbers, differ between exports.
+    pub fn is_attribute(&self, column: usize) -> bool {
+        let is_time = self.alternatives.contains(&(Field::Time, column));
+        !is_time && !self.names[column].is_empty() && !self.columns.contains(&Some(column))
     }
 
     /// Returns the first required field that has no column.

@@ -88,6 +88,12 @@ impl<'a> Csv<'a> {
             line: self.line,
             layout,
             cells: [""; FIELDS],
+            cell: &|column| {
+                cells
+                    .get(column)
+                    .map(|cell| cell.unescaped().into_owned())
+                    .unwrap_or_default()
+            },
             has_json_number: false,
             customary_mark: Mark::customary(self.header.separator),
         };

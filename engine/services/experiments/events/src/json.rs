@@ -30,6 +30,14 @@ pub fn is_json(text: &str) -> bool {
     }
 }
 
+/// Returns whether a row is one of Segment's calls that have no `event`.
+fn is_segment_call(members: &[Member<'_>]) -> bool {
+    let calls = ["identify", "alias", "page", "screen", "group"];
+    members.iter().any(|member| {
+        member.outer.is_none() && member.key == "type" && calls.contains(&&*member.text)
+    })
+}
+
 /// The parser state before the next token.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
@@ -141,6 +149,7 @@ impl<'a> Json<'a> {
             line: self.line,
             layout,
             cells: [""; FIELDS],
+            cell: &|column| trim(&members[column].text).to_owned(),
             has_json_number: false,
             customary_mark: Mark::Point,
         };
@@ -159,6 +168,7 @@ impl<'a> Json<'a> {
             if !is_chosen
                 && matches!(field, Field::Unit | Field::Name)
                 && let Some(better) = self.outranked.get(&layout.names()[column])
+                && !(field == Field::Name && is_segment_call(members))
             {
                 let (word, other) = (field.word(self.kind), quote(&member.key));
                 let reason = format!(

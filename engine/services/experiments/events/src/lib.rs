@@ -8,6 +8,7 @@
 //!   header redefines the columns. A row with more cells than the header is rejected.
 //! - **Columns.** [`Options::columns`] takes precedence, followed by a ranked list of common names. `id` is the unit if
 //!   no other column matches. A member of a nested JSON object has a name such as `properties.value`.
+//! - **Anonymous ids.** A column such as `anonymousId` or `user_pseudo_id` is the unit where the user id is missing.
 //! - **Times.** The time zone comes from the cell, then the header, then [`Options::time_zone`], and defaults to UTC.
 //!   An ambiguous local time resolves to the earlier instant, and a skipped one uses the offset before the transition.
 //!   The magnitude of a number determines whether it is a spreadsheet serial date, or seconds, milliseconds,
@@ -25,6 +26,7 @@
 //! [`OnError::Skip`] skips invalid rows. It does not cover corruption that hides where the next row begins: an
 //! unterminated quote across lines, a malformed JSON array, or a row that is too long.
 
+mod attributes;
 mod cells;
 mod columns;
 mod csv;
@@ -36,6 +38,7 @@ mod rows;
 mod times;
 mod zones;
 
+pub use attributes::Attributes;
 pub use options::{Dates, Decimal, OnError, Options};
 
 use holdfast_tabular::{Ending, Window};
@@ -159,6 +162,48 @@ pub fn read_with(
     table: &holdfast_tabular::Options,
     each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
 ) -> Result<Summary, Fault> {
+    read_with_attributes(kind, source, options, table, &mut |row, _| each(row))
+}
+
+/// A consumer of rows and their attributes.
+pub type Each<'a> = dyn FnMut(&Row<'_>, &Attributes<'_>) -> Result<(), String> + 'a;
+
+/// The columns of a table that a file of exposures would use.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "each is named after its field")]
+pub struct ExposureColumns {
+    pub time: Option<usize>,
+    pub unit: Option<usize>,
+    pub variant: Option<usize>,
+    pub experiment: Option<usize>,
+}
+
+impl ExposureColumns {
+    /// Chooses among the columns of a header.
+    pub fn of(names: &[String], options: &Options) -> ExposureColumns {
+        use columns::Field;
+        let layout = columns::Layout::new(Kind::Exposures, options, names.to_vec());
+        let [time, unit, variant, experiment] =
+            [Field::Time, Field::Unit, Field::Name, Field::Experiment]
+                .map(|field| layout.column(field));
+        ExposureColumns {
+            time,
+            unit,
+            variant,
+            experiment,
+        }
+    }
+}
+
+/// Like [`read_with`], and also passes the other columns of each row.
+pub fn read_with_attributes(
+    kind: Kind,
+    source: &mut dyn Read,
+    options: &Options,
+    table: &holdfast_tabular::Options,
+    each: &mut Each<'_>,
+) -> Result<Summary, Fault> {
     let options = &options.merged(table);
     options.check().map_err(Fault::of_file)?;
     let mut input = holdfast_tabular::open(source, table).map_err(unreadable)?;
@@ -179,7 +224,7 @@ fn scan<S: Scanner>(
     mut scanner: S,
     mut input: Window<'_>,
     options: &Options,
-    each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
+    each: &mut Each<'_>,
 ) -> Result<Summary, Fault> {
     let mut survey = Survey::new(options)?;
     let mut scout = scanner.clone();
@@ -191,7 +236,7 @@ fn scan<S: Scanner>(
         let used = scanner.scan(input.text(), input.ending(), &mut rows)?;
         if input.ending() == Ending::Final {
             let note = "Bytes that are not valid UTF-8 are decoded as Windows-1252.";
-            return Ok(rows.finish(input.has_windows_1252().then_some(note)));
+            return rows.finish(input.has_windows_1252().then_some(note));
         }
         input.consume(used);
         input.fill().map_err(unreadable)?;

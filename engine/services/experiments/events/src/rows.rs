@@ -1,7 +1,7 @@
 //! Converts the cells of a record to a row.
 
 use crate::{
-    Fault, OnError, Options, Row, Summary,
+    Attributes, Each, Fault, OnError, Options, Row, Summary,
     cells::{self, is_missing_name},
     columns::{FIELDS, Field, Layout},
     numbers::{self, Numbers},
@@ -19,6 +19,8 @@ pub struct Record<'a> {
     pub line: u64,
     pub layout: &'a Layout,
     pub cells: [&'a str; FIELDS],
+    /// Returns the cell in any column.
+    pub cell: &'a dyn Fn(usize) -> String,
     /// Whether the value is a JSON number.
     pub has_json_number: bool,
     /// The decimal mark that the separator suggests.
@@ -27,7 +29,7 @@ pub struct Record<'a> {
 
 impl<'a> Record<'a> {
     #[inline]
-    fn get(&self, field: Field) -> &'a str {
+    pub fn get(&self, field: Field) -> &'a str {
         self.cells[field as usize]
     }
 
@@ -158,17 +160,15 @@ impl Sink for Survey {
 pub struct Rows<'a> {
     survey: Survey,
     on_error: OnError,
-    each: &'a mut dyn FnMut(&Row<'_>) -> Result<(), String>,
+    each: &'a mut Each<'a>,
     summary: Summary,
     skipped_notes: Vec<String>,
+    /// The number of events in a file of exposures that have no variant.
+    other_events: u64,
 }
 
 impl<'a> Rows<'a> {
-    pub fn new(
-        mut survey: Survey,
-        on_error: OnError,
-        each: &'a mut dyn FnMut(&Row<'_>) -> Result<(), String>,
-    ) -> Rows<'a> {
+    pub fn new(mut survey: Survey, on_error: OnError, each: &'a mut Each<'a>) -> Rows<'a> {
         survey.times.restart();
         survey.numbers.restart();
         Rows {
@@ -177,17 +177,28 @@ impl<'a> Rows<'a> {
             each,
             summary: Summary::default(),
             skipped_notes: Vec::new(),
+            other_events: 0,
         }
     }
 
-    pub fn finish(mut self, encoding: Option<&str>) -> Summary {
+    pub fn finish(mut self, encoding: Option<&str>) -> Result<Summary, Fault> {
         let notes = &mut self.summary.notes;
+        match (self.other_events, self.summary.rows) {
+            (0, _) => {}
+            (_, 0) => {
+                return Err(Fault::of_file(
+                    "no row has a variant: set `columns.variant` to its key",
+                ));
+            }
+            (count, _) => notes.push(format!("Ignored {count} events that have no variant.")),
+        }
         notes.extend(self.survey.times.notes());
         notes.extend(self.survey.numbers.note());
         notes.extend(encoding.map(str::to_owned));
-        self.skipped_notes.truncate(MAX_NOTES - notes.len());
+        self.skipped_notes
+            .truncate(MAX_NOTES.saturating_sub(notes.len()));
         notes.splice(..0, self.skipped_notes);
-        self.summary
+        Ok(self.summary)
     }
 
     #[cold]
@@ -208,11 +219,19 @@ impl<'a> Rows<'a> {
 impl Sink for Rows<'_> {
     #[inline]
     fn take(&mut self, record: &Record<'_>) -> Result<(), Fault> {
+        if !record.get(Field::Trigger).is_empty() && record.layout.column(Field::Name).is_none() {
+            self.other_events += 1;
+            return Ok(());
+        }
         if record.get(Field::Time).is_empty() {
             return Err(self.missing(record, Field::Time));
         }
         let time = self.survey.time(record)?;
-        let Some(unit) = record.id(Field::Unit)? else {
+        let (user, anonymous) = match record.id(Field::Unit)? {
+            None => (None, record.id(Field::Anonymous)?),
+            user => (user, record.id(Field::Anonymous).unwrap_or_default()),
+        };
+        let Some(unit) = user.or(anonymous) else {
             return Err(self.missing(record, Field::Unit));
         };
         let name = record.get(Field::Name);
@@ -232,7 +251,11 @@ impl Sink for Rows<'_> {
             experiment: record.id(Field::Experiment)?,
             cluster: record.id(Field::Cluster)?,
         };
-        (self.each)(&row).map_err(|reason| Fault::of_line(record.line, reason))?;
+        (self.each)(
+            &row,
+            &Attributes::of(record, anonymous.filter(|id| *id != unit)),
+        )
+        .map_err(|reason| Fault::of_line(record.line, reason))?;
         self.summary.rows += 1;
         Ok(())
     }

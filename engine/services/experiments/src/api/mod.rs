@@ -2,6 +2,7 @@
 
 mod plans;
 mod results;
+mod rollout;
 mod uploads;
 
 pub use plans::{
@@ -18,6 +19,7 @@ use holdfast_api::{
     table::{Path, Service, joined},
     typed_paths,
 };
+use rollout::{GetRollout, Ramp};
 
 holdfast_api::export_service!(DEFINITION);
 
@@ -32,8 +34,7 @@ const DEFINITION: Service = Service {
 
 const TYPED: &[Path] = typed_paths!("experiments":
     List, Apply;
-    Get, Delete;
-    Start;
+    GetRollout, Delete; Start; Ramp;
     Stop;
     Ship;
     Assign;

@@ -4,6 +4,7 @@ use super::{OF_CHANGES, OF_READS, READS, WRITES, experiments_handle};
 use crate::{
     Experiment, Experiments, FlagChange, FlagRule, Refresh, State,
     apply::{Command, Order},
+    ramps,
     record::{Place, Record},
 };
 use holdfast_api::{
@@ -20,6 +21,8 @@ use serde_json::Value;
 
 /// The additional scope required for an experiment with flags.
 const FLAGS: Scope = Scope::new("flags:write");
+const PRECEDENCE: &str = "Users whom the flag's own rules name keep their variant. Unleash and GrowthBook SDKs that evaluate locally \
+    keep the flag's own rules for all users; see `engine flags clients`.\n";
 const PAGE: usize = 100;
 const MAX_REASON_BYTES: usize = 1_000;
 
@@ -78,7 +81,7 @@ pub struct ShipRequest {
     pub variant: String,
 }
 
-fn text(one: &Experiment) -> String {
+pub(super) fn text(one: &Experiment) -> String {
     let id = &one.id;
     match one.state {
         State::Draft => format!(
@@ -125,7 +128,7 @@ async fn carry(
 
 /// Returns a flag change that serves variants. It requires permission to change flags, and admin permission for a
 /// protected set.
-fn giving(
+pub(super) fn giving(
     asked: &RequestContext<'_>,
     design: &Design,
     what: &str,
@@ -158,7 +161,18 @@ async fn apply(
             "start: must be omitted for an experiment with a flag, which begins when it is started",
         ));
     }
-    let plan = serde_json::to_string(&design.plan).expect("a plan encodes");
+    if design.has_queries() {
+        // The queries run with the node's own permissions.
+        asked.identity.check(Scope::ADMIN)?;
+        experiments_handle(asked.parts)
+            .check_queries(&design)
+            .await?;
+    }
+    if design.is_extended() {
+        let required = asked.backend.tables.require(ramps::SINCE).await;
+        required.map_err(|error| asked.backend.not_carried_out(error))?;
+    }
+    let plan = design.definition();
     // With its defaults filled in, the plan may exceed the size limit.
     Design::read(&plan).map_err(Problem::bad_request)?;
     carry(
@@ -193,7 +207,7 @@ async fn start(
         &asked,
         &design,
         "starts",
-        FlagRule::of_start(&design, place.first_slot),
+        handle.starting_rules(&design, place.first_slot).await?,
     )?;
     carry(
         &asked,
@@ -248,7 +262,9 @@ async fn ship(
         &asked,
         &design,
         &format!("ships {variant}"),
-        FlagRule::of_shipping(&design, &variant)?,
+        experiments_handle(asked.parts)
+            .shipping_rules(&design, &variant)
+            .await?,
     )?;
     let order = Order::Stop {
         reason: "a variant was shipped".to_owned(),
@@ -267,7 +283,11 @@ async fn delete(
 }
 
 /// Describes a mutating operation that returns the experiment.
-const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
+pub(super) const fn changing<T: Typed>(
+    method: Method,
+    id: &'static str,
+    summary: &'static str,
+) -> Operation {
     let reply = Reply::json::<T::Reply>("The experiment.");
     Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)
 }
@@ -283,7 +303,7 @@ operations! {
 
     Start: Named => Experiment, at "/v1/experiments/{id}/start", by start,
         changing::<Self>(Method::POST, "experimentsStart", "Freeze the plan and start assigning variants through its flags").verb("start", &[]),
-        show: text;
+        show: |one| text(one) + if one.plan.flag.is_some() { PRECEDENCE } else { "" };
 
     Stop: StopRequest => Experiment, at "/v1/experiments/{id}/stop", by stop,
         changing::<Self>(Method::POST, "experimentsStop", "Stop an experiment and restore the previous rules of its flags")
@@ -293,7 +313,7 @@ operations! {
         changing::<Self>(Method::POST, "experimentsShip", "Stop an experiment and roll out one variant to its whole audience")
             .with_body::<Self>("The variant.").verb("ship", &[("variant", "")]), show: text;
 
-    /// Returns an experiment.
+    /// Returns an experiment. The route also sends its phases and its whole plan, which this type omits.
     Get: Named => Experiment, at "/v1/experiments/{id}", by get,
         Operation::read::<Self>(
             "experimentsGet",

@@ -77,7 +77,16 @@ async fn assign(asked: RequestContext<'_>, request: AssignRequest) -> HandlerRes
         .map_err(|error| Problem::bad_request(format!("context: must be a JSON object: {error}")))?
         .into();
     let record = Record::get_started(asked.backend, &request.id).await?;
-    let design = record.design(experiments_handle(asked.parts).mutant)?;
+    let design = experiments_handle(asked.parts)
+        .progress(&record)
+        .await?
+        .design;
+    if design.changes_weights() {
+        return Err(Problem::new(
+            P::WrongStatus,
+            "the plan's `ramp` changes its weights, so another system assigns its variants",
+        ));
+    }
     set(&mut context, design.unit(), request.unit);
     if let Some((attribute, cluster)) = design.plan.cluster.as_ref().zip(request.cluster) {
         set(&mut context, attribute, cluster);
@@ -117,7 +126,9 @@ async fn report(handle: &crate::ExperimentsHandle, id: &str) -> Result<Report, P
     let record = Record::get_started(&handle.backend, id).await?;
     // Exposures that cannot be stored now are retried, and have their own alarm.
     let _ = handle.flush().await;
-    let mut report = handle.analyse(&record).await?;
+    let mut report = handle
+        .analyse(handle.progress(&record).await?.design, record.stopped)
+        .await?;
     if record.stopped.is_none() || record.shipped.is_some() {
         let (design, flags) = (record.design(None)?, handle.flags);
         let off = handle.backend.read_tables(Consistency::Stale, move |tables| {

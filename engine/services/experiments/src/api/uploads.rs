@@ -2,8 +2,8 @@
 
 use super::{OF_CHANGES, OF_READS, READS, SENDS, experiments_handle, results};
 use crate::{
-    ExperimentsHandle, Table,
-    intake::{self, FileOptions, Rows},
+    ExperimentsHandle,
+    intake::{self, Batches, FileOptions},
     record::Record,
 };
 use holdfast_api::{
@@ -187,12 +187,14 @@ async fn uploaded(call: &mut Call<'_>) -> Result<impl AsRef<[u8]> + Clone + Send
 
 async fn keep(
     handle: &ExperimentsHandle,
-    table: Table,
-    (rows, summary): (Rows, Summary),
+    (batches, summary): (Batches, Summary),
 ) -> Result<Response<ReplyBody>, Problem> {
-    for (number, piece) in rows.0.into_iter().enumerate() {
+    let pieces: Vec<_> = batches
+        .into_iter()
+        .flat_map(|(table, rows)| rows.0.into_iter().map(move |piece| (table, piece)))
+        .collect();
+    for (number, (table, piece)) in pieces.into_iter().enumerate() {
         handle
-            .store()?
             .append(table, &piece)
             .await
             .map_err(|problem| match number {
@@ -221,7 +223,7 @@ async fn events(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         .backend
         .host
         .blocking(move |_| intake::of_events(file.as_ref(), &options, mutant));
-    keep(handle, Table::EVENTS, read.await.map_err(refused)?).await
+    keep(handle, read.await.map_err(refused)?).await
 }
 
 async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
@@ -253,5 +255,5 @@ async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let read = host.blocking(move |_| {
         intake::of_exposures(file.as_ref(), &options, only.as_deref(), &designs)
     });
-    keep(handle, Table::EXPOSURES, read.await.map_err(refused)?).await
+    keep(handle, read.await.map_err(refused)?).await
 }

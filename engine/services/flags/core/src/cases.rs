@@ -14,6 +14,9 @@ use std::borrow::Cow;
 /// Maximum number of cases per flag.
 const MAX_CASES: usize = 200;
 
+/// Maximum number of branches of an `if` that is itself a condition. Each adds two levels of nesting.
+const MAX_CONDITIONAL_BRANCHES: usize = 10;
+
 /// A condition and its result. The first matching case applies.
 #[derive(Debug)]
 pub(crate) struct Case<'a> {
@@ -158,6 +161,18 @@ impl<'a> Reader<'a> {
             Node::Or(parts) => Condition::Any(all(parts)?),
             Node::Not(inner) => Condition::Not(Box::new(self.condition(inner)?)),
             Node::Truth(inner) => self.condition(inner)?,
+            Node::Value(constant) if Val::from(constant).is_true() => Condition::All(Vec::new()),
+            Node::Value(_) => Condition::Any(Vec::new()),
+            Node::If(branches, otherwise) if branches.len() <= MAX_CONDITIONAL_BRANCHES => {
+                let mut rest = self.condition(otherwise)?;
+                for branch in branches.iter().rev() {
+                    let own = self.condition(&branch.condition)?;
+                    let taken = Condition::All(vec![self.condition(&branch.then)?, own.clone()]);
+                    let passed = Condition::All(vec![rest, Condition::Not(Box::new(own))]);
+                    rest = Condition::Any(vec![taken, passed]);
+                }
+                rest
+            }
             Node::Shared(place) => self.condition(&self.set.shared[*place])?,
             Node::Compare(how, parts) => {
                 let pairs = parts.windows(2);
@@ -266,7 +281,8 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
         (Comparison::AtLeast, false) | (Comparison::AtMost, true) => Range::From,
     };
     let is_strict = matches!(how, Comparison::Same | Comparison::Different);
-    let number = constant.as_f64().filter(|_| !is_strict);
+    let is_id = Val::from(constant).wide().is_some() && matches!(range, Range::Same);
+    let number = constant.as_f64().filter(|_| !is_strict && !is_id);
     match (range, number) {
         (Range::Other, _) => {
             let same = if is_strict {
@@ -282,7 +298,7 @@ fn compare<'a>(how: Comparison, one: &'a Node, other: &'a Node) -> Result<Condit
             // Also match the number that the string converts to.
             let number = Val::from(constant)
                 .number()
-                .filter(|_| !is_strict && constant.is_string());
+                .filter(|_| !is_strict && !is_id && constant.is_string());
             match number {
                 Some(number) => {
                     let number = test(attribute, Test::Number(Range::Same, number))?;

@@ -7,7 +7,7 @@ use crate::{
     growthbook,
     set::Rules,
     unleash,
-    value::Val,
+    value::{Val, is_wide},
 };
 use serde_json::{Map, Value, json};
 use std::fmt;
@@ -239,6 +239,7 @@ fn texts(value: &mut Value) {
             .or(value.as_f64())
             .filter(|number: &f64| number.is_finite())
         {
+            _ if is_wide(value) => value.to_string().into(),
             Some(number) => Val::Number(number).into_text().into(),
             None if value.is_boolean() => value.to_string().into(),
             None => return,

@@ -1,5 +1,5 @@
 use crate::source::{Fault, Members, Source, items};
-use serde_json::{Value, value::RawValue};
+use serde_json::{Value, json, value::RawValue};
 
 /// Enables or disables a flag in the text of a flag file, preserving all other text.
 ///
@@ -49,6 +49,137 @@ pub fn retarget(text: &str, key: &str, rules: &Value) -> Option<String> {
         "targeting",
         &rules.to_string(),
     ))
+}
+
+/// Adds a boolean flag that is false for all users to a file in flagd's format, preserving all other text.
+///
+/// # Errors
+/// Returns the reason if the file has another format or already has the flag.
+pub fn add_flag(text: &str, key: &str) -> Result<String, &'static str> {
+    let source = Source(text.trim_start_matches('\u{feff}'));
+    let file = source.read().ok().and_then(Members::of);
+    let flags = file.and_then(|file| file.get("flags"));
+    let (flags, members) = flags
+        .and_then(|flags| Some((flags, Members::of(flags)?)))
+        .ok_or("the set's `flags` is not an object in flagd's format")?;
+    if members.get(key).is_some() {
+        return Err("the flag exists");
+    }
+
+    let (before, after) = source.0.split_at(source.offset(flags.get()) + 1);
+    let flag =
+        r#"{"state": "ENABLED", "variants": {"on": true, "off": false}, "defaultVariant": "off"}"#;
+    let comma = if members.0.is_empty() { "" } else { "," };
+    Ok(format!(
+        "{before}\n    {}: {flag}{comma}{after}",
+        json!(key)
+    ))
+}
+
+/// Gives a variant to a percentage of users, in a file in flagd's format. It changes the flag's only split between two
+/// variants, or else splits the users whom no rule names between the variant and the default.
+///
+/// # Errors
+/// Returns the reason if the rules are too complex for that.
+pub fn set_percentage(
+    text: &str,
+    key: &str,
+    variant: &str,
+    percent: u8,
+) -> Result<String, &'static str> {
+    let file = Source(text.trim_start_matches('\u{feff}'))
+        .read()
+        .ok()
+        .and_then(Members::of);
+    let flag = file
+        .filter(|file| file.get("flags").is_some())
+        .and_then(|file| find(&file, key));
+    let (flag, _) = flag.ok_or("the set has no such flag in flagd's format")?;
+    let mut flag: Value =
+        serde_json::from_str(flag.get()).map_err(|_| "the flag is nested too deeply")?;
+    if flag["variants"].get(variant).is_none() {
+        return Err("the flag has no such variant");
+    }
+
+    let mut rules = flag["targeting"].take();
+    let rest = 100 - percent.min(100);
+    let mut found = Vec::new();
+    splits(&mut rules, &mut found);
+    match &mut found[..] {
+        [] => {
+            let place = fall_through(&mut rules);
+            let is_empty = place.is_null() || *place == json!({});
+            let other = if is_empty {
+                &flag["defaultVariant"]
+            } else {
+                &*place
+            };
+            let other = other.as_str().filter(|other| *other != variant);
+            let other =
+                other.ok_or("the users whom no rule names must now get one other variant")?;
+            *place = json!({"fractional": [[variant, percent], [other, rest]]});
+        }
+        [operands] => {
+            let mut parts: Vec<&mut Value> =
+                operands.iter_mut().filter(|part| part.is_array()).collect();
+            if parts.len() != 2 || parts.iter().filter(|part| part[0] == variant).count() != 1 {
+                return Err(
+                    "the flag's split is not between this variant and one other: edit the flag file",
+                );
+            }
+            for part in &mut parts {
+                **part = json!([part[0], if part[0] == variant { percent } else { rest }]);
+            }
+        }
+        _ => return Err("the flag has several percentage splits: edit the flag file"),
+    }
+    Ok(retarget(text, key, &rules).expect("it has the flag"))
+}
+
+/// Collects the operands of each percentage split.
+fn splits<'a>(rule: &'a mut Value, found: &mut Vec<&'a mut Vec<Value>>) {
+    match rule {
+        Value::Array(items) => items.iter_mut().for_each(|item| splits(item, found)),
+        Value::Object(members) => {
+            for (name, operands) in members {
+                if name == "fractional" {
+                    found.extend(operands.as_array_mut());
+                } else {
+                    splits(operands, found);
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Returns the result for users who meet no condition.
+fn fall_through(rules: &mut Value) -> &mut Value {
+    if !rules["if"].is_array() {
+        return rules;
+    }
+    let operands = rules["if"].as_array_mut().expect("it is an array");
+    if operands.len().is_multiple_of(2) {
+        operands.push(Value::Null);
+    }
+    fall_through(operands.last_mut().expect("the count is odd"))
+}
+
+/// Returns the line on which a flag begins, starting at 1.
+pub fn line_of(text: &str, key: &str) -> Option<usize> {
+    let source = Source(text.trim_start_matches('\u{feff}'));
+    let (flag, _) = find(&Members::of(source.read().ok()?)?, key)?;
+    Some(source.fault(flag, "", "").line)
+}
+
+/// Returns whether a flag in flagd's format is disabled, without compiling the file.
+pub fn is_disabled(text: &str, key: &str) -> bool {
+    let file = Source(text.trim_start_matches('\u{feff}'))
+        .read()
+        .ok()
+        .and_then(Members::of);
+    let state = file.and_then(|file| find(&file, key)?.1.get("state"));
+    state.is_some_and(|state| state.get() == "\"DISABLED\"")
 }
 
 /// Returns the file with one member of a flag set to `value`.

@@ -4,7 +4,7 @@ mod condition;
 mod feature;
 pub(crate) mod write;
 
-pub(crate) use feature::Feature;
+pub(crate) use feature::{Feature, track};
 
 use crate::{
     Flag, FlagSet, MAX_FLAGS,

@@ -5,6 +5,7 @@
 //! to the buckets of a percentage rollout. [`FlagSet::give`] exports the set for client libraries that evaluate it
 //! locally.
 
+mod attributes;
 mod audit;
 pub mod bucket;
 mod cases;
@@ -19,7 +20,9 @@ mod flagd;
 mod growthbook;
 mod list;
 mod logic;
+pub mod overlay;
 mod pattern;
+mod remote;
 mod set;
 mod source;
 mod unleash;
@@ -27,9 +30,12 @@ mod value;
 mod version;
 mod yaml;
 
+pub use attributes::{AttributeTypes, Filter};
 pub use clients::{Given, LeftOut, Library};
 pub use difference::{Difference, Move, difference};
-pub use edit::{retarget, rules_and_variants, switch};
+pub use edit::{
+    add_flag, is_disabled, line_of, retarget, rules_and_variants, set_percentage, switch,
+};
 pub use evaluate::{Answer, ErrorCode, Reason, Step};
 pub use set::{Flag, FlagSet, Format, Kind, MAX_FLAGS, MAX_NAME_BYTES};
 pub use source::Fault;

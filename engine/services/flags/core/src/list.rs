@@ -32,6 +32,12 @@ impl ConstantList {
 
     /// Whether an item is strictly equal to `wanted`.
     pub fn contains(&self, wanted: &Val<'_>) -> bool {
+        if wanted.is_rounded() {
+            return self
+                .items()
+                .iter()
+                .any(|item| Val::from(item).is_same(wanted));
+        }
         let item = |position: usize| Val::from(&self.items()[position]);
         let found = self
             .sorted

@@ -527,13 +527,13 @@ impl<'a> Run<'a, '_> {
         let unsalted;
         let (salted, salt, unit) = match &split.by {
             None => match targeting_key(self.context) {
-                Some(key) => (&self.flag.salted, &*self.flag.key, Cow::Borrowed(key)),
+                Some(key) => (&self.flag.salted, &*self.flag.key, key),
                 None => return Ok(None),
             },
             Some(by) => match self.evaluate(by, data)? {
-                Val::Text(unit) if is_flagds => {
+                unit @ (Val::Text(_) | Val::Number(_)) if is_flagds => {
                     unsalted = Salted::new(Algorithm::Murmur3, "");
-                    (&unsalted, "", unit)
+                    (&unsalted, "", unit.into_text())
                 }
                 unit @ (Val::Text(_) | Val::Number(_)) if !is_flagds && unit.is_true() => {
                     (&self.flag.salted, &*self.flag.key, unit.into_text())
@@ -565,10 +565,12 @@ impl<'a> Run<'a, '_> {
     }
 }
 
-/// Returns the targeting key, unless it is missing or empty.
-fn targeting_key(context: &Value) -> Option<&str> {
-    let key = context.as_object()?.get("targetingKey")?;
-    key.as_str().filter(|key| !key.is_empty())
+/// Returns the targeting key, which is a string or a number, unless it is missing or empty.
+fn targeting_key(context: &Value) -> Option<Cow<'_, str>> {
+    let key = context
+        .get("targetingKey")
+        .filter(|key| key.is_string() || key.is_number())?;
+    Some(Val::from(key).into_text()).filter(|key| !key.is_empty())
 }
 
 /// Returns the attribute at a dotted path.

@@ -86,6 +86,8 @@ pub(crate) enum Rules {
 pub(crate) struct Variant {
     pub name: Box<str>,
     pub value: Value,
+    /// What a browser SDK gets besides the value: Unleash's payload, or GrowthBook's tracking data. May be null.
+    pub details: Value,
 }
 
 impl Variant {
@@ -160,6 +162,20 @@ impl Flag {
     /// Returns whether the flag has targeting rules.
     pub fn has_rules(&self) -> bool {
         !matches!(self.rules, Rules::None)
+    }
+
+    /// Returns whether the flag's rules may contain a [shipped variant](crate::overlay::Shipped).
+    pub fn has_shipped_variant(&self) -> bool {
+        crate::overlay::Shipped::may_be_in(&self.source)
+    }
+
+    /// Returns the flags whose results this flag's rules use.
+    pub fn prerequisites(&self) -> Vec<&str> {
+        match &self.rules {
+            Rules::Unleash(toggle) => toggle.prerequisites().collect(),
+            Rules::GrowthBook(feature) => feature.prerequisites().collect(),
+            _ => self.needs.iter().map(|need| &*need.flag).collect(),
+        }
     }
 
     /// Returns the flag's metadata, merged with that of the set.

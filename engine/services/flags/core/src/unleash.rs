@@ -5,7 +5,7 @@ pub(crate) mod export;
 mod toggle;
 pub(crate) mod write;
 
-pub(crate) use toggle::Toggle;
+pub(crate) use toggle::{State, Toggle};
 
 use crate::{
     Flag, FlagSet, MAX_FLAGS,

@@ -1,7 +1,17 @@
 use serde_json::Value;
 use std::{borrow::Cow, cmp::Ordering, fmt::Write};
 
-/// A value in a rule. All numbers are doubles, because some clients can send no other type.
+/// The magnitude from which a double cannot hold every integer.
+const INEXACT_FROM: u64 = 1 << 53;
+
+/// Returns whether a value is an integer that a double may round, such as a 64-bit id.
+pub(crate) fn is_wide(value: &Value) -> bool {
+    let size = value.as_u64().or(value.as_i64().map(i64::unsigned_abs));
+    size.is_some_and(|size| size >= INEXACT_FROM)
+}
+
+/// A value in a rule. Numbers are doubles, because some clients can send no other type. A [wide](is_wide) integer is its
+/// digits, so that it stays exact and equals the string in which JavaScript must send it.
 #[derive(Clone, Debug)]
 pub(crate) enum Val<'a> {
     Null,
@@ -18,6 +28,7 @@ impl<'a> From<&'a Value> for Val<'a> {
         match value {
             Value::Null => Val::Null,
             Value::Bool(value) => Val::Bool(*value),
+            Value::Number(number) if is_wide(value) => Val::Text(number.to_string().into()),
             Value::Number(number) => Val::Number(number.as_f64().unwrap_or(f64::NAN)),
             Value::String(text) => Val::Text(Cow::Borrowed(text)),
             Value::Array(_) | Value::Object(_) => Val::Json(value),
@@ -50,6 +61,17 @@ impl<'a> Val<'a> {
                 .filter(|number: &f64| number.is_finite()),
             Val::Null | Val::List(_) | Val::Json(_) => None,
         }
+    }
+
+    /// Returns the integer whose digits this is, if it is wide.
+    pub fn wide(&self) -> Option<i128> {
+        let integer: i128 = self.text()?.parse().ok()?;
+        (integer.unsigned_abs() >= INEXACT_FROM.into()).then_some(integer)
+    }
+
+    /// Returns whether this is a double that a client may have rounded from a wide integer.
+    pub fn is_rounded(&self) -> bool {
+        matches!(self, Val::Number(number) if number.abs() >= INEXACT_FROM as f64)
     }
 
     pub fn text(&self) -> Option<&str> {
@@ -124,6 +146,9 @@ impl<'a> Val<'a> {
             (Val::Bool(one), Val::Bool(other)) => one == other,
             (Val::Number(one), Val::Number(other)) => one == other,
             (Val::Text(one), Val::Text(other)) => one == other,
+            (Val::Number(double), digits) | (digits, Val::Number(double)) => {
+                digits.wide().is_some_and(|wide| wide as f64 == *double)
+            }
             _ => false,
         }
     }
@@ -140,7 +165,10 @@ impl<'a> Val<'a> {
     /// Compares two strings or two numbers. Returns `None` if the values are not comparable.
     pub fn order(&self, other: &Val<'_>) -> Option<Ordering> {
         match (self, other) {
-            (Val::Text(one), Val::Text(other)) => Some(one.as_ref().cmp(other.as_ref())),
+            (Val::Text(one), Val::Text(text)) => Some(match self.wide().zip(other.wide()) {
+                Some((one, other)) => one.cmp(&other),
+                None => one.as_ref().cmp(text.as_ref()),
+            }),
             _ => self.number()?.partial_cmp(&other.number()?),
         }
     }

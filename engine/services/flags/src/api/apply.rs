@@ -1,6 +1,11 @@
 //! Operations that change a flag set.
 
-use super::{WRITES, default_set, live, read::find};
+use super::{
+    WRITES, default_set,
+    effects::{Policy, review},
+    live,
+    read::find,
+};
 use crate::{Command, Flags, FlagsError, LiveSet, drafts::is_protected};
 use holdfast_api::{
     Answer, Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, Typed,
@@ -20,8 +25,8 @@ use std::{fmt::Write, sync::Arc};
 const MAX_SET_BYTES: usize = 64;
 /// The data version from which nodes support all flag file features.
 const NEWS: u32 = 5;
-/// Maximum number of attempts to enable or disable a flag under concurrent changes.
-const TRIES: usize = 10;
+/// Maximum number of attempts to edit a set under concurrent changes.
+pub(super) const TRIES: usize = 10;
 /// The errors that a change to an existing set can return.
 pub(super) const OF_CHANGES: &[&[P]] = &[
     &[
@@ -37,7 +42,9 @@ pub(super) const OF_CHANGES: &[&[P]] = &[
 /// A request to apply a flag file.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ApplyRequest {
+#[schemars(rename = "ApplyRequest")]
+#[non_exhaustive]
+pub struct ApplyFileRequest {
     /// The flag file, in flagd (JSON or YAML), Unleash or GrowthBook format.
     #[schemars(extend("format" = "file"))]
     pub definition: String,
@@ -50,6 +57,9 @@ pub struct ApplyRequest {
     /// The version that the file is based on. The request is rejected if it is no longer the current version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from_version: Option<u64>,
+    /// Confirms a change that undoes a shipped variant, or takes a flag away from a library that fetches the set.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 /// The active version of a flag set.
@@ -92,7 +102,7 @@ impl From<Fault> for FaultReply {
 
 operations! {
     /// Applies a flag file.
-    Apply: ApplyRequest => InForceReply, at "/v1/flags/definition", by handle_apply,
+    ApplyFile: ApplyFileRequest => InForceReply, at "/v1/flags/definition", by handle_apply,
         Operation::change::<Self>(
             Method::PUT,
             "flagsApply",
@@ -106,7 +116,7 @@ operations! {
         show: show_apply;
 
     /// Restores an earlier version as a new version.
-    Rollback: RollbackRequest => InForceReply, at "/v1/flags/history", by rollback,
+    Restore: RestoreRequest => InForceReply, at "/v1/flags/history", by rollback,
         Operation::change::<Self>(
             Method::POST,
             "flagsRollback",
@@ -117,41 +127,84 @@ operations! {
         .with_body::<Self>("The version to restore.")
         .refusing(OF_CHANGES)
         .verb("rollback", &[("version", "")]),
-        show: Apply::show;
+        show: show_apply;
 
     /// Enables a flag.
     SwitchOn: SwitchRequest => InForceReply, at "/v1/flags/on/{+flag}", by |asked, request| switch_to(asked, request, true),
-        switching::<Self>("flagsOn", "Enable a flag").verb("on", &[]), show: Apply::show;
+        switching::<Self>("flagsOn", "Enable a flag").verb("on", &[]), show: show_apply;
 
     /// Disables a flag, so that all clients use the default value in their code.
     SwitchOff: SwitchRequest => InForceReply, at "/v1/flags/off/{+flag}", by |asked, request| switch_to(asked, request, false),
         switching::<Self>("flagsOff", "Disable a flag, so that all clients use the default value in their code").verb("off", &[]),
-        show: Apply::show;
+        show: show_apply;
 }
 
 async fn handle_apply(
-    asked: RequestContext<'_>,
-    request: ApplyRequest,
+    context: RequestContext<'_>,
+    request: ApplyFileRequest,
 ) -> HandlerResult<InForceReply> {
-    let ApplyRequest {
+    let ApplyFileRequest {
         definition,
         set,
         note,
         from_version,
+        force,
     } = request;
-    asked.check_name(&set)?;
+    context.check_name(&set)?;
     check_name(&set)?;
+    let (note, policy) = (
+        note.unwrap_or_default(),
+        Policy {
+            keeps_shipped: true,
+            force,
+        },
+    );
     let change = async {
-        check_unprotected(&asked, &set).await?;
-        let note = note.unwrap_or_default();
-        apply(&asked, set.clone(), read(&definition)?, note, from_version).await
+        check_unprotected(&context, &set).await?;
+        apply_reviewed(
+            &context,
+            &set,
+            || read(&definition),
+            (&note, from_version),
+            policy,
+        )
+        .await
     };
-    or_replay(&asked, &set, change.await).await
+    or_replay(&context, &set, change.await).await
+}
+
+/// Applies a file unless it has unconfirmed effects. It is reviewed again if an experiment changes the set meanwhile.
+pub(super) async fn apply_reviewed(
+    context: &RequestContext<'_>,
+    set: &str,
+    file: impl Fn() -> Result<Checked, Problem>,
+    (note, expected): (&str, Option<u64>),
+    policy: Policy,
+) -> HandlerResult<InForceReply> {
+    let mut tries = 0;
+    loop {
+        tries += 1;
+        let (file, base) = review(context, set, file()?, policy).await?;
+        match apply(
+            context,
+            set.to_owned(),
+            file,
+            note.to_owned(),
+            expected.or(base),
+        )
+        .await
+        {
+            Err(problem)
+                if problem.kind == P::PreconditionFailed && expected.is_none() && tries < TRIES => {
+            }
+            applied => return applied,
+        }
+    }
 }
 
 /// Replaces a rejection with the original reply, if the request is a retry. The set may have lost the flag or the version,
 /// or become protected, since the first attempt.
-async fn or_replay(
+pub(super) async fn or_replay(
     context: &RequestContext<'_>,
     set: &str,
     result: HandlerResult<InForceReply>,
@@ -177,7 +230,7 @@ async fn or_replay(
     Ok(Answer::from(reply).replayed(true))
 }
 
-fn show_apply(reply: &InForceReply) -> String {
+pub(super) fn show_apply(reply: &InForceReply) -> String {
     let mut text = match reply.is_new {
         true => format!("version {} of `{}` is active", reply.version, reply.set),
         false => format!("`{}` is unchanged at version {}", reply.set, reply.version),
@@ -211,7 +264,10 @@ pub(super) fn check_name(set: &str) -> Result<(), Problem> {
 }
 
 /// Rejects unapproved changes to a protected set.
-async fn check_unprotected(asked: &RequestContext<'_>, set: &str) -> Result<(), Problem> {
+pub(super) async fn check_unprotected(
+    asked: &RequestContext<'_>,
+    set: &str,
+) -> Result<(), Problem> {
     let name = set.to_owned();
     let read = move |reader: Reader<'_>| is_protected(reader, &name);
     let is_protected = asked.backend.read_tables(Consistency::Linearizable, read);
@@ -227,7 +283,7 @@ async fn check_unprotected(asked: &RequestContext<'_>, set: &str) -> Result<(), 
 }
 
 /// A flag file as JSON, its flags, and its warnings.
-type Checked = (String, FlagSet, Vec<FaultReply>);
+pub(super) type Checked = (String, FlagSet, Vec<FaultReply>);
 
 /// Parses a new flag file, which may have warnings but no errors.
 pub(super) fn read(definition: &str) -> Result<Checked, Problem> {
@@ -344,34 +400,49 @@ pub(super) fn to_problem(rejection: FlagsError) -> Problem {
 /// A request to roll back a flag set.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct RollbackRequest {
+#[schemars(rename = "RollbackRequest")]
+#[non_exhaustive]
+pub struct RestoreRequest {
     /// The version to restore.
     pub version: u64,
     /// The flag set.
     #[serde(default = "default_set")]
     pub set: String,
+    /// Confirms a change that undoes a shipped variant, or takes a flag away from a library that fetches the set.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 async fn rollback(
-    asked: RequestContext<'_>,
-    request: RollbackRequest,
+    context: RequestContext<'_>,
+    request: RestoreRequest,
 ) -> HandlerResult<InForceReply> {
-    let RollbackRequest { version, set } = request;
-    asked.check_name(&set)?;
+    let RestoreRequest {
+        version,
+        set,
+        force,
+    } = request;
+    context.check_name(&set)?;
+    let (note, policy) = (
+        format!("back to version {version}"),
+        Policy {
+            keeps_shipped: false,
+            force,
+        },
+    );
     let change = async {
-        let found = find(&asked, &set, Some(version)).await?;
-        check_unprotected(&asked, &set).await?;
-        let note = format!("back to version {version}");
-        apply(
-            &asked,
-            set.clone(),
-            read_stored(&found.definition)?,
-            note,
-            None,
+        let found = find(&context, &set, Some(version)).await?;
+        check_unprotected(&context, &set).await?;
+        apply_reviewed(
+            &context,
+            &set,
+            || read_stored(&found.definition),
+            (&note, None),
+            policy,
         )
         .await
     };
-    or_replay(&asked, &set, change.await).await
+    or_replay(&context, &set, change.await).await
 }
 
 /// A request to enable or disable a flag.

@@ -20,7 +20,7 @@ pub struct ClientsReply {
     pub left_out: Vec<LeftOutReply>,
 }
 
-/// A flag that is withheld from a client library because the library would evaluate it differently.
+/// A flag, or an experiment's rule in it, that is withheld from a library that would evaluate it differently.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LeftOutReply {
     /// The client library.
@@ -52,7 +52,8 @@ async fn clients(
     asked.check_name(&request.set)?;
     let set = live(asked.parts).set(&request.set, None).await?;
     let libraries = Library::ALL.iter().flat_map(|library| {
-        let left_out = set.written(*library).left_out.iter();
+        let export = set.export(*library);
+        let left_out = export.written.left_out.iter().chain(&export.simplified);
         left_out.map(|one| LeftOutReply {
             library: library.to_string(),
             flag: one.flag.clone(),

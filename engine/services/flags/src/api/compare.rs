@@ -140,7 +140,7 @@ pub(super) async fn compare(
         let detail = format!("contexts: at most {MAX_CONTEXTS} are allowed");
         return Err(Problem::bad_request(detail).with("field", "contexts"));
     }
-    let (definition, mut new, _) = read(definition)?;
+    let file = read(definition)?;
     let mut contexts: Vec<Value> = contexts.into_iter().map(Value::Object).collect();
     if contexts.is_empty() {
         let keys = (1..=MADE_UP).map(|user| json!({"targetingKey": format!("user-{user}")}));
@@ -149,6 +149,10 @@ pub(super) async fn compare(
     let old = match newest(asked, set).await {
         Err(problem) if problem.kind == P::NotFound => None,
         old => Some(old?),
+    };
+    let (definition, mut new, _) = match &old {
+        Some(old) => super::effects::with_shipped(old, file)?,
+        None => file,
     };
     // Applying preserves the rules of running experiments. A file that changes their flags is compared unmodified.
     if let Some(Ok(Cow::Owned(kept))) = old.as_ref().map(|old| holds::kept(&old.holds, &definition))

@@ -3,11 +3,12 @@
 use super::{
     ComparedReply, WRITES,
     apply::{
-        Apply, InForceReply, OF_CHANGES, check_name, check_nodes, read, read_stored, switched_on,
-        to_problem,
+        InForceReply, OF_CHANGES, check_name, check_nodes, read, read_stored, show_apply,
+        switched_on, to_problem,
     },
     compare::{Compare, compare},
     default_set,
+    effects::{self, Policy},
 };
 use crate::{
     drafts::{self, Command, Draft, DraftError, Drafts, Outcome},
@@ -28,7 +29,9 @@ use serde::{Deserialize, Serialize};
 /// A request to create a draft.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ProposeRequest {
+#[schemars(rename = "ProposeRequest")]
+#[non_exhaustive]
+pub struct ProposeFileRequest {
     /// The flag file, as for `apply`.
     #[schemars(extend("format" = "file"))]
     pub definition: String,
@@ -38,6 +41,9 @@ pub struct ProposeRequest {
     /// A description of the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
+    /// Confirms a change that undoes a shipped variant, or takes a flag away from a library that fetches the set.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 /// A flag file awaiting approval.
@@ -127,7 +133,7 @@ async fn find(asked: &RequestContext<'_>, draft: u64) -> Result<Draft, Problem> 
 
 operations! {
     /// Proposes a flag file, which takes effect only after approval.
-    Propose: ProposeRequest => DraftReply, at "/v1/flags/drafts", by propose,
+    ProposeFile: ProposeFileRequest => DraftReply, at "/v1/flags/drafts", by propose,
         Operation::change::<Self>(
             Method::POST,
             "flagsPropose",
@@ -136,12 +142,12 @@ operations! {
             Reply::json::<DraftReply>("The draft."),
         )
         .with_body::<Self>("The flag file.")
-        .refusing(&[&[P::NotFound, P::QuotaReached], READ, COMMAND])
+        .refusing(&[&[P::NotFound, P::QuotaReached, P::WrongStatus], READ, COMMAND])
         .verb("propose", &[("definition", "")]),
         show: show_propose;
 
     /// Lists the drafts.
-    ListDrafts: ListDraftsRequest => DraftsReply, at Propose::PATH, by list_drafts,
+    ListDrafts: ListDraftsRequest => DraftsReply, at ProposeFile::PATH, by list_drafts,
         Operation::read::<Self>(
             "flagsDrafts",
             super::READS,
@@ -174,7 +180,7 @@ operations! {
         )
         .refusing(OF_CHANGES)
         .verb("approve", &[]),
-        show: Apply::show;
+        show: show_apply;
 
     /// Deletes a draft.
     Withdraw: DraftRequest => (), at Review::PATH, by withdraw,
@@ -216,15 +222,24 @@ operations! {
         show: |()| "done\n".to_owned();
 }
 
-async fn propose(asked: RequestContext<'_>, request: ProposeRequest) -> HandlerResult<DraftReply> {
-    let ProposeRequest {
+async fn propose(
+    asked: RequestContext<'_>,
+    request: ProposeFileRequest,
+) -> HandlerResult<DraftReply> {
+    let ProposeFileRequest {
         definition,
         set,
         note,
+        force,
     } = request;
     asked.check_name(&set)?;
     check_name(&set)?;
-    let (definition, flags, _) = read(&definition)?;
+    let policy = Policy {
+        keeps_shipped: true,
+        force,
+    };
+    let ((definition, flags, _), _) =
+        effects::review(&asked, &set, read(&definition)?, policy).await?;
     check_nodes(&asked, &flags).await?;
     let command = Command::Propose {
         set,

@@ -4,10 +4,43 @@
 //! skips nested values.
 
 use serde::de::IgnoredAny;
+use serde_json::Value;
 use std::borrow::Cow;
 
 /// The keys under which an object may hold the list of rows.
 const LISTS: [&str; 3] = ["events", "exposures", "batch"];
+
+/// The keys under which Google Analytics 4 has a list of `{"key": …, "value": {"string_value": …}}`.
+const PARAMETER_LISTS: [&str; 2] = ["event_params", "user_properties"];
+
+/// Returns such a list as the members of an object.
+fn parameters<'a>(outer: &Cow<'a, str>, list: &Value) -> Vec<Member<'a>> {
+    let members = list
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|parameter| {
+            let kinds = ["string_value", "int_value", "double_value", "float_value"];
+            let (kind, value) = kinds
+                .into_iter()
+                .map(|kind| (kind, &parameter["value"][kind]))
+                .find(|(_, value)| !value.is_null())?;
+            Some(Member {
+                outer: Some(outer.clone()),
+                key: parameter["key"].as_str()?.to_owned().into(),
+                text: value
+                    .as_str()
+                    .map_or_else(|| value.to_string(), str::to_owned)
+                    .into(),
+                of_type: if kind == "string_value" {
+                    Type::Text
+                } else {
+                    Type::Number
+                },
+            })
+        });
+    members.collect()
+}
 
 /// The reason why a cursor cannot continue.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -102,6 +135,10 @@ impl<'a> Cursor<'a> {
                 (b'{', Place::Top | Place::Listed) => {
                     self.at += 1;
                     self.members(Place::Within(&key), members)?;
+                    ("".into(), Type::Nested)
+                }
+                (b'[', Place::Top | Place::Listed) if PARAMETER_LISTS.contains(&&*key) => {
+                    members.extend(parameters(&key, &self.by_serde()?));
                     ("".into(), Type::Nested)
                 }
                 _ => self.value()?,

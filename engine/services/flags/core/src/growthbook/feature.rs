@@ -70,6 +70,8 @@ struct ParentFile {
 struct Meta {
     #[serde(default)]
     passthrough: bool,
+    #[serde(default)]
+    key: Value,
 }
 
 /// Matches users whose hash under `seed` is in one of `ranges`.
@@ -168,6 +170,23 @@ fn variant(value: Value) -> Option<Variant> {
     Some(Variant {
         name: name.into(),
         value,
+        details: Value::Null,
+    })
+}
+
+/// Returns the arguments of the SDK's tracking callback for a variation, without the user's `hashValue`.
+pub(crate) fn track(
+    feature: &str,
+    (experiment, variations): (&str, &[Value]),
+    (index, key): (usize, &str),
+    attribute: &str,
+) -> Value {
+    json!({
+        "experiment": {"key": experiment, "variations": variations},
+        "result": {
+            "featureId": feature, "key": key, "variationId": index, "value": variations[index],
+            "inExperiment": true, "hashUsed": true, "hashAttribute": attribute,
+        },
     })
 }
 
@@ -183,6 +202,13 @@ impl Feature {
             default: variant(file.default_value),
             rules: rules.map(|rule| Rule::new(key, rule, groups)).collect(),
         }
+    }
+
+    pub fn prerequisites(&self) -> impl Iterator<Item = &str> {
+        self.rules
+            .iter()
+            .flat_map(|rule| &rule.parents)
+            .map(|parent| &*parent.feature)
     }
 
     /// Returns the name of the default value.
@@ -217,6 +243,21 @@ impl Feature {
             Found::Variant(variant, reason) => variant.answer(reason),
             Found::Circle | Found::Nothing => Answer::nothing(Reason::Default),
         }
+    }
+
+    /// Returns the tracking data of the experiment that gives a context its value, if one does.
+    pub fn tracking(&self, set: &FlagSet, flag: &Flag, context: &Value) -> Option<Value> {
+        let scope = Scope {
+            attributes: context,
+            steps: &Cell::new(MAX_STEPS),
+        };
+        let Found::Variant(variant, _) = self.find(set, &mut vec![&flag.key], scope) else {
+            return None;
+        };
+        let user = scope.get(variant.details["result"]["hashAttribute"].as_str()?);
+        let mut track = variant.details.clone();
+        track["result"]["hashValue"] = user.clone();
+        Some(track)
     }
 
     /// Evaluates the rules. `above` is the dependency path, ending with this feature.
@@ -284,6 +325,8 @@ impl Rule {
             is_gate: parent.gate,
         });
         let parents = parents.collect();
+        let experiment = file.key.clone().unwrap_or_else(|| feature.to_owned());
+        let attribute = file.hash_attribute.unwrap_or_else(|| "id".to_owned());
         let seed = match &file.force {
             Some(_) => file.seed,
             None => file.seed.or(file.key),
@@ -300,10 +343,29 @@ impl Rule {
             (None, Some(variations)) if variations.len() > 1 => {
                 let weights = file.weights.as_deref();
                 let ranges = || ranges(variations.len(), file.coverage.unwrap_or(1.0), weights);
+                let tracked = |(index, value): (usize, &Value)| {
+                    let own = file
+                        .meta
+                        .iter()
+                        .flatten()
+                        .nth(index)
+                        .and_then(|meta| meta.key.as_str());
+                    let key = own.map_or_else(|| index.to_string(), str::to_owned);
+                    let details = track(
+                        feature,
+                        (&experiment, &variations),
+                        (index, &key),
+                        &attribute,
+                    );
+                    Some(Variant {
+                        details,
+                        ..variant(value.clone())?
+                    })
+                };
                 Then::Draw(Draw {
                     namespace: file.namespace.filter(|_| file.filters.is_none()),
                     ranges: file.ranges.unwrap_or_else(ranges),
-                    variants: variations.into_iter().map(variant).collect(),
+                    variants: variations.iter().enumerate().map(tracked).collect(),
                     passing: file
                         .meta
                         .iter()
@@ -319,10 +381,7 @@ impl Rule {
             filters: file.filters.unwrap_or_default(),
             condition: Condition::read(&file.condition.unwrap_or(json!({})), groups),
             unit: Unit {
-                attribute: file
-                    .hash_attribute
-                    .unwrap_or_else(|| "id".to_owned())
-                    .into(),
+                attribute: attribute.into(),
                 seed: seed.unwrap_or_else(|| feature.to_owned()).into(),
                 version: file.hash_version.unwrap_or(1),
             },

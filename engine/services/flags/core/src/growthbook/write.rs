@@ -5,7 +5,7 @@ use crate::{
     bucket::Algorithm,
     cases::{Condition, Shares, Test, Then, cases, drawn_otherwise},
     logic::Side,
-    value::Val,
+    value::{Val, is_wide},
     version::Range,
 };
 use serde_json::{Map, Value, json};
@@ -87,7 +87,18 @@ fn condition(condition: &Condition<'_>) -> Value {
             let is = |test: Value| Value::Object(Map::from_iter([(name.to_owned(), test)]));
             let matches = |regex: String| is(json!({"$type": "string", "$regex": regex}));
             match test {
-                Test::In(values) => is(json!({"$in": values})),
+                Test::In(values) => {
+                    let digits = values
+                        .iter()
+                        .filter(|value| is_wide(value))
+                        .map(|value| json!(value.to_string()));
+                    let all: Value = values
+                        .iter()
+                        .map(|value| (*value).clone())
+                        .chain(digits)
+                        .collect();
+                    is(json!({"$in": all}))
+                }
                 // Also match the number as a string.
                 Test::Number(Range::Same, number) => {
                     is(json!({"$in": [number, Val::Number(*number).into_text()]}))

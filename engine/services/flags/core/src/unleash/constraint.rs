@@ -9,7 +9,12 @@ use jiff::{SignedDuration, civil::DateTime};
 use semver::Version;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
-use std::{borrow::Cow, net::IpAddr, sync::atomic::AtomicU64};
+use std::{
+    borrow::Cow,
+    collections::BTreeSet,
+    net::IpAddr,
+    sync::{Arc, atomic::AtomicU64},
+};
 
 const NANOS_PER_SECOND: i128 = 1_000_000_000;
 
@@ -108,7 +113,7 @@ pub(super) struct Constraint {
 
 #[derive(Clone, Debug)]
 enum Test {
-    In(Vec<String>),
+    In(Arc<BTreeSet<String>>),
     Text(Part, Vec<String>, Case),
     Number(Range, f64),
     Date(Range, i128),
@@ -177,7 +182,7 @@ impl Constraint {
             _ => ("", None),
         };
         let test = match (file.operator.as_str(), kind, range) {
-            ("IN" | "NOT_IN", ..) => Test::In(values),
+            ("IN" | "NOT_IN", ..) => Test::In(Arc::new(values.into_iter().collect())),
             ("STR_STARTS_WITH", ..) => Test::Text(Part::Start, values, case),
             ("STR_ENDS_WITH", ..) => Test::Text(Part::End, values, case),
             ("STR_CONTAINS", ..) => Test::Text(Part::Any, values, case),
@@ -222,7 +227,7 @@ impl Constraint {
             return false;
         };
         match &self.test {
-            Test::In(values) => values.iter().any(|value| *value == text),
+            Test::In(values) => values.contains(&*text),
             Test::Text(part, values, case) => {
                 let folded = |text: &str| match case {
                     Case::Exact => text.to_owned(),

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use std::{
     borrow::Cow,
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::atomic::{AtomicU64, Ordering},
 };
 
@@ -21,6 +21,8 @@ pub(super) struct ToggleFile {
     pub name: String,
     #[serde(default)]
     pub enabled: bool,
+    #[serde(default)]
+    impression_data: Value,
     #[serde(default)]
     strategies: Option<Vec<StrategyFile>>,
     #[serde(default)]
@@ -87,6 +89,8 @@ fn is_wanted_on() -> bool {
 /// An Unleash feature.
 #[derive(Debug)]
 pub(crate) struct Toggle {
+    /// Whether SDKs emit an event for each use.
+    pub has_impressions: bool,
     parents: Vec<Parent>,
     strategies: Vec<Strategy>,
     variants: Draw,
@@ -103,7 +107,7 @@ struct Strategy {
 #[derive(Debug)]
 enum Who {
     Everybody,
-    Users(Vec<String>),
+    Users(BTreeSet<String>),
     Addresses(Vec<Network>),
     Share {
         of: String,
@@ -123,7 +127,7 @@ struct Draw {
 }
 
 /// The state of a feature for a user.
-enum State<'a> {
+pub(crate) enum State<'a> {
     Off,
     On(Option<&'a Variant>),
 }
@@ -138,6 +142,7 @@ impl Toggle {
             Strategy::new(strategy, name, segments, &field, notes)
         });
         Toggle {
+            has_impressions: file.impression_data == true,
             strategies: strategies.collect(),
             parents: file.dependencies.unwrap_or_default(),
             variants: Draw::new(file.variants, name, None),
@@ -156,6 +161,10 @@ impl Toggle {
             all = [("off".into(), json!(false)), ("on".into(), json!(true))].into();
         }
         all.into_iter().collect()
+    }
+
+    pub fn prerequisites(&self) -> impl Iterator<Item = &str> {
+        self.parents.iter().map(|parent| parent.feature.as_str())
     }
 
     fn has_variants(&self) -> bool {
@@ -188,6 +197,24 @@ impl Toggle {
             (State::Off, false) => flag.answer("off", Reason::Default),
             (_, true) => Answer::nothing(Reason::Default),
         }
+    }
+
+    /// Returns whether the feature is enabled for a context, and its variant.
+    pub fn state_for<'a>(
+        &'a self,
+        set: &'a FlagSet,
+        context: &Value,
+        time: u64,
+        draws: &AtomicU64,
+    ) -> State<'a> {
+        self.state(
+            set,
+            Context {
+                all: context,
+                time,
+                draws: Some(draws),
+            },
+        )
     }
 
     fn state<'a>(&'a self, set: &'a FlagSet, context: Context<'_>) -> State<'a> {
@@ -272,7 +299,7 @@ impl Strategy {
         let stickiness = text("stickiness").unwrap_or_else(|| "default".to_owned());
         let who = match file.name.as_str() {
             "default" => Who::Everybody,
-            "userWithId" => Who::Users(list("userIds")),
+            "userWithId" => Who::Users(list("userIds").into_iter().collect()),
             "remoteAddress" => Who::Addresses(networks(list("IPs").iter().map(String::as_str))),
             "gradualRolloutUserId" => rollout("userId"),
             "gradualRolloutSessionId" => rollout("sessionId"),
@@ -318,7 +345,7 @@ impl Strategy {
                 Who::Nobody => false,
                 Who::Users(names) => {
                     let user = context.get("userId");
-                    user.is_some_and(|user| names.iter().any(|name| *name == user))
+                    user.is_some_and(|user| names.contains(&*user))
                 }
                 Who::Addresses(networks) => {
                     let address = context.get("remoteAddress");
@@ -353,6 +380,10 @@ impl Draw {
         let files = files.unwrap_or_default();
         let own = files.first().and_then(|file| file.stickiness.clone());
         let variants = files.into_iter().map(|file| {
+            let details = file
+                .payload
+                .as_ref()
+                .map(|payload| json!({"type": payload.kind, "value": payload.value.0}));
             let value = match file.payload {
                 None => file.name.as_str().into(),
                 Some(Payload {
@@ -366,6 +397,7 @@ impl Draw {
             let variant = Variant {
                 name: file.name.into(),
                 value,
+                details: details.into(),
             };
             (variant, file.weight, file.overrides.unwrap_or_default())
         });

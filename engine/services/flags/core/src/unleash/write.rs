@@ -92,18 +92,18 @@ pub(crate) fn feature(set: &FlagSet, flag: &Flag) -> Result<Value, String> {
     }))
 }
 
-fn variant(name: &str, value: &Value, weight: u32, stickiness: &str) -> Value {
+/// Returns the payload in which a variant carries a value.
+pub(crate) fn payload(value: &Value) -> Value {
     let (kind, value) = match value {
         Value::String(text) => ("string", text.clone()),
         Value::Number(number) => ("number", number.to_string()),
         other => ("json", other.to_string()),
     };
-    json!({
-        "name": name,
-        "weight": weight,
-        "stickiness": stickiness,
-        "payload": {"type": kind, "value": value},
-    })
+    json!({"type": kind, "value": value})
+}
+
+fn variant(name: &str, value: &Value, weight: u32, stickiness: &str) -> Value {
+    json!({"name": name, "weight": weight, "stickiness": stickiness, "payload": payload(value)})
 }
 
 /// Returns the percentage of users who get true.

@@ -1,0 +1,286 @@
+//! Analyses a table with one row per unit, without a plan.
+//!
+//! The table is turned into a plan, exposures and events, so it gets the same tests and the same report as any experiment.
+
+mod survey;
+
+use crate::{
+    Design, Exposed, Horizon, Join, Report,
+    design::{Fold, Measure},
+    extension::Source,
+    text::{count, percent},
+};
+use holdfast_events::{Attributes, Options, Row};
+use serde_json::{Map, Value, json};
+use std::{collections::BTreeSet, sync::Arc};
+use survey::{Reading, Table};
+use xxhash_rust::xxh3::xxh3_128;
+
+/// The usual names of a control, in order of preference.
+const CONTROLS: [&str; 11] = [
+    "control", "ctrl", "baseline", "original", "old", "off", "false", "no", "a", "0", "holdout",
+];
+/// The relative distance from an even split beyond which the split is taken to be intended.
+const UNEVEN: f64 = 0.15;
+
+/// The choices for a table with one row per unit. All have defaults.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct TableOptions {
+    /// The experiment's name in the report.
+    pub name: String,
+    /// The control variant.
+    pub control: Option<String>,
+    /// The planned weight of each variant.
+    pub weights: Vec<(String, f64)>,
+    /// The columns to test. Defaults to all that hold numbers or booleans.
+    pub metrics: Vec<String>,
+    /// The metrics for which lower values are better.
+    pub lower: Vec<String>,
+    /// The columns by which results are broken down.
+    pub segments: Vec<String>,
+    /// The delimiter. It is detected by default.
+    pub delimiter: Option<u8>,
+    /// The options for columns, numbers and times.
+    pub files: Options,
+}
+
+/// Analyses a CSV text with one row per unit, with a fixed-horizon test of each metric.
+///
+/// ```
+/// let rows = (0..200).map(|user| format!("{},{}\n", ["a", "b"][user % 2], user % 4 == 0));
+/// let table = format!("group,converted\n{}", rows.collect::<String>());
+/// let report = holdfast_experiment::analyse_table(&table, &Default::default()).unwrap();
+/// assert_eq!(report.metrics[0].variants[0].value, Some(0.5));
+/// ```
+///
+/// # Errors
+/// Returns the reason if a row is invalid, or the variant or the metrics cannot be found.
+pub fn analyse_table(text: &str, options: &TableOptions) -> Result<Report, String> {
+    let mut table = Table::survey(text, options)?;
+    let mut notes = std::mem::take(&mut table.notes);
+    let (weights, is_assumed) = weights(&table, options, &mut notes)?;
+    let design = Arc::new(design(&table, options, &weights)?);
+
+    let mut exposed = Exposed::new(design.clone(), Horizon::Whole);
+    table.each(|row, cells| {
+        let segments = table
+            .segments
+            .iter()
+            .map(|column| (table.names[*column].clone(), Value::from(&*cells[*column])));
+        let segments = (!table.segments.is_empty()).then(|| {
+            Value::Object(
+                segments
+                    .filter(|(_, value)| value != "")
+                    .collect::<Map<_, _>>(),
+            )
+            .to_string()
+        });
+        exposed.take_with(row, &Attributes::stored(None, segments.as_deref()))
+    })?;
+    let mut join = exposed.join();
+    notes.extend(add_values(&table, &design, &mut join)?);
+    join.end_pass();
+
+    let mut report = join.report();
+    if is_assumed {
+        let shares = report
+            .split
+            .variants
+            .iter()
+            .map(|one| format!("`{}` {}", one.variant, percent(one.share)));
+        report.split.p_value = None;
+        report.split.words = format!(
+            "The split was not checked: it is {}. Pass the planned weights to check it.",
+            Vec::from_iter(shares).join(", ")
+        );
+    }
+    for metric in &mut report.metrics {
+        let how = if metric.kind.is_binary() {
+            "The fraction of units with"
+        } else {
+            "The mean of"
+        };
+        let better = if metric.better == crate::plan::Direction::Lower {
+            "Lower"
+        } else {
+            "Higher"
+        };
+        metric.about = format!("{how} `{}`. {better} is better.", metric.name);
+    }
+    report.warnings.extend(notes);
+    Ok(report)
+}
+
+/// Returns the variants with their weights, the control first, and whether the weights are only the observed ones.
+fn weights(
+    table: &Table<'_>,
+    options: &TableOptions,
+    notes: &mut Vec<String>,
+) -> Result<(Vec<(String, f64)>, bool), String> {
+    let names = || table.variants.keys();
+    let unknown = |name: &str| {
+        format!(
+            "there is no variant `{name}` (available: {})",
+            Vec::from_iter(names().cloned()).join(", ")
+        )
+    };
+    let usual = CONTROLS
+        .iter()
+        .find_map(|usual| names().find(|name| name.eq_ignore_ascii_case(usual)));
+    let control = match (&options.control, usual) {
+        (Some(name), _) => names()
+            .find(|own| *own == name)
+            .ok_or_else(|| unknown(name))?,
+        (None, Some(name)) => name,
+        (None, None) => {
+            let first = names().next().expect("there are variants");
+            notes.push(format!(
+                "`{first}` is taken as the control. Use --control to choose another variant."
+            ));
+            first
+        }
+    };
+    if let Some(named) =
+        names().find(|name| *name != control && name.eq_ignore_ascii_case("control"))
+    {
+        return Err(format!("the variant `{named}` is always the control"));
+    }
+    if let Some((name, _)) = options
+        .weights
+        .iter()
+        .find(|(name, _)| !table.variants.contains_key(name))
+    {
+        return Err(unknown(name));
+    }
+
+    let even = table.variants.values().sum::<u64>() as f64 / table.variants.len() as f64;
+    let sizes = Vec::from_iter(table.variants.values().copied());
+    let is_chance = holdfast_statistics::sample_ratio_p(&sizes, &vec![1.0; sizes.len()])
+        .is_none_or(|p| p >= 0.001);
+    let is_assumed = options.weights.is_empty()
+        && !is_chance
+        && sizes
+            .iter()
+            .any(|size| (*size as f64 / even - 1.0).abs() > UNEVEN);
+    let weight = |(name, size): (&String, &u64)| {
+        let planned = options.weights.iter().find(|(own, _)| own == name);
+        match planned {
+            Some((_, weight)) => Ok((name.clone(), *weight)),
+            None if options.weights.is_empty() => {
+                Ok((name.clone(), if is_assumed { *size as f64 } else { 1.0 }))
+            }
+            None => Err(format!("the variant `{name}` has no weight")),
+        }
+    };
+    let mut all: Vec<_> = table
+        .variants
+        .iter()
+        .map(weight)
+        .collect::<Result<_, _>>()?;
+    all.sort_by_key(|(name, _)| name != control);
+    Ok((all, is_assumed))
+}
+
+fn design(
+    table: &Table<'_>,
+    options: &TableOptions,
+    weights: &[(String, f64)],
+) -> Result<Design, String> {
+    let lower = options
+        .lower
+        .iter()
+        .map(|name| table.column(name))
+        .collect::<Result<Vec<_>, _>>()?;
+    if let Some(column) = lower
+        .iter()
+        .find(|column| table.metrics.iter().all(|(own, _)| own != *column))
+    {
+        return Err(format!("`{}` is not a metric", table.names[*column]));
+    }
+    let metrics = table.metrics.iter().map(|(column, is_binary)| {
+        json!({
+            "name": table.names[*column], "event": format!("value-{column}"),
+            "kind": if *is_binary { "proportion" } else { "mean" },
+            "better": if lower.contains(column) { "lower" } else { "higher" },
+        })
+    });
+    let plan = json!({
+        "id": "table", "method": "fixed", "window": "1s", "look_every": "1d",
+        "variants": weights.iter().map(|(name, weight)| json!({"name": name, "weight": weight})).collect::<Value>(),
+        "metrics": metrics.collect::<Value>(),
+        "segments": table.segments.iter().map(|column| table.names[*column].as_str()).collect::<Value>(),
+    });
+
+    let mut design = Design::read(&plan.to_string())?;
+    design.plan.id.clone_from(&options.name);
+    for (column, _) in &table.metrics {
+        let name = format!("missing-{column}");
+        design.omissions.push(design.measures.len());
+        design.measures.push(Measure {
+            event: design.events.len(),
+            from: 0,
+            to: 1,
+            fold: Fold::Count,
+        });
+        design.sources.push(Source {
+            name: name.clone(),
+            filter: None,
+            sql: None,
+        });
+        design.events.push(name);
+    }
+    Ok(design)
+}
+
+/// Adds the cells of each unit's first row as events. Returns notes on what was left out.
+fn add_values(table: &Table<'_>, design: &Design, join: &mut Join) -> Result<Vec<String>, String> {
+    let (mut seen, mut repeated, mut missing) = (BTreeSet::new(), 0, vec![0; table.metrics.len()]);
+    table.each(|row, cells| {
+        if table.has_units() && !seen.insert(xxh3_128(row.unit.as_bytes())) {
+            repeated += 1;
+            return Ok(());
+        }
+        for (metric, (column, is_binary)) in table.metrics.iter().enumerate() {
+            let (event, value) = match table.read(&cells[*column]) {
+                Reading::Number(0.0) if *is_binary => continue,
+                Reading::Number(value) => (metric, Some(value)),
+                Reading::Missing | Reading::Text => (table.metrics.len() + metric, None),
+            };
+            missing[metric] += u64::from(value.is_none());
+            join.take(&Row {
+                name: &design.events[event],
+                value,
+                ..*row
+            });
+        }
+        Ok(())
+    })?;
+    if repeated * 10 > seen.len() as u64 {
+        return Err(format!(
+            "{} rows repeat a unit, so the file does not have one row per unit: analyse it as exposures and events, with a plan",
+            count(repeated)
+        ));
+    }
+
+    let missing = design
+        .plan
+        .metrics
+        .iter()
+        .zip(missing)
+        .filter(|(_, missing)| *missing > 0);
+    let notes = missing.map(|(metric, missing)| {
+        format!(
+            "{} units have no `{}`, and are left out of it.",
+            count(missing),
+            metric.name
+        )
+    });
+    let repeats = (repeated > 0).then(|| {
+        format!(
+            "{} rows repeat a unit. Only each unit's first row counts.",
+            count(repeated)
+        )
+    });
+    Ok(notes.chain(repeats).collect())
+}

@@ -1,0 +1,350 @@
+//! Finds out what the columns of a table with one row per unit hold.
+
+use super::TableOptions;
+use crate::text::count;
+use holdfast_events::{Decimal, ExposureColumns, MAX_VALUE, OnError, Row, parse_time};
+use holdfast_tabular::{Form, Layout, Mark, Rows, is_missing, number};
+use std::{borrow::Cow, collections::BTreeMap};
+
+/// The maximum number of variants.
+const MAX_VARIANTS: usize = 32;
+
+/// The meaning of a cell as a metric.
+pub(super) enum Reading {
+    Number(f64),
+    Missing,
+    Text,
+}
+
+/// The cells of a column.
+#[derive(Clone, Default)]
+struct Column {
+    numbers: u64,
+    has_other_than_bits: bool,
+    texts: u64,
+    /// The line and the content of the first cell that is not a number.
+    first_text: Option<(u64, String)>,
+    /// The number of rows with each value, for up to one more value than there may be variants.
+    values: BTreeMap<String, u64>,
+}
+
+pub(super) struct Table<'t> {
+    text: &'t str,
+    layout: Layout,
+    mark: Mark,
+    options: &'t TableOptions,
+    pub names: Vec<String>,
+    time: Option<usize>,
+    unit: Option<usize>,
+    variant: usize,
+    /// The number of rows of each variant.
+    pub variants: BTreeMap<String, u64>,
+    /// The columns to test, each with whether it holds only 0 and 1.
+    pub metrics: Vec<(usize, bool)>,
+    pub segments: Vec<usize>,
+    pub notes: Vec<String>,
+}
+
+/// Returns whether a column's name suggests a row number or an identifier.
+fn is_identifier(name: &str) -> bool {
+    let lower = name.to_lowercase();
+    ["", "id", "index", "unnamed: 0"].contains(&lower.as_str())
+        || lower.ends_with("_id")
+        || lower.ends_with(" id")
+        || name.ends_with("Id")
+}
+
+impl<'t> Table<'t> {
+    pub fn survey(text: &'t str, options: &'t TableOptions) -> Result<Table<'t>, String> {
+        if text.trim_start().starts_with(['{', '[']) {
+            return Err(
+                "a file with one row per unit must be CSV, xlsx or Parquet, not JSON".to_owned(),
+            );
+        }
+        let layout = Layout::detect(text, options.delimiter);
+        let header = Rows::new(text, layout.separator)
+            .find(|row| row.line >= layout.header && !row.is_empty());
+        let names = header
+            .ok_or("the file is empty")?
+            .cells
+            .iter()
+            .map(|cell| cell.unescaped().into_owned())
+            .collect();
+        let mark = match options.files.decimal {
+            Some(Decimal::Point) => Mark::Point,
+            Some(Decimal::Comma) => Mark::Comma,
+            None => Mark::customary(layout.separator),
+        };
+        let mut table = Table {
+            text,
+            layout,
+            mark,
+            options,
+            names,
+            time: None,
+            unit: None,
+            variant: 0,
+            variants: BTreeMap::new(),
+            metrics: Vec::new(),
+            segments: Vec::new(),
+            notes: Vec::new(),
+        };
+        for (field, name) in &options.files.columns {
+            if !["time", "unit", "variant"].contains(&field.as_str()) {
+                return Err(format!(
+                    "`columns.{field}` does not apply to a file with one row per unit"
+                ));
+            }
+            table.column(name)?;
+        }
+
+        let known = ExposureColumns::of(&table.names, &options.files);
+        let columns = table.count_cells(known.time)?;
+        table.unit = known.unit;
+        table.choose_variant(known.variant, &columns)?;
+        if let Some(column) = known
+            .experiment
+            .filter(|column| *column != table.variant && columns[*column].values.len() > 1)
+        {
+            return Err(format!(
+                "the column `{}` names several experiments: analyse them separately",
+                table.names[column]
+            ));
+        }
+        table.segments = options
+            .segments
+            .iter()
+            .map(|name| table.column(name))
+            .collect::<Result<_, _>>()?;
+        table.choose_metrics(&columns)?;
+        Ok(table)
+    }
+
+    /// Returns the position of a column, ignoring case.
+    pub fn column(&self, name: &str) -> Result<usize, String> {
+        let position = self
+            .names
+            .iter()
+            .position(|own| own.eq_ignore_ascii_case(name.trim()));
+        position.ok_or_else(|| {
+            format!(
+                "there is no column `{name}` (available: {})",
+                self.names.join(", ")
+            )
+        })
+    }
+
+    pub fn has_units(&self) -> bool {
+        self.unit.is_some()
+    }
+
+    pub fn read(&self, cell: &str) -> Reading {
+        let truth = [["false", "no"], ["true", "yes"]]
+            .iter()
+            .position(|words| words.iter().any(|word| word.eq_ignore_ascii_case(cell)));
+        let value = truth
+            .map(|bit| bit as f64)
+            .or_else(|| number(cell, self.mark)?.parse().ok());
+        match value.filter(|value: &f64| value.abs() <= MAX_VALUE) {
+            Some(value) => Reading::Number(value),
+            None if cell.is_empty() || is_missing(cell) => Reading::Missing,
+            None => Reading::Text,
+        }
+    }
+
+    fn skips(&self) -> bool {
+        self.options.files.on_error == OnError::Skip
+    }
+
+    /// Passes each row to `take`, and returns the number of invalid rows that were skipped.
+    fn rows(
+        &self,
+        mut take: impl FnMut(u64, &[Cow<'_, str>]) -> Result<(), String>,
+    ) -> Result<u64, String> {
+        let all = Rows::new(self.text, self.layout.separator)
+            .filter(|row| row.line >= self.layout.header && !row.is_empty());
+        let mut skipped = 0;
+        for row in all.skip(1) {
+            let cells: Vec<_> = row.cells.iter().map(|cell| cell.unescaped()).collect();
+            let result = if row.extent.has_open_quote
+                || row.cells.iter().any(|cell| cell.form == Form::Broken)
+            {
+                return Err(format!(
+                    "line {}: a quote is not closed where it should be",
+                    row.line
+                ));
+            } else if cells.len() != self.names.len() {
+                Err(format!(
+                    "the row has {} cells, but the header has {}",
+                    cells.len(),
+                    self.names.len()
+                ))
+            } else {
+                take(row.line, &cells)
+            };
+            match result {
+                Err(_) if self.skips() => skipped += 1,
+                result => result.map_err(|reason| format!("line {}: {reason}", row.line))?,
+            }
+        }
+        Ok(skipped)
+    }
+
+    /// Passes each row to `take` as an exposure, with its cells.
+    pub fn each(
+        &self,
+        mut take: impl FnMut(&Row<'_>, &[Cow<'_, str>]) -> Result<(), String>,
+    ) -> Result<u64, String> {
+        self.rows(|line, cells| {
+            let unit = self
+                .unit
+                .map_or_else(|| line.to_string().into(), |column| cells[column].clone());
+            let name = &*cells[self.variant];
+            if unit.is_empty() || name.is_empty() {
+                return Err(format!(
+                    "the {} is missing",
+                    if name.is_empty() { "variant" } else { "unit" }
+                ));
+            }
+            let time = self.time.map_or(Ok(0), |column| {
+                parse_time(&cells[column], &self.options.files)
+            })?;
+            take(
+                &Row {
+                    line,
+                    time,
+                    unit: &unit,
+                    name,
+                    value: None,
+                    id: None,
+                    experiment: None,
+                    cluster: None,
+                },
+                cells,
+            )
+        })
+    }
+
+    /// Surveys all columns, and keeps the time column if each of its cells is a time.
+    fn count_cells(&mut self, mut time: Option<usize>) -> Result<Vec<Column>, String> {
+        let mut columns = vec![Column::default(); self.names.len()];
+        let is_time_required = self.options.files.columns.contains_key("time");
+        self.rows(|line, cells| {
+            time = time.filter(|column| {
+                is_time_required || parse_time(&cells[*column], &self.options.files).is_ok()
+            });
+            for (column, cell) in columns.iter_mut().zip(cells) {
+                match self.read(cell) {
+                    Reading::Number(value) => {
+                        column.numbers += 1;
+                        column.has_other_than_bits |= value != 0.0 && value != 1.0;
+                    }
+                    Reading::Text => {
+                        column.texts += 1;
+                        column
+                            .first_text
+                            .get_or_insert_with(|| (line, cell.chars().take(60).collect()));
+                    }
+                    Reading::Missing => {}
+                }
+                if column.values.len() <= MAX_VARIANTS && !cell.is_empty() {
+                    *column.values.entry(cell.to_string()).or_default() += 1;
+                }
+            }
+            Ok(())
+        })?;
+        self.time = time;
+        Ok(columns)
+    }
+
+    fn choose_variant(&mut self, known: Option<usize>, columns: &[Column]) -> Result<(), String> {
+        let has_few_values =
+            |column: &usize| (2..=MAX_VARIANTS).contains(&columns[*column].values.len());
+        let is_free = |column: &usize| {
+            self.options
+                .segments
+                .iter()
+                .all(|name| self.column(name) != Ok(*column))
+        };
+        let candidates: Vec<usize> = (0..columns.len())
+            .filter(has_few_values)
+            .filter(is_free)
+            .filter(|column| columns[*column].numbers == 0)
+            .collect();
+        let usual = ["version", "test", "experiment"]
+            .iter()
+            .find_map(|name| self.column(name).ok().filter(has_few_values));
+        self.variant = match (known.or(usual), &candidates[..]) {
+            (Some(column), _) => column,
+            (None, [only]) => {
+                self.notes.push(format!("The variant is read from `{}`. Use --columns variant=NAME to choose another column.", self.names[*only]));
+                *only
+            }
+            _ => {
+                return Err(format!(
+                    "cannot tell which column has the variant: use --columns variant=NAME (available: {})",
+                    self.names.join(", ")
+                ));
+            }
+        };
+        if !has_few_values(&self.variant) {
+            return Err(format!(
+                "the column `{}` must have 2 to {MAX_VARIANTS} variants",
+                self.names[self.variant]
+            ));
+        }
+        self.variants.clone_from(&columns[self.variant].values);
+        let skipped = self.each(|_, _| Ok(()))?;
+        self.notes
+            .extend((skipped > 0).then(|| format!("Skipped {} invalid rows.", count(skipped))));
+        Ok(())
+    }
+
+    fn choose_metrics(&mut self, columns: &[Column]) -> Result<(), String> {
+        let is_used = |column: &usize| {
+            [self.time, self.unit, Some(self.variant)].contains(&Some(*column))
+                || self.segments.contains(column)
+        };
+        let free = (0..columns.len())
+            .filter(|column| !is_used(column) && !is_identifier(&self.names[*column]));
+        let (mut chosen, texts): (Vec<usize>, Vec<usize>) =
+            free.partition(|column| columns[*column].numbers > columns[*column].texts);
+        if self.options.metrics.is_empty() {
+            let names: Vec<&str> = texts
+                .iter()
+                .map(|column| self.names[*column].as_str())
+                .collect();
+            let note = format!(
+                "These columns hold no numbers, and are not used: `{}`. Use --by for a breakdown.",
+                names.join("`, `")
+            );
+            self.notes.extend((!names.is_empty()).then_some(note));
+        } else {
+            chosen = self
+                .options
+                .metrics
+                .iter()
+                .map(|name| self.column(name))
+                .collect::<Result<_, _>>()?;
+        }
+
+        for column in chosen {
+            if let Some((line, text)) = columns[column]
+                .first_text
+                .as_ref()
+                .filter(|_| !self.skips())
+            {
+                return Err(format!(
+                    "line {line}, column {}: `{text}` is not a number; see --decimal, --metrics and --on-error",
+                    self.names[column]
+                ));
+            }
+            self.metrics
+                .push((column, !columns[column].has_other_than_bits));
+        }
+        if self.metrics.is_empty() {
+            return Err("no column holds numbers or booleans to compare".to_owned());
+        }
+        Ok(())
+    }
+}
