@@ -1,5 +1,5 @@
 //! Two experiments share a layer, and clients evaluate their flags while the flag file is reapplied. A third experiment
-//! violates its guardrail.
+//! violates its guardrail, and a fourth is ramped up on a flag that excludes some users.
 
 use crate::person::Person;
 use holdfast_experiment::{
@@ -15,6 +15,8 @@ use std::{
 
 const LAYERED: [&str; 2] = ["left", "right"];
 const USERS: u64 = 160;
+/// The flag `ramped` excludes one user in this many.
+const EXCLUDED: usize = 5;
 /// Longer than a node buffers exposures before storing them, and longer than its flags may be stale.
 const QUIET: Duration = Duration::from_secs(8);
 
@@ -24,7 +26,11 @@ pub(super) type Assignments = BTreeMap<(String, String), String>;
 /// Applies the flag file as its authors maintain it, without the experiments' rules.
 async fn apply(person: &mut Person, edition: u64) -> Option<()> {
     let flag = json!({"state": "ENABLED", "variants": {"none": 0, "control": 1, "new": 2}, "defaultVariant": "none"});
-    let file = json!({"metadata": {"edition": edition}, "flags": {"left": flag, "right": flag, "risky": flag}});
+    let mut ramped = flag.clone();
+    let excluded = Vec::from_iter((0..USERS).step_by(EXCLUDED).map(|user| format!("u{user}")));
+    ramped["targeting"] =
+        json!({"if": [{"in": [{"var": "targetingKey"}, excluded]}, "none", null]});
+    let file = json!({"metadata": {"edition": edition}, "flags": {"left": flag, "right": flag, "risky": flag, "ramped": ramped}});
     let body = json!({"definition": file.to_string()}).to_string();
     person
         .send(None, Method::PUT, "/v1/flags/definition", body)
@@ -67,6 +73,28 @@ async fn visit(person: &mut Person, served: &mut Assignments, user: u64) -> Opti
     })
 }
 
+/// Checks that the ramp enrolls no excluded user, and moves no enrolled one to another variant.
+async fn visit_ramped(person: &mut Person, served: &mut Assignments, user: u64) -> Option<()> {
+    let variant = evaluate(person, "ramped", user).await?;
+    let before = served.insert(("ramped".to_owned(), format!("u{user}")), variant.clone());
+    let is_excluded = (user as usize).is_multiple_of(EXCLUDED);
+    let expected = before
+        .filter(|before| before != "none")
+        .or(is_excluded.then(|| "none".to_owned()));
+    person.check(
+        expected
+            .as_ref()
+            .is_none_or(|expected| *expected == variant),
+        "same-variant",
+        || {
+            format!(
+                "expected u{user} to keep variant {} of ramped, got {variant}",
+                expected.unwrap_or_default()
+            )
+        },
+    )
+}
+
 async fn check_exposures(person: &mut Person, mut served: Assignments) -> Option<()> {
     served.retain(|_, variant| variant != "none");
     for flag in LAYERED {
@@ -79,7 +107,7 @@ async fn check_exposures(person: &mut Person, mut served: Assignments) -> Option
             format!("expected both variants among the units of {flag}, got {variants:?}")
         })?;
     }
-    let query = "SELECT DISTINCT experiment, unit, variant FROM experiment_exposures WHERE experiment IN ('left', 'right')";
+    let query = "SELECT DISTINCT experiment, unit, variant FROM experiment_exposures WHERE experiment IN ('left', 'right', 'ramped')";
     let answer = person
         .send(
             None,
@@ -162,6 +190,8 @@ async fn check_guardrail(person: &mut Person) -> Option<()> {
         person.pause(2_000).await;
     }
     person.world.mark("guardrail-stopped");
+    // An unrelated change of the flag file must not undo the stop.
+    apply(person, u64::MAX).await?;
     person.host.sleep(QUIET).await;
     for user in 0..20 {
         let variant = evaluate(person, "risky", user).await?;
@@ -179,6 +209,9 @@ pub(super) async fn serve(person: &mut Person) -> Option<Assignments> {
         let metrics = json!([{"name": "clicked", "kind": "proportion", "event": "click"}]);
         person.start(json!({"id": id, "flag": id, "variants": ["control", "new"], "layer": "page", "traffic": "50%", "metrics": metrics})).await?;
     }
+    let metrics = json!([{"name": "clicked", "kind": "proportion", "event": "click"}]);
+    let mut percent = 30;
+    person.start(json!({"id": "ramped", "flag": "ramped", "variants": ["control", "new"], "traffic": "30%", "metrics": metrics})).await?;
     person
         .host
         .sleep(holdfast_flags_service::FRESH * 3 / 2)
@@ -193,14 +226,26 @@ pub(super) async fn serve(person: &mut Person) -> Option<Assignments> {
             apply(person, u64::from(steps.number()) + 1).await?;
             person.world.mark("flag-file-applied-meanwhile");
         }
+        if percent < 100 && person.draws.chance(0.02) {
+            percent += 10;
+            person
+                .post(
+                    "/ramped/ramp",
+                    json!({"traffic": format!("{percent}%")}).to_string(),
+                )
+                .await?;
+        }
         visit(person, &mut served, user).await?;
+        visit_ramped(person, &mut served, user % 20).await?;
     }
-
     start_risky(person).await?;
     crate::cluster::await_repairs(&person.world).await;
     // A node that lost exposures in a crash records them when their units return.
     for user in 0..USERS {
         visit(person, &mut served, user).await?;
+    }
+    for user in 0..20 {
+        visit_ramped(person, &mut served, user).await?;
     }
     person.host.sleep(QUIET).await;
     Some(served)

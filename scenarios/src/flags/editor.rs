@@ -256,7 +256,9 @@ impl Editor {
                 "answers",
                 subject,
                 has_warning,
-                !items(&reply["doubts"]).is_empty(),
+                items(&reply["doubts"])
+                    .iter()
+                    .any(|warning| !is_withheld(warning)),
             )?;
         }
         Ok((call, reply))
@@ -317,6 +319,10 @@ impl Editor {
             body["definition"] = definition(content).into();
         }
 
+        // Whether a change needs confirmation depends on which libraries a node has seen so far.
+        if let Change::Apply { .. } | Change::Propose { .. } | Change::Rollback(_) = change {
+            body["force"] = true.into();
+        }
         let (method, path) = match change {
             Change::Apply { from_version, .. } => {
                 body["from_version"] = json!(from_version);
@@ -376,6 +382,13 @@ impl Editor {
         let response = self.client(User::Writer).send(&call.json(&body)).await?;
         response.expect(Err(ProblemKind::BadRequest)).map(drop)
     }
+}
+
+/// Returns whether a warning says that a library does not receive a flag.
+fn is_withheld(warning: &Value) -> bool {
+    warning["reason"]
+        .as_str()
+        .is_some_and(|reason| reason.starts_with("is withheld from"))
 }
 
 /// Returns the text in which a file is sent.

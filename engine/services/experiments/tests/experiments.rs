@@ -28,3 +28,13 @@ fn the_report_is_read_in_a_browser() {
         None,
     );
 }
+
+#[test]
+fn rollouts_are_ramped_and_stay_shipped() {
+    SCRIPTS.run("rollout_cases.Rollouts", &[], &[], None);
+}
+
+#[test]
+fn a_teams_own_data_is_analysed() {
+    SCRIPTS.run("rollout_cases.OwnData", &[], &[], None);
+}

@@ -65,14 +65,14 @@ export function page(main, leaving, [kind, set, flag]) {
     return make("button", { type: "button", "aria-label": `Switch ${flag} ${verb}`, click: turn }, `Switch ${verb}`);
   };
   const submit = (event) => { event.preventDefault(); list() };
-  const key = make("input", { id: "key", autocomplete: "off", required: "" });
+  const key = make("input", { id: "new-flag", autocomplete: "off", required: "" });
   const create = async (event) => {
     event.preventDefault();
     await post(`create/${path(key.value)}`, { set: name.value }).then(list, (error) => found.prepend(fault(error)));
   };
   main.append(make("h1", {}, "Feature flags"),
     make("form", { submit, class: "buttons" }, make("label", { for: "set" }, "Flag set"), name, make("button", {}, "Show")), found,
-    make("form", { submit: create, class: "buttons" }, make("label", { for: "key" }, "New flag"), key, make("button", {}, "Create")));
+    make("form", { submit: create, class: "buttons" }, make("label", { for: "new-flag" }, "New flag"), key, make("button", {}, "Create")));
   list();
 }
 

@@ -401,7 +401,7 @@ mod tests {
             design.plan.alpha.0 = 0.3;
             let design = Arc::new(design);
             for _ in 0..25 {
-                let mut rows = Rows::draw(&design, case.world, &mut rng);
+                let mut rows = Rows::draw(&design, case, 1.0, &mut rng);
                 if case.alarm == Alarm::Split {
                     rows.people[..80].iter_mut().for_each(|one| one.arm = 0);
                 }

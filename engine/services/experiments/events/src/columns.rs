@@ -328,6 +328,9 @@ impl Layout {
                 .collect();
             if let Some(column) = anonymous.first() {
                 self.columns[Field::Anonymous as usize] = Some(*column);
+                let [user, anonymous] =
+                    [candidates[0], *column].map(|column| quote(&self.names[column]));
+                self.notes.push(format!("The unit is read from {user}, or else from {anonymous}. Rows with both link the two IDs."));
             }
         }
         let Some((&best, others)) = candidates.split_first() else {

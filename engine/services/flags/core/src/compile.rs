@@ -73,6 +73,8 @@ pub(crate) struct Compiler<'t> {
     /// The path of the member being compiled.
     field: String,
     depth: usize,
+    /// The depth at which the shared rule that is being compiled was referred to.
+    outer_depth: usize,
     /// The maximum depth reached since the last reset.
     deepest: usize,
 }
@@ -100,6 +102,7 @@ impl<'t> Compiler<'t> {
             needs: Vec::new(),
             field: String::new(),
             depth: 0,
+            outer_depth: 0,
             deepest: 0,
         }
     }
@@ -543,8 +546,10 @@ impl<'t> Compiler<'t> {
                     false => Ok(place),
                 }
             }
+            Some(Shared::Unread(_)) if self.outer_depth + self.depth > MAX_DEPTH => Err(too_deep()),
             Some(Shared::Unread(rule)) => {
                 self.names.insert(name.to_owned(), Shared::Reading);
+                self.outer_depth += self.depth;
                 let outer = (
                     std::mem::replace(&mut self.field, format!("$evaluators.{name}")),
                     std::mem::take(&mut self.depth),
@@ -553,6 +558,7 @@ impl<'t> Compiler<'t> {
                 let node = self.node(rule);
                 let height = self.deepest;
                 (self.field, self.depth, self.deepest) = outer;
+                self.outer_depth -= self.depth;
                 let read = match node {
                     Ok(node) => {
                         self.shared.push(node);

@@ -1,4 +1,5 @@
 //! Integration tests of the feature flag service.
 
 mod agreement;
+mod sdks;
 mod service;

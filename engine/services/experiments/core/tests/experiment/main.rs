@@ -4,5 +4,7 @@ mod assignment;
 mod calibration;
 mod data;
 mod join;
+mod phases;
 mod plans;
 mod reports;
+mod table;

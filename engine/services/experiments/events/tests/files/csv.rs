@@ -145,7 +145,7 @@ fn options_choose_columns_and_guesses_are_noted() {
     assert_noted(
         text,
         "{}",
-        "The unit is read from `user_id`, not from `Device ID`",
+        "The unit is read from `user_id`, or else from `Device ID`",
     );
     assert_noted(text, "{}", "No value column was detected");
     assert_rows(

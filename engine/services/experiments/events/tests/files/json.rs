@@ -54,13 +54,13 @@ fn members_are_read_in_all_their_types() {
 
 #[test]
 fn a_lesser_key_does_not_stand_in() {
-    let both = r#"{"time":"@","event":"e","userId":"a","anonymousId":"x","ms":1}"#;
-    let lesser = r#"{"time":"@","event":"e","anonymousId":"y","price":2}"#;
+    let both = r#"{"time":"@","event":"e","userId":"a","sessionId":"x","ms":1}"#;
+    let lesser = r#"{"time":"@","event":"e","sessionId":"y","price":2}"#;
     let text = format!("{lesser}\n{both}");
     assert_refused(&text, "{}", "line 1, column userId: the unit is missing");
     assert_rows(
         &text,
-        r#"{"columns":{"unit":"anonymousId","value":"ms"}}"#,
+        r#"{"columns":{"unit":"sessionId","value":"ms"}}"#,
         "@ y e|@ x e 1",
     );
     assert_refused(

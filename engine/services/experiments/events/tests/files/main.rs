@@ -1,6 +1,7 @@
 //! Files as people export them, through the public interface.
 
 mod csv;
+mod exports;
 mod json;
 mod properties;
 mod times;

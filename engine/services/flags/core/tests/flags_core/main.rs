@@ -3,4 +3,5 @@
 mod audit;
 mod cases;
 mod formats;
+mod rollouts;
 mod rules;

@@ -249,13 +249,13 @@ fn shared_rules_cannot_go_round_or_too_deep() {
     assert_eq!(set.evaluate("x", &json!({}), NOW).reason, Reason::Error);
     // Each alone is flat, and all together are too deep.
     let mut chain = serde_json::Map::new();
-    for at in 0..200 {
+    for at in 0..5_000 {
         chain.insert(
             format!("r{at}"),
             json!({"!": {"$ref": format!("r{}", at + 1)}}),
         );
     }
-    chain.insert("r200".to_owned(), json!(true));
+    chain.insert("r5000".to_owned(), json!(true));
     let deep = json!({"$evaluators": chain, "flags": {}});
     let (_, faults) = FlagSet::read(&deep.to_string()).expect("a set");
     assert!(

@@ -1,0 +1,98 @@
+//! The exports of analytics products.
+
+use crate::{T, assert_rows};
+use holdfast_events::{Attributes, Kind, Row, read_with_attributes};
+use serde_json::{Value, json};
+
+/// Reads JSON lines, and describes each row.
+fn described(
+    kind: Kind,
+    rows: &[Value],
+    describe: fn(&Row<'_>, &Attributes<'_>) -> String,
+) -> Vec<String> {
+    let (text, mut all) = (
+        Vec::from_iter(rows.iter().map(Value::to_string)).join("\n"),
+        Vec::new(),
+    );
+    let mut each = |row: &Row<'_>, attributes: &Attributes<'_>| {
+        all.push(describe(row, attributes));
+        Ok(())
+    };
+    read_with_attributes(
+        kind,
+        &mut text.as_bytes(),
+        &Default::default(),
+        &Default::default(),
+        &mut each,
+    )
+    .unwrap();
+    all
+}
+
+#[test]
+fn segment_has_anonymous_visitors_and_calls_without_an_event() {
+    let rows = [
+        json!({"type": "track", "event": "view", "anonymousId": "a", "userId": null, "timestamp": T}),
+        json!({"type": "page", "anonymousId": "b", "timestamp": T}),
+        json!({"type": "identify", "anonymousId": "a", "userId": "ann", "timestamp": T}),
+        json!({"type": "track", "event": "buy", "userId": "ann", "timestamp": T}),
+    ];
+    let found = described(Kind::Events, &rows, |row, more| {
+        format!("{} {} {:?}", row.unit, row.name, more.anonymous_id())
+    });
+    assert_eq!(
+        found,
+        [
+            "a view None",
+            "b page None",
+            "ann identify Some(\"a\")",
+            "ann buy None"
+        ]
+    );
+}
+
+#[test]
+fn ga4_has_parameters_in_a_list() {
+    let parameters = json!([
+        {"key": "value", "value": {"string_value": null, "int_value": "1250"}},
+        {"key": "currency", "value": {"string_value": "JPY"}},
+        {"key": "coupon", "value": {"string_value": "spring"}},
+    ]);
+    let row = json!({
+        "event_date": "20260302", "event_timestamp": "1772460306000000", "event_name": "purchase", "event_params": parameters,
+        "user_id": null, "user_pseudo_id": "1.1700000001", "geo": {"country": "Japan"},
+    });
+    let found = described(Kind::Events, &[row], |row, more| {
+        format!(
+            "{} {:?} {:?} {:?} {:?}",
+            row.unit,
+            row.value,
+            more.currency(),
+            more.get("coupon"),
+            more.get("country")
+        )
+    });
+    assert_eq!(
+        found,
+        [r#"1.1700000001 Some(1250.0) Some("JPY") Some("spring") Some("Japan")"#]
+    );
+}
+
+#[test]
+fn posthog_and_amplitude_name_the_flag_among_other_events() {
+    let rows = [
+        json!({"event": "$pageview", "distinct_id": "a", "timestamp": T}),
+        json!({"event": "$feature_flag_called", "distinct_id": "a", "timestamp": T, "properties": {"$feature_flag": "f", "$feature_flag_response": "test"}}),
+        json!({"event_type": "$exposure", "user_id": "b", "event_time": T, "event_properties": {"flag_key": "g", "variant": "on"}}),
+    ];
+    let found = described(Kind::Exposures, &rows, |row, more| {
+        format!("{} {} {:?}", row.unit, row.name, more.flag())
+    });
+    assert_eq!(found, ["a test Some(\"f\")", "b on Some(\"g\")"]);
+}
+
+#[test]
+fn amplitudes_event_counter_is_not_an_id() {
+    let row = r#"{"amplitude_id": 5, "event_id": 1, "$insert_id": "x", "user_id": "a", "event_type": "buy", "event_time": "@", "event_properties": {"$revenue": 3}}"#;
+    assert_rows(row, "{}", "@ a buy 3 x");
+}
