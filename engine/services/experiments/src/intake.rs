@@ -118,6 +118,10 @@ pub(crate) fn of_events(
     mutant: Option<Mutant>,
 ) -> Result<(Batches, Summary), Fault> {
     let (mut upload, mut text) = (Upload::default(), String::new());
+    let mut room = options
+        .table
+        .max_unpacked_bytes
+        .map_or(u64::MAX, |limit| limit.saturating_mul(2));
     let mut equals: HashMap<u64, u32, BuildHasherDefault<Xxh3Default>> = HashMap::default();
     let summary = options.read(Kind::Events, file, &mut |row, attributes| {
         if row.name == ALIAS_EVENT || row.name.starts_with("$sql/") {
@@ -127,6 +131,10 @@ pub(crate) fn of_events(
             row.value.map(|value| format!("{value:?}")),
             to_json(attributes.all()),
         );
+        // Each row repeats the names of its columns, so a small file can grow without bound.
+        room = room
+            .checked_sub(json.as_ref().map_or(0, |json| json.len() as u64))
+            .ok_or("the other columns take too much space: remove some, or split the file")?;
         if row.id.is_none() {
             text.clear();
             let _ = write!(

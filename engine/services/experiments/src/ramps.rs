@@ -134,7 +134,7 @@ fn lowering(id: &str) -> String {
     )
 }
 
-/// What has happened to an experiment since its start.
+/// An experiment's ramps and pauses since its start.
 pub(crate) struct Progress {
     /// The design with the current traffic and the actual timeline.
     pub design: Design,
@@ -170,6 +170,19 @@ impl Progress {
 }
 
 impl ExperimentsHandle {
+    /// Returns an experiment's design with its current traffic. The record must have been read before.
+    pub(crate) async fn current_design(&self, record: &Record) -> Result<Design, Problem> {
+        let (mut design, id) = (record.design(self.mutant)?, record.id.clone());
+        let raises = self
+            .backend
+            .read_tables(Consistency::Stale, move |tables| raises(tables, &id))
+            .await?;
+        design.plan.traffic = raises
+            .last()
+            .map_or(design.plan.traffic, |raise| Share(raise.traffic));
+        Ok(design)
+    }
+
     /// Reads an experiment's phases and pauses. The record must have been read before.
     pub(crate) async fn progress(&self, record: &Record) -> Result<Progress, Problem> {
         let (mut design, flags) = (record.design(self.mutant)?, self.flags);

@@ -140,7 +140,9 @@ class Sdks(Case):
 
 class Chromium(Case):
     def test_a_page_on_another_origin_follows_changes(self):
-        self.run_node("chromium.mjs", os.environ["HOLDFAST_PLAYWRIGHT"], shutil.which("chromium"), *self.serve_with_keys())
+        self.run_node(
+            "chromium.mjs", os.environ["HOLDFAST_PLAYWRIGHT"], shutil.which("chromium"), *self.serve_with_keys()
+        )
 
     def test_the_console_creates_a_flag_and_rolls_it_out(self):
         self.serve()

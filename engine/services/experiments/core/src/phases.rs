@@ -18,7 +18,7 @@ const MAX_PERIODS: i64 = 32;
 /// The maximum number of phases that a warning lists.
 const MAX_LISTED: usize = 8;
 
-/// What happened to an experiment on a cluster. Times are microseconds since the Unix epoch.
+/// The ramps and pauses of an experiment on a cluster. Times are microseconds since the Unix epoch.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Timeline {

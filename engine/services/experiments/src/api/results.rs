@@ -78,9 +78,8 @@ async fn assign(asked: RequestContext<'_>, request: AssignRequest) -> HandlerRes
         .into();
     let record = Record::get_started(asked.backend, &request.id).await?;
     let design = experiments_handle(asked.parts)
-        .progress(&record)
-        .await?
-        .design;
+        .current_design(&record)
+        .await?;
     if design.changes_weights() {
         return Err(Problem::new(
             P::WrongStatus,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fmt::Write;
 
-/// An experiment with everything that has happened to it.
+/// An experiment with its phases and pauses.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentRollout")]
 pub struct Rollout {
@@ -149,7 +149,7 @@ async fn ramp(
         experiments_handle(context.parts),
         Record::get_started(context.backend, &id).await?,
     );
-    let design = handle.progress(&record).await?.design;
+    let design = handle.current_design(&record).await?;
     let is_approved =
         giving(&context, &design, "", Vec::new())?.is_none_or(|change| change.is_approved);
     // The experiment may have been ramped further or stopped since the first attempt of a retried request.

@@ -1,4 +1,7 @@
-use crate::source::{Fault, Members, Source, items};
+use crate::{
+    overlay::Shipped,
+    source::{Fault, Members, Source, items},
+};
 use serde_json::{Value, json, value::RawValue};
 
 /// Enables or disables a flag in the text of a flag file, preserving all other text.
@@ -102,6 +105,9 @@ pub fn set_percentage(
     }
 
     let mut rules = flag["targeting"].take();
+    if Shipped::of(&rules).is_some() {
+        return Err("an experiment has shipped a variant of the flag: edit the flag file");
+    }
     let rest = 100 - percent.min(100);
     let mut found = Vec::new();
     splits(&mut rules, &mut found);

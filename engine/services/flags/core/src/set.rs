@@ -86,7 +86,7 @@ pub(crate) enum Rules {
 pub(crate) struct Variant {
     pub name: Box<str>,
     pub value: Value,
-    /// What a browser SDK gets besides the value: Unleash's payload, or GrowthBook's tracking data. May be null.
+    /// Unleash's payload or GrowthBook's tracking data, for browser SDKs. May be null.
     pub details: Value,
 }
 
