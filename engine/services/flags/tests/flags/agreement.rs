@@ -163,7 +163,8 @@ fn every_client_library_gives_the_answer_of_the_server() {
         }
         let definition = json!({"$bucketing": bucketing, "flags": flags}).to_string();
         fs::write(path("set.json"), &definition).expect("a file");
-        engine.out(&["flags", "apply", &path("set.json")]);
+        // Some of the generated flags cannot be expressed for every library.
+        engine.out(&["flags", "apply", &path("set.json"), "--force"]);
         let (set, _) = FlagSet::read(&definition).expect("a set");
         let contexts: Vec<Value> = (0..users).map(|_| draws.user()).collect();
         let faces = [
