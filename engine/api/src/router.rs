@@ -39,19 +39,20 @@ impl PathValues {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Segment {
     Literal(&'static str),
+    /// A parameter and a literal suffix, as in `{name}:predict`.
+    Suffixed(&'static str, &'static str),
     One(&'static str),
     Rest(&'static str),
 }
 
 impl Segment {
     fn of(text: &'static str) -> Segment {
-        let inner = text.strip_prefix('{').and_then(|t| t.strip_suffix('}'));
-        match inner {
+        match text.strip_prefix('{').and_then(|text| text.split_once('}')) {
             None => Segment::Literal(text),
-            Some(name) => match name.strip_prefix('+') {
-                None => Segment::One(name),
-                Some(name) => Segment::Rest(name),
-            },
+            Some((name, "")) => name
+                .strip_prefix('+')
+                .map_or(Segment::One(name), Segment::Rest),
+            Some((name, suffix)) => Segment::Suffixed(name, suffix),
         }
     }
 }
@@ -161,6 +162,9 @@ fn distance(template: &'static str, path: &str) -> Option<usize> {
                 has_literal = true;
                 (edits * 2 <= expected.len()).then_some(edits)?
             }
+            (Segment::Suffixed(_, suffix), Some(actual)) => {
+                actual.ends_with(suffix).then_some(0)?
+            }
             (Segment::One(_), Some(_)) => 0,
             (Segment::Rest(_), Some(_)) => return has_literal.then_some(distance),
         };
@@ -185,6 +189,7 @@ pub fn method_not_allowed(path: &Path, method: &Method) -> Problem {
 fn shape(segments: &[Segment]) -> Vec<Segment> {
     let nameless = segments.iter().map(|segment| match segment {
         Segment::Literal(text) => Segment::Literal(text),
+        Segment::Suffixed(_, suffix) => Segment::Suffixed("", suffix),
         Segment::One(_) => Segment::One(""),
         Segment::Rest(_) => Segment::Rest(""),
     });
@@ -203,6 +208,10 @@ fn matched<'p>(segments: &[Segment], path: &'p str) -> Option<Vec<(&'static str,
         };
         match segment {
             Segment::Literal(literal) if *literal == text => {}
+            Segment::Suffixed(name, suffix) => values.push((
+                *name,
+                text.strip_suffix(suffix).filter(|text| !text.is_empty())?,
+            )),
             Segment::One(name) if !text.is_empty() => values.push((*name, text)),
             Segment::Rest(name) => {
                 values.push((*name, here));
@@ -247,6 +256,26 @@ mod tests {
         paths: &[path("/v1/kv/keys/{+key}"), path("/v1/kv/range")],
         ..Service::BARE
     };
+
+    #[test]
+    fn a_suffix_selects_its_own_route() {
+        static MODELS: Service = Service {
+            paths: &[path("/m/{name}"), path("/m/{name}:predict")],
+            ..Service::BARE
+        };
+        let router = Router::new(&[&MODELS]);
+        for (path, template, name) in [
+            ("/m/a:predict", "/m/{name}:predict", "a"),
+            ("/m/a:explain", "/m/{name}", "a:explain"),
+            ("/m/:predict", "/m/{name}", ":predict"),
+        ] {
+            let (route, values) = router.find(path).expect(path);
+            assert_eq!(
+                (route.template, values.get("name")),
+                (template, name.into())
+            );
+        }
+    }
 
     #[test]
     fn everything_after_the_prefix_is_the_key() {

@@ -426,8 +426,8 @@ impl Path {
 /// Returns the names of a template's parameters.
 pub(crate) fn parameters_of(template: &str) -> impl Iterator<Item = &str> {
     let segments = template.split('/');
-    let inner = segments.filter_map(|one| one.strip_prefix('{')?.strip_suffix('}'));
-    inner.map(|name| name.trim_start_matches('+'))
+    let inner = segments.filter_map(|one| one.strip_prefix('{')?.split_once('}'));
+    inner.map(|(name, _)| name.trim_start_matches('+'))
 }
 
 impl Operation {

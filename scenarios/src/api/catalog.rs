@@ -122,7 +122,8 @@ fn matches(template: &str, path: &str) -> bool {
     for expected in template.split('/') {
         match segments.next() {
             Some(_) if expected.starts_with("{+") => return true,
-            Some(segment) if expected.starts_with('{') || segment == expected => {}
+            Some(segment) if segment == expected => {}
+            Some(segment) if expected.starts_with('{') && segment.ends_with(suffix(expected)) => {}
             _ => return false,
         }
     }
@@ -131,8 +132,13 @@ fn matches(template: &str, path: &str) -> bool {
 
 /// Returns the name of the parameter that a template's segment stands for.
 pub(super) fn parameter_name(segment: &str) -> Option<&str> {
-    let name = segment.strip_prefix('{')?.strip_suffix('}')?;
+    let (name, _) = segment.strip_prefix('{')?.split_once('}')?;
     Some(name.trim_start_matches('+'))
+}
+
+/// Returns the literal text after a segment's parameter.
+pub(super) fn suffix(segment: &str) -> &str {
+    segment.split_once('}').unwrap_or_default().1
 }
 
 impl Endpoint {

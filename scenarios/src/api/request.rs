@@ -1,7 +1,7 @@
 //! Builds requests from an operation's declaration or from its examples.
 
 use super::{
-    catalog::{Endpoint, parameter_name, split_example},
+    catalog::{Endpoint, parameter_name, split_example, suffix},
     compare::excerpt,
     values::{Generator, plain},
 };
@@ -154,12 +154,13 @@ impl<'a> Generator<'a> {
             };
             let parameter = endpoint.parameter(name).unwrap_or(&Value::Null);
             let value = self.path_value(&templates[..index].join("/"), name, &parameter["schema"]);
-            segments.push(match encode(&plain(&value)) {
+            let segment = match encode(&plain(&value)) {
                 // An empty segment would select another route.
                 encoded if encoded.is_empty() => "-".to_owned(),
                 encoded if template.starts_with("{+") => encoded.replace("%2F", "/"),
                 encoded => encoded,
-            });
+            };
+            segments.push(segment + suffix(template));
         }
         segments.join("/")
     }

@@ -8,6 +8,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::contained;
+use holdfast_onnx::prove_independent_rows;
 use holdfast_tensor::{Model, ModelError, Named, Runtime, Spec, Tensor};
 use std::sync::Arc;
 
@@ -71,6 +72,8 @@ impl Upload {
 pub(crate) struct Admitted {
     /// The version, with no number assigned yet.
     pub version: Version,
+    /// The ONNX file to store.
+    pub file: Bytes,
     pub model: Box<dyn Model>,
     pub sample: Option<Bytes>,
     pub notes: Vec<String>,
@@ -91,7 +94,9 @@ impl Runtimes {
     }
 
     /// Loads the file of a version, and runs it once.
-    pub fn warm(&self, version: &Version, file: &[u8]) -> Result<Box<dyn Model>, String> {
+    pub fn warm(&self, version: &mut Version, file: &[u8]) -> Result<Box<dyn Model>, String> {
+        // Earlier releases enabled batching without this proof.
+        version.is_batched &= prove_independent_rows(file).is_ok();
         let model = load(self.named(&version.runtime)?, file).map_err(|error| error.to_string())?;
         // Some models reject synthetic inputs, but are still served.
         let _ = try_made_up(&*model);
@@ -105,7 +110,9 @@ impl Runtimes {
         };
         let mut reasons = Vec::new();
         for runtime in candidates {
-            match load(runtime, &upload.file) {
+            match load(runtime, &upload.file)
+                .and_then(|model| runtime.check(&upload.file).map(|()| model))
+            {
                 Ok(model) => return Ok((runtime, model)),
                 Err(error) => reasons.push(format!("{}: {error}", runtime.name())),
             }
@@ -128,10 +135,16 @@ impl Runtimes {
         mut upload: Upload,
         heritage: Option<Heritage>,
     ) -> Result<Admitted, String> {
+        let mut notes = Vec::new();
+        if let Some(converted) =
+            holdfast_boosters::convert(&upload.file).map_err(|error| error.to_string())?
+        {
+            (upload.file, notes) = (converted.onnx.into(), converted.notes);
+        }
         let description =
             holdfast_onnx::describe(&upload.file).map_err(|error| error.to_string())?;
         let (runtime, model) = self.choose(&upload)?;
-        let (signature, mut notes) = (model.signature().clone(), Vec::new());
+        let signature = model.signature().clone();
         if let Some(names) = description
             .metadata
             .get("feature_names")
@@ -173,7 +186,7 @@ impl Runtimes {
         }
         let tried = tried.map_or_else(|| try_made_up(&*model), Ok);
         let batched = match &tried {
-            Ok(inputs) => check_rows(&*model, inputs, runtime.is_exact()),
+            Ok(inputs) => check_rows(&*model, &upload.file, inputs, runtime.is_exact()),
             Err(why) => Err(format!(
                 "the model fails on synthetic inputs ({why}); provide golden inputs with two rows to test batching"
             )),
@@ -201,6 +214,7 @@ impl Runtimes {
         };
         Ok(Admitted {
             version,
+            file: upload.file,
             model,
             sample,
             notes,
@@ -280,8 +294,14 @@ fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, String> {
     Ok(bytes.into())
 }
 
-/// Checks that the outputs of a row do not depend on the other rows of its batch.
-fn check_rows(model: &dyn Model, inputs: &[Tensor], is_exact: bool) -> Result<(), String> {
+/// Proves from the graph that the outputs of a row do not depend on the other rows of its batch, and confirms that the
+/// runtime agrees.
+fn check_rows(
+    model: &dyn Model,
+    file: &[u8],
+    inputs: &[Tensor],
+    is_exact: bool,
+) -> Result<(), String> {
     if let Some(fixed) = model
         .signature()
         .inputs
@@ -290,6 +310,7 @@ fn check_rows(model: &dyn Model, inputs: &[Tensor], is_exact: bool) -> Result<()
     {
         return Err(format!("the first dimension of {fixed} is not dynamic"));
     }
+    prove_independent_rows(file)?;
     let rows = rows_of(inputs).ok_or("the inputs have no rows")?.min(4);
     let cut = |from, to| Vec::from_iter(inputs.iter().map(|input| input.slice(from..to)));
     let alone: Vec<_> = (0..rows)

@@ -225,7 +225,7 @@ impl ModelCache {
             ))
         };
         let loaded = slot.get_or_try_init(async || {
-            let (began, version) = (host.now(), self.store.version(name, number).await?);
+            let (began, mut version) = (host.now(), self.store.version(name, number).await?);
             self.runtimes.named(&version.runtime).map_err(|why| unloadable(&why))?;
             if !self.reserve(name, &version) {
                 return Err(unloadable("the loaded models would exceed models.loaded_bytes; unload one, or raise the limit"));
@@ -236,7 +236,7 @@ impl ModelCache {
                 host.sleep(self.load_time).await;
             }
             let runtimes = self.runtimes.clone();
-            let (model, version) = host.blocking(move |_| (runtimes.warm(&version, &file), version)).await;
+            let (model, version) = host.blocking(move |_| (runtimes.warm(&mut version, &file), version)).await;
             let model = model.map_err(|why| unloadable(&why))?;
             tracing::info!(model = name, version = number, took = ?host.now().since(began), "model version loaded");
             Ok(self.ready(name, version, model))

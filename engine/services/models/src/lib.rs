@@ -15,6 +15,7 @@ mod cache;
 mod compat;
 mod config;
 mod entry;
+mod inputs;
 mod journal;
 mod launch;
 mod lifecycle;

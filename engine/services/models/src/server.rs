@@ -332,10 +332,10 @@ impl Server {
         number: u64,
     ) -> Result<(Changed, bool), Problem> {
         check_name("a model", name)?;
-        let file = upload.file.clone();
         let store = self.store();
         let Admitted {
             mut version,
+            file,
             model,
             sample,
             notes,
@@ -459,7 +459,8 @@ impl Server {
         options: &RequestOptions,
     ) -> Result<Reply, Problem> {
         let (model, signature) = (&served.model, &runner.version.signature);
-        let inputs = Arc::new(signature.arrange(request.inputs).map_err(mismatch)?);
+        let inputs =
+            Arc::new(crate::inputs::arrange(&runner.version, request.inputs).map_err(mismatch)?);
         let wanted = request
             .outputs
             .into_iter()

@@ -92,8 +92,8 @@ class Life(Case):
 
     def test_a_version_that_cannot_run_gets_no_traffic(self):
         self.serve()
-        # rten loads a pool without strides, and fails when it runs. The last bytes are the attribute's type, INTS.
-        kernel = field(5, field(1, "kernel_shape") + field(8, 1) * 2 + b"\xa0\x01\x07")
+        # rten loads a pool whose window has too few dimensions, and fails when it runs. The last bytes are the attribute's type, INTS.
+        kernel = field(5, field(1, "kernel_shape") + field(8, 1) + b"\xa0\x01\x07")
         for name, side in ("fixed", 2), ("open", "S"):
             (self.folder / f"{name}-good.onnx").write_bytes(network("Relu", side))
             (self.folder / f"{name}-bad.onnx").write_bytes(network("AveragePool", side, kernel))

@@ -28,3 +28,18 @@ fn a_node_without_a_versions_runtime_says_so() {
 fn versions_are_checked_routed_watched_and_kept() {
     SCRIPTS.run("life.Life", &[], &["curl"], None);
 }
+
+const ORACLES: Scripts = Scripts {
+    clients: "HOLDFAST_MODEL_ORACLES",
+    ..SCRIPTS
+};
+
+#[test]
+fn the_standards_operator_tests_are_right_or_rejected() {
+    ORACLES.run("operator_suite", &[], &[], None);
+}
+
+#[test]
+fn native_files_predict_as_in_their_libraries() {
+    ORACLES.run("native_files", &[], &[], None);
+}

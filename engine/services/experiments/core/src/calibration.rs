@@ -408,6 +408,10 @@ mod tests {
                 let daily: Vec<Report> = LOOKS.map(|day| rows.report(&design, day)).collect();
                 let expected = daily.iter().any(|report| case.alarms(report));
                 assert_eq!(case.ever_alarms(&design, &rows), expected, "{}", case.name);
+                // Finding an undeclared change stratifies the earlier looks too, so these cases check every day.
+                if case.ramp.is_some() && case.plan[0] != DECLARED {
+                    continue;
+                }
                 let all = &daily[daily.len() - 1].metrics[0].comparisons[0].looks;
                 for report in &daily {
                     let known = &report.metrics[0].comparisons[0].looks;

@@ -8,7 +8,7 @@ use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use clap::{Args, Subcommand};
 use holdfast_cli::{
     Connection, Failure, finish,
-    os::files::read_input,
+    os::files::{read_input, real_path},
     print_json,
     upload::{about, post},
 };
@@ -22,7 +22,7 @@ use holdfast_tensor::Named;
 use serde_json::value::RawValue;
 use std::{
     io::{self, Write},
-    path::{Path, PathBuf},
+    path::{Component, Path, PathBuf},
     process::ExitCode,
 };
 
@@ -36,12 +36,12 @@ pub enum Models {
     Predict(predict::Predict),
 }
 
-/// Validate an ONNX file and serve it as the model's next version, at /v2/models/NAME/infer
+/// Validate a model file and serve it as the model's next version, at /v2/models/NAME/infer
 #[derive(Debug, Args)]
 pub struct Add {
     /// Model name; the model is created with its first version
     name: String,
-    /// ONNX file; `-` reads standard input
+    /// ONNX, XGBoost (JSON or UBJSON) or LightGBM (text) file; `-` reads standard input
     file: PathBuf,
     /// JSON file with `inputs` and the expected `outputs`, in the format of an inference request and response
     #[arg(long, value_name = "FILE")]
@@ -85,6 +85,30 @@ impl Models {
 
 fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     read_input(file, MAX_FILE_BYTES).map_err(|error| about(file, error))
+}
+
+/// Reads a model file, with the external weights that it names.
+fn read_model(file: &Path) -> Result<Vec<u8>, Failure> {
+    let mut external = |location: &str| {
+        let (location, folder) = (
+            Path::new(location),
+            file.parent().filter(|_| real_path(file).is_some()),
+        );
+        let is_inside = location
+            .components()
+            .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+        let path = folder
+            .filter(|_| is_inside)
+            .map(|folder| folder.join(location));
+        let path = path
+            .and_then(|path| real_path(&path))
+            .ok_or("it must be a file in the model's directory")?;
+        read_input(&path, MAX_FILE_BYTES).map_err(|error| error.to_string())
+    };
+    let model = read(file)?;
+    let inlined =
+        holdfast_onnx::inline_external_data(&model, MAX_FILE_BYTES as usize, &mut external);
+    Ok(inlined.map_err(|why| about(file, why))?.unwrap_or(model))
 }
 
 fn examples(inputs: &[Named], outputs: &[Named]) -> Box<RawValue> {
@@ -142,7 +166,16 @@ impl Add {
         columns: &mut Vec<String>,
     ) -> Result<Vec<Named>, Failure> {
         const SAMPLE_ROWS: usize = 1_000;
+        let converted = holdfast_boosters::convert(onnx).map_err(|why| about(&self.file, why))?;
+        let onnx = converted.as_ref().map_or(onnx, |converted| &converted.onnx);
         let described = holdfast_onnx::describe(onnx).map_err(|why| about(&self.file, why))?;
+        if let Some(names) = described
+            .metadata
+            .get("feature_names")
+            .filter(|_| columns.is_empty())
+        {
+            *columns = serde_json::from_str(names).unwrap_or_default();
+        }
         let read = holdfast_predict::read_sample(file, &described.signature, columns, SAMPLE_ROWS);
         let tensors;
         (tensors, *columns) = read.map_err(|error| Failure::Incomplete(error.0))?;
@@ -200,7 +233,7 @@ impl Add {
             ("runtime", self.runtime.as_deref()),
             ("tolerance", self.tolerance.as_deref()),
         ];
-        let (mut body, mut media_type) = (read(&self.file)?, None);
+        let (mut body, mut media_type) = (read_model(&self.file)?, None);
         if self.golden.is_some() || self.sample.is_some() || !self.columns.is_empty() {
             let known = self.live_columns(host, connection).await?;
             body = serde_json::to_vec(&self.package(&body, &known)?).expect("a package encodes");

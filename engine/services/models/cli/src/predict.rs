@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use clap::Args;
+use holdfast_api::ProblemKind;
 use holdfast_cli::{Connection, Failure, print_json, progress::Progress};
 use holdfast_client::{Call, Client, Effect};
 use holdfast_host::{
@@ -13,7 +14,7 @@ use holdfast_inference::{
     rest::{HEADER_LENGTH, read_reply, write_request},
 };
 use holdfast_models::api::{Get, Named, Shown};
-use holdfast_predict::{Job, Served};
+use holdfast_predict::{Job, RequestError, Served};
 use holdfast_tensor::Tensor;
 use http::{HeaderName, Method};
 use serde::de::IgnoredAny;
@@ -194,7 +195,10 @@ async fn drive(
     job: Job,
     served: &Served,
 ) -> Result<holdfast_predict::Progress, Failure> {
-    let (calls, mut asked) = mpsc::channel::<(Vec<Tensor>, oneshot::Sender<Vec<Tensor>>)>(1);
+    let (calls, mut asked) = mpsc::channel::<(
+        Vec<Tensor>,
+        oneshot::Sender<Result<Vec<Tensor>, RequestError>>,
+    )>(1);
     let (own, mut progress) = (
         served.clone(),
         Progress::every(host, Duration::from_secs(2)),
@@ -204,12 +208,12 @@ async fn drive(
             let (reply, outputs) = oneshot::channel();
             calls
                 .blocking_send((inputs, reply))
-                .map_err(|error| error.to_string())?;
+                .map_err(|error| RequestError::Failed(error.to_string()))?;
             outputs
                 .blocking_recv()
-                .map_err(|_| "no response from the server".to_owned())
+                .map_err(|_| RequestError::Failed("no response from the server".to_owned()))?
         };
-        job.run(&own, &mut predict, &mut |done| {
+        job.run_isolating(&own, &mut predict, &mut |done| {
             progress.tell(format_args!("{} rows", done.rows))
         })
     });
@@ -217,7 +221,12 @@ async fn drive(
     let answer = async {
         while let Some((inputs, reply)) = asked.recv().await {
             match ask(client, served, inputs).await {
-                Ok(outputs) => drop(reply.send(outputs)),
+                Ok(outputs) => drop(reply.send(Ok(outputs))),
+                Err(Failure::Client(error))
+                    if error.problem_kind() == Some(ProblemKind::BadRequest) =>
+                {
+                    drop(reply.send(Err(RequestError::Rejected(error.to_string()))));
+                }
                 Err(error) => failure = Some(error),
             }
         }

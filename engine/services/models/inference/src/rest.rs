@@ -5,11 +5,13 @@
 
 mod cursor;
 mod elements;
+mod instances;
 mod number;
 mod read;
 mod tensor;
 mod write;
 
+pub use instances::{predictions_json, read_instances};
 pub use read::{read_examples, read_reply, read_request};
 pub use write::{tensor_json, write_reply, write_request};
 

@@ -93,6 +93,11 @@ fn declared(value: Message) -> Result<Known, ModelError> {
     Ok(known)
 }
 
+/// Returns the element type in the declaration of an input or output.
+pub(crate) fn declared_type(value: Message) -> Option<DataType> {
+    declared(value).ok()?.datatype
+}
+
 /// Infers a node's outputs, for the operators that converters put at the end of a model.
 ///
 /// `counts` has the number of elements of each initializer.

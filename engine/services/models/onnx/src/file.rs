@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// The domain of the classical machine learning operators.
 pub const ML: &str = "ai.onnx.ml";
 /// The maximum nesting depth of subgraphs.
-const MAX_NESTING: usize = 32;
+pub const MAX_NESTING: usize = 32;
 /// The maximum total number of nodes, names, attributes and tensors in a file.
 const MAX_ENTRIES: usize = 1 << 21;
 /// The maximum length of a node name in messages. Longer names are truncated.
@@ -20,60 +20,77 @@ const MAX_SHOWN_NAME: usize = 200;
 
 /// A model.
 pub struct File<'a> {
-    pub producer: String,
-    pub metadata: BTreeMap<String, String>,
+    pub(crate) message: Message<'a>,
+    pub(crate) producer: String,
+    pub(crate) metadata: BTreeMap<String, String>,
     /// The operator set version of the default domain.
     pub opset: i64,
+    /// The main graph.
     pub graph: Graph<'a>,
 }
 
 /// A graph's nodes, initializers, inputs and outputs.
 pub struct Graph<'a> {
+    pub(crate) message: Message<'a>,
+    /// The nodes, each after those that it reads.
     pub nodes: Vec<Node<'a>>,
-    pub initializers: BTreeMap<&'a str, Message<'a>>,
-    pub has_sparse_initializers: bool,
+    pub(crate) initializers: BTreeMap<&'a str, Message<'a>>,
+    pub(crate) has_sparse_initializers: bool,
     /// The declared inputs, excluding initializers.
-    pub inputs: Vec<(&'a str, Message<'a>)>,
-    pub outputs: Vec<(&'a str, Message<'a>)>,
+    pub(crate) inputs: Vec<(&'a str, Message<'a>)>,
+    pub(crate) outputs: Vec<(&'a str, Message<'a>)>,
 }
 
 /// A graph node: one application of an operator.
 pub struct Node<'a> {
+    pub(crate) message: Message<'a>,
+    /// The operator's name within its domain.
     pub operator: &'a str,
     /// Empty for the default domain.
     pub domain: &'a str,
     name: &'a str,
     place: usize,
-    /// An empty name denotes an omitted input or output.
+    /// The values that it reads. An empty name denotes an omitted input.
     pub inputs: Vec<&'a str>,
+    /// The values that it computes. An empty name denotes an omitted output.
     pub outputs: Vec<&'a str>,
-    attributes: BTreeMap<&'a str, Message<'a>>,
+    pub(crate) attributes: BTreeMap<&'a str, Message<'a>>,
+    /// The graphs in its attributes.
     pub subgraphs: Vec<Graph<'a>>,
 }
 
+/// The ONNX code of each element type.
+const CODES: [(i64, DataType); 14] = {
+    use DataType as T;
+    [
+        (1, T::F32),
+        (2, T::U8),
+        (3, T::I8),
+        (4, T::U16),
+        (5, T::I16),
+        (6, T::I32),
+        (7, T::I64),
+        (8, T::Bytes),
+        (9, T::Bool),
+        (10, T::F16),
+        (11, T::F64),
+        (12, T::U32),
+        (13, T::U64),
+        (16, T::BF16),
+    ]
+};
+
 /// Returns the data type for an ONNX element type code.
 pub fn datatype(code: i64) -> Result<DataType, ModelError> {
-    use DataType as T;
-    Ok(match code {
-        1 => T::F32,
-        2 => T::U8,
-        3 => T::I8,
-        4 => T::U16,
-        5 => T::I16,
-        6 => T::I32,
-        7 => T::I64,
-        8 => T::Bytes,
-        9 => T::Bool,
-        10 => T::F16,
-        11 => T::F64,
-        12 => T::U32,
-        13 => T::U64,
-        16 => T::BF16,
-        _ => {
-            let why = format!("ONNX element type {code} is not supported");
-            return Err(ModelError::Unsupported(why));
-        }
-    })
+    let found = CODES.iter().find(|(known, _)| *known == code);
+    let why = || format!("ONNX element type {code} is not supported");
+    Ok(found.ok_or_else(|| ModelError::Unsupported(why()))?.1)
+}
+
+/// Returns the ONNX code of a data type.
+pub fn code(datatype: DataType) -> i64 {
+    let found = CODES.iter().find(|(_, known)| *known == datatype);
+    found.expect("every type has a code").0
 }
 
 /// Copies a tensor out of the file.
@@ -152,6 +169,7 @@ impl Reader {
         let mut inputs = self.named(graph, 11, 1)?;
         inputs.retain(|(name, _)| !initializers.contains_key(name));
         Ok(Graph {
+            message: graph,
             nodes,
             initializers,
             has_sparse_initializers: graph.bytes(15).is_some(),
@@ -178,6 +196,7 @@ impl Reader {
         }
         let domain = node.text(7)?;
         Ok(Node {
+            message: node,
             operator: node.text(4)?,
             domain: if domain == "ai.onnx" { "" } else { domain },
             name: node.text(3)?,
@@ -195,8 +214,8 @@ fn refuse_external(stored: Message) -> Result<(), ModelError> {
         return Ok(());
     }
     Err(ModelError::Unsupported(format!(
-        "tensor `{}` is stored as external data in another file; save the model in one file with \
-         `onnx.save(onnx.load(path), new_path)`, or export it from PyTorch with `external_data=False`",
+        "tensor `{}` is stored as external data in another file; add the model with `engine models add NAME FILE`, \
+         which reads that file too, or save it in one file with `onnx.save(onnx.load(path), new_path)`",
         stored.text(8)?
     )))
 }
@@ -228,6 +247,7 @@ impl<'a> File<'a> {
         }
         let producer = format!("{} {}", lossy(model, 2), lossy(model, 3));
         Ok(File {
+            message: model,
             producer: producer.trim().to_owned(),
             metadata,
             opset: default.filter_map(|set| set.1.int(2)).max().unwrap_or(1),
@@ -301,6 +321,11 @@ impl<'a> Node<'a> {
     /// Returns a string list attribute.
     pub fn texts(&self, name: &str) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         self.attribute(name).all(9)
+    }
+
+    /// Returns a tensor attribute without decoding it.
+    pub(crate) fn stored_tensor(&self, name: &str) -> Option<Message<'a>> {
+        self.attribute(name).message(5).ok()?
     }
 
     /// Returns a tensor attribute.

@@ -16,6 +16,7 @@ fn mentions(file: &[u8], word: &str) -> bool {
 /// Returns the file's likely format, and the tool that converts it.
 fn recognise(file: &[u8]) -> Option<(&'static str, &'static str)> {
     const ANY: &str = "the exporter of the library that trained it";
+    const ADD: &str = "`engine models add`, which takes the output of `save_model`";
     let has = |word| mentions(file, word);
     Some(match file {
         [b'P', b'K', 3, 4, ..] if has("data.pkl") => ("a PyTorch zip file", "torch.onnx.export"),
@@ -30,11 +31,11 @@ fn recognise(file: &[u8]) -> Option<(&'static str, &'static str)> {
         [b'G', b'G', b'U', b'F', ..] => ("a GGUF file", ANY),
         [_, _, _, _, b'T', b'F', b'L', b'3', ..] => ("a TensorFlow Lite model", "tf2onnx"),
         [_, _, _, _, 0, 0, 0, 0, b'{', ..] => ("a safetensors file, which holds only weights", ANY),
-        [b't', b'r', b'e', b'e', b'\n' | b'\r', ..] => ("a LightGBM text model", "onnxmltools"),
+        [b't', b'r', b'e', b'e', b'\n' | b'\r', ..] => ("a LightGBM text model", ADD),
         [8, 1, 0x12, ..] if Message::new(file).is_ok() => ("a TensorFlow SavedModel", "tf2onnx"),
         _ => match file.trim_ascii_start() {
-            [b'{', b'L', ..] if has("learner") => ("an XGBoost model in UBJSON", "onnxmltools"),
-            [b'{', ..] if has("\"learner\"") => ("an XGBoost model in JSON", "onnxmltools"),
+            [b'{', b'L', ..] if has("learner") => ("an XGBoost model in UBJSON", ADD),
+            [b'{', ..] if has("\"learner\"") => ("an XGBoost model in JSON", ADD),
             [b'{' | b'[', ..] => ("JSON", ANY),
             [b'<', ..] => ("HTML or XML", ANY),
             _ => return None,

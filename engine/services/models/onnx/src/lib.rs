@@ -2,7 +2,10 @@
 //!
 //! [`describe`] reports the inputs, outputs and operators of any ONNX file. [`Exact`] compiles a file into a plan of
 //! steps and runs it. A row's result depends neither on the processor nor on the other rows of its batch.
+//!
+//! [`File`] and [`Writer`] serve other runtimes and converters, which inspect, rewrite and create graphs.
 
+mod analysis;
 mod budget;
 mod dense;
 mod describe;
@@ -17,7 +20,11 @@ mod ops;
 mod plan;
 mod values;
 mod wire;
+mod write;
 
+pub use analysis::{Fact, prove_independent_rows};
 pub use describe::{Description, describe};
 pub use exact::Exact;
+pub use file::{File, Graph, Node};
 pub use mutant::Mutant;
+pub use write::{Attribute, Writer, inline_external_data};

@@ -47,6 +47,47 @@ impl<'a> Message<'a> {
         Ok(Message(bytes))
     }
 
+    /// Returns the encoded message.
+    pub fn encoded(self) -> &'a [u8] {
+        self.0
+    }
+
+    /// Yields each field with its number and its encoding.
+    fn encoded_fields(self) -> impl Iterator<Item = (u64, Field<'a>, &'a [u8])> {
+        let mut rest = self.0;
+        std::iter::from_fn(move || {
+            let before = rest;
+            let (number, value) = field(&mut rest)?;
+            Some((number, value, &before[..before.len() - rest.len()]))
+        })
+    }
+
+    /// Appends all fields but those with these numbers.
+    pub fn copy_except(self, numbers: &[u64], out: &mut Vec<u8>) {
+        let kept = self
+            .encoded_fields()
+            .filter(|field| !numbers.contains(&field.0));
+        kept.for_each(|(_, _, encoded)| out.extend(encoded));
+    }
+
+    /// Returns a copy in which each message in the field `number` is replaced.
+    pub fn map(
+        self,
+        number: u64,
+        replace: &mut dyn FnMut(Message<'a>) -> Result<Vec<u8>, ModelError>,
+    ) -> Result<Vec<u8>, ModelError> {
+        let mut out = Vec::new();
+        for (found, value, encoded) in self.encoded_fields() {
+            match value {
+                Field::Bytes(bytes) if found == number => {
+                    put_bytes(&mut out, number, replace(Message::new(bytes)?)?)
+                }
+                _ => out.extend(encoded),
+            }
+        }
+        Ok(out)
+    }
+
     fn fields(self, number: u64) -> impl Iterator<Item = Field<'a>> {
         let mut rest = self.0;
         std::iter::from_fn(move || field(&mut rest))
@@ -106,4 +147,17 @@ impl<'a> Message<'a> {
         self.all(number).for_each(|part| all.extend(part));
         all
     }
+}
+
+/// Appends an integer field.
+pub fn put_int(out: &mut Vec<u8>, number: u64, value: i64) {
+    varint::write(out, number << 3);
+    varint::write(out, value as u64);
+}
+
+/// Appends a string, bytes or message field.
+pub fn put_bytes(out: &mut Vec<u8>, number: u64, content: impl AsRef<[u8]>) {
+    varint::write(out, number << 3 | 2);
+    varint::write(out, content.as_ref().len() as u64);
+    out.extend(content.as_ref());
 }

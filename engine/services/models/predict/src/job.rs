@@ -1,7 +1,7 @@
 //! The steps of a job: validate, resume, run inference, write the output.
 
 use crate::{
-    At, Error, Job, Progress, Result, Served,
+    At, Error, Job, Progress, RequestError, Result, Served,
     checkpoint::{self, Answer, Checkpoint, Entries, Entry, Identity},
     features::{self, Feed},
     files,
@@ -18,7 +18,7 @@ const CALL_BYTES: usize = (4 << 20) - (64 << 10);
 /// The maximum number of bad rows that are buffered for one request.
 const MAX_BAD: usize = 10_000;
 
-type Predict<'a> = &'a mut dyn FnMut(Vec<Tensor>) -> Result<Vec<Tensor>, String>;
+type Predict<'a> = &'a mut dyn FnMut(Vec<Tensor>) -> Result<Vec<Tensor>, RequestError>;
 
 /// The counters and output widths of the results so far.
 struct Tally {
@@ -110,6 +110,20 @@ impl Job {
         &self,
         model: &Served,
         predict: &mut dyn FnMut(Vec<Tensor>) -> Result<Vec<Tensor>, String>,
+        progress: &mut dyn FnMut(&Progress),
+    ) -> Result<Progress, Error> {
+        self.run_isolating(
+            model,
+            &mut |inputs| predict(inputs).map_err(RequestError::Failed),
+            progress,
+        )
+    }
+
+    /// As [`Job::run`], but finds the rows that the model rejects, and treats them as bad rows.
+    pub fn run_isolating(
+        &self,
+        model: &Served,
+        predict: &mut dyn FnMut(Vec<Tensor>) -> Result<Vec<Tensor>, RequestError>,
         progress: &mut dyn FnMut(&Progress),
     ) -> Result<Progress, Error> {
         let format = self.check()?;
@@ -313,7 +327,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Sends one request, and appends its result to the checkpoint.
+    /// Sends the gathered rows, and appends the result to the checkpoint. Rejected rows are found by bisection.
     fn ask(
         &mut self,
         gatherer: &mut Gatherer<'_>,
@@ -333,14 +347,49 @@ impl Run<'_> {
             } else {
                 ""
             };
-            let tensors = predict(gatherer.take()).map_err(|why| format!("{place}: {why}{advice}"));
-            answer.outputs = raw_outputs(
-                &self.model.signature.outputs,
-                &tensors.at(&self.job.input)?,
-                good,
-            )
-            .map_err(|why| format!("{place}: {why}"))
-            .at(&self.job.input)?;
+            let is_bad = |at: &usize| answer.bad.binary_search_by_key(at, |(at, _)| *at).is_ok();
+            let positions = Vec::from_iter((0..answer.rows).filter(|at| !is_bad(at)));
+            let mut pending = vec![(&positions[..], gatherer.take())];
+            while let Some((positions, inputs)) = pending.pop() {
+                let (rows, half) = (positions.len(), positions.len() / 2);
+                match predict(inputs.clone()) {
+                    Ok(tensors) => append_outputs(
+                        &mut answer.outputs,
+                        &self.model.signature.outputs,
+                        &tensors,
+                        rows,
+                    )
+                    .map_err(|why| format!("{place}: {why}"))
+                    .at(&self.job.input)?,
+                    Err(RequestError::Failed(why)) => {
+                        return Err(Error::at(
+                            &self.job.input,
+                            format!("{place}: {why}{advice}"),
+                        ));
+                    }
+                    Err(RequestError::Rejected(_)) if rows > 1 => {
+                        pending.extend([half..rows, 0..half].map(|part| {
+                            let inputs = inputs
+                                .iter()
+                                .map(|input| input.slice(part.clone()))
+                                .collect();
+                            (&positions[part], inputs)
+                        }))
+                    }
+                    Err(RequestError::Rejected(why)) if self.job.skip_bad_rows => {
+                        answer.bad.push((positions[0], why))
+                    }
+                    Err(RequestError::Rejected(why)) => {
+                        self.is_resumable = false;
+                        let row = done + positions[0] as u64 + 1;
+                        return Err(Error::at(
+                            &self.job.input,
+                            format!("row {row}: {why}; correct the row, or pass --skip-bad-rows"),
+                        ));
+                    }
+                }
+            }
+            answer.bad.sort();
         }
         self.tally.add(&answer, self.model);
         self.checkpoint.append(&Entry::Answer(answer))?;
@@ -349,12 +398,13 @@ impl Run<'_> {
     }
 }
 
-/// Checks that the model returned outputs for every row, and converts them to the checkpoint format.
-fn raw_outputs(
+/// Checks that the model returned outputs for every row, and appends them in the checkpoint format.
+fn append_outputs(
+    outputs: &mut Vec<(usize, Vec<u8>)>,
     specs: &[Spec],
     tensors: &[Tensor],
     rows: usize,
-) -> Result<Vec<(usize, Vec<u8>)>, String> {
+) -> Result<(), String> {
     if tensors.len() != specs.len() {
         return Err(format!(
             "the model returned {} outputs instead of {}",
@@ -362,7 +412,7 @@ fn raw_outputs(
             specs.len()
         ));
     }
-    let raw = |(spec, tensor): (&Spec, &Tensor)| {
+    for (at, (spec, tensor)) in specs.iter().zip(tensors).enumerate() {
         if tensor.datatype() != spec.datatype {
             return Err(format!(
                 "the model returned {} for output {spec}",
@@ -376,9 +426,15 @@ fn raw_outputs(
                 tensor.shape()
             ));
         }
-        let mut raw = Vec::new();
-        tensor.data().write_raw(&mut raw);
-        Ok((tensor.data().len() / rows, raw))
-    };
-    specs.iter().zip(tensors).map(raw).collect()
+        let width = tensor.data().len() / rows;
+        outputs.extend((at == outputs.len()).then(|| (width, Vec::new())));
+        if outputs[at].0 != width {
+            return Err(format!(
+                "output `{}` differs in size between rows; send one row per request",
+                spec.name
+            ));
+        }
+        tensor.data().write_raw(&mut outputs[at].1);
+    }
+    Ok(())
 }

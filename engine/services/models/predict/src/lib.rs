@@ -39,6 +39,16 @@ pub struct Served {
     pub columns: Vec<String>,
 }
 
+/// The reason why a request for some rows has no outputs.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum RequestError {
+    /// The model rejects at least one of the rows, so a retry cannot succeed.
+    Rejected(String),
+    /// Any other error.
+    Failed(String),
+}
+
 /// A file to run through a model.
 #[derive(Clone, Debug)]
 pub struct Job {

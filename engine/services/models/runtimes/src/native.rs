@@ -1,20 +1,25 @@
 //! The built-in runtime.
 
+mod forms;
+mod graph;
+mod rewrite;
 mod values;
 
 use crate::{guard::guarded, operator::Lacking, pool::IdlePool};
-use holdfast_onnx::{Description, describe};
+use graph::Facts;
+use holdfast_onnx::{Description, File, describe};
 use holdfast_tensor::{Failed, Model, ModelError, Runtime, Signature, Spec, Tensor};
-use rten::{LoadError, LoadErrorKind, ModelOptions, NodeId, RunOptions, ThreadPool};
+use rten::{LoadError, LoadErrorKind, ModelOptions, NodeId, RunOptions, ThreadPool, Value};
+use rten_tensor::AsView as _;
 use std::sync::Arc;
 
 const NAME: &str = "rten";
 
 /// Runs neural networks with the rten crate, which needs no external library.
 ///
-/// rten computes INT64 and BOOL as 32-bit integers, and FP64 and FP16 as 32-bit floats. Out-of-range inputs fail, but
-/// integers that overflow 32 bits inside the model wrap around, and a cast from float to BOOL truncates first. It
-/// supports neither strings nor the `ai.onnx.ml` operators.
+/// rten computes INT64 and BOOL as 32-bit integers, and FP64 and FP16 as 32-bit floats. A run fails if an input or an
+/// integer result does not fit, and [`Runtime::check`] rejects models that need FP64. It supports neither strings nor
+/// the `ai.onnx.ml` operators.
 pub struct Rten {
     pools: Arc<Pools>,
 }
@@ -37,8 +42,19 @@ impl Rten {
     }
 
     fn prepare(&self, file: &[u8], description: Description) -> Result<Network, ModelError> {
+        let (file, mut watched) = (File::read(file)?, Vec::new());
+        let facts = Facts::of(&file)?;
+        let file = file.rewrite(&mut |node, out| {
+            if facts.may_overflow(node) && !out.is_subgraph() {
+                let title = format!("node {} ({})", node.title(), node.operator);
+                watched.push((rewrite::watch_magnitude(node, out), title));
+            }
+            rewrite::replace(node, &facts, out).is_some()
+        })?;
+        let (magnitudes, watched): (Vec<_>, _) = watched.into_iter().unzip();
+
         let mut options = ModelOptions::with_all_ops();
-        let model = options.prepack_weights(true).load(file.to_vec());
+        let model = options.prepack_weights(true).load(file);
         let model = model.map_err(|error| load_error(&error, &description))?;
         let signature = description.signature;
         let nodes = |specs: &[Spec]| -> Result<Vec<NodeId>, ModelError> {
@@ -46,7 +62,8 @@ impl Rten {
         };
         Ok(Network {
             inputs: nodes(&signature.inputs)?,
-            outputs: nodes(&signature.outputs)?,
+            outputs: [nodes(&signature.outputs)?, nodes(&magnitudes)?].concat(),
+            watched,
             model,
             signature,
             pools: self.pools.clone(),
@@ -65,6 +82,10 @@ impl Runtime for Rten {
             self.prepare(file, description)
         })?;
         Ok(Box::new(network))
+    }
+
+    fn check(&self, file: &[u8]) -> Result<(), ModelError> {
+        forms::check(&File::read(file)?)
     }
 }
 
@@ -111,7 +132,10 @@ struct Network {
     model: rten::Model,
     signature: Signature,
     inputs: Vec<NodeId>,
+    /// The outputs of the signature, then the largest result of each watched node.
     outputs: Vec<NodeId>,
+    /// The nodes whose integer results may overflow.
+    watched: Vec<String>,
     pools: Arc<Pools>,
 }
 
@@ -123,7 +147,16 @@ impl Network {
             .collect::<Result<_, Failed>>()?;
         let options = RunOptions::default().with_thread_pool(Some(pool));
         let results = self.model.run(given, &self.outputs, Some(options));
-        let results = results.map_err(|error| Failed(error.to_string()))?;
+        let mut results = results.map_err(|error| Failed(error.to_string()))?;
+        let magnitudes = results.split_off(self.signature.outputs.len());
+        for (magnitude, node) in magnitudes.into_iter().zip(&self.watched) {
+            if matches!(magnitude, Value::FloatTensor(all) if all.iter().any(|one| *one >= i32::MAX as f32))
+            {
+                return Err(Failed(format!(
+                    "a result of {node} does not fit the 32 bits that rten uses for INT64"
+                )));
+            }
+        }
         (self.signature.outputs.iter().zip(results))
             .map(|(spec, value)| values::output(spec, value))
             .collect()

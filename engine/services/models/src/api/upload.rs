@@ -30,7 +30,7 @@ pub fn versions_path(name: &str) -> String {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Package {
-    /// The ONNX file in base64.
+    /// The model file in base64: ONNX, XGBoost or LightGBM.
     pub onnx: String,
     /// `inputs` and their expected `outputs`, as Open Inference Protocol tensors.
     pub golden: Option<Box<RawValue>>,
@@ -54,7 +54,7 @@ pub(super) const PATHS: &[Path] = &[Path {
         method: Method::POST,
         head: Head::No,
         id: "modelsAdd",
-        summary: "Validate an ONNX file, store it on all nodes, and publish it as a version",
+        summary: "Validate a model file, store it on all nodes, and publish it as a version",
         access: Access::Scope(WRITES),
         effect: Effect::Change,
         parameters: &[
@@ -88,7 +88,7 @@ pub(super) const PATHS: &[Path] = &[Path {
         request: Some(RequestBody {
             content: Content::Bytes,
             limit: BodyLimit::Stream("models.file_bytes"),
-            about: "The ONNX file or, as application/json, an object with base64-encoded `onnx` and optional `golden`, \
+            about: "The ONNX, XGBoost or LightGBM file or, as application/json, an object with base64-encoded `onnx` and optional `golden`, \
              `sample` and `columns`.",
         }),
         reply: Reply::json::<Changed>("The model and its version."),
@@ -191,13 +191,14 @@ async fn add(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         String::from_utf8_lossy(&call.path.get("name")).into_owned(),
     );
     // An ONNX file starts with the byte 8.
-    let upload = match says_json && bytes.first() != Some(&8) {
-        true => server.host.blocking(move |_| unpack(&bytes)).await?,
-        false => Upload {
-            file: bytes,
-            ..Upload::default()
-        },
-    };
+    let upload =
+        match says_json && bytes.first() != Some(&8) && !holdfast_boosters::is_native(&bytes) {
+            true => server.host.blocking(move |_| unpack(&bytes)).await?,
+            false => Upload {
+                file: bytes,
+                ..Upload::default()
+            },
+        };
     let (changed, is_replayed) = server
         .add(
             caller,

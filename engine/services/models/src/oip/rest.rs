@@ -16,7 +16,7 @@ use holdfast_api::{
 };
 use holdfast_inference::{
     grpc::{ModelStatistics, StatisticDuration, TensorMetadata},
-    rest::{HEADER_LENGTH, read_request, write_reply},
+    rest::{HEADER_LENGTH, predictions_json, read_instances, read_request, write_reply},
 };
 use holdfast_tables::Caller;
 use holdfast_tensor::{DataType, Spec};
@@ -113,6 +113,7 @@ pub(crate) const PATHS: &[Path] = paths! {
     "/v2/models/{name}/versions/{version}/config" GET ASKS, Read "inferenceConfig" config(Names::Version);
     "/v2/models/{name}/versions/{version}/stats" GET ASKS, Read "inferenceStats" stats(Names::Version);
     "/v2/models/{name}/versions/{version}/infer" POST ASKS, Read "inferenceInfer" infer(Names::Version);
+    "/v1/models/{name}:predict" POST ASKS, Read "inferencePredict" predict();
     "/v2/repository/index" POST ASKS, Read "inferenceIndex" index();
     "/v2/repository/models/{name}/load" POST CHANGES, Change "inferenceLoad" load();
     "/v2/repository/models/{name}/unload" POST CHANGES, Change "inferenceUnload" unload();
@@ -267,6 +268,25 @@ async fn infer(mut call: Call<'_>, names: Names) -> Answer {
         headers.insert(HeaderName::from_static(HEADER_LENGTH), length.into());
     }
     Ok(response)
+}
+
+/// Serves KServe's V1 protocol, which has rows instead of tensors.
+async fn predict(mut call: Call<'_>) -> Answer {
+    let (server, (name, version)) = (Server::of(call.parts)?, Names::Model.of(&call));
+    let bytes = body(
+        &mut call,
+        server.section.request_bytes,
+        "models.request_bytes",
+    )
+    .await?;
+    call.reserve(TENSOR_FACTOR * bytes.len() as u64).await?;
+    let request = server.host.blocking(move |_| read_instances(&bytes)).await;
+    let request = request.map_err(|malformed| server.unread(&name, &version, malformed))?;
+    let reply = server.infer(&name, &version, request).await?;
+    Ok(server
+        .host
+        .blocking(move |_| json_reply(&predictions_json(&reply)))
+        .await)
 }
 
 /// The body of a repository index request.

@@ -26,6 +26,13 @@ pub trait Runtime: Send + Sync {
 
     /// Loads a file, and checks that this runtime supports everything in it.
     fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, ModelError>;
+
+    /// Rejects a file that this runtime loads, but is known to fail on or to compute wrongly.
+    ///
+    /// It applies to new versions only, so that an upgrade does not take a model out of service.
+    fn check(&self, _file: &[u8]) -> Result<(), ModelError> {
+        Ok(())
+    }
 }
 
 /// An error in loading a model file.

@@ -173,6 +173,21 @@ impl<'a> Cursor<'a> {
         what: &str,
         mut member: impl FnMut(&mut Self, &str) -> Result<(), Malformed>,
     ) -> Result<(), Malformed> {
+        self.members(what, |cursor, name| {
+            if cursor.peek() == Some(b'n') && cursor.rest().starts_with(b"null") {
+                cursor.at += 4;
+                return Ok(());
+            }
+            member(cursor, name)
+        })
+    }
+
+    /// Reads an object, calling `member` with the name of each member.
+    pub fn members(
+        &mut self,
+        what: &str,
+        mut member: impl FnMut(&mut Self, &str) -> Result<(), Malformed>,
+    ) -> Result<(), Malformed> {
         if !self.eat(b'{') {
             return Err(self.expected(what));
         }
@@ -184,10 +199,7 @@ impl<'a> Cursor<'a> {
             if !self.eat(b':') {
                 return Err(self.expected("`:`"));
             }
-            match self.peek() == Some(b'n') && self.rest().starts_with(b"null") {
-                true => self.at += 4,
-                false => member(self, &name)?,
-            }
+            member(self, &name)?;
             if !self.eat(b',') {
                 return match self.eat(b'}') {
                     true => Ok(()),

@@ -138,7 +138,7 @@ fn no_inputs(unknown: Option<String>) -> Malformed {
 }
 
 /// Separates the JSON from the raw tensors after it.
-fn split(
+pub(super) fn split(
     body: &[u8],
     header_length: Option<usize>,
 ) -> Result<(Cursor<'_>, Option<&[u8]>), Malformed> {
@@ -160,7 +160,7 @@ fn split(
 }
 
 /// Checks that the JSON and the raw tensors have been fully consumed.
-fn finish(mut cursor: Cursor<'_>, raw: Option<&[u8]>) -> Result<(), Malformed> {
+pub(super) fn finish(mut cursor: Cursor<'_>, raw: Option<&[u8]>) -> Result<(), Malformed> {
     if cursor.peek().is_some() {
         return Err(cursor.expected("the end of the JSON"));
     }

@@ -71,6 +71,8 @@ pub fn function(operator: &str) -> Option<(Function, [f32; 2])> {
         "Sqrt" => |x, _, _| x.sqrt(),
         "Exp" => |x, _, _| libm::exp(x),
         "Log" => |x, _, _| libm::log(x),
+        "Expm1" => |x, _, _| libm::expm1(x),
+        "Log1p" => |x, _, _| libm::log1p(x),
         "Erf" => |x, _, _| libm::erf(x),
         "Sin" => |x, _, _| libm::sin(x),
         "Cos" => |x, _, _| libm::cos(x),

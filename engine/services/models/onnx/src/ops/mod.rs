@@ -5,6 +5,7 @@ mod elementwise;
 mod indexing;
 mod matrix;
 mod normalize;
+mod pad;
 mod scan;
 mod shapes;
 
@@ -31,6 +32,7 @@ pub fn find(operator: &str) -> Option<Builder> {
         "GatherElements" => indexing::gather_elements,
         "Slice" => indexing::slice,
         "Split" => indexing::split,
+        "Pad" => pad::pad,
         "Cast" | "CastLike" => elementwise::cast,
         "Where" => elementwise::choose,
         "Clip" => elementwise::clip,
@@ -48,7 +50,12 @@ pub fn find(operator: &str) -> Option<Builder> {
         "LayerNormalization" => normalize::layer,
         "Scan" => scan::scan,
         _ if axes::reduction(operator).is_some() => axes::reduce,
-        _ if elementwise::function(operator).is_some() => elementwise::unary,
+        _ if is_unary(operator) => elementwise::unary,
         _ => return None,
     })
+}
+
+/// Whether an operator is a function of one number, applied to each element.
+pub fn is_unary(operator: &str) -> bool {
+    elementwise::function(operator).is_some()
 }

@@ -107,22 +107,33 @@ pub fn layer(site: &Site) -> Built {
     site.input(1, Types::Floats)?;
     site.optional(2, Types::Floats)?;
     let (axis, epsilon) = (node.int("axis").unwrap_or(-1), node.float("epsilon", 1e-5));
-    Ok(Kernel::one(datatype, move |call| {
+    // The optional outputs are each lane's mean and inverse standard deviation.
+    let statistics = node.outputs.len().clamp(1, 3) - 1;
+    let types = [vec![datatype], vec![DataType::F32; statistics]].concat();
+    Ok(Kernel::many(types, move |call| {
         let x = call.input(0)?;
-        let (_, size, inner) = around(x.shape(), layout::axis(axis, x.shape().len())?);
-        let mut all = floats(x.data()).into_owned();
+        let axis = layout::axis(axis, x.shape().len())?;
+        let (_, size, inner) = around(x.shape(), axis);
+        let (mut all, mut means, mut factors) =
+            (floats(x.data()).into_owned(), Vec::new(), Vec::new());
         for lane in all.chunks_mut((size * inner).max(1)) {
             let mean = lane.iter().sum::<f64>() / lane.len() as f64;
             lane.iter_mut().for_each(|x| *x -= mean);
             let variance = lane.iter().map(|x| x * x).sum::<f64>() / lane.len() as f64;
             let factor = 1.0 / (variance + epsilon).sqrt();
             lane.iter_mut().for_each(|x| *x *= factor);
+            means.push(mean);
+            factors.push(factor);
         }
         let y = tensor(x.shape().to_vec(), from_floats(datatype, all))?;
-        let y = MULTIPLY.apply(&y, call.input(1)?, call.budget)?;
-        match call.optional(2) {
-            Some(bias) => ADD.apply(&y, bias, call.budget),
-            None => Ok(y),
+        let mut y = MULTIPLY.apply(&y, call.input(1)?, call.budget)?;
+        if let Some(bias) = call.optional(2) {
+            y = ADD.apply(&y, bias, call.budget)?;
         }
+        let mut shape = x.shape().to_vec();
+        shape[axis..].fill(1);
+        let rest = [means, factors].into_iter().take(statistics);
+        let rest = rest.map(|all| tensor(shape.clone(), from_floats(DataType::F32, all)));
+        [Ok(y)].into_iter().chain(rest).collect()
     }))
 }

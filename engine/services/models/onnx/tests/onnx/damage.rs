@@ -1,7 +1,7 @@
 //! Damaged files and odd tensors are refused or run, and never cause a panic.
 
 use crate::cases::{self, Case};
-use holdfast_onnx::{Exact, describe};
+use holdfast_onnx::{Exact, describe, prove_independent_rows};
 use holdfast_tensor::{Data, Runtime, Tensor};
 use rand::{Rng, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
@@ -44,6 +44,7 @@ fn torment(cases: &[Case], rounds: usize) -> usize {
         for _ in 0..rounds {
             let file = damage(&case.file, &mut rng);
             let described = describe(&file);
+            let _ = prove_independent_rows(&file);
             let Ok(model) = Exact::default().load(&file) else {
                 continue;
             };

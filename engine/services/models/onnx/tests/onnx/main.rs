@@ -6,4 +6,5 @@ mod cases;
 mod damage;
 mod files;
 mod references;
+mod rows;
 mod writer;

@@ -7,6 +7,7 @@
 
 mod formats;
 mod inputs;
+mod rejected;
 mod resume;
 
 use holdfast_predict::{Error, Job, Progress, Served};

@@ -5,6 +5,7 @@
 )]
 
 mod files;
+mod forms;
 mod library;
 mod load_errors;
 mod references;

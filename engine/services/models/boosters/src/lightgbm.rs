@@ -1,0 +1,218 @@
+//! Reads LightGBM's text format: blocks of `key=value` lines, first the header and then one per tree.
+
+use crate::ensemble::{CODES, Child, Ensemble, Leaf, Link, MAX_WIDTH, Split, Test, Tree, View};
+use holdfast_tensor::DataType;
+use std::{collections::BTreeMap, str::FromStr};
+
+/// The bits of a split's `decision_type`.
+const CATEGORICAL: u8 = 1;
+const DEFAULT_LEFT: u8 = 2;
+const ZERO_IS_MISSING: u8 = 4;
+const NAN_IS_MISSING: u8 = 8;
+
+#[derive(Default)]
+struct Block<'a>(BTreeMap<&'a str, &'a str>);
+
+impl Block<'_> {
+    /// Returns a list that must have `count` items. An empty one may be absent.
+    fn list<T: FromStr>(&self, key: &str, count: usize) -> Result<Vec<T>, String> {
+        let items = self.0.get(key).unwrap_or(&"").split_whitespace();
+        let all = items
+            .map(|item| item.parse().ok())
+            .collect::<Option<Vec<T>>>();
+        all.filter(|all| all.len() == count)
+            .ok_or_else(|| format!("`{key}` must list {count} numbers"))
+    }
+
+    fn number(&self, key: &str) -> Result<usize, String> {
+        let number = self.list(key, 1)?[0];
+        (number <= MAX_WIDTH)
+            .then_some(number)
+            .ok_or_else(|| format!("`{key}` exceeds {MAX_WIDTH}"))
+    }
+}
+
+pub fn is_model(file: &[u8]) -> bool {
+    file.starts_with(b"tree\n") || file.starts_with(b"tree\r\n")
+}
+
+pub fn read(file: &[u8]) -> Result<Ensemble, String> {
+    let text = String::from_utf8_lossy(file);
+    let (text, _) = text
+        .split_once("\nend of trees")
+        .ok_or("the file is truncated")?;
+    let mut blocks = vec![Block::default()];
+    for line in text.lines() {
+        match line.trim().split_once('=').unwrap_or((line.trim(), "")) {
+            ("Tree", _) => blocks.push(Block::default()),
+            (key, value) => drop(blocks.last_mut().map(|block| block.0.insert(key, value))),
+        }
+    }
+    let (header, blocks) = (&blocks[0], &blocks[1..]);
+    let targets = header.number("num_tree_per_iteration")?;
+    if targets == 0 || !blocks.len().is_multiple_of(targets) {
+        return Err("its last iteration is incomplete".to_owned());
+    }
+    let tree = |(at, block)| tree(block, at % targets).map_err(|why| format!("tree {at}: {why}"));
+    let trees: Vec<Tree> = blocks
+        .iter()
+        .enumerate()
+        .map(tree)
+        .collect::<Result<_, _>>()?;
+
+    let mut names = Vec::from_iter(
+        header
+            .0
+            .get("feature_names")
+            .unwrap_or(&"")
+            .split(' ')
+            .map(str::to_owned),
+    );
+    if names
+        .iter()
+        .enumerate()
+        .all(|(at, name)| name.is_empty() || *name == format!("Column_{at}"))
+    {
+        names.clear();
+    }
+    let has_categories = trees
+        .iter()
+        .flat_map(|tree| &tree.splits)
+        .any(|split| split.view == View::Truncated);
+    let iterations = (trees.len() / targets) as f64;
+    Ok(Ensemble {
+        datatype: DataType::F64,
+        features: header.number("max_feature_idx")? + 1,
+        names,
+        trees,
+        base: vec![0.0; targets],
+        scale: if header.0.contains_key("average_output") {
+            1.0 / iterations
+        } else {
+            1.0
+        },
+        link: link(header.0.get("objective").unwrap_or(&"custom"))?,
+        notes: Vec::from_iter(has_categories.then(|| CODES.to_owned())),
+    })
+}
+
+/// Parses an objective with its options, such as `binary sigmoid:1`.
+fn link(objective: &str) -> Result<Link, String> {
+    let mut words = objective.split_whitespace();
+    Ok(match words.next().unwrap_or_default() {
+        "regression" | "regression_l1" | "huber" | "fair" | "quantile" | "mape"
+            if words.any(|word| word == "sqrt") =>
+        {
+            Link::Square
+        }
+        "regression" | "regression_l1" | "huber" | "fair" | "quantile" | "mape" | "lambdarank"
+        | "rank_xendcg" | "custom" => Link::Identity,
+        "poisson" | "gamma" | "tweedie" => Link::Exp,
+        "binary" | "multiclassova" => {
+            let factor = words.find_map(|word| word.strip_prefix("sigmoid:")?.parse().ok());
+            Link::Logistic(factor.ok_or("its objective has no `sigmoid`")?)
+        }
+        "cross_entropy" => Link::Logistic(1.0),
+        "cross_entropy_lambda" => Link::Softplus,
+        "multiclass" => Link::Softmax,
+        other => return Err(format!("the objective `{other:.100}` is not supported")),
+    })
+}
+
+fn tree(block: &Block, target: usize) -> Result<Tree, String> {
+    let count = block.number("num_leaves")?.saturating_sub(1);
+    let (features, thresholds) = (
+        block.list("split_feature", count)?,
+        block.list::<f64>("threshold", count)?,
+    );
+    let (left, right) = (
+        block.list("left_child", count)?,
+        block.list("right_child", count)?,
+    );
+    let (kinds, mut sets) = (
+        block.list::<u8>("decision_type", count)?,
+        category_sets(block)?,
+    );
+    let child = |at: isize| usize::try_from(at).map_or(Child::Leaf(!at as usize), Child::Split);
+    let split = |at: usize| {
+        let (kind, threshold) = (kinds[at], thresholds[at]);
+        let (view, test, takes_missing) = if kind & CATEGORICAL != 0 {
+            let set = sets.get_mut(threshold as usize).and_then(Option::take);
+            (
+                View::Truncated,
+                Test::OneOf(set.ok_or("a split has no categories")?),
+                false,
+            )
+        } else if kind & ZERO_IS_MISSING != 0 {
+            (
+                View::ZeroIsMissing,
+                Test::AtMost(threshold),
+                kind & DEFAULT_LEFT != 0,
+            )
+        } else if kind & NAN_IS_MISSING != 0 {
+            (
+                View::Plain,
+                Test::AtMost(threshold),
+                kind & DEFAULT_LEFT != 0,
+            )
+        } else {
+            // A feature that was never missing in training counts as zero if it is missing.
+            (View::Plain, Test::AtMost(threshold), 0.0 <= threshold)
+        };
+        Ok(Split {
+            feature: features[at],
+            view,
+            test,
+            takes_missing,
+            yes: child(left[at]),
+            no: child(right[at]),
+        })
+    };
+    let splits = (0..count).map(split).collect::<Result<_, String>>()?;
+    Ok(Tree {
+        splits,
+        leaves: leaves(block, count + 1)?,
+        target,
+    })
+}
+
+/// Decodes the bit sets of a tree's categorical splits.
+fn category_sets(block: &Block) -> Result<Vec<Option<Vec<f64>>>, String> {
+    let bounds: Vec<usize> = match block.number("num_cat")? {
+        0 => return Ok(Vec::new()),
+        count => block.list("cat_boundaries", count + 1)?,
+    };
+    if !bounds.is_sorted() {
+        return Err("`cat_boundaries` must ascend".to_owned());
+    }
+    let words: Vec<u32> = block.list("cat_threshold", bounds[bounds.len() - 1])?;
+    let set = |bounds: &[usize]| {
+        let words = &words[bounds[0]..bounds[1]];
+        let members = (0..32 * words.len()).filter(|bit| words[bit / 32] >> (bit % 32) & 1 == 1);
+        Some(members.map(|category| category as f64).collect())
+    };
+    Ok(bounds.windows(2).map(set).collect())
+}
+
+fn leaves(block: &Block, count: usize) -> Result<Vec<Leaf>, String> {
+    let values = block.list("leaf_value", count)?.into_iter();
+    let mut leaves = Vec::from_iter(values.map(|value| Leaf {
+        value,
+        linear: None,
+    }));
+    if block.0.get("is_linear") == Some(&"1") {
+        let (constants, lengths) = (
+            block.list("leaf_const", count)?,
+            block.list::<u32>("num_features", count)?,
+        );
+        let total = lengths.iter().map(|length| *length as usize).sum();
+        let mut terms = block
+            .list("leaf_features", total)?
+            .into_iter()
+            .zip(block.list("leaf_coeff", total)?);
+        for ((leaf, constant), length) in leaves.iter_mut().zip(constants).zip(lengths) {
+            leaf.linear = Some((constant, terms.by_ref().take(length as usize).collect()));
+        }
+    }
+    Ok(leaves)
+}

@@ -1,0 +1,195 @@
+//! Adapts the tensors of a request to a version's inputs, for clients that send arrays and data frames as they have
+//! them.
+
+use crate::Version;
+use holdfast_tensor::{Data, DataType, Mismatch, Named, Spec, Tensor, bf16_from_f32, f16_from_f32};
+use std::collections::BTreeMap;
+
+/// The names that the clients of KServe and MLServer give to an array.
+const DEFAULT_NAMES: [&str; 2] = ["input-0", "input-1"];
+/// Whole numbers below this magnitude are exact as `f64`.
+const EXACT_LIMIT: f64 = (1u64 << 53) as f64;
+
+/// Returns the tensors in the order and with the types of the signature.
+pub(crate) fn arrange(version: &Version, mut given: Vec<Named>) -> Result<Vec<Tensor>, Mismatch> {
+    let specs = &version.signature.inputs;
+    if let [spec] = &specs[..]
+        && given.iter().all(|(name, _)| *name != spec.name)
+    {
+        match &mut given[..] {
+            [(name, _)] if DEFAULT_NAMES.contains(&&**name) => name.clone_from(&spec.name),
+            [(name, _), ..] if version.columns.contains(name) => {
+                given = vec![(spec.name.clone(), matrix(spec, &version.columns, given)?)];
+            }
+            _ => {}
+        }
+    }
+    for (name, tensor) in &mut given {
+        let Some(spec) = specs.iter().find(|spec| spec.name == *name) else {
+            continue;
+        };
+        let is_column = tensor.shape().len() == 1 && spec.shape.as_deref() == Some(&[-1, 1]);
+        if is_column || tensor.datatype() != spec.datatype {
+            let shape = [tensor.shape(), if is_column { &[1] } else { &[] }].concat();
+            *tensor = Tensor::new(shape, convert(name, tensor.data(), spec)?)?;
+        }
+    }
+    version.signature.arrange(given)
+}
+
+/// Joins named columns into a matrix.
+fn matrix(spec: &Spec, columns: &[String], given: Vec<Named>) -> Result<Tensor, Mismatch> {
+    let error = |what: String| {
+        Mismatch(format!(
+            "{what}; the model's columns are {:.400}",
+            columns.join(", ")
+        ))
+    };
+    let rows = given[0].1.rows();
+    let mut found = BTreeMap::from_iter(columns.iter().map(|name| (name.as_str(), None)));
+    for (name, tensor) in &given {
+        let place = found
+            .get_mut(name.as_str())
+            .ok_or_else(|| error(format!("unknown column `{name:.100}`")))?;
+        if tensor.rows() != rows || tensor.data().len() != rows {
+            return Err(Mismatch(format!(
+                "column `{name}` has the shape {:?}, but must have {rows} rows of one value",
+                tensor.shape()
+            )));
+        }
+        if place.replace(convert(name, tensor.data(), spec)?).is_some() {
+            return Err(Mismatch(format!("column `{name}` is specified twice")));
+        }
+    }
+    let column = |name: &String| {
+        found[name.as_str()]
+            .as_ref()
+            .ok_or_else(|| error(format!("column `{name}` is missing")))
+    };
+    let parts: Vec<&Data> = columns.iter().map(column).collect::<Result<_, _>>()?;
+    let mut data = Data::zeros(spec.datatype, 0);
+    for row in 0..rows {
+        parts
+            .iter()
+            .for_each(|part| data.extend_from(part, row..row + 1));
+    }
+    Tensor::new(vec![rows, columns.len()], data)
+}
+
+/// Converts numbers to the type of an input. Floats may be rounded; any other change of value is an error.
+fn convert(name: &str, data: &Data, spec: &Spec) -> Result<Data, Mismatch> {
+    let (from, to) = (data.datatype(), spec.datatype);
+    if from == to {
+        return Ok(data.clone());
+    }
+    let Some(width) = to.width().filter(|_| from != DataType::Bytes) else {
+        return Err(Mismatch(format!(
+            "input `{name}` has the type {from}, but the model expects {spec}"
+        )));
+    };
+    let numbers = (0..data.len()).map(|at| data.number(at).unwrap_or(f64::NAN));
+    let singles = numbers.clone().map(|number| number as f32);
+    let converted = match to {
+        DataType::F64 => Data::F64(numbers.clone().collect()),
+        DataType::F32 => Data::F32(singles.collect()),
+        DataType::F16 => Data::F16(singles.map(f16_from_f32).collect()),
+        DataType::BF16 => Data::BF16(singles.map(bf16_from_f32).collect()),
+        DataType::Bool => Data::Bool(numbers.clone().map(|number| number != 0.0).collect()),
+        _ => {
+            let raw = numbers
+                .clone()
+                .flat_map(|number| (number as i64).to_le_bytes().into_iter().take(width));
+            Data::from_raw(to, &Vec::from_iter(raw))
+                .expect("each element has the width of its type")
+        }
+    };
+    let is_changed = |(at, before): (usize, f64)| {
+        let after = converted.number(at).unwrap_or(f64::NAN);
+        match to.is_float() {
+            true => after.is_finite() != before.is_finite(),
+            false => after != before || before.abs() >= EXACT_LIMIT,
+        }
+    };
+    match numbers.enumerate().position(is_changed) {
+        Some(at) => Err(Mismatch(format!(
+            "element {at} of input `{name}` is {}, but the model expects {spec}",
+            data.show(at)
+        ))),
+        None => Ok(converted),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn adapt(datatype: &str, given: &[(&str, &[usize], Data)]) -> Result<Data, String> {
+        let signature = serde_json::json!({"inputs": [{"name": "x", "datatype": datatype, "shape": [-1, 2]}], "outputs": []});
+        let version = Version {
+            signature: serde_json::from_value(signature).unwrap(),
+            columns: vec!["months".to_owned(), "fee".to_owned()],
+            ..Version::default()
+        };
+        let named = |(name, shape, data): &(&str, &[usize], Data)| {
+            (
+                (*name).to_owned(),
+                Tensor::new(shape.to_vec(), data.clone()).unwrap(),
+            )
+        };
+        let tensors = arrange(&version, given.iter().map(named).collect());
+        Ok(tensors.map_err(|error| error.0)?[0].data().clone())
+    }
+
+    #[test]
+    fn columns_are_matched_by_name() {
+        let fee = ("fee", &[2, 1][..], Data::F64(vec![0.5, 1.5]));
+        let months = ("months", &[2][..], Data::I64(vec![3, 4]));
+        let rows = Data::F32(vec![3.0, 0.5, 4.0, 1.5]);
+        assert_eq!(adapt("FP32", &[fee.clone(), months.clone()]), Ok(rows));
+        for (other, message) in [
+            (None, "column `months` is missing"),
+            (Some(fee.clone()), "specified twice"),
+            (
+                Some(("month", months.1, months.2)),
+                "unknown column `month`",
+            ),
+            (
+                Some(("months", &[1], Data::I64(vec![3]))),
+                "must have 2 rows",
+            ),
+        ] {
+            let given = Vec::from_iter([fee.clone()].into_iter().chain(other));
+            let error = adapt("FP32", &given).unwrap_err();
+            assert!(error.contains(message), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_conversion_keeps_the_values_or_fails() {
+        let array = |to, data| adapt(to, &[("input-1", &[1, 2], data)]);
+        assert_eq!(
+            array("FP32", Data::F64(vec![0.1, 2.0])),
+            Ok(Data::F32(vec![0.1, 2.0]))
+        );
+        assert_eq!(
+            array("INT8", Data::F64(vec![-128.0, 2.0])),
+            Ok(Data::I8(vec![-128, 2]))
+        );
+        for (to, data) in [
+            ("FP32", Data::F64(vec![0.0, 1e300])),
+            ("INT64", Data::F64(vec![0.0, 0.5])),
+            ("INT64", Data::F64(vec![0.0, f64::NAN])),
+            ("INT64", Data::U64(vec![0, (1 << 53) + 1])),
+            ("UINT8", Data::I64(vec![0, -1])),
+            ("BOOL", Data::I64(vec![0, 2])),
+        ] {
+            assert!(
+                array(to, data)
+                    .unwrap_err()
+                    .starts_with("element 1 of input `x`")
+            );
+        }
+        let error = array("FP32", Data::Bytes(vec![b"1".to_vec(); 2])).unwrap_err();
+        assert!(error.contains("has the type BYTES"), "{error}");
+    }
+}
