@@ -119,6 +119,19 @@ impl Client {
         request: &'a Request,
         choose: &'a (dyn Fn(&Head) -> BodyPolicy + Sync),
     ) -> BoxFuture<'a, Result<Response, FetchError>> {
+        self.send_with_cookies(request, None, choose)
+    }
+
+    /// As [`Client::send`], with a [`CookieJar::header`](crate::CookieJar::header) after the origin's configured cookies.
+    ///
+    /// # Errors
+    /// Returns a [`FetchError`] if the request fails.
+    pub fn send_with_cookies<'a>(
+        &'a self,
+        request: &'a Request,
+        cookies: Option<String>,
+        choose: &'a (dyn Fn(&Head) -> BodyPolicy + Sync),
+    ) -> BoxFuture<'a, Result<Response, FetchError>> {
         Box::pin(async move {
             let mut headers = request.headers.clone();
             authorize(&mut headers, &request.url);
@@ -126,7 +139,7 @@ impl Client {
                 method: &request.method,
                 url: &request.url,
                 headers: &headers,
-                cookies: None,
+                cookies,
                 body: &request.body,
                 gap: Duration::ZERO,
             };

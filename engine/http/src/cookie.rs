@@ -1,4 +1,4 @@
-//! The cookie jar for one redirect chain (RFC 6265).
+//! A cookie jar (RFC 6265).
 
 use holdfast_host::UnixTime;
 use http::{HeaderMap, header};
@@ -39,7 +39,7 @@ pub struct Cookie {
     created: u64,
 }
 
-/// A cookie store that lasts for one redirect chain.
+/// A cookie store for one redirect chain or one site.
 ///
 /// Unlike a browser, it has no public suffix list and only rejects a `Domain` without a dot. A cookie can therefore be
 /// set for all of `co.uk`, and is then sent to the other matching hosts in the same chain.

@@ -97,7 +97,7 @@ fn calendar(name: &str) -> Site {
     let url = |month: u64| {
         format!(
             "http://{name}.test/calendar/{}-{:02}",
-            2026 + month / 12,
+            2100 + month / 12,
             month % 12 + 1
         )
     };

@@ -138,6 +138,16 @@ pub fn without_dates(url: &Url) -> Option<String> {
     has_date.then_some(text)
 }
 
+/// Returns the latest year in the path and query of a URL that has a date.
+pub fn latest_year(url: &Url) -> Option<u32> {
+    let numbers = url[Position::BeforePath..Position::AfterQuery]
+        .split(|letter: char| !letter.is_ascii_digit());
+    let years = numbers
+        .filter(|number| matches!(number.len(), 4 | 8))
+        .filter_map(|number| digits(number.as_bytes(), 4));
+    years.filter(|year| YEARS.contains(year)).max()
+}
+
 /// Appends `from` to `to` with its dates replaced. Returns whether there were any.
 fn copy_without_dates(from: &str, to: &mut String) -> bool {
     let bytes = from.as_bytes();

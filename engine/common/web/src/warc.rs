@@ -31,7 +31,8 @@ pub fn record_id(random: u128) -> String {
     format!("<urn:uuid:{a}-{b}-4{c}-8{d}-{e}>")
 }
 
-fn sha1(bytes: &[u8]) -> String {
+/// Returns the digest of a block or a payload.
+pub fn sha1(bytes: &[u8]) -> String {
     format!("sha1:{}", BASE32.encode(&Sha1::digest(bytes)))
 }
 

@@ -55,7 +55,7 @@ pub(crate) struct Page {
     pub similar_to: Option<String>,
     pub content: u64,
     pub validators: Validators,
-    /// Whether the body is in an archive.
+    /// Whether the body is in an archive. Only older members read it.
     pub is_archived: bool,
     pub first_at: i64,
     pub fetched_at: i64,

@@ -27,6 +27,9 @@ const PAGE_BYTES: (u64, u64) = (10 << 20, 128 << 20);
 /// number of URLs to follow per path.
 const FILTERS: (usize, u32) = (3, 10_000);
 
+/// The maximum number of URLs to follow that differ only in a past date: over 25 years of days.
+const ARCHIVE_DATES: u32 = 10_000;
+
 /// The compiled options of a job.
 pub(crate) struct Rules {
     pub options: Options,
@@ -186,6 +189,17 @@ impl Rules {
 
     /// Returns a link for the frontier, or the reason why it is not followed.
     pub fn link(&self, url: &Url, kind: Kind, depth: u32) -> Result<Link, Note> {
+        self.link_of_archive(url, kind, depth, None)
+    }
+
+    /// As [`Rules::link`]. Dates up to `year` belong to an archive, which unlike a calendar ends.
+    pub fn link_of_archive(
+        &self,
+        url: &Url,
+        kind: Kind,
+        depth: u32,
+        year: Option<u32>,
+    ) -> Result<Link, Note> {
         let is_page = kind == Kind::Page;
         if is_page && !self.is_in_scope(url) {
             return Err(Note::Outside);
@@ -203,7 +217,7 @@ impl Rules {
             return Err(Note::TrapShape);
         }
         let family = (looks && is_page)
-            .then(|| family(url, &text, depth))
+            .then(|| family(url, &text, depth, year))
             .flatten();
         Ok(Link {
             url: text,
@@ -236,7 +250,7 @@ impl Rules {
     }
 }
 
-fn family(url: &Url, canonical: &str, depth: u32) -> Option<Family> {
+fn family(url: &Url, canonical: &str, depth: u32, archive_year: Option<u32>) -> Option<Family> {
     let family = |name: &str, most, note| Family {
         name: url_hash(name).cast_signed(),
         most,
@@ -245,7 +259,14 @@ fn family(url: &Url, canonical: &str, depth: u32) -> Option<Family> {
     let dated = (depth > traps::NEAR)
         .then(|| traps::without_dates(url))
         .flatten();
-    let calendar = dated.map(|name| family(&name, traps::MAX_DATES as u32, Note::TrapCalendar));
+    let calendar = dated.map(|name| match traps::latest_year(url).zip(archive_year) {
+        Some((year, latest)) if year <= latest => family(
+            &format!("archive {name}"),
+            ARCHIVE_DATES,
+            Note::TrapCalendar,
+        ),
+        _ => family(&name, traps::MAX_DATES as u32, Note::TrapCalendar),
+    });
     calendar.or_else(|| {
         let (path, query) = canonical.split_once('?')?;
         (query.split('&').count() >= FILTERS.0).then(|| family(path, FILTERS.1, Note::TrapFilters))

@@ -48,6 +48,11 @@ fn sites_are_crawled_without_a_server() {
 }
 
 #[test]
+fn no_page_is_lost_silently() {
+    run("completeness", &[], None);
+}
+
+#[test]
 fn sitemaps_pass_the_schemas() {
     if let Some(data) = public("sitemaps") {
         run("commands.Sitemaps", &[], Some(data));
@@ -65,6 +70,13 @@ fn archives_of_others_are_read() {
 fn jobs_run_on_a_server() {
     if let Some(node) = Engine::start("crawl jobs") {
         run("server.Jobs", &[node], None);
+    }
+}
+
+#[test]
+fn jobs_follow_sitemaps_and_index_previews() {
+    if let Some(node) = Engine::start("crawl freshness") {
+        run("freshness", &[node], None);
     }
 }
 

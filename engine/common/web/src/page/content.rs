@@ -24,6 +24,11 @@ impl Content {
         found.map(|(_, content)| content.as_str())
     }
 
+    /// Returns whether the text has reached its limit, so that the page may have more.
+    pub fn is_full(&self) -> bool {
+        self.chars >= TEXT_CHARS
+    }
+
     pub(super) fn push_text(&mut self, piece: &str) {
         text::push_collapsed(&mut self.text, &mut self.chars, piece, TEXT_CHARS);
     }

@@ -87,8 +87,32 @@ impl Collector<'_, '_, '_> {
                     self.fragment(&tag.value(value))
                 }
                 b"style" => self.add_style(&tag.value(value), tag),
+                _ if name.starts_with(b"data-") => self.lazy_source(tag, name),
                 _ => {}
             }
+        }
+    }
+
+    /// Adds the URLs that a lazy-loading script would move into `src` or `srcset`. They are only a convention, so only
+    /// a page read with its content has them.
+    fn lazy_source(&mut self, tag: &Tag, name: &[u8]) {
+        const LAZY: [&str; 6] = [
+            "data-src",
+            "data-lazy-src",
+            "data-original",
+            "data-poster",
+            "data-srcset",
+            "data-lazy-srcset",
+        ];
+        let is_media =
+            matches!(&*tag.name, b"img" | b"source" | b"video") && self.sink.page.content.is_some();
+        match LAZY
+            .into_iter()
+            .find(|known| is_media && known.as_bytes() == name)
+        {
+            Some(name) if name.ends_with("srcset") => self.srcset(LinkKind::Image, tag, name),
+            Some(name) => self.attribute(LinkKind::Image, tag, name),
+            None => {}
         }
     }
 

@@ -3,7 +3,7 @@
 //! The log records the length of each node's file. A node truncates its file to that length before appending, which
 //! removes torn records and records of requests that will be repeated.
 
-use super::{Running, Worker};
+use super::{Running, Worker, capture::Capture};
 use crate::{date, millis};
 use holdfast_host::{Disk, OpenMode, write_all_at};
 use holdfast_http::{Request, Response};
@@ -150,6 +150,7 @@ pub(super) fn records(
     worker: &Worker,
     request: &Request,
     response: &Response,
+    earlier: Option<Capture>,
     wall: i64,
 ) -> Vec<u8> {
     let (url, head, config) = (&request.url, &response.head, worker.client.config());
@@ -160,12 +161,18 @@ pub(super) fn records(
     push_headers(&mut block, &head.headers, response.body.len());
     block.extend_from_slice(b"\r\n");
     block.extend_from_slice(&response.body);
-    let record = |kind| Record::new(kind, &id, &now, "application/http;msgtype=response", block);
-    let mut answer = match head.status {
-        StatusCode::NOT_MODIFIED => record("revisit")
-            .with("WARC-Profile", NOT_MODIFIED)
-            .with("WARC-Refers-To-Target-URI", url.as_str()),
-        _ => record("response").with_payload(&response.body),
+    let record =
+        |kind, block| Record::new(kind, &id, &now, "application/http;msgtype=response", block);
+    let mut answer = match earlier.and_then(|capture| capture.record) {
+        // Replay tools find the original by its digest, and would serve a 304 in the block as it is.
+        Some((date, digest)) if head.status == StatusCode::NOT_MODIFIED => {
+            record("revisit", Vec::new())
+                .with("WARC-Profile", NOT_MODIFIED)
+                .with("WARC-Refers-To-Target-URI", url.as_str())
+                .with("WARC-Refers-To-Date", &date)
+                .with("WARC-Payload-Digest", &digest)
+        }
+        _ => record("response", block).with_payload(&response.body),
     };
     answer = answer
         .with("WARC-Target-URI", url.as_str())

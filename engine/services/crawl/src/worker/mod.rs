@@ -8,9 +8,12 @@
 //! proposal. A node that takes over waits longer than that, so two nodes never send requests at the same time.
 
 mod archive;
+mod capture;
+mod memory;
 mod pacer;
 mod read;
 mod recorder;
+mod references;
 mod robots;
 mod visit;
 
@@ -39,6 +42,7 @@ use holdfast_replica::{
 };
 use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
 use holdfast_web::robots::ProductToken;
+use memory::Memory;
 use pacer::Pacer;
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use recorder::Recorded;
@@ -275,6 +279,7 @@ struct Running {
     id: String,
     roots: usize,
     rules: Rules,
+    memory: Arc<Memory>,
 }
 
 /// The next URLs of a queue.
@@ -507,6 +512,7 @@ impl Running {
         before: Option<Arc<Running>>,
     ) -> Result<Arc<Running>, SqlError> {
         let options = &job.told.options;
+        let memory = before.as_ref().map(|known| known.memory.clone());
         if let Some(before) =
             before.filter(|known| known.roots == job.roots && known.rules.options == *options)
         {
@@ -519,6 +525,7 @@ impl Running {
             id: job.told.id.clone(),
             roots: job.roots,
             rules,
+            memory: memory.unwrap_or_default(),
         }))
     }
 }

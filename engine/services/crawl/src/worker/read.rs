@@ -1,6 +1,12 @@
 //! Turns a response into results: its links, and the page's record.
 
-use super::recorder::Recorded;
+use super::{
+    Running,
+    capture::Capture,
+    memory::{Memory, sets_cookie},
+    recorder::{Outdated, Recorded},
+    references,
+};
 use crate::{
     command::{Found, Kind, Link, Note, Print, Read, Report, Trail, Validators, Visit, Visited},
     date, decode,
@@ -12,7 +18,8 @@ use holdfast_web::{
     Limits, LinkKind, Page, Problem, css, gzip, header,
     page::{self, Options},
     sitemap::{self, BYTE_LIMIT, Facts, URL_LIMIT, url_hash, w3c_date},
-    urls,
+    soft404::MIN_WORDS,
+    urls, warc,
 };
 use http::StatusCode;
 use serde_json::json;
@@ -31,6 +38,8 @@ const REDIRECTS: u8 = 20;
 const LINKS: usize = 500;
 /// A page is fresh if a sitemap reports a change within this many milliseconds.
 const FRESH: i64 = 7 * 86_400_000;
+/// The number of directories above a page that must have a copy of it before its relative links count as a trap.
+const COPIES: usize = 2;
 /// The maximum length of a document id in an index.
 const ID_BYTES: usize = 512;
 
@@ -39,6 +48,7 @@ const ID_BYTES: usize = 512;
 enum Format {
     Html,
     Css,
+    Script,
     List,
 }
 
@@ -48,6 +58,7 @@ fn format(head: &Head, kind: Kind) -> Option<Format> {
         _ if kind.is_list() => Some(Format::List),
         "text/html" | "application/xhtml+xml" | "" => Some(Format::Html),
         "text/css" if kind == Kind::Asset => Some(Format::Css),
+        "text/javascript" | "application/javascript" if kind == Kind::Asset => Some(Format::Script),
         "text/xml" | "application/xml" | "application/rss+xml" | "application/atom+xml" => {
             Some(Format::List)
         }
@@ -107,9 +118,30 @@ fn modified(head: &Head) -> Option<i64> {
         .filter(|told| *told > 0 && time("date").is_none_or(|now| now - told > 1000))
 }
 
+/// Returns the end of the day or second that a sitemap's `lastmod` names, in milliseconds, unless it is in the future.
+fn changed_by(lastmod: &str, now: i64) -> Option<i64> {
+    let (start, length) = match lastmod.contains('T') {
+        true => (lastmod.parse::<jiff::Timestamp>(), 1_000),
+        false => (format!("{lastmod}T00:00Z").parse(), 86_400_000),
+    };
+    Some(start.ok()?.as_millisecond())
+        .filter(|start| *start <= now)
+        .map(|start| start + length)
+}
+
+/// Whether a path names a page, judging by its extension. Servers often return HTML for a missing image or script.
+fn names_page(url: &Url) -> bool {
+    let name = url.path().rsplit('/').next().unwrap_or_default();
+    name.rsplit_once('.').is_none_or(|(_, ending)| {
+        ["html", "htm", "xhtml", "php", "asp", "aspx", "jsp"].contains(&ending)
+            || !ending.starts_with(char::is_alphabetic)
+    })
+}
+
 /// The state for parsing one response.
 pub(super) struct Reading<'a> {
     rules: &'a Rules,
+    memory: &'a Memory,
     product: &'a str,
     queue: i64,
     entry: &'a Entry,
@@ -121,18 +153,24 @@ pub(super) struct Reading<'a> {
     seen: BTreeSet<u64>,
     notes: BTreeMap<Note, (u64, String)>,
     document: Option<String>,
+    outdated: Vec<(String, Outdated)>,
+    /// The parameters that carry a session id in this page's links.
+    session: Vec<String>,
+    /// The current year, if this page has text of its own, unlike the empty pages of a calendar.
+    archive_year: Option<u32>,
 }
 
 impl<'a> Reading<'a> {
     pub fn new(
-        rules: &'a Rules,
+        job: &'a Running,
         product: &'a str,
         queue: i64,
         entry: &'a Entry,
         wall: i64,
     ) -> Self {
         Reading {
-            rules,
+            rules: &job.rules,
+            memory: &job.memory,
             product,
             queue,
             entry,
@@ -143,6 +181,9 @@ impl<'a> Reading<'a> {
             seen: BTreeSet::from([url_hash(&entry.url)]),
             notes: BTreeMap::new(),
             document: None,
+            outdated: Vec::new(),
+            session: Vec::new(),
+            archive_year: None,
         }
     }
 
@@ -207,6 +248,7 @@ impl<'a> Reading<'a> {
         all.push(Recorded {
             reports,
             document: is_indexed.then_some((id, self.document)),
+            outdated: self.outdated,
             ..Recorded::default()
         });
         all
@@ -221,7 +263,13 @@ impl<'a> Reading<'a> {
     }
 
     fn follow(&mut self, url: &Url, kind: Kind) -> Option<&mut Link> {
-        match self.rules.link(url, kind, self.depth) {
+        let plain = (!self.session.is_empty())
+            .then(|| Url::parse(&urls::canonical(url, &self.session)).ok());
+        let url = plain.as_ref().and_then(Option::as_ref).unwrap_or(url);
+        match self
+            .rules
+            .link_of_archive(url, kind, self.depth, self.archive_year)
+        {
             Ok(link) if self.seen.insert(url_hash(&link.url)) => Some(self.links.push_mut(link)),
             Ok(_) => None,
             Err(note) => {
@@ -243,9 +291,16 @@ impl<'a> Reading<'a> {
         };
         let target = urls::canonical(url, &self.rules.options.ignore_parameters);
         if target == self.entry.url {
-            return Visit::Failed(
-                "the URL redirects to itself; it may require cookies, which the crawler does not store".to_owned(),
-            );
+            let error = "the URL redirects to itself".to_owned();
+            // A retry has the cookie.
+            return if sets_cookie(head) {
+                Visit::Missed(error)
+            } else {
+                Visit::Failed(error)
+            };
+        }
+        if sets_cookie(head) {
+            self.outdated.push((target.clone(), Outdated::IfRedirected));
         }
         (self.depth, self.trail.redirects) =
             (self.entry.depth, self.trail.redirects.saturating_add(1));
@@ -270,6 +325,8 @@ impl<'a> Reading<'a> {
             modified: modified(head),
             ..Read::default()
         };
+        let record = (self.rules.options.archive).then(|| (date(self.wall), warc::sha1(body)));
+        Capture::new(&self.rules.options, record).store(&mut read.validators);
         let (content_type, format) = (header_text(head, "content-type"), format(head, self.kind()));
         if response.is_truncated && (format.is_some() || self.rules.options.archive) {
             self.note(Note::Truncated, &self.entry.url);
@@ -281,6 +338,13 @@ impl<'a> Reading<'a> {
                 let text = holdfast_web::charset::decode_css(body, content_type.as_deref()).text;
                 for link in css::parse(&text, &head.url, &Limits::default()).links {
                     self.link(&link, Kind::Asset);
+                }
+            }
+            Some(Format::Script) => {
+                for url in references::imports(&String::from_utf8_lossy(body))
+                    .filter_map(|import| head.url.join(import).ok())
+                {
+                    self.follow(&url, Kind::Asset);
                 }
             }
             Some(Format::List)
@@ -349,12 +413,20 @@ impl<'a> Reading<'a> {
                 kind if kind.is_navigation() => Kind::Page,
                 _ => continue,
             };
+            let modified = entry
+                .modified
+                .as_deref()
+                .and_then(w3c_date)
+                .filter(|date| *date > lately);
+            let changed = modified
+                .as_deref()
+                .and_then(|date| changed_by(date, self.wall))
+                .filter(|_| self.rules.options.revisit.is_some());
             if let Some(link) = self.link(&entry.link, kind) {
-                link.is_fresh = entry
-                    .modified
-                    .as_deref()
-                    .and_then(w3c_date)
-                    .is_some_and(|date| date > lately);
+                link.is_fresh = modified.is_some();
+                let url = link.url.clone();
+                self.outdated
+                    .extend(changed.map(|time| (url, Outdated::IfBefore(time))));
             }
         }
         true
@@ -382,14 +454,27 @@ impl<'a> Reading<'a> {
                 &wanted.limits,
             ));
         }
+        let refresh = header_text(head, "refresh");
+        page.links
+            .extend(refresh.and_then(|value| header::refresh_link(&value, url, 0, &wanted.limits)));
         self.problems(&page.problems);
         if page.is_shell {
             self.note(Note::Scripted, url.as_str());
         }
-        if self.kind() == Kind::Asset {
+        // A page that is prefetched or embedded is often linked too, but each URL is fetched only once.
+        let is_page = names_page(url) && self.rules.link(url, Kind::Page, self.entry.depth).is_ok();
+        if self.kind() == Kind::Asset && !is_page {
             return;
         }
-        let facts = Facts::of(&page, &response.body, url, &options.ignore_parameters);
+        if sets_cookie(head) {
+            self.session = references::session_parameters(&page);
+        }
+        let facts = Facts::of(
+            &page,
+            &response.body,
+            url,
+            &[&options.ignore_parameters[..], &self.session].concat(),
+        );
         let text = page.content.as_ref().map_or("", |content| &content.text);
         if !text.is_empty() {
             read.content = Facts::digest_of(text.as_bytes())
@@ -418,19 +503,34 @@ impl<'a> Reading<'a> {
             },
             redirects: 0,
         };
+        let has_own_text = read.print.is_some_and(|own| {
+            own.words >= MIN_WORDS && !before.print.is_some_and(|other| own.has_words_of(other))
+        });
+        self.archive_year = date(self.wall)[..4].parse().ok().filter(|_| has_own_text);
+        if !options.follow_traps {
+            self.drop_multiplying_links(&mut page, url, facts.digest);
+        }
         match self.trail.alike >= ALIKE && !options.follow_traps {
             true => self.note(Note::TrapAlike, url.as_str()),
             false => self.page_links(&page),
         }
+        // A canonical URL that the job does not visit cannot stand in for the page, as on a preview of a site.
+        let is_visited = |url: &String| {
+            Url::parse(url).is_ok_and(|url| self.rules.link(&url, Kind::Page, 0).is_ok())
+        };
         if options.index.is_some()
             && !facts.noindex
             && !facts.is_redirect
-            && facts.canonical.is_none()
+            && !facts.canonical.as_ref().is_some_and(is_visited)
         {
+            if page.content.as_ref().is_some_and(page::Content::is_full) {
+                self.note(Note::Truncated, url.as_str());
+            }
             let description = page
                 .content
                 .as_ref()
                 .and_then(|content| content.property("description"));
+            let text = page.content.as_ref().map_or("", |content| &content.text);
             let document = json!({
                 "url": url.as_str(), "host": url.host_str(), "title": page.title, "description": description,
                 "language": facts.language, "text": text, "fetched_at": date(self.wall),
@@ -440,9 +540,26 @@ impl<'a> Reading<'a> {
         read.facts = Some(facts);
     }
 
+    /// Removes the links into subdirectories from a page that the server also returns for the directories above it.
+    fn drop_multiplying_links(&mut self, page: &mut Page, url: &Url, digest: u64) {
+        let directory = &url.path()[..url.path().rfind('/').map_or(0, |at| at + 1)];
+        let leads_down = |link: &holdfast_web::Link| {
+            let target = link.target.as_ref().ok().and_then(|target| target.url());
+            let rest = target.and_then(|target| target.path().strip_prefix(directory));
+            !link.raw.starts_with('/')
+                && !link.raw.contains(':')
+                && rest.is_some_and(|rest| rest.contains('/'))
+        };
+        if page.links.iter().any(leads_down) && self.memory.copies_above(url, digest) >= COPIES {
+            page.links.retain(|link| !leads_down(link));
+            self.note(Note::TrapShape, url.as_str());
+        }
+    }
+
     fn page_links(&mut self, page: &Page) {
         use LinkKind::{
-            Css, CssImport, Embed, Icon, Image, Media, Poster, Preload, Script, Stylesheet,
+            Css, CssImport, Embed, Icon, Image, Manifest, Media, Poster, Preload, Script,
+            Stylesheet, Svg,
         };
         let options = &self.rules.options;
         for link in &page.links {
@@ -450,8 +567,8 @@ impl<'a> Reading<'a> {
             match link.kind {
                 kind if kind.is_navigation() && is_refused => self.note(Note::Nofollow, &link.raw),
                 kind if kind.is_navigation() => drop(self.link(link, Kind::Page)),
-                Css | CssImport | Embed | Icon | Image | Media | Poster | Preload | Script
-                | Stylesheet
+                Css | CssImport | Embed | Icon | Image | Manifest | Media | Poster | Preload
+                | Script | Stylesheet | Svg
                     if options.assets =>
                 {
                     self.link(link, Kind::Asset);

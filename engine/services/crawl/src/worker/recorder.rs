@@ -27,8 +27,19 @@ pub(super) struct Recorded {
     pub warc: Vec<u8>,
     /// A document for the job's index.
     pub document: Option<(String, Option<String>)>,
+    /// Known URLs whose results this response outdates. The visit schedules them again.
+    pub outdated: Vec<(String, Outdated)>,
     /// Notified when the results are in the log.
     pub done: Option<oneshot::Sender<()>>,
+}
+
+/// The condition under which the result for a URL is outdated.
+#[derive(Clone, Copy)]
+pub(super) enum Outdated {
+    /// It was fetched before this time, in milliseconds.
+    IfBefore(i64),
+    /// Its only visit was redirected, maybe for want of a cookie that has now been set.
+    IfRedirected,
 }
 
 fn log_bytes(report: &Report) -> usize {

@@ -127,6 +127,7 @@ async fn fetch(
                         worker,
                         &request,
                         response,
+                        None,
                         millis(worker.host.unix_time()),
                     ));
                 }

@@ -2,18 +2,19 @@
 
 use super::{
     Batch, Running, Session, archive,
+    capture::Capture,
     pacer::{PER_HOST, Turn},
     read,
-    recorder::Recorded,
+    recorder::{Outdated, Recorded},
     robots,
 };
 use crate::{
-    Mutant,
+    Mutant, Outcome,
     command::{Kind, Report, Visit},
-    frontier::Entry,
+    frontier::{Entry, Queue},
     millis,
     page::Page,
-    rules::host_of,
+    rules::{host_of, origin},
 };
 use futures_util::{StreamExt, stream};
 use holdfast_host::{
@@ -22,6 +23,8 @@ use holdfast_host::{
 };
 use holdfast_http::{BodyPolicy, FetchError, Head, Origin, Request, Response, retry_after};
 use holdfast_planted::planted;
+use holdfast_replica::Consistency;
+use holdfast_tables::{Reader, SqlError};
 use holdfast_web::{Robots, sitemap::BYTE_LIMIT, urls::path_and_query};
 use std::{
     future::poll_fn,
@@ -181,9 +184,18 @@ impl Visiting<'_> {
             let _ =
                 Origin::of(&request.url).and_then(|origin| worker.client.set_gap(&origin, pause));
         }
+        let cookies = self
+            .job
+            .memory
+            .cookies(&request.url, worker.host.unix_time());
         let answer = self
-            .while_leased(worker.client.send(request, choose))
+            .while_leased(worker.client.send_with_cookies(request, cookies, choose))
             .await?;
+        if let Ok(response) = &answer {
+            self.job
+                .memory
+                .store_cookies(&response.head, worker.host.unix_time());
+        }
         Some(Exchange {
             _place: place,
             turn,
@@ -236,7 +248,6 @@ impl Visiting<'_> {
     ) {
         let (worker, options) = (&self.session.worker, &self.job.rules.options);
         let (rules, kind) = (&self.job.rules, Kind::of(entry.kind.into()));
-        let before = before.filter(|page| page.is_archived || !options.archive);
         let unasked =
             |visit| read::unasked(self.queue, &entry, millis(worker.host.unix_time()), visit);
         let url = match (Url::parse(&entry.url), robots) {
@@ -255,8 +266,8 @@ impl Visiting<'_> {
             }
             (Ok(url), _) => Ok(url),
         };
-        let request = match url {
-            Ok(url) => conditional(url, before.as_ref()),
+        let (request, capture) = match url {
+            Ok(url) => Capture::request(url, before.as_ref().map(|page| &page.validators), options),
             Err(visit) => return self.record(unasked(visit)).await,
         };
         let is_late = place > 0 && worker.host.now().since(self.began) + pause > LONGEST;
@@ -293,8 +304,13 @@ impl Visiting<'_> {
             Err(error) if error.is_transient() => vec![unasked(Visit::Missed(error.to_string()))],
             // An error such as an expired certificate is unrelated to the page, which therefore stays in the sitemap.
             Err(error) => vec![unasked(Visit::Unasked(error.to_string()))],
-            Ok(response) => self.read(entry, request, response).await,
+            Ok(response) => self.read(entry, request, capture, response).await,
         };
+        let outdated = Vec::from_iter(
+            all.iter_mut()
+                .flat_map(|recorded| std::mem::take(&mut recorded.outdated)),
+        );
+        self.reschedule(outdated).await;
         all[0].reports.extend(slowed);
         if planted!(self.session.worker.settings.mutant, PageBeforeLinks) {
             self.record_now(all.pop().unwrap_or_default()).await;
@@ -304,17 +320,59 @@ impl Visiting<'_> {
         }
     }
 
+    /// Schedules known URLs again if their results are outdated, by recording a miss for each.
+    async fn reschedule(&self, candidates: Vec<(String, Outdated)>) {
+        if candidates.is_empty() {
+            return;
+        }
+        let (job, wall) = (
+            self.job.number,
+            millis(self.session.worker.host.unix_time()),
+        );
+        let read = move |reader: Reader<'_>| {
+            let miss = |(url, condition): (String, Outdated)| {
+                outdated_entry(reader, job, &url, condition).transpose()
+            };
+            candidates
+                .into_iter()
+                .filter_map(miss)
+                .collect::<Result<Vec<_>, _>>()
+        };
+        // If the read fails, so does the session.
+        for (queue, entry) in self
+            .session
+            .tables
+            .read(Consistency::Stale, read)
+            .await
+            .unwrap_or_default()
+        {
+            self.record(read::unasked(
+                queue,
+                &entry,
+                wall,
+                Visit::Missed("outdated".to_owned()),
+            ))
+            .await;
+        }
+    }
+
     /// Parses a response on a blocking thread, off the fetch tasks. The last result is the page's own.
-    async fn read(&self, entry: Entry, request: Request, response: Response) -> Vec<Recorded> {
+    async fn read(
+        &self,
+        entry: Entry,
+        request: Request,
+        earlier: Option<Capture>,
+        response: Response,
+    ) -> Vec<Recorded> {
         let (worker, job, queue) = (self.session.worker.clone(), self.job.clone(), self.queue);
         let host = worker.host.clone();
         let wall = millis(host.unix_time());
         let read = move |_: &mut dyn holdfast_host::Disk| {
             let product = worker.settings.product.as_str();
             let mut all =
-                read::Reading::new(&job.rules, product, queue, &entry, wall).response(&response);
+                read::Reading::new(&job, product, queue, &entry, wall).response(&response);
             if let Some(own) = all.last_mut().filter(|_| job.rules.options.archive) {
-                own.warc = archive::records(&worker, &request, &response, wall);
+                own.warc = archive::records(&worker, &request, &response, earlier, wall);
             }
             all
         };
@@ -323,20 +381,23 @@ impl Visiting<'_> {
     }
 }
 
-/// Builds a conditional request, to which the server may respond with 304.
-fn conditional(url: Url, before: Option<&Page>) -> Request {
-    let known = before
-        .map(|page| page.validators.clone())
-        .unwrap_or_default();
-    let headers = [
-        ("If-None-Match", known.etag),
-        ("If-Modified-Since", known.last_modified),
-    ];
-    headers
-        .into_iter()
-        .fold(Request::get(url), |request, (name, value)| {
-            value
-                .and_then(|value| request.clone().header(name, &value).ok())
-                .unwrap_or(request)
-        })
+/// Returns a URL's queue and entry if it has been visited, is not being retried, and meets the condition.
+fn outdated_entry(
+    reader: Reader<'_>,
+    job: i64,
+    url: &str,
+    condition: Outdated,
+) -> Result<Option<(i64, Entry)>, SqlError> {
+    let Some(queue) = Queue::find(reader, job, origin(url))? else {
+        return Ok(None);
+    };
+    let entry = queue
+        .entry(reader, url)?
+        .filter(|entry| entry.attempts == 0);
+    let page = Page::find(reader, entry.as_ref().and_then(|entry| entry.page))?;
+    let is_outdated = page.is_some_and(|page| match condition {
+        Outdated::IfBefore(time) => page.fetched_at < time,
+        Outdated::IfRedirected => page.outcome == Outcome::Redirected && page.visits == 1,
+    });
+    Ok(entry.filter(|_| is_outdated).map(|entry| (queue.id, entry)))
 }

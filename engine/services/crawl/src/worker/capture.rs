@@ -1,0 +1,78 @@
+//! What a worker must know about an earlier response before it accepts a 304 in its place.
+
+use crate::{Options, command::Validators};
+use holdfast_http::Request;
+use holdfast_web::sitemap::url_hash;
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+/// The circumstances in which a page was read in full.
+///
+/// It is stored after the page's `ETag` and a line break. No header can contain one, so older members drop the `ETag`
+/// and otherwise need not know this type.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Capture {
+    /// A hash of the options that decide which links are followed.
+    rules: u64,
+    /// The date and the payload digest of the response's WARC record.
+    pub record: Option<(String, String)>,
+}
+
+fn rules(options: &Options) -> u64 {
+    let selection = serde_json::json!([
+        options.scope,
+        options.exclude,
+        options.include,
+        options.ignore_parameters,
+        options.assets,
+        options.max_depth,
+        options.max_page_bytes,
+        options.ignore_robots,
+        options.follow_traps,
+        options.index,
+    ]);
+    url_hash(&selection.to_string())
+}
+
+impl Capture {
+    pub fn new(options: &Options, record: Option<(String, String)>) -> Capture {
+        let rules = rules(options);
+        Capture { rules, record }
+    }
+
+    /// Stores the capture with a response's validators, if it has any.
+    pub fn store(&self, validators: &mut Validators) {
+        if *validators != Validators::default() {
+            let json = serde_json::to_string(self).expect("a capture encodes");
+            validators.etag = Some(format!(
+                "{}\n{json}",
+                validators.etag.take().unwrap_or_default()
+            ));
+        }
+    }
+
+    /// Builds the request for a page. It is conditional, and the capture is returned, only if reading the same page
+    /// again would find no other links and add nothing to the archive.
+    pub fn request(
+        url: Url,
+        validators: Option<&Validators>,
+        options: &Options,
+    ) -> (Request, Option<Capture>) {
+        let request = Request::get(url);
+        let conditional = validators.and_then(|validators| {
+            let (etag, json) = validators.etag.as_ref()?.split_once('\n')?;
+            let capture: Capture = serde_json::from_str(json).ok()?;
+            if capture.rules != rules(options) || (options.archive && capture.record.is_none()) {
+                return None;
+            }
+            let date = validators.last_modified.as_deref().unwrap_or_default();
+            let headers = [("If-None-Match", etag), ("If-Modified-Since", date)].into_iter();
+            let mut headers = headers.filter(|(_, value)| !value.is_empty());
+            let request = headers.try_fold(request.clone(), |request, (name, value)| {
+                request.header(name, value)
+            });
+            Some((request.ok()?, Some(capture)))
+        });
+        conditional.unwrap_or((request, None))
+    }
+}

@@ -1,0 +1,104 @@
+//! Recognises session ids in links, and the imports of scripts.
+
+use holdfast_web::Page;
+use std::collections::BTreeSet;
+
+/// Parameters that hold a session id on some sites, and identify content on others.
+const SESSION_PARAMETERS: [&str; 7] = [
+    "s",
+    "sid",
+    "sessid",
+    "session",
+    "sessionid",
+    "session_id",
+    "zenid",
+];
+const MIN_SESSION_BYTES: usize = 16;
+
+/// Returns the parameters that carry a session id in the links of a page that sets a cookie: all links agree on one
+/// long value, whereas the ids of content would differ.
+pub(super) fn session_parameters(page: &Page) -> Vec<String> {
+    let urls = page
+        .links
+        .iter()
+        .filter_map(|link| link.target.as_ref().ok()?.url());
+    let pairs = Vec::from_iter(
+        urls.flat_map(|url| url.query_pairs())
+            .filter(|(_, value)| value.len() >= MIN_SESSION_BYTES),
+    );
+    let is_session = |name: &&str| {
+        let values = pairs
+            .iter()
+            .filter(|(key, _)| key.eq_ignore_ascii_case(name));
+        let values = Vec::from_iter(values.map(|(_, value)| value));
+        let is_token = |value: &str| {
+            value.bytes().all(|byte| byte.is_ascii_alphanumeric())
+                && value.contains(|letter: char| letter.is_ascii_digit())
+        };
+        values.len() > 1 && BTreeSet::from_iter(&values).len() == 1 && is_token(values[0])
+    };
+    SESSION_PARAMETERS
+        .into_iter()
+        .filter(is_session)
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Returns the URLs that a JavaScript module imports by a string literal. Bare names need an import map, and are
+/// skipped.
+pub(super) fn imports(script: &str) -> impl Iterator<Item = &str> {
+    let keywords = script
+        .match_indices("import")
+        .chain(script.match_indices("from"));
+    keywords.filter_map(|(at, keyword)| {
+        if script[..at].ends_with(|letter: char| letter.is_alphanumeric() || "_$.".contains(letter))
+        {
+            return None;
+        }
+        let rest = script[at + keyword.len()..].trim_start();
+        let rest = rest
+            .strip_prefix('(')
+            .filter(|_| keyword == "import")
+            .unwrap_or(rest)
+            .trim_start();
+        let rest = rest.strip_prefix(['"', '\'', '`'])?;
+        let (specifier, end) = rest.split_at(
+            rest.find(|letter: char| letter.is_whitespace() || "\"'`{".contains(letter))?,
+        );
+        let is_url = ["./", "../", "/", "http://", "https://"]
+            .iter()
+            .any(|start| specifier.starts_with(start));
+        let is_whole = end
+            .strip_prefix(['"', '\'', '`'])
+            .is_some_and(|after| !after.trim_start().starts_with('+'));
+        (is_url && is_whole).then_some(specifier)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_literal_imports_are_found() {
+        let script = r#"import"./a.js";import{b}from'../b.js';export * from "/c.js";import( `./d.js` );
+            import e from "bare"; import("./f/" + name); import(`./g/${name}`); Array.from("/h"); reimport("./i")"#;
+        assert_eq!(
+            Vec::from_iter(imports(script)),
+            ["./a.js", "./d.js", "../b.js", "/c.js"]
+        );
+    }
+
+    #[test]
+    fn ids_of_content_are_not_session_ids() {
+        let found = |ids: [&str; 2]| {
+            let html = ids
+                .map(|id| format!("<a href='/topic?t=1&sid={}'>", id.repeat(16)))
+                .concat();
+            let url = "http://forum.test/".parse().unwrap();
+            session_parameters(&holdfast_web::page::parse(&html, &url, &Default::default()))
+        };
+        assert_eq!(found(["a1", "a1"]), ["sid"]);
+        assert!(found(["a1", "b2"]).is_empty());
+    }
+}
