@@ -1,4 +1,5 @@
-//! Extracts links from Markdown as GitHub renders it: with its extensions, heading anchors, and bare URLs.
+//! Extracts links from Markdown as GitHub renders it: with its extensions, heading anchors, and bare URLs. The
+//! note boxes of MkDocs and the explicit ids of MyST and Python-Markdown are understood too.
 //!
 //! The Markdown is converted to HTML with one tag per line, and each line is mapped to its source position.
 
@@ -18,6 +19,7 @@ const SCHEMES: [&str; 2] = ["https://", "http://"];
 pub fn parse(markdown: &str, document: &Url, options: &Options) -> Page {
     // Strip the byte order mark that some editors write.
     let markdown = markdown.strip_prefix('\u{feff}').unwrap_or(markdown);
+    let markdown = &boxes_as_list_items(markdown);
     let mut html = Html::new(markdown);
     let syntax = pulldown_cmark::Options::all()
         // These extensions parse brackets differently from GitHub.
@@ -31,7 +33,47 @@ pub fn parse(markdown: &str, document: &Url, options: &Options) -> Page {
     for link in &mut page.links {
         (link.line, link.column) = html.place(link.line, link.column);
     }
+    // In MDX, an attribute in braces is code.
+    let is_mdx = document.path().ends_with(".mdx");
+    page.links
+        .retain(|link| !(is_mdx && link.raw.starts_with('{')));
     page
+}
+
+/// Replaces the marker of each note box or tab with a list marker of the same width. Their indented contents would
+/// otherwise be code.
+fn boxes_as_list_items(markdown: &str) -> String {
+    let mut text = String::with_capacity(markdown.len());
+    for line in markdown.split_inclusive('\n') {
+        let (indent, rest) = line.split_at(line.len() - line.trim_start().len());
+        match ["!!! ", "??? ", "???+ ", "=== \""]
+            .iter()
+            .any(|marker| rest.starts_with(marker))
+        {
+            true => text.extend([
+                indent,
+                "-   ",
+                &rest[4..].replacen(' ', "+", usize::from(rest.starts_with("???+"))),
+            ]),
+            false => text.push_str(line),
+        }
+    }
+    text
+}
+
+/// Returns the ids that a text declares as `{#id}`, `{: .class #id }` or, as a whole, `(id)=`.
+fn explicit_ids(text: &str) -> impl Iterator<Item = &str> {
+    let lists = text
+        .split('{')
+        .skip(1)
+        .filter_map(|rest| Some(rest.split_once('}')?.0));
+    let words = lists.flat_map(|list| list.trim_start_matches(':').split_whitespace());
+    let target = text
+        .strip_prefix('(')
+        .and_then(|rest| rest.strip_suffix(")="));
+    words
+        .filter_map(|word| word.strip_prefix('#'))
+        .chain(target)
 }
 
 struct Html<'a> {
@@ -89,26 +131,26 @@ impl<'a> Html<'a> {
             Event::End(TagEnd::CodeBlock) => self.depth -= 1,
             Event::Start(Tag::Heading { id, .. }) => {
                 if let Some(id) = id {
-                    self.tag("i", "id", &id, at.start);
-                    self.line("</i>", at.start);
+                    self.anchor(&id, at.start);
                 }
                 self.heading = Some(String::new());
             }
             Event::End(TagEnd::Heading(_)) => {
                 let text = self.heading.take().unwrap_or_default();
                 let slug = self.slug(&text);
-                self.tag("i", "id", &slug, at.start);
-                self.line("</i>", at.start);
+                self.anchor(&slug, at.start);
+                // This is the id in GitHub's HTML. A script there makes the short form work.
+                self.anchor(&format!("user-content-{slug}"), at.start);
             }
             // A footnote definition gets the id that its references link to.
             Event::Start(Tag::FootnoteDefinition(name)) => {
-                self.tag("i", "id", &format!("fn-{name}"), at.start);
-                self.line("</i>", at.start);
+                self.anchor(&format!("fn-{name}"), at.start);
             }
             Event::Text(text) => {
                 self.note(&text);
                 self.line(&escaped(&text), at.start);
                 if self.depth == 0 {
+                    explicit_ids(&text).for_each(|id| self.anchor(id, at.start));
                     self.urls(at);
                 }
             }
@@ -145,6 +187,11 @@ impl<'a> Html<'a> {
             self.line("</a>", at.start + start);
             from = end;
         }
+    }
+
+    fn anchor(&mut self, id: &str, start: usize) {
+        self.tag("i", "id", id, start);
+        self.line("</i>", start);
     }
 
     fn tag(&mut self, name: &str, attribute: &str, value: &str, start: usize) {
@@ -252,6 +299,22 @@ mod tests {
             raws,
             ["https://a.test/b_c?d=1&e=(f)", "http://b.test/", "x"]
         );
+    }
+
+    #[test]
+    fn note_boxes_are_text() {
+        let text = "!!! note\n\n    [a](a.md)\n\n    ???+ tip\n\n        [b](b.md)\n\n            [code](c.md)\n";
+        assert_eq!(
+            links(text),
+            [link(3, 5, "a.md", "a"), link(7, 9, "b.md", "b")]
+        );
+    }
+
+    #[test]
+    fn explicit_ids_are_anchors() {
+        let page = read("(myst)=\n# Usage\n\nText.\n{: .note #remark }\n\n```\n{#code}\n```\n");
+        let names: Vec<&str> = page.fragments.names().collect();
+        assert_eq!(names, ["myst", "remark", "usage", "user-content-usage"]);
     }
 
     #[test]

@@ -17,12 +17,13 @@ use std::{
 use url::Url;
 
 /// File extensions and media types of pages, whose links are checked.
-const PAGES: [(&str, &str); 5] = [
+const PAGES: [(&str, &str); 6] = [
     ("html", "text/html"),
     ("htm", "text/html"),
     ("xhtml", "application/xhtml+xml"),
     MARKDOWN,
     ("markdown", "text/markdown"),
+    ("mdx", "text/markdown"),
 ];
 const MARKDOWN: (&str, &str) = ("md", "text/markdown");
 /// File extensions and media types of other files that are served with their content.
@@ -39,6 +40,8 @@ const README: &str = "README.md";
 const ROBOTS: &str = "/robots.txt";
 /// Directories that are skipped because they hold dependencies.
 const FOREIGN: [&str; 1] = ["node_modules"];
+/// Hidden directories with documents that a repository's host shows.
+const SHOWN: [&str; 4] = [".forgejo", ".gitea", ".github", ".gitlab"];
 /// Marks the root of a repository.
 const REPOSITORY: &str = ".git";
 /// The maximum number of pages per check.
@@ -267,7 +270,8 @@ fn walk(
     pages: &mut Vec<String>,
 ) -> io::Result<()> {
     for name in disk.list(&root.join(folder))? {
-        if name.starts_with('.') || FOREIGN.contains(&&*name) || pages.len() > MAX_PAGES {
+        let is_hidden = name.starts_with('.') && !SHOWN.contains(&&*name);
+        if is_hidden || FOREIGN.contains(&&*name) || pages.len() > MAX_PAGES {
             continue;
         }
         let path = match folder {
@@ -369,6 +373,13 @@ impl Files {
         let path = uri.path();
         match path.strip_prefix(self.base.path()) {
             Some(LIST) => return Found::File(self.list().into(), "text/plain"),
+            // GitHub's plain view has an anchor for each line instead of each heading.
+            Some(path) if is_source && uri.query() == Some("plain=1") => {
+                return match self.look(path, true).await {
+                    Found::File(body, _) => Found::File(body, "text/plain"),
+                    other => other,
+                };
+            }
             Some(path) => return self.look(path, is_source).await,
             None if path == ROBOTS => return self.look(&path[1..], false).await,
             None => {}
