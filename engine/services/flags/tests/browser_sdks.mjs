@@ -33,6 +33,10 @@ const growthBook = (clientKey, remoteEval) => async (user) => {
     return [client.isOn("beta"), client.getFeatureValue("color", "none")];
   };
 };
+const authorize = (next) => (request) => {
+  request.header.set("Authorization", key);
+  return next(request);
+};
 const modes = {
   ofrep: openFeature(() => {
     const { OFREPWebProvider } = load("@openfeature/ofrep-web-provider");
@@ -40,10 +44,6 @@ const modes = {
   }),
   flagd: openFeature(() => {
     const { FlagdWebProvider } = load("@openfeature/flagd-web-provider");
-    const authorize = (next) => (request) => {
-      request.header.set("Authorization", key);
-      return next(request);
-    };
     return new FlagdWebProvider({ host, port: Number(port), tls: false, interceptors: [authorize] });
   }),
   "Unleash frontend": unleashFrontend({}),

@@ -20,10 +20,10 @@ if (key) {
   await page.addScriptTag({ path: `${home}/node_modules/@growthbook/growthbook/dist/bundles/index.min.js` });
   await page.addScriptTag({ path: `${home}/node_modules/unleash-proxy-client/build/main.min.js` });
   const first = await page.evaluate(
-    async ([url, key]) => {
-      const remote = { apiHost: url, clientKey: `default?key=${key}`, remoteEval: true, attributes: { id: 7 } };
+    async ([apiHost, clientKey]) => {
+      const remote = { apiHost, clientKey: `default?key=${clientKey}`, remoteEval: true, attributes: { id: 7 } };
       const growthbook = new globalThis.growthbook.GrowthBook(remote);
-      const frontend = { url: `${url}/api/frontend`, clientKey: key, appName: "shop", context: { userId: "7" } };
+      const frontend = { url: `${apiHost}/api/frontend`, clientKey, appName: "shop", context: { userId: "7" } };
       const unleash = new globalThis.unleash.UnleashClient({ ...frontend, refreshInterval: 1 });
       await Promise.all([growthbook.init({ streaming: true }), unleash.start()]);
       globalThis.beta = () => [growthbook.isOn("beta"), unleash.isEnabled("beta")];
