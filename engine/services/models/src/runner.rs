@@ -8,7 +8,7 @@ use crate::{
 use holdfast_api::{Problem, ProblemKind, units::format_duration};
 use holdfast_host::{Host, contained, race::first};
 use holdfast_planted::planted;
-use holdfast_tensor::{Model, Tensor};
+use holdfast_tensor::{Failed, Model, Signature, Tensor};
 use std::{
     sync::{Arc, Mutex},
     time::Duration,
@@ -76,6 +76,33 @@ pub(crate) fn join<'a>(
     places
         .map(|at| Tensor::join(requests.clone().map(|tensors| &tensors[at])))
         .collect()
+}
+
+/// A version's model, which runs each row alone unless the version is batched.
+pub(crate) struct IndependentRows<'a>(pub &'a Runner);
+
+impl Model for IndependentRows<'_> {
+    fn signature(&self) -> &Signature {
+        self.0.model.signature()
+    }
+
+    fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
+        let Runner { model, version, .. } = self.0;
+        let Some(rows) = rows_of(inputs).filter(|_| !version.is_batched) else {
+            return model.run(inputs);
+        };
+        let alone = |row| {
+            model.run(&Vec::from_iter(
+                inputs.iter().map(|input| input.slice(row..row + 1)),
+            ))
+        };
+        let outputs: Vec<_> = (0..rows).map(alone).collect::<Result<_, _>>()?;
+        let joined =
+            join(outputs.iter().map(Vec::as_slice)).filter(|all| rows_of(all) == Some(rows));
+        joined.ok_or_else(|| {
+            Failed("the outputs do not have one row for each row of the inputs".to_owned())
+        })
+    }
 }
 
 fn is_wanted(job: &Job) -> bool {

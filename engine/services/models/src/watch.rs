@@ -7,7 +7,7 @@ use crate::{
     entry::{Entry, Packed},
     journal::Id,
     lock,
-    runner::{Runner, Urgency, join, rows_of},
+    runner::{IndependentRows, Runner, Urgency, join, rows_of},
     server::{PRIORITY, resolve},
 };
 use holdfast_api::{Problem, ProblemKind, rfc3339};
@@ -393,10 +393,17 @@ impl Server {
                 .await?,
             entry.inputs.tensors(),
         );
-        let rows = rows_of(&inputs).filter(|_| runner.version.is_batched);
+        let has_rows = runner
+            .version
+            .signature
+            .inputs
+            .iter()
+            .all(|spec| spec.has_rows());
+        let rows = rows_of(&inputs).filter(|_| has_rows);
         let rows = rows.ok_or_else(|| {
             not_now(
-                "only models that accept batches of independent rows can be explained".to_owned(),
+                "only models whose inputs have a dynamic first dimension can be explained"
+                    .to_owned(),
             )
         })?;
         if !(1..=rows).contains(&row) {
@@ -425,7 +432,7 @@ impl Server {
             let row = Vec::from_iter(inputs.iter().map(|input| input.slice(row - 1..row)));
             contained(|| {
                 holdfast_insight::explain(
-                    &*runner.model,
+                    &IndependentRows(&runner),
                     &runner.version.columns,
                     &row,
                     &complete(&background),

@@ -61,6 +61,10 @@ NETWORK = """
 <ir_version: 10, opset_import: ["": 21]>
 network (float[N, 2] x) => (float[N, 1] y, float[N, 2] z) { y = MatMul(x, w)  z = Neg(x) }
 """
+SCALED = """
+<ir_version: 10, opset_import: ["": 13]>
+scaled (float[N, 2] x) => (float[N, 1] y) { top = ReduceMax(x)  z = Div(x, top)  y = ReduceMean<axes = [1]>(z) }
+"""
 
 
 def data(seed):
@@ -152,6 +156,18 @@ class Files(NodeCase):
         numpy.testing.assert_allclose(response["predictions"], booster.predict(tests))
         del records[7]["fee"]
         self.assertIn("must have `fee`", str(self.post("/v1/models/m:predict", {"instances": records}, 400)))
+
+    def test_a_model_that_mixes_rows_is_explained_row_by_row(self):
+        model = onnx.parser.parse_model(SCALED)
+        onnx.save(model, self.folder / "m.onnx")
+        numpy.savetxt(self.folder / "rows.csv", [[1, 1], [900, 900]], delimiter=",", header="a,b", comments="")
+        self.assertIn("(ReduceMax) may combine the rows", self.say("add", "m", "m.onnx", "--sample", "rows.csv"))
+        request = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1, 2], "data": [1, 4]}]}
+        prediction = self.post("/v2/models/m/infer", request)["parameters"]["prediction"]
+        self.until(lambda: prediction in self.say("log", "m"))
+        explained = json.loads(self.say("explain", "m", prediction, "--json"))
+        self.assertAlmostEqual(explained["base"], 1)
+        self.assertAlmostEqual(sum(one["contribution"] for one in explained["contributions"]), 0.625 - 1)
 
     def test_external_weights_are_read_from_the_directory_of_the_model(self):
         model = onnx.parser.parse_model(NETWORK)
