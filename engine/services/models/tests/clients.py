@@ -132,7 +132,9 @@ class Triton(Case):
             best = self.infer("churn", {"X": ROWS}, outputs=[self.module.InferRequestedOutput("output_probability", class_count=1)])
             self.assertEqual([text.split(b":")[2] for text in best.as_numpy("output_probability").ravel()], [b"leaves", b"stays"])
             expects = "expects `X` FP32 [-1, 3]"
-            for inputs in {"x": ROWS}, {"X": ROWS.astype(np.float64)}, {"X": ROWS[:, :2]}:
+            converted = self.infer("churn", {"X": ROWS.astype(np.float64)})
+            self.assertEqual(converted.as_numpy("output_probability").tobytes(), wanted.tobytes())
+            for inputs in {"x": ROWS}, {"X": ROWS.astype(np.float64) * 1e300}, {"X": ROWS[:, :2]}:
                 self.refused(expects, self.infer, "churn", inputs)
             self.refused("unknown output `y`", self.infer, "churn", {"X": ROWS}, outputs=[self.module.InferRequestedOutput("y")])
             self.refused("no version `9` (available: 3", self.infer, "churn", {"X": ROWS}, model_version="9")
