@@ -51,7 +51,8 @@ pub struct TableOptions {
 /// let rows = (0..200).map(|user| format!("{},{}\n", ["a", "b"][user % 2], user % 4 == 0));
 /// let table = format!("group,converted\n{}", rows.collect::<String>());
 /// let report = holdfast_experiment::analyse_table(&table, &Default::default()).unwrap();
-/// assert_eq!(report.metrics[0].variants[0].value, Some(0.5));
+/// let rate = report.metrics[0].variants[0].value.unwrap();
+/// assert!((rate - 0.5).abs() < 1e-12);
 /// ```
 ///
 /// # Errors
