@@ -1,4 +1,4 @@
-//! What a worker must know about an earlier response before it accepts a 304 in its place.
+//! Records how a page was last read in full, and builds conditional requests from that.
 
 use crate::{Options, command::Validators};
 use holdfast_http::Request;

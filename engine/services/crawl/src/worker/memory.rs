@@ -1,4 +1,4 @@
-//! What a worker remembers about a job's sites while it crawls. Losing it only costs requests.
+//! A job's cookies and page hashes, kept in memory. Losing them only costs requests.
 
 use crate::rules::host_of;
 use holdfast_host::UnixTime;

@@ -17,7 +17,7 @@ use holdfast_tensor::ModelError;
 pub struct Converted {
     /// The ONNX file.
     pub onnx: Vec<u8>,
-    /// What the user should know about the model.
+    /// Notes for the user, such as which iterations are used.
     pub notes: Vec<String>,
 }
 

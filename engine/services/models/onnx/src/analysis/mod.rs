@@ -22,7 +22,7 @@ use std::{collections::BTreeMap, rc::Rc};
 /// The maximum number of elements, and of dimensions, that are tracked for one value.
 const MAX_TRACKED: usize = 64;
 
-/// What is known about a value before the model runs.
+/// The statically inferred type, shape and origin of a value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Fact {
@@ -63,7 +63,7 @@ impl Value {
     }
 }
 
-/// A node with what is known about its inputs.
+/// A node with its analysed inputs.
 struct Step<'a> {
     node: &'a Node<'a>,
     inputs: &'a [Option<Value>],
@@ -350,7 +350,7 @@ fn blame(node: &Node) -> Rc<str> {
 }
 
 impl<'a> File<'a> {
-    /// Returns what is known about each value, including those of subgraphs.
+    /// Returns the [`Fact`] of each value, including those of subgraphs.
     pub fn facts(&'a self) -> Result<BTreeMap<&'a str, Fact>, ModelError> {
         let mut analysis = Analysis::of(self, false)?;
         for name in &analysis.reused {

@@ -1,4 +1,4 @@
-//! What is known about the nodes of a graph, as far as it matters to rten.
+//! Looks up the inferred types and shapes of nodes, for rten's rewrites and checks.
 
 use holdfast_onnx::{Fact, File, Node};
 use holdfast_tensor::{DataType, ModelError};
