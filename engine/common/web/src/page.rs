@@ -8,6 +8,7 @@ mod collector;
 mod content;
 mod element;
 mod foreign;
+mod outline;
 mod tag;
 
 pub use content::Content;
@@ -46,8 +47,7 @@ pub struct Page {
     pub base: Option<Url>,
     /// The fingerprint of the visible text, if requested.
     pub fingerprint: Option<Fingerprint>,
-    /// Whether the page is rendered by a script: it has an empty root element or a notice to enable JavaScript. Only
-    /// set if the fingerprint was requested.
+    /// Whether the page is rendered by a script: it has an empty root element or a notice to enable JavaScript.
     pub is_shell: bool,
     /// The text and metadata, if the page was parsed by [`read_with_content`].
     pub content: Option<Content>,

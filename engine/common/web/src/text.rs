@@ -98,6 +98,11 @@ pub fn push_collapsed(out: &mut String, chars: &mut usize, piece: &str, limit: u
     }
 }
 
+/// Returns whether a character only marks where a word may or may not break, like the soft hyphen.
+pub fn is_invisible(c: char) -> bool {
+    matches!(c, '\u{ad}' | '\u{2060}' | '\u{feff}')
+}
+
 /// A forward-only line and column counter, which resolves many offsets in one pass over a text.
 #[derive(Clone, Debug)]
 pub struct Cursor<'a> {

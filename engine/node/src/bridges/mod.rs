@@ -25,6 +25,8 @@ pub(crate) mod models_runtimes;
 pub(crate) mod payouts_ledger;
 #[cfg(any(feature = "invoices", feature = "payouts"))]
 pub(crate) mod recovery_pause;
+#[cfg(all(feature = "models", feature = "search"))]
+pub(crate) mod search_models;
 
 use holdfast_api::launch::{Launcher, StartContext, Step};
 

@@ -17,7 +17,7 @@ impl Launcher for Runtimes<'_> {
 
 #[cfg(feature = "neural")]
 fn runtimes(section: &ModelsSection) -> Result<Vec<Arc<dyn Runtime>>, NodeError> {
-    use holdfast_runtimes::{OnnxRuntime, Rten};
+    use holdfast_runtimes::{OnnxRuntime, Rten, TextRuntime};
 
     let mut runtimes: Vec<Arc<dyn Runtime>> = Vec::new();
     if let Some(library) = section.onnxruntime.as_ref().filter(|_| section.enabled) {
@@ -25,6 +25,9 @@ fn runtimes(section: &ModelsSection) -> Result<Vec<Arc<dyn Runtime>>, NodeError>
         runtimes.push(Arc::new(runtime));
     }
     runtimes.push(Arc::new(Rten::new(section.threads)));
+
+    let for_text = TextRuntime::for_each(&runtimes);
+    runtimes.extend(for_text);
     Ok(runtimes)
 }
 

@@ -159,8 +159,8 @@ impl Command {
                 }),
             },
             #[cfg(feature = "crawl")]
-            Command::Crawl(_) if connection.names_nodes() => conflict(
-                "`crawl URL` runs locally and does not contact a node; `crawl start URL` starts a job on a server",
+            Command::Crawl(crawl) if connection.names_nodes() && !crawl.is_remote() => conflict(
+                "`crawl URL` runs locally and does not contact a node, unless it has --index; `crawl start URL` starts a job on a server",
             ),
             #[cfg(feature = "crawl")]
             Command::Crawl(crawl) if crawl.local.state.is_some() => {

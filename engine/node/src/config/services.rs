@@ -5,7 +5,7 @@ pub use holdfast_blobs::BlobsSection;
 #[cfg(feature = "columns")]
 pub use holdfast_columns::ColumnsSection;
 #[cfg(feature = "crawl")]
-pub use holdfast_crawl::CrawlSection;
+pub use holdfast_crawl::{ChromiumSection, CrawlSection};
 #[cfg(feature = "dht")]
 pub use holdfast_discovery::DiscoverySection;
 #[cfg(feature = "documents")]
@@ -127,6 +127,8 @@ sections! {
     "columns" => columns: ColumnsSection,
     /// `[crawl]`: the crawler and its frontier.
     "crawl" => crawl: CrawlSection,
+    /// `[chromium]`: the browser with which the crawler renders pages.
+    "crawl" => chromium: ChromiumSection,
     /// `[tls]`: TLS for clients.
     tls: TlsSection,
     /// `[peer_tls]`: authentication and encryption between members.
@@ -174,6 +176,8 @@ impl NodeConfig {
             #[cfg(feature = "crawl")]
             Box::new(crawl::CrawlWorker(&self.crawl)),
             #[cfg(feature = "crawl")]
+            Box::new(self.chromium.clone()),
+            #[cfg(feature = "crawl")]
             Box::new(self.crawl.clone()),
             #[cfg(feature = "bank")]
             Box::new(Bridge(bank::connect)),
@@ -205,6 +209,8 @@ impl NodeConfig {
             Box::new(models_runtimes::Runtimes(&self.models)),
             #[cfg(feature = "models")]
             Box::new(self.models.clone()),
+            #[cfg(all(feature = "models", feature = "search"))]
+            Box::new(Bridge(search_models::connect)),
         ]
     }
 

@@ -10,7 +10,7 @@ use holdfast_cluster::{disk_group::shorten_log, folder::DataFolder};
 use holdfast_crawl::{Archives, Crawls, GROUP, Worker};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::{Extras, ReplicaHandle};
-use holdfast_tables::{Services, TablesHandle};
+use holdfast_tables::TablesHandle;
 
 /// A crawler embedded in a program, with its own data directory, a replica without peers, and no API.
 pub struct LoneCrawler {
@@ -41,7 +41,7 @@ impl LoneCrawler {
 
             let directory = data_dir.path().to_owned();
             let path = directory.display().to_string();
-            let services = || Services::new().with(Crawls { mutant: None });
+            let services = || Crawls::default().services();
             let open = tables_opener(&host, &GROUP, directory, config.crawl.cache_bytes, services);
             let tables = host
                 .blocking(move |disk| open(disk))

@@ -1,5 +1,6 @@
 use holdfast_api::units;
 use serde::Deserialize;
+use std::path::PathBuf;
 
 /// `[crawl]`. The crawler's name, CA certificates, timeouts and allowed addresses are configured in
 /// `[links]`.
@@ -31,5 +32,27 @@ impl CrawlSection {
     pub fn fault(&self) -> Option<String> {
         let is_wrong = !(1..=10_000).contains(&self.in_flight);
         is_wrong.then(|| "crawl.in_flight must be between 1 and 10,000".to_owned())
+    }
+}
+
+/// `[chromium]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ChromiumSection {
+    /// The Chromium or Chrome program for crawl jobs with `render`. Set it on all members. Without it, such jobs are
+    /// rejected.
+    pub path: Option<PathBuf>,
+    /// Whether pages run in Chromium's sandbox, which is not available to root or in most containers. Disable it only
+    /// if all crawled sites are trusted.
+    pub sandbox: bool,
+}
+
+impl Default for ChromiumSection {
+    fn default() -> Self {
+        ChromiumSection {
+            path: None,
+            sandbox: true,
+        }
     }
 }

@@ -1,8 +1,11 @@
 //! Access to the crawler's tables for request handlers.
 
-use crate::{Command, CrawlError, CrawlJob, Crawls, Done, newest_jobs, sitemap::Published};
+use crate::{
+    Command, CrawlError, CrawlJob, Crawls, Done, ExtendedCommand, ExtendedCrawls, Index,
+    newest_jobs, sitemap::Published,
+};
 use holdfast_api::{Backend, Consistency, LateGroup, Parts, Problem, ProblemKind};
-use holdfast_tables::{Caller, Proposed, Reader, SqlError, TablesHandle};
+use holdfast_tables::{CallError, Caller, Proposed, Reader, Service, SqlError, TablesHandle};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::watch;
 
@@ -15,6 +18,8 @@ pub struct CrawlHandle {
     pub(crate) group: LateGroup,
     pub(crate) backend: Arc<Backend>,
     pub(crate) has_search: bool,
+    pub(crate) index: Option<Arc<dyn Index>>,
+    pub(crate) has_chromium: bool,
     pub(crate) published: Arc<Published>,
 }
 
@@ -26,6 +31,8 @@ impl CrawlHandle {
             group,
             backend,
             has_search,
+            index: None,
+            has_chromium: false,
             published: Arc::default(),
         }
     }
@@ -74,9 +81,38 @@ impl CrawlHandle {
         caller: Option<Caller>,
         command: &Command,
     ) -> Result<Proposed<Done>, Problem> {
-        let proposed = self
-            .group
-            .propose_to::<Crawls>(&self.backend, caller, command);
+        self.propose_to::<Crawls>(caller, command).await
+    }
+
+    /// Starts or resumes a job that renders pages or has an index. Until all members have data version 24, a job that
+    /// does not render runs as in earlier versions, without reconciling its index.
+    pub(crate) async fn run(
+        &self,
+        caller: Option<Caller>,
+        command: Command,
+        renders: Option<bool>,
+    ) -> Result<Proposed<Done>, Problem> {
+        match self.backend.tables.require(ExtendedCrawls::SINCE).await {
+            Ok(()) => {
+                self.propose_to::<ExtendedCrawls>(
+                    caller,
+                    &ExtendedCommand::Run { command, renders },
+                )
+                .await
+            }
+            Err(CallError::NotUpgraded) if renders != Some(true) => {
+                self.propose(caller, &command).await
+            }
+            Err(error) => Err(self.backend.not_carried_out(error)),
+        }
+    }
+
+    async fn propose_to<S: Service<Outcome = Done, Refusal = CrawlError>>(
+        &self,
+        caller: Option<Caller>,
+        command: &S::Command,
+    ) -> Result<Proposed<Done>, Problem> {
+        let proposed = self.group.propose_to::<S>(&self.backend, caller, command);
         let Proposed {
             index,
             replayed,

@@ -3,6 +3,7 @@
 use crate::{
     Options,
     command::Note,
+    extended::Extension,
     frontier::{NEW, Queue, SCHEDULED},
     unreadable,
 };
@@ -170,6 +171,8 @@ pub(crate) struct Job {
     pub reopening: Option<Reopening>,
     /// Incremented whenever the sitemap may have changed.
     pub version: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub extension: Option<Extension>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

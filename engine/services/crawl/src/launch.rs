@@ -1,12 +1,14 @@
 //! Starts the crawler and its Raft group.
 
 use crate::{
-    CrawlHandle, CrawlSection, Crawls, Worker, WorkerSettings, api::SERVICE, with_frontier,
+    Chromium, ChromiumSection, CrawlHandle, CrawlSection, Crawls, ExtendedCrawls, Worker,
+    WorkerSettings, api::SERVICE, with_frontier,
 };
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step,
 };
 use holdfast_tables::{Services, TablesHandle};
+use std::sync::Arc;
 
 #[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
@@ -42,9 +44,28 @@ impl Launcher for CrawlSection {
     }
 }
 
+impl Launcher for ChromiumSection {
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        if self.path.is_some() {
+            context
+                .setup
+                .resources
+                .insert(Arc::new(Chromium::new(self.path.clone(), self.sandbox)));
+        }
+        Box::pin(std::future::ready(Ok(())))
+    }
+}
+
+impl Crawls {
+    /// Returns all table services of the crawler's group.
+    pub fn services(self) -> Services {
+        Services::new().with(self).with(ExtendedCrawls(self))
+    }
+}
+
 fn start(section: &CrawlSection, context: &mut StartContext) {
     let mutant = context.setup.planted.get();
-    let services = move || Services::new().with(Crawls { mutant });
+    let services = move || Crawls { mutant }.services();
     let (group, mut local) = context.add_table_group(&GROUP, section.cache_bytes, services);
 
     let settings = context.setup.resources.remove();
@@ -52,13 +73,23 @@ fn start(section: &CrawlSection, context: &mut StartContext) {
         mutant,
         ..settings.expect("the node configures the crawler's HTTP client")
     };
-    let handle = CrawlHandle::new(group, context.backend(), settings.index.is_some());
+    let chromium: Option<Arc<Chromium>> = context.setup.resources.remove();
+    let handle = CrawlHandle {
+        index: settings.index.clone(),
+        has_chromium: chromium.is_some(),
+        ..CrawlHandle::new(group, context.backend(), settings.index.is_some())
+    };
     let host = context.setup.host.clone();
     context.spawn("crawl", async move {
         while let Some((replica, changed)) = local.start().await {
             let crawl = async {
                 match Worker::new(&host, settings.clone()) {
-                    Ok(worker) => worker.run(TablesHandle::new(replica, changed)).await,
+                    Ok(worker) => {
+                        worker
+                            .with_chromium(chromium.clone())
+                            .run(TablesHandle::new(replica, changed))
+                            .await
+                    }
                     Err(error) => tracing::error!(%error, "cannot start the crawler on this node"),
                 }
             };

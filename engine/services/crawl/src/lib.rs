@@ -12,10 +12,12 @@ pub mod api;
 mod command;
 mod compat;
 mod config;
+mod extended;
 mod foreign;
 mod frontier;
 mod grpc;
 mod handle;
+mod index;
 mod job;
 mod launch;
 mod lifecycle;
@@ -30,16 +32,19 @@ mod worker;
 
 pub use command::{Command, CrawlError, Done};
 pub use compat::*;
-pub use config::CrawlSection;
+pub use config::{ChromiumSection, CrawlSection};
+pub use extended::{ExtendedCommand, ExtendedCrawls};
 pub use grpc::with_frontier;
 pub use handle::CrawlHandle;
+pub use holdfast_chromium::Chromium;
+pub use index::{DocumentChange, Index, SiteIndex};
 pub use job::{CrawlJob, Noted, Status};
 pub use launch::{GROUP, MANIFEST};
 pub use mutant::Mutant;
 pub use options::{Options, Scope, Size, Span};
 pub use page::{CrawledPage, Outcome, pages_after};
 pub use service::Crawls;
-pub use worker::{Archives, Index, Worker, WorkerSettings};
+pub use worker::{Archives, Worker, WorkerSettings};
 
 /// Reads a job by its id.
 pub use job::find as find_job;

@@ -75,7 +75,19 @@ impl<'a> Recording<'a> {
                 note,
                 count,
                 example,
-            } => self.job.told.note(note, count, &example),
+            } => {
+                self.job.told.note(note, count, &example);
+                let is_of_rendering = note == Note::Scripted && self.job.renders();
+                if let Some(noted) = self
+                    .job
+                    .told
+                    .notes
+                    .get_mut(note.words().0)
+                    .filter(|_| is_of_rendering)
+                {
+                    "pages that may be incompletely rendered".clone_into(&mut noted.what);
+                }
+            }
             Report::Robots { queue, copy } => {
                 let sql = "INSERT OR REPLACE INTO crawl_robots VALUES (?1, ?2)";
                 self.change.execute(sql, params![queue, encode(&copy)])?;

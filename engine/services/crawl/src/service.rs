@@ -72,7 +72,7 @@ fn existing(change: &Change<'_>, id: &str) -> Result<Job, Fault<CrawlError>> {
     Job::by_id(**change, id)?.ok_or_else(|| Fault::Refused(CrawlError::NoJob(id.to_owned())))
 }
 
-fn saved(change: &Change<'_>, job: &Job) -> Applied {
+pub(crate) fn saved(change: &Change<'_>, job: &Job) -> Applied {
     job.save(change)?;
     Ok(Done::Job(
         serde_json::to_string(&job.told).map_err(unreadable)?,
@@ -144,6 +144,7 @@ impl Crawls {
                 "{why}: raise the limit to resume"
             ))));
         }
+        job.stop_ending();
         if has_ended || before != job.told.options {
             let unfinished = job.reopening.is_some_and(|earlier| earlier.refetches);
             let refetches = unfinished || (has_ended && !job.is_spent);
@@ -242,7 +243,7 @@ fn begin(change: &Change<'_>, node: i64, wall: i64) -> Result<Done, SqlError> {
     )
 }
 
-fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlError> {
+pub(crate) fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlError> {
     let (told, options) = (&job.told, &job.told.options);
     let is_over =
         job.reopening.is_none() && frontier::next_after(**change, job.number, -1)?.is_none();
@@ -263,8 +264,16 @@ fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlError> {
             Some("pages")
         }
         () if is_over => Some("pages for a host"),
+        () if job.is_ending() => {
+            // Late results have added URLs.
+            job.stop_ending();
+            return Ok(());
+        }
         () => return Ok(()),
     };
+    if job.wait_for_index() {
+        return Ok(());
+    }
     let told = &mut job.told;
     job.is_spent = budget.is_some();
     told.finished_at = Some(date(millis(change.time())));

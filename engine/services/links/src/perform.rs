@@ -51,6 +51,8 @@ const MAX_STRIKES: usize = 10_000;
 const THROTTLED_TRIES: u32 = 2;
 /// The reason code for a start page whose robots.txt sets a long crawl delay.
 pub(crate) const SLOWED: &str = "crawl_delay";
+/// The reason of a page that works, but whose links a script creates.
+pub(crate) const SCRIPTED: &str = "needs_javascript";
 /// The reason code for an attempt that the server deferred with `Retry-After`.
 const PUT_OFF: &str = "put_off";
 /// The maximum length of a detail message, in characters.
@@ -387,6 +389,12 @@ impl Checker {
             }
             if is_inside {
                 checked.is_page = true;
+                let has_links = page.links.iter().any(|link| link.element == "a");
+                if page.is_shell && !has_links && checked.verdict == Verdict::Alive {
+                    checked.reason = SCRIPTED.into();
+                    checked.detail =
+                        "a script builds the page, so its links were not checked".into();
+                }
                 harvest.count_cut(response.is_truncated, &page.problems);
                 for link in &page.links {
                     harvest.add(link);

@@ -4,13 +4,13 @@ use crate::{
     Blob, Version,
     entry::{Entry, Packed},
     runner::{join, rows_of, run},
+    runtimes::Runtimes,
     trial::try_made_up,
 };
 use bytes::Bytes;
-use holdfast_host::contained;
+use holdfast_host::Host;
 use holdfast_onnx::prove_independent_rows;
-use holdfast_tensor::{Model, ModelError, Named, Runtime, Spec, Tensor};
-use std::sync::Arc;
+use holdfast_tensor::{Model, Named, Spec, Tensor, text::TOKENIZER_KEY};
 
 /// The default absolute or relative tolerance for golden outputs.
 pub(crate) const TOLERANCE: f64 = 1e-5;
@@ -23,7 +23,7 @@ const MAX_COLUMN_BYTES: usize = 256 << 10;
 #[derive(Default)]
 pub(crate) struct Upload {
     pub file: Bytes,
-    /// The runtime to use; defaults to the first that can run the file.
+    /// The runtime to use; by default, [`Runtimes`] chooses one.
     pub runtime: Option<String>,
     /// Inputs and their expected outputs.
     pub golden: Option<(Vec<Named>, Vec<Named>)>,
@@ -79,59 +79,12 @@ pub(crate) struct Admitted {
     pub notes: Vec<String>,
 }
 
-/// The runtimes of a node, in the order in which they are tried.
-#[derive(Clone)]
-pub(crate) struct Runtimes(pub Vec<Arc<dyn Runtime>>);
-
 impl Runtimes {
-    pub fn named(&self, name: &str) -> Result<&dyn Runtime, String> {
-        let found = self.0.iter().find(|runtime| runtime.name() == name);
-        found.map(|runtime| &**runtime).ok_or_else(|| {
-            let known = Vec::from_iter(self.0.iter().map(|runtime| runtime.name())).join(", ");
-            format!("this node has no runtime `{name:.100}` (available: {known}); to use ONNX Runtime, set \
-             `models.onnxruntime` to its library")
-        })
-    }
-
-    /// Loads the file of a version, and runs it once.
-    pub fn warm(&self, version: &mut Version, file: &[u8]) -> Result<Box<dyn Model>, String> {
-        // Earlier releases enabled batching without this proof.
-        version.is_batched &= prove_independent_rows(file).is_ok();
-        let model = load(self.named(&version.runtime)?, file).map_err(|error| error.to_string())?;
-        // Some models reject synthetic inputs, but are still served.
-        let _ = try_made_up(&*model);
-        Ok(model)
-    }
-
-    fn choose(&self, upload: &Upload) -> Result<(&dyn Runtime, Box<dyn Model>), String> {
-        let candidates = match &upload.runtime {
-            Some(name) => vec![self.named(name)?],
-            None => self.0.iter().map(|runtime| &**runtime).collect(),
-        };
-        let mut reasons = Vec::new();
-        for runtime in candidates {
-            match load(runtime, &upload.file)
-                .and_then(|model| runtime.check(&upload.file).map(|()| model))
-            {
-                Ok(model) => return Ok((runtime, model)),
-                Err(error) => reasons.push(format!("{}: {error}", runtime.name())),
-            }
-        }
-        if upload.runtime.is_none() && self.named("onnxruntime").is_err() {
-            reasons.push(
-                "ONNX Runtime may support it: set `models.onnxruntime` on all nodes".to_owned(),
-            );
-        }
-        Err(format!(
-            "no runtime can run the file. {}",
-            reasons.join(". ")
-        ))
-    }
-
     /// Checks that a file is readable, that a runtime supports all its operators, and that it reproduces its golden
     /// outputs.
     pub fn admit(
         &self,
+        host: &Host,
         mut upload: Upload,
         heritage: Option<Heritage>,
     ) -> Result<Admitted, String> {
@@ -143,7 +96,8 @@ impl Runtimes {
         }
         let description =
             holdfast_onnx::describe(&upload.file).map_err(|error| error.to_string())?;
-        let (runtime, model) = self.choose(&upload)?;
+        let takes_text = description.metadata.contains_key(TOKENIZER_KEY);
+        let (runtime, model) = self.choose(host, &upload, takes_text, &mut notes)?;
         let signature = model.signature().clone();
         if let Some(names) = description
             .metadata
@@ -220,10 +174,6 @@ impl Runtimes {
             notes,
         })
     }
-}
-
-fn load(runtime: &dyn Runtime, file: &[u8]) -> Result<Box<dyn Model>, ModelError> {
-    contained(|| runtime.load(file)).map_err(ModelError::Malformed)?
 }
 
 fn check_golden(

@@ -1,8 +1,8 @@
 //! A node's in-memory models, kept in sync with the tables.
 
 use crate::{
-    Model, ModelsSection, Mutant, Version, VersionStats, admit::Runtimes, lock, record::no_model,
-    runner::Runner, store::Store, tally::Tally,
+    Model, ModelsSection, Mutant, Version, VersionStats, lock, record::no_model, runner::Runner,
+    runtimes::Runtimes, store::Store, tally::Tally,
 };
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_flags::bucket::{Algorithm, Salted};

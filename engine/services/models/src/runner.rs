@@ -22,7 +22,8 @@ const SHORT_RUN: u64 = 40_000;
 /// weights once.
 const CHEAP_ROW: u64 = 5_000;
 
-type Outputs = Result<Vec<Tensor>, Problem>;
+/// The outputs of a run, and its warning.
+type Outputs = Result<(Vec<Tensor>, Option<String>), Problem>;
 
 /// A version that is ready to run.
 pub(crate) struct Runner {
@@ -258,7 +259,8 @@ impl Runner {
 
     fn run_counted(&self, inputs: &[Tensor]) -> Outputs {
         let began = self.host.now();
-        let outputs = run(&*self.model, inputs);
+        let outputs = contained(|| self.model.run_with_warning(inputs));
+        let outputs = outputs.and_then(|outputs| outputs.map_err(|failed| failed.0));
         self.tally.ran(self.host.now().since(began));
         outputs
             .map_err(|why| Problem::bad_request(format!("the model failed on these inputs: {why}")))
@@ -275,13 +277,13 @@ impl Runner {
             batch.sort_by_key(|one| one.arrived);
         }
         match joined.map(|inputs| self.run_counted(&inputs)) {
-            Some(Ok(outputs)) if rows_of(&outputs) == Some(rows) => {
+            Some(Ok((outputs, None))) if rows_of(&outputs) == Some(rows) => {
                 let mut start = 0;
                 for one in batch {
                     let own = outputs
                         .iter()
                         .map(|output| output.slice(start..start + one.rows));
-                    let _ = one.item.reply.send(Ok(own.collect()));
+                    let _ = one.item.reply.send(Ok((own.collect(), None)));
                     start += one.rows;
                 }
             }
@@ -290,7 +292,7 @@ impl Runner {
                     .into_iter()
                     .for_each(|one| drop(one.item.reply.send(Err(problem.clone()))));
             }
-            // Run the requests individually, so that one cannot fail the others.
+            // Run the requests individually, so that none gets another's error or warning.
             _ => {
                 for Waiting { item, .. } in batch {
                     let _ = item.reply.send(self.run_counted(&item.inputs));

@@ -2,7 +2,7 @@
 
 use crate::{
     Changed, Model, ModelsSection, Mutant, Share, Version,
-    admit::{Admitted, Heritage, Runtimes, Upload},
+    admit::{Admitted, Heritage, Upload},
     apply::{Order, Placing},
     cache::{ModelCache, Served},
     entry::{Entry, Packed},
@@ -10,6 +10,7 @@ use crate::{
     lock,
     record::{BUCKETS, check_name, is_within},
     runner::{Runner, Urgency},
+    runtimes::Runtimes,
     store::Store,
     trial::judge,
 };
@@ -18,7 +19,7 @@ use holdfast_host::{
     Host,
     race::{both, first},
 };
-use holdfast_inference::{Malformed, Output, Parameter, Reply, Request, Wanted, classify};
+use holdfast_inference::{Malformed, Output, Parameter, Reply, Request, WARNING, Wanted, classify};
 use holdfast_onnx::Exact;
 use holdfast_planted::planted;
 use holdfast_tables::Caller;
@@ -299,10 +300,10 @@ impl Server {
         let heritage = self.heritage(name).await?;
         let live = heritage.as_ref().map(|heritage| heritage.version.number);
         let has_golden = upload.golden.is_some();
-        let runtimes = self.cache.runtimes.clone();
+        let (host, runtimes) = (self.host.clone(), self.cache.runtimes.clone());
         let admitted = self
             .host
-            .blocking(move |_| runtimes.admit(upload, heritage));
+            .blocking(move |_| runtimes.admit(&host, upload, heritage));
         let admitted = admitted.await.map_err(Problem::bad_request)?;
         if has_golden || admitted.version.has_run() {
             return Ok(admitted);
@@ -484,10 +485,11 @@ impl Server {
                 "the shape of an empty input is too large",
             ));
         }
-        let outputs = runner
+        let (outputs, warning) = runner
             .predict(&inputs, &model.tuning, options.urgency)
             .await?;
         let mut parameters = vec![("revision".to_owned(), Parameter::Int(model.revision as i64))];
+        parameters.extend(warning.map(|text| (WARNING.to_owned(), Parameter::Text(text))));
         let tuning = &model.tuning;
         let is_logged = options.is_logged
             && tuning.log_bytes > 0
@@ -577,7 +579,7 @@ impl Server {
             },
         );
         match runner.predict(&inputs, &model.tuning, urgency).await {
-            Ok(outputs) => {
+            Ok((outputs, _)) => {
                 let rows = inputs.first().map_or(1, Tensor::rows);
                 runner
                     .tally

@@ -249,7 +249,7 @@ pub(crate) fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, String> {
 }
 
 /// Generates two different synthetic rows. Integers are 0 or 1, since they may be indexes or masks.
-fn made_up(spec: &Spec, open: usize) -> Option<Tensor> {
+pub(crate) fn made_up(spec: &Spec, open: usize) -> Option<Tensor> {
     let sizes = spec.shape.as_deref().unwrap_or(&[-1]).iter().enumerate();
     let shape = Vec::from_iter(
         sizes.map(|(at, size)| usize::try_from(*size).unwrap_or(if at == 0 { 2 } else { open })),

@@ -317,7 +317,7 @@ impl Server {
             priority: PRIORITY,
             timeout: self.section.timeout,
         };
-        let (outputs, logged) = (
+        let ((outputs, _), logged) = (
             runner
                 .predict(&inputs, &served.model.tuning, urgency)
                 .await?,

@@ -4,6 +4,7 @@ use crate::{
     access::source_bytes,
     api::WRITES,
     elastic::{Parameters, apply_alias_filters},
+    feed::Embedder,
     machine::{encode, encode_extended, in_store},
     upgrade::{Level, VersionCheck, Versions},
 };
@@ -13,15 +14,15 @@ use holdfast_api::{
     auth::Identity,
 };
 use holdfast_fulltext::{
-    Absent, Action, Command, ConditionalWrite, Done, Error, ErrorKind, ExtendedCommand, IndexInfo,
-    Mutant, Store, View, Write, WriteOptions, Written, reading, while_wanted,
+    Absent, Command, ConditionalWrite, Done, Error, ErrorKind, ExtendedCommand, IndexInfo, Mutant,
+    Store, View, Write, WriteOptions, Written, reading, while_wanted,
 };
 use holdfast_host::Disk;
 use holdfast_planted::planted;
 use std::{
     collections::BTreeSet,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -63,6 +64,7 @@ pub struct SearchHandle {
     pub(crate) backend: Option<Arc<Backend>>,
     /// Whether this node's replica runs with a corrupt file that no other member can supply.
     pub(crate) has_corrupt_file: Arc<AtomicBool>,
+    pub(crate) embedder: Arc<OnceLock<Box<dyn Embedder>>>,
     mutant: Option<Mutant>,
 }
 
@@ -85,6 +87,7 @@ impl SearchHandle {
             versions: Versions::default(),
             backend: None,
             has_corrupt_file: Arc::default(),
+            embedder: Arc::default(),
             mutant,
         }
     }
@@ -102,38 +105,6 @@ impl SearchHandle {
             has_corrupt_file,
             ..self
         }
-    }
-
-    /// Writes JSON documents to an index by id; `None` deletes a document. Returns the first error.
-    pub async fn write(
-        &self,
-        backend: &Backend,
-        index: &str,
-        documents: Vec<(String, Option<String>)>,
-    ) -> Result<(), Problem> {
-        let write = |(id, source): (String, Option<String>)| Write {
-            index: index.to_owned(),
-            id: Some(id),
-            action: source.map_or(Action::Delete, Action::Put),
-            if_version: None,
-        };
-        let reach = Reach {
-            handle: self,
-            backend,
-            consistency: Consistency::Linearizable,
-            parameters: None,
-            identity: None,
-            scope: WRITES,
-        };
-        let mut results = reach
-            .write(documents.into_iter().map(write).collect())
-            .await
-            .into_iter();
-        results.try_for_each(|result| match result {
-            // There is nothing to delete.
-            Err(SearchError::Index(error)) if error.kind == ErrorKind::NoIndex => Ok(()),
-            result => Ok(result.map(drop)?),
-        })
     }
 }
 

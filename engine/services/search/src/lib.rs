@@ -13,6 +13,7 @@ mod compat;
 mod config;
 mod define;
 mod elastic;
+mod feed;
 mod handle;
 pub mod import;
 mod launch;
@@ -23,6 +24,7 @@ mod upgrade;
 
 pub use compat::*;
 pub use config::{ElasticsearchSection, SearchSection};
+pub use feed::Embedder;
 pub use handle::{SearchHandle, SearchLimits};
 pub use holdfast_api::GroupCreator;
 pub use holdfast_fulltext as fulltext;

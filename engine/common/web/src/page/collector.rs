@@ -222,7 +222,7 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
             return None;
         }
         self.mount.clear();
-        if self.sink.shingles.is_some() && is_mount(tag) {
+        if is_mount(tag) {
             self.mount.extend_from_slice(&tag.name);
         }
         self.is_in_noscript |= &*tag.name == b"noscript";
@@ -321,9 +321,9 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
                 }
                 if let Some(shingles) = &mut self.sink.shingles {
                     shingles.push(&piece);
-                    self.sink.page.is_shell |=
-                        self.is_in_noscript && piece.to_ascii_lowercase().contains("javascript");
                 }
+                self.sink.page.is_shell |=
+                    self.is_in_noscript && piece.to_ascii_lowercase().contains("javascript");
             }
             Capture::Title => {
                 text::push_collapsed(
@@ -344,7 +344,10 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
     }
 
     fn wants_text(&self) -> bool {
-        self.anchor.is_some() || self.sink.shingles.is_some() || self.sink.page.content.is_some()
+        self.anchor.is_some()
+            || self.is_in_noscript
+            || self.sink.shingles.is_some()
+            || self.sink.page.content.is_some()
     }
 
     fn push_text(&mut self, piece: &[u8]) {

@@ -1,4 +1,4 @@
-use super::tag::Tag;
+use super::{outline::Outline, tag::Tag};
 use crate::text;
 
 /// The maximum number of characters of text kept.
@@ -15,6 +15,7 @@ pub struct Content {
     pub language: Option<String>,
     properties: Vec<(String, String)>,
     chars: usize,
+    outline: Outline,
 }
 
 impl Content {
@@ -24,6 +25,19 @@ impl Content {
         found.map(|(_, content)| content.as_str())
     }
 
+    /// Returns the first 200,000 characters of the page's own content, without menus, banners, footers and soft hyphens.
+    /// If the page has nothing else, returns [`text`](Content::text).
+    pub fn main_text(&self) -> &str {
+        Some(self.outline.text.trim())
+            .filter(|text| !text.is_empty())
+            .unwrap_or(&self.text)
+    }
+
+    /// Returns the headings and the defined terms of the main text.
+    pub fn headings(&self) -> impl Iterator<Item = &str> {
+        self.outline.headings()
+    }
+
     /// Returns whether the text has reached its limit, so that the page may have more.
     pub fn is_full(&self) -> bool {
         self.chars >= TEXT_CHARS
@@ -31,6 +45,7 @@ impl Content {
 
     pub(super) fn push_text(&mut self, piece: &str) {
         text::push_collapsed(&mut self.text, &mut self.chars, piece, TEXT_CHARS);
+        self.outline.push_text(piece, TEXT_CHARS);
     }
 
     /// Collects the page's metadata from a tag. Most tags also end a word.
@@ -52,9 +67,11 @@ impl Content {
             }
             _ => self.push_text(" "),
         }
+        self.outline.note(tag);
     }
 
     pub(super) fn finish(&mut self) {
         self.text.truncate(self.text.trim_end().len());
+        self.outline.finish();
     }
 }

@@ -115,6 +115,12 @@ impl Survey {
 }
 
 impl Ranked {
+    /// Returns the PageRank of a page: 1 if no page links to it.
+    pub fn page_rank(&self, url: &str) -> f64 {
+        let place = self.survey.places.get(&url_hash(url));
+        place.map_or(UNIT, |place| self.ranks[*place as usize]) as f64 / UNIT as f64
+    }
+
     /// Returns the listing of a page, without `changefreq`, or the reason why it is omitted.
     pub fn listing(&self, url: String, facts: Facts) -> Result<Listing, Omission> {
         let hash = url_hash(&url);

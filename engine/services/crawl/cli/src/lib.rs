@@ -2,6 +2,7 @@
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
 mod local;
+mod remote;
 pub mod sitemap;
 pub mod warc;
 
@@ -30,11 +31,24 @@ use std::{
 
 /// The number of pages to read from the tables per batch.
 const PAGES: usize = 1000;
+/// The flags that have no effect on a job on a server.
+const LOCAL_FLAGS: [&str; 10] = [
+    "warc",
+    "pages",
+    "state",
+    "chromium",
+    "no_sandbox",
+    "header",
+    "cookie",
+    "user",
+    "user_agent",
+    "roots",
+];
 
 /// Crawl sites without a server, or manage the crawl jobs on a server.
 ///
 /// Follows links on the hosts of the start URLs, obeys robots.txt, and lists each URL with its status. With --warc,
-/// archives the pages instead. --timeout applies to each request [default: 30s]; --json prints one JSON object per URL.
+/// archives the pages instead. With --index, a server crawls them into a search index. --timeout applies to each request [default: 30s]; --json prints one JSON object per URL.
 #[derive(Debug, Args)]
 #[command(
     subcommand_negates_reqs = true,
@@ -54,21 +68,25 @@ pub struct Crawl {
     /// List the URLs even when --warc is set
     #[arg(long)]
     pages: bool,
+    /// Crawl on the server into this search index, and wait until it is ready
+    #[arg(long, value_name = "NAME", conflicts_with_all = LOCAL_FLAGS)]
+    index: Option<String>,
+    /// Also rank the index by meaning, with this embedding model (NAME or NAME@VERSION)
+    #[arg(long, value_name = "MODEL", requires = "index")]
+    embedding_model: Option<String>,
     #[command(flatten)]
     pub local: Local,
 }
 
 impl Crawl {
     pub async fn run(self, host: Host, connection: Connection, start: StartCrawler) -> ExitCode {
-        Stopped::exit(self.crawl(&host, &connection, start).await)
+        match self.is_remote() {
+            true => self.run_remotely(&host, &connection).await,
+            false => Stopped::exit(self.crawl(&host, &connection, start).await),
+        }
     }
 
-    async fn crawl(
-        &self,
-        host: &Host,
-        connection: &Connection,
-        start: StartCrawler,
-    ) -> Result<(), Stopped> {
+    fn start_urls(&self) -> Result<Vec<String>, String> {
         let mut urls = self.urls.clone();
         if let Some(list) = &self.list {
             let mut add = |listed: holdfast_web::sitemap::Listing| {
@@ -77,8 +95,18 @@ impl Crawl {
             };
             let read = files::open_input(list)
                 .and_then(|mut input| read_list(&list.to_string_lossy(), &mut input, &mut add));
-            read.map_err(|error| Stopped::Usage(format!("{}: {error}", list.display())))?;
+            read.map_err(|error| format!("{}: {error}", list.display()))?;
         }
+        Ok(urls)
+    }
+
+    async fn crawl(
+        &self,
+        host: &Host,
+        connection: &Connection,
+        start: StartCrawler,
+    ) -> Result<(), Stopped> {
+        let urls = self.start_urls().map_err(Stopped::Usage)?;
         let warc = self.warc.as_deref().map(absolute).transpose()?;
         if let Some(warc) = &warc
             && (warc.ends_with("-") || files::is_folder(warc) || !is_archive_or_new(warc))

@@ -8,7 +8,8 @@ use holdfast_cli::{
     progress::Progress,
 };
 use holdfast_crawl::{
-    Archives, Command, CrawlJob, Crawls, Options, Status, Worker, api::SERVICE, newest_jobs,
+    Archives, Chromium, Command, CrawlJob, Crawls, ExtendedCommand, ExtendedCrawls, Options,
+    Status, Worker, api::SERVICE, newest_jobs,
 };
 use holdfast_host::{
     BoxFuture, Host,
@@ -17,15 +18,25 @@ use holdfast_host::{
 use holdfast_links::{LinksSection, SiteSection};
 use holdfast_links_cli::credentials::Credentials;
 use holdfast_replica::Consistency;
-use holdfast_tables::{CallError, TablesHandle};
+use holdfast_tables::{CallError, Service, TablesHandle};
 use serde_json::{Map, json};
-use std::{error::Error, io, path::PathBuf, pin::pin, process::ExitCode, time::Duration};
+use std::{
+    error::Error, io, path::PathBuf, pin::pin, process::ExitCode, sync::Arc, time::Duration,
+};
 
-/// The job options that have no flag in a local crawl.
-const OF_SERVERS: &[&str] = &["urls", "archive", "index", "priority", "publish_sitemap"];
+/// The members of a request that are not parsed into [`JobFlags`].
+const OF_SERVERS: &[&str] = &[
+    "urls",
+    "archive",
+    "index",
+    "priority",
+    "publish_sitemap",
+    "render",
+    "embedding_model",
+];
 /// The intervals for polling the job and for printing progress.
 const LOOK: Duration = Duration::from_millis(25);
-const TELL: Duration = Duration::from_secs(2);
+pub(crate) const TELL: Duration = Duration::from_secs(2);
 
 /// Job options, parsed from the flags of `engine crawl start`.
 #[derive(Debug)]
@@ -71,6 +82,15 @@ pub struct Local {
     pub state: Option<PathBuf>,
     #[command(flatten)]
     pub job: JobFlags,
+    /// Run the scripts of each page in Chromium before reading it
+    #[arg(long)]
+    pub render: bool,
+    /// The Chromium or Chrome program for --render [default: found in PATH]
+    #[arg(long, value_name = "FILE", requires = "render")]
+    chromium: Option<PathBuf>,
+    /// Run Chromium without its sandbox, as root and most containers require; use only on trusted sites
+    #[arg(long, requires = "render")]
+    no_sandbox: bool,
     #[command(flatten)]
     credentials: Credentials,
     /// The User-Agent header
@@ -160,6 +180,15 @@ impl Local {
             .as_deref()
             .map_or(Ok(scratch.path().join("data")), absolute)?;
         let links = self.config(connection, &options.urls)?;
+        let chromium = self
+            .render
+            .then(|| Arc::new(Chromium::new(self.chromium.clone(), !self.no_sandbox)));
+        if let Some(chromium) = &chromium {
+            chromium
+                .check(host)
+                .await
+                .map_err(|error| Stopped::Usage(error.to_string()))?;
+        }
         let archives = Archives::File(warc.unwrap_or_default());
         let crawler = start(host.clone(), data, links, archives)
             .await
@@ -168,9 +197,10 @@ impl Local {
             // Install the signal handlers before there is a job to pause.
             let stop = stop_signal();
             let id = self.begin(crawler.as_ref(), &options).await?;
+            let worker = crawler.worker().clone().with_chromium(chromium);
             let watched = first(
                 self.watch(host, crawler.as_ref(), &id, stop),
-                crawler.worker().run(crawler.tables().clone()),
+                worker.run(crawler.tables().clone()),
             );
             let First::One(job) = watched.await else {
                 return Err(Stopped::Failed(
@@ -183,17 +213,7 @@ impl Local {
                 return Err(Stopped::Failed(reason));
             }
             let finished = finish(crawler.as_ref(), &job).await;
-            if !self.quiet {
-                eprint!("{}", job.report());
-                eprintln!(
-                    "{}: {}{}",
-                    job.status,
-                    job.totals(),
-                    job.reason
-                        .as_ref()
-                        .map_or(String::new(), |why| format!("; {why}"))
-                );
-            }
+            self.print_report(&job);
             finished.and(match job.status {
                 Status::Paused if reason != INTERRUPTED => Err(Stopped::Failed(reason)),
                 Status::Paused if self.state.is_some() => Err(Stopped::Interrupted(
@@ -208,6 +228,26 @@ impl Local {
         let result = result.await;
         crawler.shutdown().await;
         result
+    }
+
+    pub(crate) fn print_progress(&self, progress: &mut Progress, job: &CrawlJob) {
+        if !self.quiet {
+            let waits = job
+                .waits
+                .as_ref()
+                .map_or(String::new(), |waits| format!("{waits}; "));
+            progress.tell(waits + &job.totals());
+        }
+    }
+
+    pub(crate) fn print_report(&self, job: &CrawlJob) {
+        if !self.quiet {
+            let reason = job
+                .reason
+                .as_ref()
+                .map_or(String::new(), |why| format!("; {why}"));
+            eprintln!("{}{}: {}{reason}", job.report(), job.status, job.totals());
+        }
     }
 
     fn config(&self, connection: &Connection, urls: &[String]) -> Result<LinksSection, Stopped> {
@@ -242,11 +282,23 @@ impl Local {
                 )));
             }
         };
-        let done = crawler
-            .tables()
-            .propose::<Crawls>(None, &command)
-            .await?
-            .outcome;
+        // Earlier releases can open the state directory until a crawl in it has rendered.
+        let tables = crawler.tables();
+        let done = match self.render || tables.required_version().await? >= ExtendedCrawls::SINCE {
+            true => {
+                tables
+                    .propose::<ExtendedCrawls>(
+                        None,
+                        &ExtendedCommand::Run {
+                            command,
+                            renders: Some(self.render),
+                        },
+                    )
+                    .await?
+                    .outcome
+            }
+            false => tables.propose::<Crawls>(None, &command).await?.outcome,
+        };
         Ok(done
             .map_err(|rejection| Stopped::Failed(rejection.to_string()))?
             .job()
@@ -268,13 +320,7 @@ impl Local {
             if job.status != Status::Running {
                 break;
             }
-            if !self.quiet {
-                let waits = job
-                    .waits
-                    .as_ref()
-                    .map_or(String::new(), |waits| format!("{waits}; "));
-                progress.tell(waits + &job.totals());
-            }
+            self.print_progress(&mut progress, &job);
             if host.timeout(LOOK, &mut stop).await.is_ok() {
                 eprintln!(
                     "waiting for in-flight requests; send the signal again to stop immediately"

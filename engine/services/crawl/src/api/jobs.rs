@@ -2,17 +2,18 @@
 
 use super::{OF_CHANGES, OF_READS, READS, WRITES};
 use crate::{
-    Command, CrawlError, CrawlHandle, CrawlJob, CrawledPage, Options, Size, Span, find_job,
+    Command, CrawlError, CrawlHandle, CrawlJob, CrawledPage, Done, Options, Size, Span, find_job,
     newest_jobs, pages_after,
 };
 use holdfast_api::{
-    Answer, Consistency, HandlerResult, Problem, RequestContext, Scope,
+    Answer, Consistency, HandlerResult, Problem, RequestContext,
     call::cut,
     list_request, operations,
     page::{ListRequest, PageRequest, Position},
     show,
     table::{Operation, Reply},
 };
+use holdfast_tables::Proposed;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -44,11 +45,18 @@ pub struct JobRequest {
     pub job: String,
 }
 
-async fn change(asked: &RequestContext<'_>, command: Command) -> Result<Answer<CrawlJob>, Problem> {
+pub(super) fn job_reply(proposed: Proposed<Done>) -> Answer<CrawlJob> {
+    Answer::from(proposed.outcome.job().unwrap_or_default()).replayed(proposed.replayed)
+}
+
+pub(super) async fn change(
+    asked: &RequestContext<'_>,
+    command: Command,
+) -> Result<Answer<CrawlJob>, Problem> {
     let proposed = CrawlHandle::of(asked.parts)?
         .propose(asked.caller(), &command)
         .await?;
-    Ok(Answer::from(proposed.outcome.job().unwrap_or_default()).replayed(proposed.replayed))
+    Ok(job_reply(proposed))
 }
 
 async fn find(asked: &RequestContext<'_>, id: &str) -> Result<Option<CrawlJob>, Problem> {
@@ -98,23 +106,6 @@ fn describe(job: &CrawlJob) -> String {
 }
 
 operations! {
-    /// Starts a job.
-    Start: Options => CrawlJob, at List::PATH, by start,
-        Operation::change::<Self>(
-            Method::POST,
-            "crawlStart",
-            WRITES,
-            "Start a crawl job on a server",
-            Reply {
-                status: 201,
-                ..Reply::json::<CrawlJob>("The job.")
-            },
-        )
-        .with_body::<Self>("The start URLs, rules and budgets.")
-        .refusing(OF_CHANGES)
-        .verb("start", &[("urls", ""), ("ignore_parameters", "ignore-parameter")]),
-        show: |job| format!("{}\n", job.id);
-
     /// Returns a job.
     Show: JobRequest => CrawlJob, at "/v1/crawl/jobs/{job}", by handle_show,
         Operation::read::<Self>("crawlShow", READS, "Show a job and its report", "The job.")
@@ -180,23 +171,6 @@ operations! {
         show: show_pages;
 }
 
-async fn start(asked: RequestContext<'_>, request: Options) -> HandlerResult<CrawlJob> {
-    let options = request.checked().map_err(Problem::bad_request)?;
-    if options.index.is_some() {
-        if !CrawlHandle::of(asked.parts)?.has_search {
-            return Err(Problem::bad_request(
-                "`index` is not available: search is not enabled on this node",
-            ));
-        }
-        asked.identity.check(Scope::new("search:write"))?;
-    }
-    change(
-        &asked,
-        Command::Start(serde_json::to_string(&options).expect("options encode")),
-    )
-    .await
-}
-
 async fn handle_show(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
     let job = find(&asked, &request.job).await?;
     Ok(job.ok_or(CrawlError::NoJob(request.job))?.into())
@@ -239,15 +213,18 @@ async fn resume(asked: RequestContext<'_>, request: ResumeRequest) -> HandlerRes
         ..before
     };
     let options = options.checked().map_err(Problem::bad_request)?;
-    let options = Some(serde_json::to_string(&options).expect("options encode"));
-    change(
-        &asked,
-        Command::Resume {
-            job: request.job,
-            options,
-        },
-    )
-    .await
+    let command = Command::Resume {
+        job: request.job,
+        options: Some(serde_json::to_string(&options).expect("options encode")),
+    };
+    match options.index {
+        Some(_) => Ok(job_reply(
+            CrawlHandle::of(asked.parts)?
+                .run(asked.caller(), command, None)
+                .await?,
+        )),
+        None => change(&asked, command).await,
+    }
 }
 
 async fn delete(asked: RequestContext<'_>, request: JobRequest) -> HandlerResult<()> {

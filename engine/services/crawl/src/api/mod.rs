@@ -2,6 +2,7 @@
 
 mod jobs;
 mod sitemaps;
+mod start;
 
 use holdfast_api::{
     ProblemKind as P, Scope,
@@ -11,9 +12,10 @@ use holdfast_api::{
 };
 pub use jobs::{
     Delete, JobRequest, JobsReply, List, Pages, PagesReply, PagesRequest, Pause, Resume,
-    ResumeRequest, Show, Start,
+    ResumeRequest, Show,
 };
 pub use sitemaps::{FileReply, FileRequest, SitemapFile, SitemapReply, SitemapRequest, Sitemaps};
+pub use start::{Start, StartJob, StartRequest};
 
 holdfast_api::export_service!(DEFINITION);
 
@@ -21,7 +23,7 @@ const DEFINITION: Service = Service {
     name: "crawl",
     about: "Crawl jobs, their pages and their sitemaps. URLFrontier clients access the frontier over gRPC.",
     paths: typed_paths!("crawl":
-        List, Start;
+        List, StartJob;
         Show, Delete;
         Pause;
         Resume;

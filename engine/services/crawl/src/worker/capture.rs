@@ -1,6 +1,7 @@
 //! Records how a page was last read in full, and builds conditional requests from that.
 
-use crate::{Options, command::Validators};
+use super::Running;
+use crate::command::Validators;
 use holdfast_http::Request;
 use holdfast_web::sitemap::url_hash;
 use serde::{Deserialize, Serialize};
@@ -16,9 +17,13 @@ pub(super) struct Capture {
     rules: u64,
     /// The date and the payload digest of the response's WARC record.
     pub record: Option<(String, String)>,
+    /// For a job with an index, the digest of the page's document, or an empty string if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    indexed: Option<String>,
 }
 
-fn rules(options: &Options) -> u64 {
+fn rules(job: &Running) -> u64 {
+    let options = &job.rules.options;
     let selection = serde_json::json!([
         options.scope,
         options.exclude,
@@ -31,13 +36,31 @@ fn rules(options: &Options) -> u64 {
         options.follow_traps,
         options.index,
     ]);
-    url_hash(&selection.to_string())
+    url_hash(&selection.to_string()) ^ u64::from(job.renders)
 }
 
 impl Capture {
-    pub fn new(options: &Options, record: Option<(String, String)>) -> Capture {
-        let rules = rules(options);
-        Capture { rules, record }
+    pub fn new(job: &Running, record: Option<(String, String)>, digest: Option<String>) -> Capture {
+        let indexed = job
+            .rules
+            .options
+            .index
+            .is_some()
+            .then(|| digest.unwrap_or_default());
+        Capture {
+            rules: rules(job),
+            record,
+            indexed,
+        }
+    }
+
+    pub fn of(validators: &Validators) -> Option<Capture> {
+        serde_json::from_str(validators.etag.as_ref()?.split_once('\n')?.1).ok()
+    }
+
+    /// Returns the digest of the document that the page was indexed as.
+    pub fn indexed_digest(self) -> Option<String> {
+        self.indexed.filter(|digest| !digest.is_empty())
     }
 
     /// Stores the capture with a response's validators, if it has any.
@@ -52,17 +75,22 @@ impl Capture {
     }
 
     /// Builds the request for a page. It is conditional, and the capture is returned, only if reading the same page
-    /// again would find no other links and add nothing to the archive.
+    /// again would find no other links and add nothing to the archive or the index.
     pub fn request(
         url: Url,
         validators: Option<&Validators>,
-        options: &Options,
+        job: &Running,
     ) -> (Request, Option<Capture>) {
-        let request = Request::get(url);
+        let (request, options) = (Request::get(url), &job.rules.options);
         let conditional = validators.and_then(|validators| {
-            let (etag, json) = validators.etag.as_ref()?.split_once('\n')?;
-            let capture: Capture = serde_json::from_str(json).ok()?;
-            if capture.rules != rules(options) || (options.archive && capture.record.is_none()) {
+            let (etag, capture) = (
+                validators.etag.as_ref()?.split('\n').next()?,
+                Capture::of(validators)?,
+            );
+            if capture.rules != rules(job)
+                || (options.archive && capture.record.is_none())
+                || (options.index.is_some() && capture.indexed.is_none())
+            {
                 return None;
             }
             let date = validators.last_modified.as_deref().unwrap_or_default();

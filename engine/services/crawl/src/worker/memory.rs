@@ -1,18 +1,24 @@
-//! A job's cookies and page hashes, kept in memory. Losing them only costs requests.
+//! A job's cookies, page hashes and cached files, kept in memory. Losing them only costs requests.
 
 use crate::rules::host_of;
-use holdfast_host::UnixTime;
-use holdfast_http::{CookieJar, Head};
+use bytes::Bytes;
+use holdfast_host::{Moment, UnixTime};
+use holdfast_http::{CookieJar, Head, Response};
 use holdfast_web::sitemap::url_hash;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Mutex, MutexGuard},
+    time::Duration,
 };
 use url::{Position, Url};
 
 /// The maximum numbers of sites with cookies, and of remembered pages. Beyond them, all are forgotten.
 const MAX_JARS: usize = 1_000;
 const MAX_PAGES: usize = 1 << 18;
+/// The limits of a [`Cache`], and the bytes that it counts for each entry's headers.
+const CACHE_LIFETIME: Duration = Duration::from_secs(600);
+const CACHE_BYTES: usize = 32 << 20;
+const ENTRY_OVERHEAD: usize = 2 << 10;
 
 #[derive(Default)]
 pub(super) struct Memory {
@@ -20,6 +26,48 @@ pub(super) struct Memory {
     jars: Mutex<BTreeMap<String, CookieJar>>,
     /// A hash of the directory and the bytes of each page with links into a subdirectory.
     pages: Mutex<BTreeSet<u64>>,
+    /// The scripts and style sheets of rendered pages.
+    pub files: Cache<Response>,
+    /// The robots.txt of the other origins that those pages use, or the error from fetching it.
+    pub robots: Cache<Result<Bytes, String>>,
+}
+
+/// Values that expire. If it is full, all are forgotten.
+pub(super) struct Cache<T>(Mutex<CacheState<T>>);
+
+struct CacheState<T> {
+    entries: BTreeMap<String, (Moment, T)>,
+    bytes: usize,
+}
+
+impl<T> Default for Cache<T> {
+    fn default() -> Self {
+        Cache(Mutex::new(CacheState {
+            entries: BTreeMap::new(),
+            bytes: 0,
+        }))
+    }
+}
+
+impl<T: Clone> Cache<T> {
+    pub fn get(&self, key: &str, now: Moment) -> Option<T> {
+        let state = lock(&self.0);
+        let (_, value) = state
+            .entries
+            .get(key)
+            .filter(|(time, _)| now.since(*time) < CACHE_LIFETIME)?;
+        Some(value.clone())
+    }
+
+    pub fn insert(&self, key: String, bytes: usize, value: T, now: Moment) {
+        let (mut state, bytes) = (lock(&self.0), bytes + key.len() + ENTRY_OVERHEAD);
+        if state.bytes + bytes > CACHE_BYTES {
+            state.entries.clear();
+            state.bytes = 0;
+        }
+        state.bytes += bytes;
+        state.entries.insert(key, (now, value));
+    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -12,15 +12,17 @@ mod capture;
 mod memory;
 mod pacer;
 mod read;
+mod reconcile;
 mod recorder;
 mod references;
+mod render;
 mod robots;
 mod visit;
 
 pub use archive::Archives;
 
 use crate::{
-    Command, CrawlError, Crawls, Done, Mutant,
+    Chromium, Command, CrawlError, Crawls, Done, Index, Mutant,
     command::RobotsCopy,
     decode,
     frontier::{self, Entry, NEW, Queue},
@@ -70,16 +72,6 @@ const READERS: usize = 8;
 /// The maximum number of results queued for the recorder.
 const WAITING: usize = 512;
 
-/// Keeps a search index up to date.
-pub trait Index: Send + Sync {
-    /// Writes JSON documents by id. `None` deletes a document.
-    fn write<'a>(
-        &'a self,
-        index: &'a str,
-        documents: Vec<(String, Option<String>)>,
-    ) -> BoxFuture<'a, Result<(), String>>;
-}
-
 /// The settings of a [`Worker`].
 #[derive(Clone)]
 pub struct WorkerSettings {
@@ -105,6 +97,7 @@ pub struct Worker {
     host: Host,
     client: Client,
     settings: Arc<WorkerSettings>,
+    chromium: Option<Arc<Chromium>>,
     ids: Arc<Mutex<ChaCha8Rng>>,
     /// The number of visits in progress.
     visits: watch::Sender<usize>,
@@ -142,6 +135,7 @@ impl Task for Crawler<'_> {
     }
 
     fn end_term(&mut self) {
+        self.worker.close_browsers();
         self.worker.visits.send_replace(0);
     }
 }
@@ -165,8 +159,21 @@ impl Worker {
             ids: Arc::new(Mutex::new(host.rng("crawl"))),
             host: host.clone(),
             settings: Arc::new(settings),
+            chromium: None,
             visits: watch::Sender::new(0),
         })
+    }
+
+    /// Sets the browser for jobs that render their pages.
+    #[must_use]
+    pub fn with_chromium(self, chromium: Option<Arc<Chromium>>) -> Worker {
+        Worker { chromium, ..self }
+    }
+
+    fn close_browsers(&self) {
+        self.chromium
+            .iter()
+            .for_each(|chromium| chromium.close_idle());
     }
 
     /// Crawls whenever this replica is the leader, until the replica stops.
@@ -277,6 +284,10 @@ struct Session {
 struct Running {
     number: i64,
     id: String,
+    /// The first start URL.
+    start: String,
+    renders: bool,
+    reconciles: bool,
     roots: usize,
     rules: Rules,
     memory: Arc<Memory>,
@@ -359,12 +370,50 @@ impl Session {
         Ok(())
     }
 
+    /// Pauses a job because of an error on this node.
+    async fn pause(&self, job: &Running, why: String) -> Result<(), Ended> {
+        tracing::warn!(
+            job = job.id,
+            why,
+            "crawl job paused; resume it with `engine crawl resume`"
+        );
+        let pause = Command::Pause {
+            job: job.id.clone(),
+            reason: Some(why),
+        };
+        // It is rejected if the job has ended or was deleted.
+        let _ = self.tables.propose::<Crawls>(None, &pause).await?;
+        Ok(())
+    }
+
+    /// Keeps one task for each running job that reconciles an index.
+    fn supervise(
+        self: &Arc<Self>,
+        tasks: &mut BTreeMap<i64, Owned>,
+        jobs: &BTreeMap<i64, Arc<Running>>,
+    ) {
+        tasks.retain(|number, _| jobs.contains_key(number));
+        for job in jobs.values().filter(|job| job.reconciles) {
+            tasks.entry(job.number).or_insert_with(|| {
+                let (session, job) = (self.clone(), job.clone());
+                Owned(self.worker.host.spawn("crawl-index", async move {
+                    loop {
+                        if let Err(error) = reconcile::run(&session, &job).await {
+                            tracing::debug!(job = job.id, %error, "the index will be reconciled again");
+                        }
+                        session.worker.host.sleep(RENEWAL).await;
+                    }
+                }))
+            });
+        }
+    }
+
     /// Starts visits as queues become ready, until a table operation fails.
     async fn dispatch(self: &Arc<Self>) -> Result<(), Ended> {
         let (host, mut changed) = (&self.worker.host, self.tables.changed());
         let (ended, mut left) = mpsc::unbounded_channel();
         let (mut visits, mut jobs) = (BTreeMap::<i64, (Held, Owned)>::new(), BTreeMap::new());
-        let mut renewed = None;
+        let (mut renewed, mut reconcilers) = (None, BTreeMap::new());
         loop {
             changed.mark_unchanged();
             while let Ok(queue) = left.try_recv() {
@@ -380,6 +429,10 @@ impl Session {
             self.worker.visits.send_replace(visits.len() + 1);
             let plan = self.tables.read(Consistency::Stale, read).await?;
             jobs = plan.jobs;
+            self.supervise(&mut reconcilers, &jobs);
+            if !jobs.values().any(|job| job.renders) {
+                self.worker.close_browsers();
+            }
             let running: Vec<i64> = jobs.keys().copied().collect();
             self.log_changes(&running).await?;
             self.running
@@ -454,6 +507,9 @@ impl Plan {
             plan.jobs.insert(job.number, running.clone());
             plan.may_end |= job.told.options.max_time.is_some()
                 || frontier::next_after(reader, job.number, -1)?.is_none();
+            if job.is_ending() {
+                continue;
+            }
             if job.reopening.is_some() {
                 plan.must_sweep = true;
                 continue;
@@ -513,9 +569,11 @@ impl Running {
     ) -> Result<Arc<Running>, SqlError> {
         let options = &job.told.options;
         let memory = before.as_ref().map(|known| known.memory.clone());
-        if let Some(before) =
-            before.filter(|known| known.roots == job.roots && known.rules.options == *options)
-        {
+        if let Some(before) = before.filter(|known| {
+            known.roots == job.roots
+                && known.rules.options == *options
+                && (known.renders, known.reconciles) == (job.renders(), job.reconciles())
+        }) {
             return Ok(before);
         }
         let rules = Rules::new(options.clone(), &job.root_urls(reader)?);
@@ -523,6 +581,9 @@ impl Running {
         Ok(Arc::new(Running {
             number: job.number,
             id: job.told.id.clone(),
+            start: job.told.url.clone(),
+            renders: job.renders(),
+            reconciles: job.reconciles(),
             roots: job.roots,
             rules,
             memory: memory.unwrap_or_default(),

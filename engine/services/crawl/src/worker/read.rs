@@ -4,13 +4,15 @@ use super::{
     Running,
     capture::Capture,
     memory::{Memory, sets_cookie},
-    recorder::{Outdated, Recorded},
+    recorder::{Indexed, Outdated, Recorded},
     references,
+    visit::Fetched,
 };
 use crate::{
     command::{Found, Kind, Link, Note, Print, Read, Report, Trail, Validators, Visit, Visited},
     date, decode,
     frontier::Entry,
+    index::{Document, document_id},
     rules::Rules,
 };
 use holdfast_http::{Head, Response};
@@ -22,7 +24,6 @@ use holdfast_web::{
     urls, warc,
 };
 use http::StatusCode;
-use serde_json::json;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::UNIX_EPOCH,
@@ -40,8 +41,8 @@ const LINKS: usize = 500;
 const FRESH: i64 = 7 * 86_400_000;
 /// The number of directories above a page that must have a copy of it before its relative links count as a trap.
 const COPIES: usize = 2;
-/// The maximum length of a document id in an index.
-const ID_BYTES: usize = 512;
+/// The maximum number of characters of a text file that are indexed.
+const TEXT_CHARS: usize = 200_000;
 
 /// The formats that have links.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -69,13 +70,43 @@ fn format(head: &Head, kind: Kind) -> Option<Format> {
     }
 }
 
-/// Returns whether a body may contain links.
-pub(super) fn wants(head: &Head, kind: Kind) -> bool {
-    head.status.is_success() && format(head, kind).is_some()
+fn is_indexed_text(head: &Head, kind: Kind, options: &crate::Options) -> bool {
+    options.index.is_some()
+        && kind <= Kind::Page
+        && matches!(head.media_type().as_str(), "text/plain" | "text/markdown")
+}
+
+/// Returns whether a body may contain links, or text for the index.
+pub(super) fn wants(head: &Head, kind: Kind, options: &crate::Options) -> bool {
+    head.status.is_success()
+        && (format(head, kind).is_some() || is_indexed_text(head, kind, options))
+}
+
+/// Returns the deletion of a URL's document, if a visit that yields none shows that it must go.
+fn deletion(job: &Running, entry: &Entry, visit: &Visit) -> Option<Indexed> {
+    // An earlier job may have indexed a page that this one visits for the first time.
+    let may_exist = job.rules.options.index.is_some()
+        && (entry.page.is_some() || Kind::of(entry.kind.into()) <= Kind::Page);
+    let is_gone = !matches!(
+        visit,
+        Visit::Unchanged | Visit::Missed(_) | Visit::Unasked(_)
+    );
+    (may_exist && is_gone).then(|| Indexed {
+        id: document_id(&entry.url),
+        json: None,
+        analyzer: None,
+    })
 }
 
 /// Returns the result for a URL that has no response.
-pub(super) fn unasked(queue: i64, entry: &Entry, wall: i64, visit: Visit) -> Recorded {
+pub(super) fn unasked(
+    job: &Running,
+    queue: i64,
+    entry: &Entry,
+    wall: i64,
+    visit: Visit,
+) -> Recorded {
+    let document = deletion(job, entry, &visit);
     let visited = Visited {
         queue,
         url: entry.url.clone(),
@@ -86,6 +117,7 @@ pub(super) fn unasked(queue: i64, entry: &Entry, wall: i64, visit: Visit) -> Rec
     };
     Recorded {
         reports: vec![Report::Visited(visited.into())],
+        document,
         ..Recorded::default()
     }
 }
@@ -140,6 +172,7 @@ fn names_page(url: &Url) -> bool {
 
 /// The state for parsing one response.
 pub(super) struct Reading<'a> {
+    job: &'a Running,
     rules: &'a Rules,
     memory: &'a Memory,
     product: &'a str,
@@ -152,7 +185,8 @@ pub(super) struct Reading<'a> {
     links: Vec<Link>,
     seen: BTreeSet<u64>,
     notes: BTreeMap<Note, (u64, String)>,
-    document: Option<String>,
+    /// The document for the index, and its digest.
+    document: Option<(Indexed, String)>,
     outdated: Vec<(String, Outdated)>,
     /// The parameters that carry a session id in this page's links.
     session: Vec<String>,
@@ -169,6 +203,7 @@ impl<'a> Reading<'a> {
         wall: i64,
     ) -> Self {
         Reading {
+            job,
             rules: &job.rules,
             memory: &job.memory,
             product,
@@ -192,11 +227,11 @@ impl<'a> Reading<'a> {
     }
 
     /// Returns the results, with the page's own result last.
-    pub fn response(mut self, response: &Response) -> Vec<Recorded> {
-        let (head, status) = (&response.head, response.head.status);
+    pub fn response(mut self, fetched: &Fetched) -> Vec<Recorded> {
+        let (head, status) = (&fetched.response.head, fetched.response.head.status);
         let visit = match status {
             StatusCode::NOT_MODIFIED if self.entry.page.is_some() => Visit::Unchanged,
-            _ if status.is_success() => self.body(response),
+            _ if status.is_success() => self.body(fetched),
             _ if status.is_redirection() => self.redirect(head),
             _ if status.is_server_error() || matches!(status.as_u16(), 408 | 429) => {
                 Visit::Missed(status.to_string())
@@ -229,12 +264,10 @@ impl<'a> Reading<'a> {
             example,
         };
         let mut reports: Vec<Report> = notes.map(noted).collect();
-        let is_gone = entry.page.is_some() && !matches!(visit, Visit::Unchanged | Visit::Missed(_));
-        let is_indexed = self.rules.options.index.is_some() && (self.document.is_some() || is_gone);
-        let id = match entry.url.len() {
-            ..=ID_BYTES => entry.url.clone(),
-            _ => format!("{:016x}", url_hash(&entry.url)),
-        };
+        let document = self
+            .document
+            .map(|(document, _)| document)
+            .or_else(|| deletion(self.job, entry, &visit));
         let (url, status) = (entry.url.clone(), Some(status.as_u16()));
         let visited = Visited {
             queue: self.queue,
@@ -247,7 +280,7 @@ impl<'a> Reading<'a> {
         reports.push(Report::Visited(visited.into()));
         all.push(Recorded {
             reports,
-            document: is_indexed.then_some((id, self.document)),
+            document,
             outdated: self.outdated,
             ..Recorded::default()
         });
@@ -276,6 +309,25 @@ impl<'a> Reading<'a> {
                 self.note(note, url.as_str());
                 None
             }
+        }
+    }
+
+    /// Follows a link to a view of a single-page application, such as `/#/guide`.
+    fn follow_route(&mut self, url: &Url, route: &str) {
+        let link = self
+            .rules
+            .link(url, Kind::Page, self.depth)
+            .map(|link| Link {
+                url: format!("{}#{route}", link.url),
+                ..link
+            });
+        match link {
+            Ok(link) if !self.rules.admits(&link.url, Kind::Page) => {
+                self.note(Note::Excluded, &link.url)
+            }
+            Ok(link) if self.seen.insert(url_hash(&link.url)) => self.links.push(link),
+            Ok(_) => {}
+            Err(note) => self.note(note, url.as_str()),
         }
     }
 
@@ -311,7 +363,8 @@ impl<'a> Reading<'a> {
         Visit::Redirected(target)
     }
 
-    fn body(&mut self, response: &Response) -> Visit {
+    fn body(&mut self, fetched: &Fetched) -> Visit {
+        let response = &fetched.response;
         let (head, body) = (&response.head, &response.body[..]);
         let short = |name| header_text(head, name).filter(|text| text.len() < 256);
         let mut read = Read {
@@ -325,15 +378,13 @@ impl<'a> Reading<'a> {
             modified: modified(head),
             ..Read::default()
         };
-        let record = (self.rules.options.archive).then(|| (date(self.wall), warc::sha1(body)));
-        Capture::new(&self.rules.options, record).store(&mut read.validators);
         let (content_type, format) = (header_text(head, "content-type"), format(head, self.kind()));
         if response.is_truncated && (format.is_some() || self.rules.options.archive) {
             self.note(Note::Truncated, &self.entry.url);
         }
         let before = std::mem::take(&mut self.trail);
         match format {
-            Some(Format::Html) => self.html(response, content_type.as_deref(), before, &mut read),
+            Some(Format::Html) => self.html(fetched, content_type.as_deref(), before, &mut read),
             Some(Format::Css) => {
                 let text = holdfast_web::charset::decode_css(body, content_type.as_deref()).text;
                 for link in css::parse(&text, &head.url, &Limits::default()).links {
@@ -358,7 +409,58 @@ impl<'a> Reading<'a> {
             }
             Some(Format::List) | None => {}
         }
+        // A list of URLs is not content.
+        if is_indexed_text(head, self.kind(), &self.rules.options) && self.links.is_empty() {
+            self.text_file(response, content_type.as_deref());
+        }
+
+        if let Some(rendering) = &fetched.rendering {
+            // The data that the page loads may change while the page does not.
+            (read.validators, read.modified) = (Validators::default(), None);
+            read.bytes += rendering.bytes;
+        }
+        let record = (self.rules.options.archive).then(|| (date(self.wall), warc::sha1(body)));
+        let digest = self.document.as_ref().map(|(_, digest)| digest.clone());
+        Capture::new(self.job, record, digest).store(&mut read.validators);
         Visit::Read(read)
+    }
+
+    fn text_file(&mut self, Response { head, body, .. }: &Response, content_type: Option<&str>) {
+        if self.robots(head, Default::default()).noindex {
+            return;
+        }
+        let text = holdfast_web::charset::decode_text(body, content_type).text;
+        let end = text.char_indices().nth(TEXT_CHARS).map(|(end, _)| end);
+        if end.is_some() {
+            self.note(Note::Truncated, &self.entry.url);
+        }
+        let text = text[..end.unwrap_or(text.len())].replace(char::is_control, " ");
+        let document = Document {
+            title: head.url.path().rsplit('/').next(),
+            text: &text,
+            ..Document::default()
+        };
+        self.index(head, document, Facts::digest_of(body));
+    }
+
+    /// Completes the page's document.
+    fn index(&mut self, head: &Head, document: Document<'_>, digest: u64) {
+        let language = header_text(head, "content-language");
+        let document = Document {
+            url: &self.entry.url,
+            host: head.url.host_str(),
+            language: document.language.or(language.as_deref()),
+            fetched_at: date(self.wall),
+            start: &self.job.start,
+            digest: format!("{digest:016x}"),
+            ..document
+        };
+        let indexed = Indexed {
+            id: document_id(document.url),
+            json: Some(document.to_json()),
+            analyzer: document.analyzer(),
+        };
+        self.document = Some((indexed, document.digest));
     }
 
     fn robots(&self, head: &Head, mut robots: header::RobotsMeta) -> header::RobotsMeta {
@@ -434,7 +536,12 @@ impl<'a> Reading<'a> {
 
     fn html(
         &mut self,
-        response: &Response,
+        Fetched {
+            response,
+            rendering,
+            previous,
+            ..
+        }: &Fetched,
         content_type: Option<&str>,
         before: Trail,
         read: &mut Read,
@@ -444,7 +551,12 @@ impl<'a> Reading<'a> {
             fingerprint: true,
             ..Options::default()
         };
-        let mut page = page::read_with_content(&response.body, content_type, url, &wanted);
+        let rendered = rendering.as_ref().map(|rendering| &rendering.page);
+        let (body, content_type) = match rendered {
+            Some(rendered) => (rendered.html.as_bytes(), Some("text/html; charset=utf-8")),
+            None => (&response.body[..], content_type),
+        };
+        let mut page = page::read_with_content(body, content_type, url, &wanted);
         page.robots = self.robots(head, page.robots);
         for value in head.headers.get_all("link") {
             page.links.extend(header::links(
@@ -454,12 +566,18 @@ impl<'a> Reading<'a> {
                 &wanted.limits,
             ));
         }
-        let refresh = header_text(head, "refresh");
+        let navigation =
+            rendered.and_then(|rendered| Some(format!("0; url={}", rendered.navigation.as_ref()?)));
+        let refresh = navigation.or_else(|| header_text(head, "refresh"));
         page.links
             .extend(refresh.and_then(|value| header::refresh_link(&value, url, 0, &wanted.limits)));
         self.problems(&page.problems);
-        if page.is_shell {
-            self.note(Note::Scripted, url.as_str());
+        let omission = match rendered {
+            Some(rendered) => rendered.omission.as_deref(),
+            None => (page.is_shell && !self.job.renders).then_some("use --render"),
+        };
+        if let Some(omission) = omission {
+            self.note(Note::Scripted, &format!("{} ({omission})", self.entry.url));
         }
         // A page that is prefetched or embedded is often linked too, but each URL is fetched only once.
         let is_page = names_page(url) && self.rules.link(url, Kind::Page, self.entry.depth).is_ok();
@@ -471,15 +589,26 @@ impl<'a> Reading<'a> {
         }
         let facts = Facts::of(
             &page,
-            &response.body,
+            body,
             url,
             &[&options.ignore_parameters[..], &self.session].concat(),
         );
-        let text = page.content.as_ref().map_or("", |content| &content.text);
-        if !text.is_empty() {
-            read.content = Facts::digest_of(text.as_bytes())
-                ^ url_hash(page.title.as_deref().unwrap_or_default());
-        }
+        let content = page
+            .content
+            .as_ref()
+            .expect("the page was read with its content");
+        let hash = |text: &str| match text {
+            "" => facts.digest,
+            _ => {
+                Facts::digest_of(text.as_bytes())
+                    ^ url_hash(page.title.as_deref().unwrap_or_default())
+            }
+        };
+        // Earlier releases hashed the whole text, which must not count as a change.
+        let digest = hash(content.main_text());
+        read.content = previous
+            .filter(|previous| *previous == hash(&content.text))
+            .unwrap_or(digest);
         let shape = facts
             .images
             .iter()
@@ -523,19 +652,23 @@ impl<'a> Reading<'a> {
             && !facts.is_redirect
             && !facts.canonical.as_ref().is_some_and(is_visited)
         {
-            if page.content.as_ref().is_some_and(page::Content::is_full) {
-                self.note(Note::Truncated, url.as_str());
-            }
-            let description = page
+            let content = page
                 .content
                 .as_ref()
-                .and_then(|content| content.property("description"));
-            let text = page.content.as_ref().map_or("", |content| &content.text);
-            let document = json!({
-                "url": url.as_str(), "host": url.host_str(), "title": page.title, "description": description,
-                "language": facts.language, "text": text, "fetched_at": date(self.wall),
-            });
-            self.document = Some(document.to_string());
+                .expect("the page was read with its content");
+            if content.is_full() {
+                self.note(Note::Truncated, url.as_str());
+            }
+            let title = page.title.as_ref().map(|title| title.replace('\u{ad}', ""));
+            let document = Document {
+                title: title.as_deref(),
+                description: content.property("description"),
+                language: facts.language.as_deref(),
+                text: content.main_text(),
+                headings: content.headings().collect(),
+                ..Document::default()
+            };
+            self.index(head, document, digest);
         }
         read.facts = Some(facts);
     }
@@ -566,7 +699,12 @@ impl<'a> Reading<'a> {
             let is_refused = (page.robots.nofollow || link.rel.nofollow) && !options.ignore_robots;
             match link.kind {
                 kind if kind.is_navigation() && is_refused => self.note(Note::Nofollow, &link.raw),
-                kind if kind.is_navigation() => drop(self.link(link, Kind::Page)),
+                kind if kind.is_navigation() => {
+                    match references::route(link, page).filter(|_| self.job.renders) {
+                        Some((url, route)) => self.follow_route(url, route),
+                        None => drop(self.link(link, Kind::Page)),
+                    }
+                }
                 Css | CssImport | Embed | Icon | Image | Manifest | Media | Poster | Preload
                 | Script | Stylesheet | Svg
                     if options.assets =>

@@ -2,10 +2,12 @@
 
 use super::{Ended, LEASE, Running, Session, archive::Archive, propose, stopped};
 use crate::{
-    Command, Crawls,
+    Command, DocumentChange, Index,
     command::{Note, Report, Results, Visit},
+    index::definition,
     job::Job,
 };
+use holdfast_host::Host;
 use holdfast_replica::Consistency;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, oneshot};
@@ -26,11 +28,20 @@ pub(super) struct Recorded {
     /// Records for the job's archive.
     pub warc: Vec<u8>,
     /// A document for the job's index.
-    pub document: Option<(String, Option<String>)>,
+    pub document: Option<Indexed>,
     /// Known URLs whose results this response outdates. The visit schedules them again.
     pub outdated: Vec<(String, Outdated)>,
     /// Notified when the results are in the log.
     pub done: Option<oneshot::Sender<()>>,
+}
+
+/// A change to a job's index.
+pub(super) struct Indexed {
+    pub id: String,
+    /// The document, or `None` to delete it.
+    pub json: Option<String>,
+    /// The analyzer for the page's language.
+    pub analyzer: Option<&'static str>,
 }
 
 /// The condition under which the result for a URL is outdated.
@@ -87,7 +98,7 @@ pub(super) async fn run(
                 let text = recorded
                     .document
                     .as_ref()
-                    .and_then(|(_, text)| text.as_ref());
+                    .and_then(|document| document.json.as_ref());
                 bytes.0 += recorded.reports.iter().map(log_bytes).sum::<usize>();
                 bytes.1 += recorded.warc.len() + text.map_or(0, String::len);
                 results.reports.extend(
@@ -117,20 +128,11 @@ pub(super) async fn run(
             match written.await {
                 Ok(length) => results.archived.extend(length),
                 Err(why) => {
-                    tracing::warn!(
-                        job = job.id,
-                        why,
-                        "crawl job paused; resume it with `engine crawl resume`"
-                    );
-                    // The job's pages stay in their queues. The pause is rejected if the job has ended or was deleted.
+                    // The job's pages stay in their queues.
                     results
                         .reports
                         .retain(|(of, report)| *of != job.number || !is_of_visit(report));
-                    let pause = Command::Pause {
-                        job: job.id.clone(),
-                        reason: Some(why),
-                    };
-                    let _ = session.tables.propose::<Crawls>(None, &pause).await?;
+                    session.pause(&job, why).await?;
                 }
             }
         }
@@ -190,11 +192,7 @@ async fn archive(
     Ok(Some((number, file, length)))
 }
 
-async fn index(
-    session: &Session,
-    job: &Running,
-    documents: Vec<(String, Option<String>)>,
-) -> Result<(), String> {
+async fn index(session: &Session, job: &Running, documents: Vec<Indexed>) -> Result<(), String> {
     let Some(name) = job
         .rules
         .options
@@ -210,12 +208,50 @@ async fn index(
         .index
         .as_ref()
         .ok_or("search is not enabled on the crawling node")?;
-    for _ in 1..INDEXING.0 {
-        if index.write(name, documents.clone()).await.is_ok() {
-            return Ok(());
-        }
-        session.worker.host.sleep(INDEXING.1).await;
-    }
-    let written = index.write(name, documents).await;
+    let written = with_retries(&session.worker.host, || write(&**index, name, &documents)).await;
     written.map_err(|why| format!("cannot write to index {name}: {why}"))
+}
+
+async fn write(index: &dyn Index, name: &str, documents: &[Indexed]) -> Result<(), String> {
+    let all = Vec::from_iter(
+        documents
+            .iter()
+            .map(|document| (document.id.clone(), document.json.clone())),
+    );
+    let Some(index) = index.as_site_index() else {
+        return index.write(name, all).await;
+    };
+    let definition = definition(
+        documents.iter().filter_map(|document| document.analyzer),
+        None,
+    );
+    index
+        .ensure(name, definition)
+        .await
+        .map_err(|problem| problem.detail)?;
+    // An upsert keeps the page's rank and vectors.
+    let changes = all.into_iter().map(|(id, json)| {
+        (
+            id,
+            json.map_or(DocumentChange::Delete, DocumentChange::Upsert),
+        )
+    });
+    index
+        .change(name, changes.collect())
+        .await
+        .map_err(|problem| problem.detail)
+}
+
+/// Retries an operation on an index for the duration of an election.
+pub(super) async fn with_retries<T, F: Future<Output = Result<T, String>>>(
+    host: &Host,
+    attempt: impl Fn() -> F,
+) -> Result<T, String> {
+    for _ in 1..INDEXING.0 {
+        if let Ok(result) = attempt().await {
+            return Ok(result);
+        }
+        host.sleep(INDEXING.1).await;
+    }
+    attempt().await
 }

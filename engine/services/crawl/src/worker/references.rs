@@ -3,6 +3,9 @@
 use holdfast_web::Page;
 use std::collections::BTreeSet;
 
+/// The maximum length of a route in a fragment.
+const MAX_ROUTE_BYTES: usize = 1024;
+
 /// Parameters that hold a session id on some sites, and identify content on others.
 const SESSION_PARAMETERS: [&str; 7] = [
     "s",
@@ -73,6 +76,25 @@ pub(super) fn imports(script: &str) -> impl Iterator<Item = &str> {
             .is_some_and(|after| !after.trim_start().starts_with('+'));
         (is_url && is_whole).then_some(specifier)
     })
+}
+
+/// Returns the URL and the fragment of a link to another view of a single-page application, such as `#/guide`.
+pub(super) fn route<'a>(
+    link: &'a holdfast_web::Link,
+    page: &holdfast_web::Page,
+) -> Option<(&'a url::Url, &'a str)> {
+    let Ok(holdfast_web::Target::Web(target)) = &link.target else {
+        return None;
+    };
+    // docsify links to a heading with `?id=`.
+    let route = match target.fragment.as_deref()?.split_once("?id=") {
+        Some((route, id)) if page.fragments.contains(id) => route,
+        _ => target.fragment.as_deref()?,
+    };
+    let is_route = route.starts_with(['/', '!'])
+        && !route.trim_matches(['/', '!']).is_empty()
+        && route.len() <= MAX_ROUTE_BYTES;
+    is_route.then_some((&target.url, route))
 }
 
 #[cfg(test)]

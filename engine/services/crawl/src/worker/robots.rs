@@ -29,11 +29,7 @@ pub(super) async fn rules(
     known: Option<RobotsCopy>,
 ) -> Option<Result<Robots, String>> {
     let session = visit.session;
-    let parse = |file: &Result<Bytes, String>| match file {
-        Ok(file) => Ok(Robots::parse(file, &session.worker.settings.product)),
-        Err(_) if visit.job.rules.options.ignore_robots => Ok(Robots::allow_all()),
-        Err(why) => Err(why.clone()),
-    };
+    let parse = |file: &Result<Bytes, String>| parse(visit, file);
     if let Some(copy) = known.as_ref().filter(|copy| copy.until > session.clock()) {
         return Some(parse(&copy.file));
     }
@@ -58,6 +54,40 @@ pub(super) async fn rules(
         copy: RobotsCopy { until, file },
     });
     visit.record_now(recorded).await.then_some(robots)
+}
+
+/// Like [`rules`], for a URL on an origin other than that of the visit. The copy is only kept in memory.
+pub(super) async fn rules_of_other(
+    visit: &Visiting<'_>,
+    url: &Url,
+) -> Option<Result<Robots, String>> {
+    let (cache, host) = (&visit.job.memory.robots, &visit.session.worker.host);
+    let origin = url.origin().ascii_serialization();
+    if let Some(file) = cache.get(&origin, host.now()) {
+        return Some(parse(visit, &file));
+    }
+    let file = fetch(
+        visit,
+        url,
+        visit.pause(url, &Robots::allow_all()),
+        &mut Vec::new(),
+    )
+    .await?;
+    cache.insert(
+        origin,
+        file.as_ref().map_or(0, Bytes::len),
+        file.clone(),
+        host.now(),
+    );
+    Some(parse(visit, &file))
+}
+
+fn parse(visit: &Visiting<'_>, file: &Result<Bytes, String>) -> Result<Robots, String> {
+    match file {
+        Ok(file) => Ok(Robots::parse(file, &visit.session.worker.settings.product)),
+        Err(_) if visit.job.rules.options.ignore_robots => Ok(Robots::allow_all()),
+        Err(why) => Err(why.clone()),
+    }
 }
 
 /// Returns reports for the host's crawl delay and its sitemaps.

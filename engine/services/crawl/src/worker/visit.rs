@@ -6,6 +6,7 @@ use super::{
     pacer::{PER_HOST, Turn},
     read,
     recorder::{Outdated, Recorded},
+    render::{self, NotRendered, Rendering},
     robots,
 };
 use crate::{
@@ -62,9 +63,20 @@ pub(super) struct Visiting<'a> {
 /// The response to a request, together with the host's permit, which is still held.
 pub(super) struct Exchange<'a> {
     /// Counts the request as in flight until its body is read.
-    _place: SemaphorePermit<'a>,
+    place: SemaphorePermit<'a>,
     pub turn: Turn,
     pub answer: Result<Response, FetchError>,
+}
+
+/// A page's response, with everything else that its result depends on.
+pub(super) struct Fetched {
+    request: Request,
+    pub response: Response,
+    /// The earlier capture, if the request was conditional.
+    capture: Option<Capture>,
+    pub rendering: Option<Rendering>,
+    /// The hash of the page's text at the previous visit.
+    pub previous: Option<u64>,
 }
 
 pub(super) async fn run(session: &Session, batch: Batch) {
@@ -197,7 +209,7 @@ impl Visiting<'_> {
                 .store_cookies(&response.head, worker.host.unix_time());
         }
         Some(Exchange {
-            _place: place,
+            place,
             turn,
             answer,
         })
@@ -248,8 +260,15 @@ impl Visiting<'_> {
     ) {
         let (worker, options) = (&self.session.worker, &self.job.rules.options);
         let (rules, kind) = (&self.job.rules, Kind::of(entry.kind.into()));
-        let unasked =
-            |visit| read::unasked(self.queue, &entry, millis(worker.host.unix_time()), visit);
+        let unasked = |visit| {
+            read::unasked(
+                self.job,
+                self.queue,
+                &entry,
+                millis(worker.host.unix_time()),
+                visit,
+            )
+        };
         let url = match (Url::parse(&entry.url), robots) {
             (Err(error), _) => Err(Visit::Failed(error.to_string())),
             (Ok(url), _)
@@ -267,7 +286,9 @@ impl Visiting<'_> {
             (Ok(url), _) => Ok(url),
         };
         let (request, capture) = match url {
-            Ok(url) => Capture::request(url, before.as_ref().map(|page| &page.validators), options),
+            Ok(url) => {
+                Capture::request(url, before.as_ref().map(|page| &page.validators), self.job)
+            }
             Err(visit) => return self.record(unasked(visit)).await,
         };
         let is_late = place > 0 && worker.host.now().since(self.began) + pause > LONGEST;
@@ -279,7 +300,9 @@ impl Visiting<'_> {
             _ if kind.is_list() => BodyPolicy::Prefix {
                 max: BYTE_LIMIT as u64,
             },
-            max if options.archive || read::wants(head, kind) => BodyPolicy::Prefix { max },
+            max if options.archive || read::wants(head, kind, options) => {
+                BodyPolicy::Prefix { max }
+            }
             _ => BodyPolicy::Prefix { max: UNWANTED },
         };
         let Some(mut exchange) = self.exchange(&request, pause, &choose).await else {
@@ -304,7 +327,37 @@ impl Visiting<'_> {
             Err(error) if error.is_transient() => vec![unasked(Visit::Missed(error.to_string()))],
             // An error such as an expired certificate is unrelated to the page, which therefore stays in the sitemap.
             Err(error) => vec![unasked(Visit::Unasked(error.to_string()))],
-            Ok(response) => self.read(entry, request, capture, response).await,
+            Ok(response) => {
+                let mut fetched = Fetched {
+                    request,
+                    response,
+                    capture,
+                    rendering: None,
+                    previous: before.map(|page| page.content),
+                };
+                match robots.as_ref().ok().filter(|_| {
+                    self.job.renders && kind <= Kind::Page && render::has_script(&fetched.response)
+                }) {
+                    None => self.read(entry, fetched).await,
+                    Some(robots) => {
+                        // The page's own requests need a place.
+                        drop(exchange.place);
+                        match Box::pin(render::render(self, &entry.url, &fetched.response, robots))
+                            .await
+                        {
+                            Ok(rendering) => {
+                                fetched.rendering = Some(rendering);
+                                self.read(entry, fetched).await
+                            }
+                            Err(NotRendered::Transient(why)) => vec![unasked(Visit::Missed(why))],
+                            Err(NotRendered::NoBrowser(why)) => {
+                                return drop(self.session.pause(self.job, why).await);
+                            }
+                            Err(NotRendered::Stopped) => return,
+                        }
+                    }
+                }
+            }
         };
         let outdated = Vec::from_iter(
             all.iter_mut()
@@ -347,6 +400,7 @@ impl Visiting<'_> {
             .unwrap_or_default()
         {
             self.record(read::unasked(
+                self.job,
                 queue,
                 &entry,
                 wall,
@@ -357,22 +411,21 @@ impl Visiting<'_> {
     }
 
     /// Parses a response on a blocking thread, off the fetch tasks. The last result is the page's own.
-    async fn read(
-        &self,
-        entry: Entry,
-        request: Request,
-        earlier: Option<Capture>,
-        response: Response,
-    ) -> Vec<Recorded> {
+    async fn read(&self, entry: Entry, fetched: Fetched) -> Vec<Recorded> {
         let (worker, job, queue) = (self.session.worker.clone(), self.job.clone(), self.queue);
         let host = worker.host.clone();
         let wall = millis(host.unix_time());
         let read = move |_: &mut dyn holdfast_host::Disk| {
             let product = worker.settings.product.as_str();
-            let mut all =
-                read::Reading::new(&job, product, queue, &entry, wall).response(&response);
+            let mut all = read::Reading::new(&job, product, queue, &entry, wall).response(&fetched);
             if let Some(own) = all.last_mut().filter(|_| job.rules.options.archive) {
-                own.warc = archive::records(&worker, &request, &response, earlier, wall);
+                own.warc = archive::records(
+                    &worker,
+                    &fetched.request,
+                    &fetched.response,
+                    fetched.capture,
+                    wall,
+                );
             }
             all
         };

@@ -2,7 +2,11 @@
 //! would mislead.
 
 use super::escape;
-use crate::{CheckJob, LinkResult, Status, Verdict, command::authority, perform::SLOWED};
+use crate::{
+    CheckJob, LinkResult, Status, Verdict,
+    command::authority,
+    perform::{SCRIPTED, SLOWED},
+};
 use std::{collections::BTreeMap, fmt::Write};
 use url::Url;
 
@@ -99,6 +103,7 @@ impl Unread {
 /// Returns the reason why an existing page was not read.
 fn why(result: &LinkResult, verdict: Verdict) -> Option<&'static str> {
     Some(match (result.reason.as_str(), verdict) {
+        (SCRIPTED, _) => "to pages that need JavaScript",
         ("robots", _) => "disallowed by robots.txt",
         ("robots_unavailable", _) => "to hosts whose robots.txt is unavailable",
         ("status_401" | "status_407", _) => "to pages that require authentication",

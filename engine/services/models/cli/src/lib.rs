@@ -1,6 +1,7 @@
 //! The `engine models` commands that read files. The other commands are generated from the API operations.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
+mod directory;
 #[cfg(feature = "columns")]
 mod predict;
 
@@ -8,7 +9,7 @@ use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use clap::{Args, Subcommand};
 use holdfast_cli::{
     Connection, Failure, finish,
-    os::files::{read_input, real_path},
+    os::files::{is_folder, read_input, real_path},
     print_json,
     upload::{about, post},
 };
@@ -41,7 +42,8 @@ pub enum Models {
 pub struct Add {
     /// Model name; the model is created with its first version
     name: String,
-    /// ONNX, XGBoost (JSON or UBJSON) or LightGBM (text) file; `-` reads standard input
+    /// ONNX, XGBoost (JSON or UBJSON) or LightGBM (text) file, or the directory of an embedding model; `-` reads
+    /// standard input
     file: PathBuf,
     /// JSON file with `inputs` and the expected `outputs`, in the format of an inference request and response
     #[arg(long, value_name = "FILE")]
@@ -68,9 +70,11 @@ pub struct Add {
     /// Make the version live even if its inputs or outputs differ from those of the live version
     #[arg(long, group = "role")]
     force: bool,
-    /// Runtime [default: the first of these that can run the file]
+    /// Runtime [default: the first of these that can run the file, unless exact is much slower than the next]
     #[arg(long, value_parser = ["exact", "onnxruntime", "rten"])]
     runtime: Option<String>,
+    #[command(flatten)]
+    embedding: directory::EmbeddingFlags,
 }
 
 impl Models {
@@ -168,7 +172,13 @@ impl Add {
         const SAMPLE_ROWS: usize = 1_000;
         let converted = holdfast_boosters::convert(onnx).map_err(|why| about(&self.file, why))?;
         let onnx = converted.as_ref().map_or(onnx, |converted| &converted.onnx);
-        let described = holdfast_onnx::describe(onnx).map_err(|why| about(&self.file, why))?;
+        let mut described = holdfast_onnx::describe(onnx).map_err(|why| about(&self.file, why))?;
+        if described
+            .metadata
+            .contains_key(holdfast_tensor::text::TOKENIZER_KEY)
+        {
+            described.signature.inputs = vec![holdfast_tensor::text::input()];
+        }
         if let Some(names) = described
             .metadata
             .get("feature_names")
@@ -233,7 +243,17 @@ impl Add {
             ("runtime", self.runtime.as_deref()),
             ("tolerance", self.tolerance.as_deref()),
         ];
-        let (mut body, mut media_type) = (read_model(&self.file)?, None);
+        let mut body = match is_folder(&self.file) {
+            true => self.embedding.read(&self.file)?,
+            false if self.embedding.is_given() => {
+                return Err(about(
+                    &self.file,
+                    "--onnx, --pooling and --max-tokens require a model directory",
+                ));
+            }
+            false => read_model(&self.file)?,
+        };
+        let mut media_type = None;
         if self.golden.is_some() || self.sample.is_some() || !self.columns.is_empty() {
             let known = self.live_columns(host, connection).await?;
             body = serde_json::to_vec(&self.package(&body, &known)?).expect("a package encodes");

@@ -19,6 +19,7 @@ use holdfast_tensor::Tensor;
 use http::{HeaderName, Method};
 use serde::de::IgnoredAny;
 use std::{
+    collections::BTreeSet,
     io::{self, Write},
     path::PathBuf,
     time::Duration,
@@ -29,6 +30,8 @@ use tokio::sync::{mpsc, oneshot};
 const PRIORITY: i64 = 100;
 /// The timeout for one request to a node.
 const TIMEOUT: Duration = Duration::from_secs(300);
+/// The maximum number of different warnings to print.
+const MAX_WARNINGS: usize = 10;
 
 /// Run each row of a file through one model version exactly once. After a crash, rerun the command to resume
 #[derive(Debug, Args)]
@@ -64,7 +67,13 @@ fn failed(error: holdfast_predict::Error) -> Failure {
     Failure::Incomplete(error.0)
 }
 
-async fn ask(client: &Client, model: &Served, inputs: Vec<Tensor>) -> Result<Vec<Tensor>, Failure> {
+/// Returns the outputs. Prints the reply's warning unless it is in `warnings` already.
+async fn ask(
+    client: &Client,
+    model: &Served,
+    inputs: Vec<Tensor>,
+    warnings: &mut BTreeSet<String>,
+) -> Result<Vec<Tensor>, Failure> {
     let names = model.signature.inputs.iter().map(|spec| spec.name.clone());
     let body = write_request(&Request {
         inputs: names.zip(inputs).collect(),
@@ -89,6 +98,15 @@ async fn ask(client: &Client, model: &Served, inputs: Vec<Tensor>) -> Result<Vec
     let mut json = serde_json::Deserializer::from_slice(&body).into_iter::<IgnoredAny>();
     let length = json.next().map(|_| json.byte_offset());
     let reply = read_reply(&body, length).map_err(|why| Failure::Incomplete(why.0))?;
+    if let Some(warning) = reply.warning()
+        && warnings.len() < MAX_WARNINGS
+        && warnings.insert(warning.to_owned())
+    {
+        eprintln!(
+            "warning: {}; other rows may be affected too",
+            warning.replace(char::is_control, " ")
+        );
+    }
     Ok(reply
         .outputs
         .into_iter()
@@ -217,10 +235,10 @@ async fn drive(
             progress.tell(format_args!("{} rows", done.rows))
         })
     });
-    let mut failure = None;
+    let (mut failure, mut warnings) = (None, BTreeSet::new());
     let answer = async {
         while let Some((inputs, reply)) = asked.recv().await {
-            match ask(client, served, inputs).await {
+            match ask(client, served, inputs, &mut warnings).await {
                 Ok(outputs) => drop(reply.send(Ok(outputs))),
                 Err(Failure::Client(error))
                     if error.problem_kind() == Some(ProblemKind::BadRequest) =>

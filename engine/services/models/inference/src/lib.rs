@@ -11,4 +11,4 @@ mod message;
 pub mod rest;
 
 pub use classify::classify;
-pub use message::{Malformed, Output, Parameter, Parameters, Reply, Request, Wanted};
+pub use message::{Malformed, Output, Parameter, Parameters, Reply, Request, WARNING, Wanted};

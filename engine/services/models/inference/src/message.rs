@@ -64,6 +64,9 @@ pub struct Output {
     pub labels: Vec<String>,
 }
 
+/// The name of the reply parameter which says that the model ignored part of the inputs.
+pub const WARNING: &str = "warning";
+
 /// The reply to a [`Request`].
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Reply {
@@ -77,6 +80,14 @@ pub struct Reply {
     pub parameters: Parameters,
     /// The outputs.
     pub outputs: Vec<Output>,
+}
+
+impl Reply {
+    /// Returns the [`WARNING`], if there is one.
+    pub fn warning(&self) -> Option<&str> {
+        let found = self.parameters.iter().find(|(name, _)| name == WARNING);
+        found?.1.as_str()
+    }
 }
 
 /// The error for a malformed message. It states the problem, its location and what was expected.

@@ -1,7 +1,7 @@
 //! Time and memory limits for a run, and its error type.
 
 use holdfast_tensor::{Data, Tensor};
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 
 /// The maximum number of elements in a tensor, and the maximum total size of its strings in bytes.
 pub const MAX_ELEMENTS: usize = 1 << 28;
@@ -61,6 +61,8 @@ pub fn count(shape: &[usize]) -> Result<usize, Fault> {
 pub struct Budget {
     steps: Cell<u64>,
     held_bytes: Cell<usize>,
+    /// The first value that an encoder did not know.
+    pub unknown_category: OnceCell<String>,
 }
 
 impl Budget {
@@ -70,6 +72,7 @@ impl Budget {
         Budget {
             steps: Cell::new(MAX_STEPS.min(earned.saturating_add(MIN_STEPS) as u64)),
             held_bytes: Cell::new(0),
+            unknown_category: OnceCell::new(),
         }
     }
 

@@ -131,15 +131,27 @@ impl Model for Loaded {
     }
 
     fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
+        Ok(self.run_with_warning(inputs)?.0)
+    }
+
+    fn run_with_warning(&self, inputs: &[Tensor]) -> Result<(Vec<Tensor>, Option<String>), Failed> {
         let planned = self.signature.inputs.iter().map(|spec| spec.datatype);
         if !planned.eq(inputs.iter().map(Tensor::datatype)) {
             return Err(Failed("the inputs do not match the signature".into()));
         }
-        let run = || -> Result<Vec<Tensor>, Fault> {
+        let run = || -> Result<_, Fault> {
             let sizes = inputs.iter().map(|input| budget::count(input.shape()));
             let budget = Budget::new(self.file_bytes, sizes.sum::<Result<usize, _>>()? + 1);
             let outputs = self.plan.run(inputs, &budget)?;
-            outputs.into_iter().map(values::canonical).collect()
+            let outputs = outputs
+                .into_iter()
+                .map(values::canonical)
+                .collect::<Result<_, _>>()?;
+            let unknown = budget.unknown_category.get();
+            Ok((
+                outputs,
+                unknown.map(|value| format!("the model does not know the category `{value}`")),
+            ))
         };
         run().map_err(|fault| Failed(fault.text()))
     }

@@ -27,4 +27,4 @@ pub use describe::{Description, describe};
 pub use exact::Exact;
 pub use file::{File, Graph, Node};
 pub use mutant::Mutant;
-pub use write::{Attribute, Writer, inline_external_data};
+pub use write::{Attribute, Writer, append_metadata, inline_external_data};

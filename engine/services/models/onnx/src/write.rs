@@ -211,10 +211,7 @@ impl Writer {
             put_bytes(&mut out, 8, set);
         }
         for (key, value) in metadata {
-            let mut entry = Vec::new();
-            put_bytes(&mut entry, 1, key);
-            put_bytes(&mut entry, 2, value);
-            put_bytes(&mut out, 14, entry);
+            append_metadata(&mut out, key, value);
         }
         out
     }
@@ -241,6 +238,14 @@ impl Writer {
         self.is_subgraph = outer.1;
         Ok(std::mem::replace(&mut self.fields, outer.0))
     }
+}
+
+/// Adds an entry to the metadata of a file.
+pub fn append_metadata(file: &mut Vec<u8>, key: &str, value: &str) {
+    let mut entry = Vec::new();
+    put_bytes(&mut entry, 1, key);
+    put_bytes(&mut entry, 2, value);
+    put_bytes(file, 14, entry);
 }
 
 type Replace<'a> = &'a mut dyn FnMut(&Node, &mut Writer) -> bool;

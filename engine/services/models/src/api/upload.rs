@@ -76,7 +76,7 @@ pub(super) const PATHS: &[Path] = &[Path {
             Parameter::query(
                 "runtime",
                 Kind::Text,
-                "`exact`, `onnxruntime` or `rten`. Defaults to the first of these that can run the file.",
+                "`exact`, `onnxruntime` or `rten`. Defaults to the first of these that can run the file, unless `exact` is much slower than the next.",
             ),
             Parameter::query(
                 "tolerance",

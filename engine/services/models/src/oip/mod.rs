@@ -3,6 +3,7 @@
 
 mod config;
 mod grpc;
+mod openai;
 mod rest;
 
 pub use grpc::with_grpc;
@@ -51,9 +52,9 @@ fn shape(spec: &Spec) -> Vec<i64> {
 }
 
 /// A version, with the model revision that this node serves.
-struct Described {
+pub(crate) struct Described {
     model: Model,
-    version: Version,
+    pub version: Version,
 }
 
 impl Described {
@@ -143,7 +144,7 @@ impl Server {
     }
 
     /// Describes a version, loading it if necessary, so a described model is also ready.
-    async fn describe(&self, name: &str, version: &str) -> Result<Described, Problem> {
+    pub(crate) async fn describe(&self, name: &str, version: &str) -> Result<Described, Problem> {
         let served = self
             .cache
             .find(name, |model| resolve(model, version).is_ok())

@@ -1,6 +1,6 @@
 //! The protocol over REST, with binary tensors.
 
-use super::{Described, PLATFORM, check_unload, server_metadata, unsupported};
+use super::{Described, PLATFORM, check_unload, openai::embeddings, server_metadata, unsupported};
 use crate::{
     Server,
     api::{INFERS, OF_CHANGES, WRITES, body},
@@ -24,7 +24,7 @@ use http::{HeaderName, HeaderValue, Method, Response, header};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
 
-type Answer = Result<Response<ReplyBody>, Problem>;
+pub(super) type Answer = Result<Response<ReplyBody>, Problem>;
 
 /// The memory for the input and output tensors and the response, per byte of a request.
 pub(super) const TENSOR_FACTOR: u64 = 16;
@@ -114,6 +114,7 @@ pub(crate) const PATHS: &[Path] = paths! {
     "/v2/models/{name}/versions/{version}/stats" GET ASKS, Read "inferenceStats" stats(Names::Version);
     "/v2/models/{name}/versions/{version}/infer" POST ASKS, Read "inferenceInfer" infer(Names::Version);
     "/v1/models/{name}:predict" POST ASKS, Read "inferencePredict" predict();
+    "/v1/embeddings" POST ASKS, Read "inferenceEmbed" embeddings();
     "/v2/repository/index" POST ASKS, Read "inferenceIndex" index();
     "/v2/repository/models/{name}/load" POST CHANGES, Change "inferenceLoad" load();
     "/v2/repository/models/{name}/unload" POST CHANGES, Change "inferenceUnload" unload();

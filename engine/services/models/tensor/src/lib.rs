@@ -8,6 +8,7 @@ mod half;
 mod model;
 mod signature;
 mod tensor;
+pub mod text;
 
 pub use compat::*;
 pub use half::{bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32};

@@ -8,6 +8,11 @@ pub trait Model: Send + Sync {
     /// Computes all outputs, in the order of the signature, from inputs that have passed [`Signature::arrange`].
     fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed>;
 
+    /// Like [`run`](Model::run), but also returns a warning if the model ignored part of its inputs.
+    fn run_with_warning(&self, inputs: &[Tensor]) -> Result<(Vec<Tensor>, Option<String>), Failed> {
+        Ok((self.run(inputs)?, None))
+    }
+
     /// Estimates the cost in nanoseconds per row from the model's size alone. Returns `None` if it is unknown.
     fn cost(&self) -> Option<u64> {
         None

@@ -3,6 +3,7 @@
 mod documents;
 mod indexes;
 mod query;
+mod ranking;
 mod words;
 
 use crate::handle::Reach;

@@ -1,6 +1,12 @@
 //! Searches an index with a query in Lucene's syntax.
 
-use super::{OF_READS, READS, documents::raw, listed, reach, words};
+use super::{
+    OF_READS, READS,
+    documents::raw,
+    listed,
+    ranking::{self, QueryVector, Ranking},
+    reach, words,
+};
 use crate::{
     elastic::{Budget, MAX_HITS, key_text},
     handle::Reach,
@@ -10,8 +16,8 @@ use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind, RequestContext, operations, table::Operation,
 };
 use holdfast_fulltext::{
-    Asking, By, Definition, Error, Field, Fragments, Highlighter, Hit, Key, Kind, Missing, Page,
-    Search, Sort, View,
+    Asking, By, Clause, Definition, Error, Field, Fragments, Highlighter, Hit, Key, Kind, Missing,
+    Page, Search, Sort, View,
     lucene::{Operator, ParseError, Parsed, Query, Syntax},
     options::excerpt,
 };
@@ -133,6 +139,24 @@ struct After {
     version: u64,
     now: i64,
     keys: Vec<Key>,
+    /// Encoded after the other fields, where earlier releases ignore it.
+    #[serde(skip)]
+    vector: QueryVector,
+}
+
+impl After {
+    fn decode(text: &str) -> Option<After> {
+        let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
+        let (after, rest) = postcard::take_from_bytes(&bytes).ok()?;
+        let vector = rest.iter().map(|byte| byte.cast_signed()).collect();
+        Some(After { vector, ..after })
+    }
+
+    fn encode(&self) -> String {
+        let mut bytes = postcard::to_stdvec(self).expect("a cursor encodes");
+        bytes.extend(self.vector.iter().map(|number| number.cast_unsigned()));
+        URL_SAFE_NO_PAD.encode(bytes)
+    }
 }
 
 operations! {
@@ -155,11 +179,10 @@ async fn find(asked: RequestContext<'_>, request: FindRequest) -> HandlerResult<
             "invalid cursor: `after` is not from a search of this index",
         )
     };
-    let read = |text| postcard::from_bytes::<After>(&URL_SAFE_NO_PAD.decode(text).ok()?).ok();
     let after = request
         .after
         .as_ref()
-        .map(|text| read(text).ok_or_else(foreign))
+        .map(|text| After::decode(text).ok_or_else(foreign))
         .transpose()?;
     let view = reach
         .view(
@@ -170,17 +193,46 @@ async fn find(asked: RequestContext<'_>, request: FindRequest) -> HandlerResult<
                 .or(request.version),
         )
         .await?;
-    let after = after.unwrap_or(After {
+    let mut after = after.unwrap_or(After {
         index: view.id,
         version: view.version,
         now: reach.now(),
         keys: Vec::new(),
+        vector: Vec::new(),
     });
     if after.index != view.id {
         return Err(foreign());
     }
+
+    let (ranking, mut note) = (
+        Ranking::of(&view.definition).map_err(Problem::bad_request)?,
+        None,
+    );
+    if let Some(embedding) = ranking
+        .as_ref()
+        .and_then(|ranking| ranking.embedding.as_ref())
+        && request.after.is_none()
+        && request.fields.is_none()
+        && ranking::is_plain(request.text())
+    {
+        match reach
+            .handle
+            .embed(&embedding.model, vec![request.text().to_owned()])
+            .await
+        {
+            Ok((_, vectors)) => after.vector = ranking::round(&vectors.concat()),
+            Err(problem) => {
+                note = Some(format!(
+                    "the hits are ranked by words only: {}",
+                    problem.detail
+                ))
+            }
+        }
+    }
     let found = reach.search(move || match request.parse(&view.definition, after.now) {
-        Ok(parsed) => request.answer(view, parsed, after).map(Ok),
+        Ok(parsed) => request
+            .answer(view, parsed, after, ranking.as_ref())
+            .map(Ok),
         Err(error) => Ok(Err(error)),
     });
     let refused = |error: ParseError| {
@@ -188,7 +240,9 @@ async fn find(asked: RequestContext<'_>, request: FindRequest) -> HandlerResult<
             .with("position", error.position)
             .with("suggestion", error.suggestion)
     };
-    Ok(found.await?.map_err(refused)?.into())
+    let mut reply = found.await?.map_err(refused)?;
+    reply.notes.extend(note);
+    Ok(reply.into())
 }
 
 fn show_find(reply: &FindReply) -> String {
@@ -305,9 +359,24 @@ impl FindRequest {
         asking.parse(syntax, &self.text().replace(['“', '”', '„'], "\""))
     }
 
-    fn answer(&self, view: Arc<View>, parsed: Parsed, after: After) -> Result<FindReply, Error> {
+    fn answer(
+        &self,
+        view: Arc<View>,
+        parsed: Parsed,
+        after: After,
+        ranking: Option<&Ranking>,
+    ) -> Result<FindReply, Error> {
         let search = Search(std::slice::from_ref(&view));
-        let queries = &[words::preferring_cjk_words(&parsed.query, self.text())];
+        let query = words::preferring_cjk_words(&parsed.query, self.text());
+        let queries = &[match ranking {
+            Some(ranking) => ranking.apply(
+                &view,
+                query,
+                &after.vector,
+                matches!(self.operator, QueryOperator::Or),
+            )?,
+            None => query.into(),
+        }];
         let size = self.size.unwrap_or(10);
         if size > MAX_HITS {
             return Err(format!(
@@ -319,16 +388,13 @@ impl FindRequest {
             .map(|level| sort(&view.definition, level))
             .collect::<Result<_, _>>()?;
         // Fetch one extra hit to detect whether there is a next page.
-        let found = search.top(
-            queries,
-            &Page {
-                size: size + 1,
-                sort,
-                after: after.keys,
-                counted: u64::MAX,
-                ..Page::default()
-            },
-        )?;
+        let found = search.matching(queries).top(&Page {
+            size: size + 1,
+            sort,
+            after: after.keys,
+            counted: u64::MAX,
+            ..Page::default()
+        })?;
         let (hits, more) = found.hits.split_at(size.min(found.hits.len()));
         let next = hits.last().filter(|_| !more.is_empty()).map(|last| After {
             keys: last.keys.clone(),
@@ -338,7 +404,7 @@ impl FindRequest {
             version: view.version,
             query: parsed.query.canonical(""),
             total: found.total,
-            hits: documents(search, &parsed.query, hits)?,
+            hits: documents(search, &parsed.query, hits, ranking)?,
             facets: self.count_facets(search, queries)?,
             notes: parsed
                 .notes
@@ -347,19 +413,17 @@ impl FindRequest {
                 .map(str::to_owned)
                 .collect(),
             did_you_mean: words::corrected(&view, &parsed.query, self.text())?,
-            after: next.map(|next| {
-                URL_SAFE_NO_PAD.encode(postcard::to_stdvec(&next).expect("a place encodes"))
-            }),
+            after: next.as_ref().map(After::encode),
         })
     }
 
     fn count_facets(
         &self,
         search: Search<'_>,
-        queries: &[Query],
+        queries: &[Clause],
     ) -> Result<BTreeMap<String, Vec<Facet>>, Error> {
         let matches = if self.facets.is_some() {
-            search.matches(queries)?
+            search.matching(queries).addresses()?
         } else {
             Vec::new()
         };
@@ -387,7 +451,12 @@ impl FindRequest {
     }
 }
 
-fn documents(search: Search<'_>, query: &Query, hits: &[Hit]) -> Result<Vec<Found>, Error> {
+fn documents(
+    search: Search<'_>,
+    query: &Query,
+    hits: &[Hit],
+    ranking: Option<&Ranking>,
+) -> Result<Vec<Found>, Error> {
     let (definition, highlighter, budget) = (
         &search.0[0].definition,
         Highlighter::new(query)?,
@@ -401,19 +470,29 @@ fn documents(search: Search<'_>, query: &Query, hits: &[Hit]) -> Result<Vec<Foun
     let found = |hit: &Hit| {
         let document = search.document(hit.address)?;
         budget.spend_bytes(document.source.len())?;
-        let fields = definition.fields().iter().map(|field| {
-            (
-                field.name.clone(),
-                highlighter.fragments(definition, field, &document.source, &shape),
-            )
-        });
-        let highlights = fields
-            .filter(|(_, fragments)| !fragments.is_empty())
-            .collect();
+        let mut highlights = BTreeMap::new();
+        for field in definition.fields() {
+            // A declared ranking searches copies and subfields, which are shown under the name of the original.
+            let name = match ranking {
+                Some(ranking) if ranking.is_hidden(&field.path) => {
+                    field.path.rsplit('.').next().unwrap_or_default()
+                }
+                Some(_) => &field.path,
+                None => &field.name,
+            };
+            if !highlights.contains_key(name) {
+                let fragments = highlighter.fragments(definition, field, &document.source, &shape);
+                highlights.extend((!fragments.is_empty()).then(|| (name.to_owned(), fragments)));
+            }
+        }
+        let source = match ranking {
+            Some(ranking) => ranking.visible(&document.source),
+            None => document.source,
+        };
         Ok(Found {
             id: document.id,
             score: hit.score,
-            document: raw(document.source),
+            document: raw(source),
             highlights,
         })
     };

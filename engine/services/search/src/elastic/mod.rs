@@ -42,7 +42,7 @@ use holdfast_fulltext::ExtendedCommand;
 use holdfast_host::BoxFuture;
 use http::Method;
 pub(crate) use parameters::Parameters;
-pub(crate) use query::{apply_alias_filters, check_alias_filters};
+pub(crate) use query::{apply_alias_filters, check_alias_filters, read as read_query};
 use reply::Reply;
 use request::Request;
 pub(crate) use tasks::TASK;

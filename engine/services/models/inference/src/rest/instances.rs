@@ -120,7 +120,11 @@ pub fn predictions_json(reply: &Reply) -> Value {
             rows.map_or_else(|| all.clone().into(), |rows| (0..rows).map(row).collect())
         }
     };
-    json!({"predictions": predictions})
+    let mut json = json!({"predictions": predictions});
+    if let Some(warning) = reply.warning() {
+        json[crate::WARNING] = warning.into();
+    }
+    json
 }
 
 fn nest(flat: &mut dyn Iterator<Item = Value>, shape: &[usize]) -> Value {

@@ -1,7 +1,7 @@
 //! Feature preprocessing and label mapping operators.
 
 use crate::{
-    budget::Fault,
+    budget::{Budget, Fault},
     file::Node,
     kernel::{Built, Kernel, Site, Types, malformed, unsupported},
     layout,
@@ -156,6 +156,12 @@ impl Places {
     }
 }
 
+fn note_unknown(budget: &Budget, data: &Data, at: usize) {
+    budget
+        .unknown_category
+        .get_or_init(|| format!("{:.100}", data.show(at)));
+}
+
 pub fn one_hot(site: &Site) -> Built {
     let datatype = site.input(0, Types::Any)?;
     let places = Places::new(&match datatype {
@@ -177,7 +183,7 @@ pub fn one_hot(site: &Site) -> Built {
         for (at, (row, place)) in all.chunks_mut(width).zip(found).enumerate() {
             match row.get_mut(place as usize) {
                 Some(hot) => *hot = 1.0,
-                None if allows_unknown => {}
+                None if allows_unknown => note_unknown(call.budget, x.data(), at),
                 None => {
                     let why = format!("unknown category `{:.100}`", x.data().show(at));
                     return Err(Fault::Value(why));
@@ -238,9 +244,18 @@ pub fn mapper(site: &Site) -> Built {
     }
     results.extend_from(&default, 0..1);
     let places = Places::new(&keys);
+    // With a single key, the node is an imputer's test for a missing value.
+    let lists_categories = from == DataType::Bytes && places.count > 1;
     Ok(Kernel::one(to, move |call| {
         let x = call.input(0)?;
-        let data = layout::pick(&results, &places.find(x.data()), call.budget)?;
+        let found = places.find(x.data());
+        if let Some(at) = found
+            .iter()
+            .position(|place| lists_categories && *place == places.count)
+        {
+            note_unknown(call.budget, x.data(), at);
+        }
+        let data = layout::pick(&results, &found, call.budget)?;
         tensor(x.shape().to_vec(), data)
     }))
 }

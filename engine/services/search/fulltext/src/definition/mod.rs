@@ -384,6 +384,13 @@ impl Definition {
         &self.settings
     }
 
+    /// Returns the `_meta` of the mappings.
+    pub fn meta(&self) -> &Value {
+        self.mappings
+            .get("")
+            .map_or(&Value::Null, |root| &root["_meta"])
+    }
+
     /// Returns the mappings, including dynamically added fields.
     pub fn mappings(&self) -> Value {
         let mut whole = Value::Null;

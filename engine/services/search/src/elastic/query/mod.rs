@@ -93,7 +93,7 @@ pub(super) fn parse(
     })
 }
 
-pub(super) fn read(view: &Arc<View>, query: &Value, now: i64) -> Result<Clause, Error> {
+pub(crate) fn read(view: &Arc<View>, query: &Value, now: i64) -> Result<Clause, Error> {
     parse(view, None, query, now).map(|parsed| parsed.clause)
 }
 

@@ -1,0 +1,175 @@
+//! Renders a page in Chromium. The page's requests are sent like the crawler's own: paced, after robots.txt, and only
+//! to permitted addresses.
+
+use super::{robots, visit::Visiting};
+use crate::command::Kind;
+use holdfast_chromium::{Error, Rendered, Subrequest};
+use holdfast_http::{BodyPolicy, Origin, Response};
+use holdfast_web::{Robots, urls::path_and_query};
+use url::Url;
+
+/// A rendered page, and the number of bytes that were downloaded for it.
+pub(super) struct Rendering {
+    pub page: Rendered,
+    pub bytes: u64,
+}
+
+/// The reason why a page was not rendered.
+pub(super) enum NotRendered {
+    /// The job has stopped, or this node may no longer crawl.
+    Stopped,
+    /// No page can be rendered.
+    NoBrowser(String),
+    /// A retry may succeed.
+    Transient(String),
+}
+
+impl From<Error> for NotRendered {
+    fn from(error: Error) -> NotRendered {
+        match error {
+            Error::Start(_) => NotRendered::NoBrowser(error.to_string()),
+            _ => NotRendered::Transient(error.to_string()),
+        }
+    }
+}
+
+/// Returns whether a response is a page with a script.
+pub(super) fn has_script(response: &Response) -> bool {
+    response.head.status.is_success()
+        && response.head.media_type() == "text/html"
+        && response
+            .body
+            .windows(7)
+            .any(|window| window.eq_ignore_ascii_case(b"<script"))
+}
+
+struct Renderer<'a> {
+    visit: &'a Visiting<'a>,
+    page: &'a Url,
+    robots: &'a Robots,
+    bytes: u64,
+}
+
+/// Renders the response for `url`. `robots` has the rules of its origin.
+pub(super) async fn render(
+    visit: &Visiting<'_>,
+    url: &str,
+    response: &Response,
+    robots: &Robots,
+) -> Result<Rendering, NotRendered> {
+    let worker = &visit.session.worker;
+    let missing =
+        || NotRendered::NoBrowser("`chromium.path` is not set on the crawling node".to_owned());
+    let chromium = worker.chromium.as_ref().ok_or_else(missing)?;
+    let mut page = chromium
+        .open(
+            &worker.host,
+            response,
+            url,
+            &worker.settings.client.user_agent,
+        )
+        .await?;
+    let mut renderer = Renderer {
+        visit,
+        page: &response.head.url,
+        robots,
+        bytes: 0,
+    };
+    while let Some(request) = page.next_request().await? {
+        match renderer.fetch(&request).await? {
+            Ok(response) => page.respond(&request, &response),
+            Err(reason) => page.reject(&request, &reason),
+        }
+    }
+    Ok(Rendering {
+        page: page.finish().await?,
+        bytes: renderer.bytes,
+    })
+}
+
+impl Renderer<'_> {
+    /// Returns the response, or the reason why the page must do without it.
+    async fn fetch(
+        &mut self,
+        Subrequest {
+            request, is_static, ..
+        }: &Subrequest,
+    ) -> Result<Result<Response, String>, NotRendered> {
+        let (visit, url) = (self.visit, &request.url);
+        let (worker, rules, memory) = (&visit.session.worker, &visit.job.rules, &visit.job.memory);
+        let is_own = url.origin() == self.page.origin();
+        if !rules.admits(url.as_str(), Kind::Asset) {
+            return Ok(Err("excluded".to_owned()));
+        }
+        // The browser does not see these headers, so it would let another site read the response.
+        if !is_own
+            && Origin::of(url)
+                .is_ok_and(|origin| worker.settings.client.own_headers.contains_key(&origin))
+        {
+            return Ok(Err(
+                "it would carry credentials on behalf of another site".to_owned()
+            ));
+        }
+        let other;
+        let robots = match is_own {
+            true => self.robots,
+            false => {
+                other = robots::rules_of_other(visit, url)
+                    .await
+                    .ok_or(NotRendered::Stopped)?;
+                match &other {
+                    Ok(robots) => robots,
+                    Err(error) => return Ok(Err(error.clone())),
+                }
+            }
+        };
+        if !rules.options.ignore_robots && !robots.allows(path_and_query(url)) {
+            return Ok(Err("robots.txt forbids it".to_owned()));
+        }
+
+        // The CORS headers of a response may depend on the page's origin.
+        let key = format!("{} {url}", self.page.origin().ascii_serialization());
+        if let Some(response) = is_static
+            .then(|| memory.files.get(&key, worker.host.now()))
+            .flatten()
+        {
+            return Ok(Ok(response));
+        }
+        let choose = |_: &_| BodyPolicy::Prefix {
+            max: rules.page_bytes(),
+        };
+        let exchange = visit
+            .exchange(request, visit.pause(url, robots), &choose)
+            .await;
+        let mut exchange = exchange.ok_or(NotRendered::Stopped)?;
+        let is_overloaded = visit.back_off(&mut exchange);
+        let error = match exchange.answer {
+            Ok(response) if response.is_truncated => {
+                return Ok(Err("it exceeds the page size limit".to_owned()));
+            }
+            Ok(response) if is_overloaded || response.head.status.is_server_error() => {
+                response.head.status.to_string()
+            }
+            Ok(response) => {
+                self.bytes += response.body.len() as u64;
+                if *is_static {
+                    memory.files.insert(
+                        key,
+                        response.body.len(),
+                        response.clone(),
+                        worker.host.now(),
+                    );
+                }
+                return Ok(Ok(response));
+            }
+            Err(error) => error.to_string(),
+        };
+        // The content would be missing, and the page would replace its last complete version.
+        match is_own {
+            true => Err(NotRendered::Transient(format!(
+                "{url}, which the page needs: {error}"
+            ))),
+            false => Ok(Err(error)),
+        }
+    }
+}

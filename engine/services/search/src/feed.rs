@@ -1,0 +1,208 @@
+//! The operations with which other services fill an index.
+
+use crate::{
+    SearchHandle,
+    api::WRITES,
+    elastic::read_query,
+    handle::{Reach, SearchError},
+};
+use holdfast_api::{Backend, Consistency, Problem, ProblemKind};
+use holdfast_fulltext::{Absent, Action, ErrorKind, Search, Write};
+use holdfast_host::BoxFuture;
+use serde_json::{Map, Value, json};
+
+/// Turns texts into vectors.
+pub trait Embedder: Send + Sync {
+    /// Returns a name for the exact version of the model, and a vector for each text.
+    fn embed<'a>(
+        &'a self,
+        model: &'a str,
+        texts: Vec<String>,
+    ) -> BoxFuture<'a, Result<(String, Vec<Vec<f32>>), Problem>>;
+}
+
+/// Returns the members of `wanted` that `present` lacks. A field that exists is left as it is.
+fn missing(wanted: &Value, present: &Value) -> Option<Value> {
+    match wanted {
+        _ if present.is_null() => Some(wanted.clone()),
+        Value::Object(members) if !present["type"].is_string() => {
+            let lacking = members.iter().filter_map(|(name, member)| {
+                Some((name.clone(), missing(member, &present[name])?))
+            });
+            Some(Map::from_iter(lacking))
+                .filter(|lacking| !lacking.is_empty())
+                .map(Value::Object)
+        }
+        _ => None,
+    }
+}
+
+/// Adds the members of `addition` to an object, recursively.
+fn merge(target: &mut Value, addition: &Value) {
+    match addition.as_object() {
+        Some(members) => members
+            .iter()
+            .for_each(|(name, member)| merge(&mut target[name], member)),
+        None => target.clone_from(addition),
+    }
+}
+
+impl SearchHandle {
+    fn for_service<'a>(&'a self, backend: &'a Backend) -> Reach<'a> {
+        Reach {
+            handle: self,
+            backend,
+            consistency: Consistency::Linearizable,
+            parameters: None,
+            identity: None,
+            scope: WRITES,
+        }
+    }
+
+    /// Provides the embedding models. Only the first call has an effect.
+    pub fn set_embedder(&self, embedder: Box<dyn Embedder>) {
+        let _ = self.embedder.set(embedder);
+    }
+
+    /// Calls the [`Embedder`].
+    pub async fn embed(
+        &self,
+        model: &str,
+        texts: Vec<String>,
+    ) -> Result<(String, Vec<Vec<f32>>), Problem> {
+        let disabled = || {
+            Problem::new(
+                ProblemKind::NotFound,
+                "model serving is disabled on this node",
+            )
+        };
+        self.embedder
+            .get()
+            .ok_or_else(disabled)?
+            .embed(model, texts)
+            .await
+    }
+
+    /// Creates an index, or adds the fields, analyzers and `_meta` entries of the definition that it lacks. Returns its
+    /// `_meta`.
+    pub async fn ensure(
+        &self,
+        backend: &Backend,
+        index: &str,
+        definition: Value,
+    ) -> Result<Value, Problem> {
+        let reach = self.for_service(backend);
+        loop {
+            let Some(existing) = reach.describe(index, Absent::Skipped).await?.pop() else {
+                match reach.create(index, definition.clone()).await {
+                    Err(SearchError::Index(error)) if error.kind == ErrorKind::Exists => {
+                        reach.describe(index, Absent::Refused).await?;
+                    }
+                    created => created?,
+                }
+                continue;
+            };
+            let (settings, mut mappings) = (
+                existing.definition.settings(),
+                existing.definition.mappings(),
+            );
+            let Some(mut added) = missing(&definition["mappings"], &mappings) else {
+                return Ok(mappings["_meta"].take());
+            };
+            // `_meta` is replaced as a whole.
+            if !added["_meta"].is_null() {
+                merge(&mut mappings["_meta"], &added["_meta"]);
+                added["_meta"] = mappings["_meta"].clone();
+            }
+            let analysis = missing(&definition["settings"]["analysis"], &settings["analysis"]);
+            let settings = analysis.map(|analysis| json!({"analysis": analysis}));
+            reach
+                .define(index, json!({"settings": settings, "mappings": added}))
+                .await?;
+            return Ok(mappings["_meta"].take());
+        }
+    }
+
+    /// Writes JSON documents to an index by id; `None` deletes a document. Returns the first error.
+    pub async fn write(
+        &self,
+        backend: &Backend,
+        index: &str,
+        documents: Vec<(String, Option<String>)>,
+    ) -> Result<(), Problem> {
+        let action = |(id, source): (String, Option<String>)| {
+            (id, source.map_or(Action::Delete, Action::Put))
+        };
+        self.apply(backend, index, documents.into_iter().map(action).collect())
+            .await
+    }
+
+    /// Applies actions to documents by id. Deleting or updating a missing document is not an error.
+    pub async fn apply(
+        &self,
+        backend: &Backend,
+        index: &str,
+        actions: Vec<(String, Action)>,
+    ) -> Result<(), Problem> {
+        let write = |(id, action)| Write {
+            index: index.to_owned(),
+            id: Some(id),
+            action,
+            if_version: None,
+        };
+        let results = self
+            .for_service(backend)
+            .write(actions.into_iter().map(write).collect())
+            .await;
+        results.into_iter().try_for_each(|result| match result {
+            Err(SearchError::Index(error))
+                if matches!(error.kind, ErrorKind::NoIndex | ErrorKind::NoDocument) =>
+            {
+                Ok(())
+            }
+            result => Ok(result.map(drop)?),
+        })
+    }
+
+    /// Returns the JSON of each document that exists.
+    pub async fn read(
+        &self,
+        backend: &Backend,
+        index: &str,
+        ids: Vec<String>,
+    ) -> Result<Vec<Option<String>>, Problem> {
+        let reach = self.for_service(backend);
+        let view = reach.view(index, None).await?;
+        let read = move || {
+            ids.iter()
+                .map(|id| Ok(view.get(id)?.map(|document| document.source)))
+                .collect()
+        };
+        Ok(reach.search(read).await?)
+    }
+
+    /// Returns the ids of the documents that have a value in a keyword field.
+    pub async fn ids_with(
+        &self,
+        backend: &Backend,
+        index: &str,
+        field: &str,
+        value: &str,
+    ) -> Result<Vec<String>, Problem> {
+        let reach = self.for_service(backend);
+        let (views, query, now) = (
+            [reach.view(index, None).await?],
+            json!({"term": {field: value}}),
+            reach.now(),
+        );
+        let find = move || {
+            let (search, clause) = (Search(&views), [read_query(&views[0], &query, now)?]);
+            let matches = search.matching(&clause).addresses()?;
+            matches
+                .into_iter()
+                .map(|address| Ok(search.document(address)?.id))
+                .collect()
+        };
+        Ok(reach.search(find).await?)
+    }
+}
