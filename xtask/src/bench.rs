@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The name and description of each benchmark.
-pub const BENCHES: [(&str, &str); 30] = [
+pub const BENCHES: [(&str, &str); 32] = [
     (
         "together",
         "all services on one cluster: idle memory and CPU; each service under mixed load and alone",
@@ -123,6 +123,14 @@ pub const BENCHES: [(&str, &str); 30] = [
         "model serving: trees and networks vs. ONNX Runtime; server CPU time per request; batching vs. full batches",
     ),
     (
+        "embeddings",
+        "CPU time of MiniLM at /v1/embeddings, vs. ONNX Runtime; downloads the model",
+    ),
+    (
+        "site-search",
+        "the quality of a crawled index on Debian's Python and PostgreSQL manuals, vs. Pagefind; needs apt and Node.js",
+    ),
+    (
         "links",
         "the link checker, vs. lychee and linkchecker on one faulty site",
     ),
@@ -174,12 +182,15 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         _ => None,
     };
     let etcd = etcd.map(|home| home.to_string_lossy().into_owned());
-    let script = root.join(format!("scenarios/benches/{name}.py"));
+    let script = root.join(format!("scenarios/benches/{}.py", name.replace('-', "_")));
     let comparison = root.join("engine/services/search/conformance/bench.py");
     let mut arguments = match name.as_str() {
         "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" | "together"
-        | "isolation" => {
-            vec![script.to_str().expect("the workspace's path is UTF-8")]
+        | "isolation" | "embeddings" | "site-search" => {
+            vec![
+                "-B",
+                script.to_str().expect("the workspace's path is UTF-8"),
+            ]
         }
         "opensearch" => vec![
             "-B",
@@ -251,6 +262,11 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         "models" => Some((
             declared_client(root, "onnxruntime", output)?,
             "ONNX Runtime",
+        )),
+        "embeddings" => Some((declared_client(root, "openai", output)?, "ONNX Runtime")),
+        "site-search" => Some((
+            clients::ensure(root, &clients::PAGEFIND, output)?,
+            "Pagefind",
         )),
         "payouts" => Some((declared_client(root, "wsgidav", output)?, "lxml")),
         _ => None,

@@ -127,6 +127,17 @@ pub(crate) const OPENSEARCH: Client = Client {
     needed_for: "comparing search results and speed",
 };
 
+/// A search engine for static sites.
+pub(crate) const PAGEFIND: Client = Client {
+    program: "pagefind",
+    source: Source::PythonLibrary,
+    package: "pagefind",
+    version: "1.6.0",
+    with: &["pagefind-bin==1.6.0", "huggingface-hub==2.8.0"],
+    variable: "HOLDFAST_PAGEFIND",
+    needed_for: "the site search benchmark",
+};
+
 /// Vector search in Python.
 pub(crate) const FAISS: Client = Client {
     program: "faiss",

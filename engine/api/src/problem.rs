@@ -351,8 +351,8 @@ impl Problem {
         })
     }
 
-    /// Builds the response in the format that the client expects. Elasticsearch and Open Inference Protocol clients can
-    /// only read plain JSON with an `error` field.
+    /// Builds the response in the format that the client expects. Clients of Elasticsearch, OpenAI and the Open Inference
+    /// Protocol can only read plain JSON with an `error` field.
     pub fn into_response_for(self, path: &str, request: &HeaderMap) -> Response<ReplyBody> {
         let accepted = request
             .get(header::ACCEPT)
@@ -363,6 +363,8 @@ impl Problem {
             error
         } else if path == "/v2" || path.starts_with("/v2/") {
             self.detail.as_str().into()
+        } else if path == "/v1/embeddings" {
+            serde_json::json!({"message": self.detail, "type": self.kind.slug()})
         } else {
             return self.into_response();
         };

@@ -5,7 +5,7 @@
 use crate::{
     Command, CrawlError, Crawls, Done, Noted, Status, encode,
     frontier::{DONE, Queue, SCHEDULED},
-    job::Job,
+    job::{Job, Reopening},
     page::Page,
     rules::origin,
     service::{end_if_done, saved},
@@ -31,7 +31,8 @@ pub(crate) struct Extension {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ExtendedCommand {
-    /// Applies a command that starts or resumes a job. From then on, the job reconciles its index.
+    /// Applies a command that starts or resumes a job. From then on, the job reconciles its index. If it now follows other
+    /// links, it reads its pages again.
     Run {
         /// The command.
         command: Command,
@@ -78,6 +79,10 @@ impl Service for ExtendedCrawls {
     ) -> Result<Done, Fault<CrawlError>> {
         match command {
             ExtendedCommand::Run { command, renders } => {
+                let before = match &command {
+                    Command::Resume { job, .. } => Job::by_id(**change, job)?,
+                    _ => None,
+                };
                 let done = self.0.apply(change, command)?;
                 let Some(mut job) = Job::by_id(**change, &done.job().unwrap_or_default().id)?
                 else {
@@ -85,6 +90,13 @@ impl Service for ExtendedCrawls {
                 };
                 let extension = job.extension.get_or_insert_default();
                 extension.renders = renders.unwrap_or(extension.renders);
+                let selection = |job: &Job| (job.told.options.selection(), job.renders());
+                if before.is_some_and(|before| selection(&before) != selection(&job)) {
+                    job.reopening = Some(Reopening {
+                        refetches: true,
+                        ..Reopening::default()
+                    });
+                }
                 return saved(change, &job);
             }
             ExtendedCommand::Refetch { job, urls } => {

@@ -139,6 +139,23 @@ pub struct Options {
 }
 
 impl Options {
+    /// Returns the options that decide which links of a page are followed, as JSON.
+    pub(crate) fn selection(&self) -> String {
+        let selection = serde_json::json!([
+            self.scope,
+            self.exclude,
+            self.include,
+            self.ignore_parameters,
+            self.assets,
+            self.max_depth,
+            self.max_page_bytes,
+            self.ignore_robots,
+            self.follow_traps,
+            self.index,
+        ]);
+        selection.to_string()
+    }
+
     pub(crate) fn most_pages(&self) -> i64 {
         self.max_pages.map_or(1_000_000, i64::from)
     }

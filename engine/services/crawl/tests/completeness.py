@@ -86,6 +86,11 @@ class Completeness(Case):
             self.assertEqual(len(self.read(site, "--state", "state")), 5)
             self.assertIn(("/", status), [request[1:] for request in site.asked])
 
+    def test_a_crawl_that_ended_on_its_budget_can_be_widened(self):
+        site = Site({"/": (200, ETAG, page("home", "/a", "/b", "/c"))}, page)
+        self.assertEqual(len(self.read(site, "--state", "state", "--max-pages", 2, "--exclude", "/c$")), 2)
+        self.assertEqual(len(self.read(site, "--state", "state")), 4)
+
     def test_assets_are_those_of_a_browser_and_hide_no_page(self):
         script = {"Content-Type": "text/javascript"}
         head = (

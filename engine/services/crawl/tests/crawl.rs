@@ -5,7 +5,7 @@
     reason = "these tests run real programs"
 )]
 
-use holdfast_fixtures::{ENGINE, Engine, public, skip};
+use holdfast_fixtures::{ENGINE, Engine, Scripts, public, skip};
 use std::{path::PathBuf, process::Command};
 
 const CLIENTS: &str = "HOLDFAST_CRAWL_CLIENTS";
@@ -85,4 +85,19 @@ fn the_stubs_of_urlfrontier_work_at_every_node() {
     if let Some((data, nodes)) = public("urlfrontier").zip(Engine::cluster("frontier", 3)) {
         run("server.Frontier", &nodes, Some(data));
     }
+}
+
+const SCRIPTS: Scripts = Scripts {
+    package: env!("CARGO_MANIFEST_DIR"),
+    clients: CLIENTS,
+};
+
+#[test]
+fn a_crawled_index_is_a_site_search() {
+    SCRIPTS.run("site_search", &[], &[], None);
+}
+
+#[test]
+fn scripted_sites_are_rendered_in_chromium() {
+    SCRIPTS.run("rendering", &[], &["chromium"], None);
 }

@@ -43,3 +43,18 @@ fn the_standards_operator_tests_are_right_or_rejected() {
 fn native_files_predict_as_in_their_libraries() {
     ORACLES.run("native_files", &[], &[], None);
 }
+
+const OPENAI: Scripts = Scripts {
+    clients: "HOLDFAST_OPENAI",
+    ..SCRIPTS
+};
+
+#[test]
+fn openais_client_gets_embeddings() {
+    OPENAI.run("embeddings.Small", &[], &[], None);
+}
+
+#[test]
+fn minilm_equals_onnx_runtime() {
+    OPENAI.run("embeddings.MiniLM", &[], &[], None);
+}

@@ -83,7 +83,7 @@ impl SearchHandle {
             .await
     }
 
-    /// Creates an index, or adds the fields, analyzers and `_meta` entries of the definition that it lacks. Returns its
+    /// Creates an index, or adds the fields, analyzers, similarities and `_meta` entries of the definition that it lacks. Returns its
     /// `_meta`.
     pub async fn ensure(
         &self,
@@ -114,8 +114,11 @@ impl SearchHandle {
                 merge(&mut mappings["_meta"], &added["_meta"]);
                 added["_meta"] = mappings["_meta"].clone();
             }
-            let analysis = missing(&definition["settings"]["analysis"], &settings["analysis"]);
-            let settings = analysis.map(|analysis| json!({"analysis": analysis}));
+            let mut settings = missing(&definition["settings"], settings).unwrap_or(json!({}));
+            // Other default fields would hide the documents that the index already has.
+            settings
+                .as_object_mut()
+                .map(|settings| settings.remove("query"));
             reach
                 .define(index, json!({"settings": settings, "mappings": added}))
                 .await?;

@@ -1,6 +1,7 @@
 //! Tests of the crate as its users see it.
 #![allow(clippy::disallowed_methods, reason = "a test reads its data")]
 
+mod content;
 mod page;
 mod random;
 mod robots;

@@ -302,6 +302,20 @@ fn a_password_is_for_its_site_alone() {
 }
 
 #[test]
+fn a_page_that_a_script_builds_counts_as_not_read() {
+    let site = serve(|request| match &*request.path {
+        "/" => page(r#"<div id="root"></div><a href="/app">app</a>"#),
+        "/app" => page(r#"<div id="root"></div><script>build()</script>"#),
+        _ => None,
+    });
+    let shown = text(&engine(Path::new("."), &[&site]));
+    assert!(
+        shown.contains("not read: 1 link to pages that need JavaScript"),
+        "{shown}"
+    );
+}
+
+#[test]
 fn what_was_not_read_is_told_first() {
     let site = serve(|asked| match &*asked.path {
         "/robots.txt" => sent(

@@ -18,7 +18,7 @@ use holdfast_host::{
 use holdfast_links::{LinksSection, SiteSection};
 use holdfast_links_cli::credentials::Credentials;
 use holdfast_replica::Consistency;
-use holdfast_tables::{CallError, Service, TablesHandle};
+use holdfast_tables::{CallError, TablesHandle};
 use serde_json::{Map, json};
 use std::{
     error::Error, io, path::PathBuf, pin::pin, process::ExitCode, sync::Arc, time::Duration,
@@ -282,23 +282,15 @@ impl Local {
                 )));
             }
         };
-        // Earlier releases can open the state directory until a crawl in it has rendered.
-        let tables = crawler.tables();
-        let done = match self.render || tables.required_version().await? >= ExtendedCrawls::SINCE {
-            true => {
-                tables
-                    .propose::<ExtendedCrawls>(
-                        None,
-                        &ExtendedCommand::Run {
-                            command,
-                            renders: Some(self.render),
-                        },
-                    )
-                    .await?
-                    .outcome
-            }
-            false => tables.propose::<Crawls>(None, &command).await?.outcome,
+        let command = ExtendedCommand::Run {
+            command,
+            renders: Some(self.render),
         };
+        let done = crawler
+            .tables()
+            .propose::<ExtendedCrawls>(None, &command)
+            .await?
+            .outcome;
         Ok(done
             .map_err(|rejection| Stopped::Failed(rejection.to_string()))?
             .job()

@@ -4,10 +4,7 @@ use super::{
     List, OF_CHANGES, WRITES,
     jobs::{change, job_reply},
 };
-use crate::{
-    Command, CrawlHandle, CrawlJob, ExtendedCrawls, Options,
-    index::{definition, embedding_model},
-};
+use crate::{Command, CrawlHandle, CrawlJob, ExtendedCrawls, Options, index::Definition};
 use holdfast_api::{
     HandlerResult, Problem, ProblemKind, RequestContext, Scope, operations,
     table::{Operation, Reply},
@@ -114,10 +111,11 @@ async fn set_model(handle: &CrawlHandle, name: &str, model: &str) -> Result<(), 
     upgraded.map_err(|error| handle.backend.not_carried_out(error))?;
 
     let (model, vectors) = index.embed(model, vec!["a".to_owned()]).await?;
-    let meta = index
-        .ensure(name, definition([], Some((&model, vectors.concat().len()))))
-        .await?;
-    match embedding_model(&meta) {
+    let definition = Definition {
+        model: Some((&model, vectors.concat().len())),
+        ..Definition::default()
+    };
+    match definition.apply(index, name).await? {
         Some(other) if other != model => Err(Problem::new(
             ProblemKind::WrongStatus,
             format!(

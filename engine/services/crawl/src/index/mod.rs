@@ -1,9 +1,11 @@
 //! The search index that a job fills: the interface to it, its definition and its documents.
 
+mod definition;
 mod document;
 mod language;
 
-pub(crate) use document::{Document, Stored, definition, document_id, embedding_model};
+pub(crate) use definition::Definition;
+pub(crate) use document::{Document, Stored, document_id};
 
 use holdfast_api::Problem;
 use holdfast_host::BoxFuture;
@@ -18,7 +20,8 @@ pub trait Index: Send + Sync {
         documents: Vec<(String, Option<String>)>,
     ) -> BoxFuture<'a, Result<(), String>>;
 
-    /// Returns the operations for a ranked site search, if they are supported. They are used instead of `write`.
+    /// Returns the operations for a ranked site search, if they are supported. Jobs that an
+    /// [`ExtendedCommand`](crate::ExtendedCommand) has started use them instead of `write`.
     fn as_site_index(&self) -> Option<&dyn SiteIndex> {
         None
     }

@@ -17,36 +17,18 @@ pub(super) struct Capture {
     rules: u64,
     /// The date and the payload digest of the response's WARC record.
     pub record: Option<(String, String)>,
-    /// For a job with an index, the digest of the page's document, or an empty string if it has none.
+    /// For a job that reconciles an index, the digest of the page's document, or an empty string if it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     indexed: Option<String>,
 }
 
 fn rules(job: &Running) -> u64 {
-    let options = &job.rules.options;
-    let selection = serde_json::json!([
-        options.scope,
-        options.exclude,
-        options.include,
-        options.ignore_parameters,
-        options.assets,
-        options.max_depth,
-        options.max_page_bytes,
-        options.ignore_robots,
-        options.follow_traps,
-        options.index,
-    ]);
-    url_hash(&selection.to_string()) ^ u64::from(job.renders)
+    url_hash(&job.rules.options.selection()) ^ u64::from(job.renders)
 }
 
 impl Capture {
     pub fn new(job: &Running, record: Option<(String, String)>, digest: Option<String>) -> Capture {
-        let indexed = job
-            .rules
-            .options
-            .index
-            .is_some()
-            .then(|| digest.unwrap_or_default());
+        let indexed = job.reconciles.then(|| digest.unwrap_or_default());
         Capture {
             rules: rules(job),
             record,
@@ -89,7 +71,7 @@ impl Capture {
             );
             if capture.rules != rules(job)
                 || (options.archive && capture.record.is_none())
-                || (options.index.is_some() && capture.indexed.is_none())
+                || (job.reconciles && capture.indexed.is_none())
             {
                 return None;
             }

@@ -457,7 +457,7 @@ impl<'a> Reading<'a> {
         };
         let indexed = Indexed {
             id: document_id(document.url),
-            json: Some(document.to_json()),
+            json: Some(document.to_json(self.job.reconciles)),
             analyzer: document.analyzer(),
         };
         self.document = Some((indexed, document.digest));

@@ -8,7 +8,7 @@ use crate::{
     DocumentChange, ExtendedCommand, ExtendedCrawls, Outcome, SiteIndex,
     command::{Kind, Note},
     decode,
-    index::{Stored, definition, document_id, embedding_model},
+    index::{Definition, Stored, document_id},
     job::Job,
     page::Page,
     rules::Rules,
@@ -122,8 +122,8 @@ async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>,
         .and_then(|index| index.as_site_index());
     let index = index.ok_or("search is not enabled on the crawling node")?;
     let name = job.told.options.index.as_deref().unwrap_or_default();
-    let meta = index
-        .ensure(name, definition([], None))
+    let model = Definition::default()
+        .apply(index, name)
         .await
         .map_err(|problem| problem.detail)?;
     let pass = Pass {
@@ -158,7 +158,7 @@ async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>,
                 changes.push((id, DocumentChange::Delete));
                 continue;
             }
-            let mut fields = match embedding_model(&meta).filter(|_| !page.has_vectors) {
+            let mut fields = match model.as_ref().filter(|_| !page.has_vectors) {
                 Some(model) => pass.embed(model, &id).await?,
                 None => None,
             };
@@ -166,7 +166,12 @@ async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>,
             if rank.max(stored_rank) > RANK_TOLERANCE * rank.min(stored_rank) {
                 fields.get_or_insert_default()["rank"] = json!((rank * 100.0).round() / 100.0);
             }
-            changes.extend(fields.map(|fields| (id, DocumentChange::Update(fields.to_string()))));
+            changes.extend(fields.map(|fields| {
+                (
+                    id,
+                    DocumentChange::Update(json!({"crawl": fields}).to_string()),
+                )
+            }));
         }
         pass.change(changes).await?;
     }
@@ -259,7 +264,9 @@ impl Pass<'_> {
                     }
                 }
                 let (digest, rank, passages_of) = match stored {
-                    Some(stored) => (stored.digest, stored.rank.or(Some(1.0)), stored.passages_of),
+                    Some(Stored { crawl, .. }) => {
+                        (crawl.digest, crawl.rank.or(Some(1.0)), crawl.passages_of)
+                    }
                     // A page without a capture is written again by its next visit.
                     None => (
                         Capture::of(&page.validators).and_then(Capture::indexed_digest),
@@ -292,7 +299,7 @@ impl Pass<'_> {
         )?;
         let mut vanished = self
             .index
-            .ids_with(self.name, "start", &told.url)
+            .ids_with(self.name, "crawl.start", &told.url)
             .await
             .map_err(|problem| problem.detail)?;
         vanished.retain(|id| {
@@ -324,7 +331,7 @@ impl Pass<'_> {
         Ok(None)
     }
 
-    /// Returns the fields with the vectors of a document, if it still exists.
+    /// Returns the internal fields with the vectors of a document, if it still exists.
     async fn embed(&self, model: &str, id: &str) -> Result<Option<serde_json::Value>, String> {
         let Some(stored) = self.read_documents(vec![id.to_owned()]).await?.remove(0) else {
             return Ok(None);

@@ -4,7 +4,7 @@ use super::{Ended, LEASE, Running, Session, archive::Archive, propose, stopped};
 use crate::{
     Command, DocumentChange, Index,
     command::{Note, Report, Results, Visit},
-    index::definition,
+    index::Definition,
     job::Job,
 };
 use holdfast_host::Host;
@@ -208,25 +208,37 @@ async fn index(session: &Session, job: &Running, documents: Vec<Indexed>) -> Res
         .index
         .as_ref()
         .ok_or("search is not enabled on the crawling node")?;
-    let written = with_retries(&session.worker.host, || write(&**index, name, &documents)).await;
+    let written = with_retries(&session.worker.host, || {
+        write(&**index, job, name, &documents)
+    })
+    .await;
     written.map_err(|why| format!("cannot write to index {name}: {why}"))
 }
 
-async fn write(index: &dyn Index, name: &str, documents: &[Indexed]) -> Result<(), String> {
+async fn write(
+    index: &dyn Index,
+    job: &Running,
+    name: &str,
+    documents: &[Indexed],
+) -> Result<(), String> {
     let all = Vec::from_iter(
         documents
             .iter()
             .map(|document| (document.id.clone(), document.json.clone())),
     );
-    let Some(index) = index.as_site_index() else {
+    let Some(index) = index.as_site_index().filter(|_| job.reconciles) else {
         return index.write(name, all).await;
     };
-    let definition = definition(
-        documents.iter().filter_map(|document| document.analyzer),
-        None,
-    );
-    index
-        .ensure(name, definition)
+    let analyzers = documents
+        .iter()
+        .filter_map(|document| document.analyzer)
+        .collect();
+    let definition = Definition {
+        analyzers,
+        model: None,
+    };
+    definition
+        .apply(index, name)
         .await
         .map_err(|problem| problem.detail)?;
     // An upsert keeps the page's rank and vectors.

@@ -1,6 +1,6 @@
 //! OpenAI's `/v1/embeddings`.
 
-use super::rest::{Answer, TENSOR_FACTOR};
+use super::rest::{Answer, LARGE_BYTES, TENSOR_FACTOR};
 use crate::{
     Server,
     api::body,
@@ -118,7 +118,10 @@ pub(super) async fn embeddings(mut call: Call<'_>) -> Answer {
     )
     .await?;
     call.reserve(TENSOR_FACTOR * bytes.len() as u64).await?;
-    let request: Request = server.host.blocking(move |_| decode(&bytes)).await?;
+    let request: Request = match bytes.len() < LARGE_BYTES {
+        true => decode(&bytes)?,
+        false => server.host.blocking(move |_| decode(&bytes)).await?,
+    };
     call.check_name(split_model(&request.model).0)?;
 
     let unit = request
@@ -132,9 +135,10 @@ pub(super) async fn embeddings(mut call: Call<'_>) -> Answer {
     let embeddings = server
         .embed_with(&request.model, texts(request.input)?, options)
         .await?;
-    let format = request.encoding_format;
-    Ok(server
-        .host
-        .blocking(move |_| json_reply(&reply(embeddings, format)))
-        .await)
+    let is_small = embeddings.vectors.iter().map(Vec::len).sum::<usize>() < LARGE_BYTES / 16;
+    let write = move || json_reply(&reply(embeddings, request.encoding_format));
+    Ok(match is_small {
+        true => write(),
+        false => server.host.blocking(move |_| write()).await,
+    })
 }

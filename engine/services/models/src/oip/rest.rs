@@ -29,7 +29,7 @@ pub(super) type Answer = Result<Response<ReplyBody>, Problem>;
 /// The memory for the input and output tensors and the response, per byte of a request.
 pub(super) const TENSOR_FACTOR: u64 = 16;
 /// A body of at least this size is parsed on a blocking thread.
-const LARGE_BYTES: usize = 256 << 10;
+pub(super) const LARGE_BYTES: usize = 256 << 10;
 
 const fn operation(
     id: &'static str,
