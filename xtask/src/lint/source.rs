@@ -82,6 +82,11 @@ const EXEMPTIONS: &[(&str, &str)] = &[
         "engine/services/models/runtimes/src/native.rs",
         "std::thread",
     ),
+    // Reads and writes the pipes of a real browser; no simulation configures one.
+    (
+        "engine/services/crawl/src/chromium/process.rs",
+        "std::thread",
+    ),
     // A run needs its own thread, so that madsim can seed its hash maps.
     ("sim/src/full/run.rs", "std::thread"),
     // Runs many simulations in parallel, each of which needs its own thread anyway.

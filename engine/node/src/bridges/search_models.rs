@@ -3,7 +3,7 @@
 use holdfast_api::{Problem, launch::StartContext};
 use holdfast_host::BoxFuture;
 use holdfast_models::Server;
-use holdfast_search::{Embedder, SearchHandle};
+use holdfast_search::{Embedded, Embedder, SearchHandle};
 use std::sync::Arc;
 
 struct Models(Arc<Server>);
@@ -20,7 +20,7 @@ impl Embedder for Models {
         &'a self,
         model: &'a str,
         texts: Vec<String>,
-    ) -> BoxFuture<'a, Result<(String, Vec<Vec<f32>>), Problem>> {
+    ) -> BoxFuture<'a, Result<Embedded, Problem>> {
         self.0.embed(model, texts)
     }
 }

@@ -9,6 +9,7 @@
 //! therefore loses nothing, and repeats only the requests whose results were not yet logged.
 
 pub mod api;
+mod chromium;
 mod command;
 mod compat;
 mod config;
@@ -30,13 +31,13 @@ mod service;
 pub mod sitemap;
 mod worker;
 
+pub use chromium::Chromium;
 pub use command::{Command, CrawlError, Done};
 pub use compat::*;
 pub use config::{ChromiumSection, CrawlSection};
 pub use extended::{ExtendedCommand, ExtendedCrawls};
 pub use grpc::with_frontier;
 pub use handle::CrawlHandle;
-pub use holdfast_chromium::Chromium;
 pub use index::{DocumentChange, Index, SiteIndex};
 pub use job::{CrawlJob, Noted, Status};
 pub use launch::{GROUP, MANIFEST};

@@ -148,7 +148,9 @@ class SiteSearch(NodeCase):
         site = Site({"/": page("Home", "", "/a", "/b"), "/a": page("A", "automobile"), "/b": page("B", "apple")})
         self.crawl(site, "--embedding-model", "topics")
         self.assertEqual((self.found("car")[0], self.found("fruit")[0]), ("/a", "/b"))
-        self.assertEqual((self.found('"car"'), self.found("car", operator="AND")), ([], []))
+        self.assertEqual(self.found("car", operator="AND"), [])
+        for query in '"car"', "text:car", "car -automobile", "(+car fruit)", "car AND fruit", "car NOT automobile":
+            self.assertEqual(self.found(query), [], query)
         first = self.query("car", size=1)
         self.assertEqual(self.found("car", after=first["after"]), self.found("car")[1:])
 

@@ -13,6 +13,8 @@ use std::sync::Arc;
 /// The maximum number of texts per request to the model's queue, so that other clients' requests run in between.
 const CHUNK: usize = 32;
 
+type Vector = Vec<f32>;
+
 /// The options of [`Server::embed_with`].
 pub(crate) struct EmbedOptions {
     /// The request parameters.
@@ -27,7 +29,7 @@ pub(crate) struct EmbedOptions {
 pub(crate) struct Embeddings {
     /// The model and the version that computed all vectors, as `NAME@NUMBER`.
     pub model: String,
-    pub vectors: Vec<Vec<f32>>,
+    pub vectors: Vec<Vector>,
     pub tokens: i64,
 }
 
@@ -43,7 +45,7 @@ impl Server {
         self: &'a Arc<Self>,
         model: &'a str,
         texts: Vec<String>,
-    ) -> BoxFuture<'a, Result<(String, Vec<Vec<f32>>), Problem>> {
+    ) -> BoxFuture<'a, Result<(String, Vec<Vector>), Problem>> {
         Box::pin(async move {
             // A canary must not decide which version an index uses.
             let model = match split_model(model) {

@@ -11,14 +11,17 @@ use holdfast_fulltext::{Absent, Action, ErrorKind, Search, Write};
 use holdfast_host::BoxFuture;
 use serde_json::{Map, Value, json};
 
+/// A name for the exact version of a model, and its vector for each text.
+pub type Embedded = (String, Vec<Vec<f32>>);
+
 /// Turns texts into vectors.
 pub trait Embedder: Send + Sync {
-    /// Returns a name for the exact version of the model, and a vector for each text.
+    /// Embeds texts with a model.
     fn embed<'a>(
         &'a self,
         model: &'a str,
         texts: Vec<String>,
-    ) -> BoxFuture<'a, Result<(String, Vec<Vec<f32>>), Problem>>;
+    ) -> BoxFuture<'a, Result<Embedded, Problem>>;
 }
 
 /// Returns the members of `wanted` that `present` lacks. A field that exists is left as it is.
@@ -65,11 +68,7 @@ impl SearchHandle {
     }
 
     /// Calls the [`Embedder`].
-    pub async fn embed(
-        &self,
-        model: &str,
-        texts: Vec<String>,
-    ) -> Result<(String, Vec<Vec<f32>>), Problem> {
+    pub async fn embed(&self, model: &str, texts: Vec<String>) -> Result<Embedded, Problem> {
         let disabled = || {
             Problem::new(
                 ProblemKind::NotFound,

@@ -24,7 +24,7 @@ mod upgrade;
 
 pub use compat::*;
 pub use config::{ElasticsearchSection, SearchSection};
-pub use feed::Embedder;
+pub use feed::{Embedded, Embedder};
 pub use handle::{SearchHandle, SearchLimits};
 pub use holdfast_api::GroupCreator;
 pub use holdfast_fulltext as fulltext;

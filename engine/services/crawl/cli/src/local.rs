@@ -184,10 +184,7 @@ impl Local {
             .render
             .then(|| Arc::new(Chromium::new(self.chromium.clone(), !self.no_sandbox)));
         if let Some(chromium) = &chromium {
-            chromium
-                .check(host)
-                .await
-                .map_err(|error| Stopped::Usage(error.to_string()))?;
+            chromium.check(host).await.map_err(Stopped::Usage)?;
         }
         let archives = Archives::File(warc.unwrap_or_default());
         let crawler = start(host.clone(), data, links, archives)

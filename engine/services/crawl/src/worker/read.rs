@@ -1,5 +1,7 @@
 //! Turns a response into results: its links, and the page's record.
 
+mod indexing;
+
 use super::{
     Running,
     capture::Capture,
@@ -12,10 +14,9 @@ use crate::{
     command::{Found, Kind, Link, Note, Print, Read, Report, Trail, Validators, Visit, Visited},
     date, decode,
     frontier::Entry,
-    index::{Document, document_id},
     rules::Rules,
 };
-use holdfast_http::{Head, Response};
+use holdfast_http::Head;
 use holdfast_web::{
     Limits, LinkKind, Page, Problem, css, gzip, header,
     page::{self, Options},
@@ -24,6 +25,7 @@ use holdfast_web::{
     urls, warc,
 };
 use http::StatusCode;
+use indexing::{deletion, is_indexed_text};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::UNIX_EPOCH,
@@ -41,8 +43,6 @@ const LINKS: usize = 500;
 const FRESH: i64 = 7 * 86_400_000;
 /// The number of directories above a page that must have a copy of it before its relative links count as a trap.
 const COPIES: usize = 2;
-/// The maximum number of characters of a text file that are indexed.
-const TEXT_CHARS: usize = 200_000;
 
 /// The formats that have links.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -70,32 +70,10 @@ fn format(head: &Head, kind: Kind) -> Option<Format> {
     }
 }
 
-fn is_indexed_text(head: &Head, kind: Kind, options: &crate::Options) -> bool {
-    options.index.is_some()
-        && kind <= Kind::Page
-        && matches!(head.media_type().as_str(), "text/plain" | "text/markdown")
-}
-
 /// Returns whether a body may contain links, or text for the index.
 pub(super) fn wants(head: &Head, kind: Kind, options: &crate::Options) -> bool {
     head.status.is_success()
         && (format(head, kind).is_some() || is_indexed_text(head, kind, options))
-}
-
-/// Returns the deletion of a URL's document, if a visit that yields none shows that it must go.
-fn deletion(job: &Running, entry: &Entry, visit: &Visit) -> Option<Indexed> {
-    // An earlier job may have indexed a page that this one visits for the first time.
-    let may_exist = job.rules.options.index.is_some()
-        && (entry.page.is_some() || Kind::of(entry.kind.into()) <= Kind::Page);
-    let is_gone = !matches!(
-        visit,
-        Visit::Unchanged | Visit::Missed(_) | Visit::Unasked(_)
-    );
-    (may_exist && is_gone).then(|| Indexed {
-        id: document_id(&entry.url),
-        json: None,
-        analyzer: None,
-    })
 }
 
 /// Returns the result for a URL that has no response.
@@ -411,7 +389,7 @@ impl<'a> Reading<'a> {
         }
         // A list of URLs is not content.
         if is_indexed_text(head, self.kind(), &self.rules.options) && self.links.is_empty() {
-            self.text_file(response, content_type.as_deref());
+            self.index_text(response, content_type.as_deref());
         }
 
         if let Some(rendering) = &fetched.rendering {
@@ -423,44 +401,6 @@ impl<'a> Reading<'a> {
         let digest = self.document.as_ref().map(|(_, digest)| digest.clone());
         Capture::new(self.job, record, digest).store(&mut read.validators);
         Visit::Read(read)
-    }
-
-    fn text_file(&mut self, Response { head, body, .. }: &Response, content_type: Option<&str>) {
-        if self.robots(head, Default::default()).noindex {
-            return;
-        }
-        let text = holdfast_web::charset::decode_text(body, content_type).text;
-        let end = text.char_indices().nth(TEXT_CHARS).map(|(end, _)| end);
-        if end.is_some() {
-            self.note(Note::Truncated, &self.entry.url);
-        }
-        let text = text[..end.unwrap_or(text.len())].replace(char::is_control, " ");
-        let document = Document {
-            title: head.url.path().rsplit('/').next(),
-            text: &text,
-            ..Document::default()
-        };
-        self.index(head, document, Facts::digest_of(body));
-    }
-
-    /// Completes the page's document.
-    fn index(&mut self, head: &Head, document: Document<'_>, digest: u64) {
-        let language = header_text(head, "content-language");
-        let document = Document {
-            url: &self.entry.url,
-            host: head.url.host_str(),
-            language: document.language.or(language.as_deref()),
-            fetched_at: date(self.wall),
-            start: &self.job.start,
-            digest: format!("{digest:016x}"),
-            ..document
-        };
-        let indexed = Indexed {
-            id: document_id(document.url),
-            json: Some(document.to_json(self.job.reconciles)),
-            analyzer: document.analyzer(),
-        };
-        self.document = Some((indexed, document.digest));
     }
 
     fn robots(&self, head: &Head, mut robots: header::RobotsMeta) -> header::RobotsMeta {
@@ -643,32 +583,8 @@ impl<'a> Reading<'a> {
             true => self.note(Note::TrapAlike, url.as_str()),
             false => self.page_links(&page),
         }
-        // A canonical URL that the job does not visit cannot stand in for the page, as on a preview of a site.
-        let is_visited = |url: &String| {
-            Url::parse(url).is_ok_and(|url| self.rules.link(&url, Kind::Page, 0).is_ok())
-        };
-        if options.index.is_some()
-            && !facts.noindex
-            && !facts.is_redirect
-            && !facts.canonical.as_ref().is_some_and(is_visited)
-        {
-            let content = page
-                .content
-                .as_ref()
-                .expect("the page was read with its content");
-            if content.is_full() {
-                self.note(Note::Truncated, url.as_str());
-            }
-            let title = page.title.as_ref().map(|title| title.replace('\u{ad}', ""));
-            let document = Document {
-                title: title.as_deref(),
-                description: content.property("description"),
-                language: facts.language.as_deref(),
-                text: content.main_text(),
-                headings: content.headings().collect(),
-                ..Document::default()
-            };
-            self.index(head, document, digest);
+        if options.index.is_some() {
+            self.index_page(head, &page, &facts, digest);
         }
         read.facts = Some(facts);
     }
@@ -695,12 +611,13 @@ impl<'a> Reading<'a> {
             Stylesheet, Svg,
         };
         let options = &self.rules.options;
+        let routes = self.job.renders.then(|| references::Routes::of(page));
         for link in &page.links {
             let is_refused = (page.robots.nofollow || link.rel.nofollow) && !options.ignore_robots;
             match link.kind {
                 kind if kind.is_navigation() && is_refused => self.note(Note::Nofollow, &link.raw),
                 kind if kind.is_navigation() => {
-                    match references::route(link, page).filter(|_| self.job.renders) {
+                    match routes.as_ref().and_then(|routes| routes.find(link)) {
                         Some((url, route)) => self.follow_route(url, route),
                         None => drop(self.link(link, Kind::Page)),
                     }

@@ -1,7 +1,8 @@
-//! Recognises session ids in links, and the imports of scripts.
+//! Recognises session ids and routes in links, and the imports of scripts.
 
-use holdfast_web::Page;
+use holdfast_web::{Link, Page, Target};
 use std::collections::BTreeSet;
+use url::Url;
 
 /// The maximum length of a route in a fragment.
 const MAX_ROUTE_BYTES: usize = 1024;
@@ -78,23 +79,38 @@ pub(super) fn imports(script: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Returns the URL and the fragment of a link to another view of a single-page application, such as `#/guide`.
-pub(super) fn route<'a>(
-    link: &'a holdfast_web::Link,
-    page: &holdfast_web::Page,
-) -> Option<(&'a url::Url, &'a str)> {
-    let Ok(holdfast_web::Target::Web(target)) = &link.target else {
-        return None;
-    };
-    // docsify links to a heading with `?id=`.
-    let route = match target.fragment.as_deref()?.split_once("?id=") {
-        Some((route, id)) if page.fragments.contains(id) => route,
-        _ => target.fragment.as_deref()?,
-    };
-    let is_route = route.starts_with(['/', '!'])
-        && !route.trim_matches(['/', '!']).is_empty()
-        && route.len() <= MAX_ROUTE_BYTES;
-    is_route.then_some((&target.url, route))
+fn url_and_fragment(link: &Link) -> Option<(&Url, &str)> {
+    match &link.target {
+        Ok(Target::Web(target)) => Some((&target.url, target.fragment.as_deref()?)),
+        _ => None,
+    }
+}
+
+/// Finds the links to other views of a single-page application, such as `#/guide`.
+pub(super) struct Routes {
+    /// Whether `?id=` in a route names a heading, as in docsify.
+    has_heading_ids: bool,
+}
+
+impl Routes {
+    pub fn of(page: &Page) -> Routes {
+        let mut ids = page
+            .links
+            .iter()
+            .filter_map(|link| Some(url_and_fragment(link)?.1.split_once("?id=")?.1));
+        Routes {
+            has_heading_ids: ids.any(|id| page.fragments.contains(id)),
+        }
+    }
+
+    /// Returns the URL and the route of such a link.
+    pub fn find<'a>(&self, link: &'a Link) -> Option<(&'a Url, &'a str)> {
+        let (url, fragment) = url_and_fragment(link)?;
+        let heading = fragment.split_once("?id=").filter(|_| self.has_heading_ids);
+        let route = heading.map_or(fragment, |(route, _)| route);
+        let is_route = route.starts_with(['/', '!']) && !route.trim_matches(['/', '!']).is_empty();
+        (is_route && route.len() <= MAX_ROUTE_BYTES).then_some((url, route))
+    }
 }
 
 #[cfg(test)]

@@ -2,8 +2,10 @@
 //! to permitted addresses.
 
 use super::{robots, visit::Visiting};
-use crate::command::Kind;
-use holdfast_chromium::{Error, Rendered, Subrequest};
+use crate::{
+    chromium::{Error, Rendered, Subrequest},
+    command::Kind,
+};
 use holdfast_http::{BodyPolicy, Origin, Response};
 use holdfast_web::{Robots, urls::path_and_query};
 use url::Url;

@@ -8,6 +8,7 @@ use holdfast_tensor::{
 use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 use tokenizers::{Encoding, Tokenizer, TruncationParams};
 
+const NAMES: [&str; 3] = ["exact+text", "onnxruntime+text", "rten+text"];
 /// The valid values of `max_tokens`. The lowest leaves room for special tokens.
 const TOKEN_LIMITS: RangeInclusive<usize> = 8..=1 << 17;
 /// The number of bytes that are tokenized for each token of the limit. It bounds the cost of an oversized text.
@@ -25,17 +26,19 @@ pub struct TextRuntime {
 }
 
 impl TextRuntime {
-    /// Wraps the exact runtime, and then each of the others.
+    /// Wraps the exact runtime, and then each of this crate's runtimes among `others`.
     pub fn for_each(others: &[Arc<dyn Runtime>]) -> Vec<Arc<dyn Runtime>> {
         let exact: Arc<dyn Runtime> = Arc::new(Exact::default());
-        let wrap = |inner: Arc<dyn Runtime>| -> Arc<dyn Runtime> {
-            let name = format!("{}{RUNTIME_SUFFIX}", inner.name()).leak();
-            Arc::new(TextRuntime { name, inner })
+        let wrap = |inner: Arc<dyn Runtime>| -> Option<Arc<dyn Runtime>> {
+            let name = NAMES
+                .into_iter()
+                .find(|name| name.strip_suffix(RUNTIME_SUFFIX) == Some(inner.name()))?;
+            Some(Arc::new(TextRuntime { name, inner }))
         };
         [exact]
             .into_iter()
             .chain(others.iter().cloned())
-            .map(wrap)
+            .filter_map(wrap)
             .collect()
     }
 }

@@ -142,24 +142,3 @@ fn fuse(
     }
     scores.into_iter().collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::is_plain;
-
-    #[test]
-    fn only_words_are_searched_by_meaning() {
-        assert!(
-            ["how do I sign in?", "built-in join() or split"]
-                .into_iter()
-                .all(is_plain)
-        );
-        assert!(
-            ![
-                "a -b", "(+a b)", "\"a b\"", "title:a", "a AND b", "a NOT b", "*"
-            ]
-            .into_iter()
-            .any(is_plain)
-        );
-    }
-}

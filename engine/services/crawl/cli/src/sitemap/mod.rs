@@ -147,6 +147,9 @@ impl Sitemap {
                     "--out must be a directory; the file is always named sitemap.xml".to_owned(),
                 ))
             }
+            _ if self.local.render && (files > 0 || self.job.is_some() || self.check) => {
+                Err(Stopped::Usage("--render requires a site to crawl".to_owned()))
+            }
             (Ok(site), Some(job)) => {
                 return finish(self.of_server(&host, &connection, job, site, out).await);
             }

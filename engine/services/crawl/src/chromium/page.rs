@@ -1,6 +1,6 @@
 //! Loads one page, and hands its requests to the caller.
 
-use crate::{Chromium, Error, process::Process};
+use super::{Chromium, Error, process::Process};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use holdfast_host::Host;
 use holdfast_http::{Request, Response};
@@ -23,7 +23,7 @@ const SERIALIZE: &str = "(() => {
 })()";
 
 /// A page that is loading. If it is dropped, its browser is stopped.
-pub struct Page<'a> {
+pub(crate) struct Page<'a> {
     pool: &'a Chromium,
     _permit: SemaphorePermit<'a>,
     host: &'a Host,
@@ -41,8 +41,7 @@ pub struct Page<'a> {
 
 /// The state of a page after its scripts have run.
 #[derive(Debug, Default)]
-#[non_exhaustive]
-pub struct Rendered {
+pub(crate) struct Rendered {
     /// The serialized document.
     pub html: String,
     /// The URL to which a script tried to navigate.
@@ -53,8 +52,7 @@ pub struct Rendered {
 
 /// A request of a page. The caller must [respond](Page::respond) to it or [reject](Page::reject) it.
 #[derive(Debug)]
-#[non_exhaustive]
-pub struct Subrequest {
+pub(crate) struct Subrequest {
     id: Value,
     /// The request, without cookies and user agent.
     pub request: Request,
@@ -64,7 +62,7 @@ pub struct Subrequest {
 
 impl Chromium {
     /// Starts to load a response in a new browser context, which shares no state with other pages.
-    pub async fn open<'a>(
+    pub(crate) async fn open<'a>(
         &'a self,
         host: &'a Host,
         document: &'a Response,

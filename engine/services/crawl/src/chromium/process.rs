@@ -52,7 +52,7 @@ const FLAGS: &[&str] = &[
     "--window-size=1280,4000",
 ];
 
-pub(crate) struct Process {
+pub(super) struct Process {
     host: Host,
     child: Child,
     commands: mpsc::UnboundedSender<Vec<u8>>,

@@ -3,12 +3,12 @@
 //! The browser is controlled by the DevTools protocol over pipes. Each request of a page is handed to the caller, who
 //! fetches or rejects it. A request that cannot be intercepted, such as a WebSocket, fails, because no host resolves.
 //!
-//! This crate starts processes and threads, so no simulation may use it.
+//! This module starts processes and threads, so no simulation may use it.
 
 mod page;
 mod process;
 
-pub use page::{Page, Rendered, Subrequest};
+pub(crate) use page::{Rendered, Subrequest};
 
 use holdfast_host::Host;
 use process::Process;
@@ -23,8 +23,7 @@ const BROWSERS: usize = 4;
 
 /// The reason why a page was not rendered.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum Error {
+pub(crate) enum Error {
     /// No page can be rendered.
     #[error("cannot start Chromium: {0}")]
     Start(String),
@@ -67,14 +66,14 @@ impl Chromium {
     }
 
     /// Checks that the browser starts.
-    pub async fn check(&self, host: &Host) -> Result<(), Error> {
-        let process = self.take(host).await?;
+    pub async fn check(&self, host: &Host) -> Result<(), String> {
+        let process = self.take(host).await.map_err(|error| error.to_string())?;
         self.idle().push(process);
         Ok(())
     }
 
     /// Stops the browsers that are not in use.
-    pub fn close_idle(&self) {
+    pub(crate) fn close_idle(&self) {
         self.idle().clear();
     }
 }
