@@ -70,6 +70,7 @@ class SiteSearch(NodeCase):
             "/en": page("Guide", "Replacing batteries in the thermo&shy;stat with os.path.join"),
             "/de": page("Anleitung", "Die alten Häuser", lang="de-AT"),
             "/notes.txt": (200, {"Content-Type": "text/plain"}, "quartz \0" * 3),
+            "/odd": (200, {"Content-Type": "text/markdown; variant=é"}, "# A header that is not ASCII"),
             "/private.txt": (200, {"Content-Type": "text/plain", "X-Robots-Tag": "noindex"}, "quartz"),
             **{f"/in/{code}": page(code, "polyglot", lang=code) for code in LANGUAGES.split()},
         }

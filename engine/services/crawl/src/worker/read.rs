@@ -533,10 +533,10 @@ impl<'a> Reading<'a> {
             url,
             &[&options.ignore_parameters[..], &self.session].concat(),
         );
-        let content = page
+        let (main, whole) = page
             .content
             .as_ref()
-            .expect("the page was read with its content");
+            .map_or(("", ""), |content| (content.main_text(), &content.text));
         let hash = |text: &str| match text {
             "" => facts.digest,
             _ => {
@@ -544,10 +544,10 @@ impl<'a> Reading<'a> {
                     ^ url_hash(page.title.as_deref().unwrap_or_default())
             }
         };
+        let digest = hash(main);
         // Earlier releases hashed the whole text, which must not count as a change.
-        let digest = hash(content.main_text());
         read.content = previous
-            .filter(|previous| *previous == hash(&content.text))
+            .filter(|previous| *previous == hash(whole))
             .unwrap_or(digest);
         let shape = facts
             .images

@@ -36,7 +36,7 @@ impl From<Error> for NotRendered {
 }
 
 /// Returns whether a response is a page with a script.
-pub(super) fn has_script(response: &Response) -> bool {
+fn has_script(response: &Response) -> bool {
     response.head.status.is_success()
         && response.head.media_type() == "text/html"
         && response
@@ -52,13 +52,16 @@ struct Renderer<'a> {
     bytes: u64,
 }
 
-/// Renders the response for `url`. `robots` has the rules of its origin.
+/// Renders the response for `url`, if it has a script. `robots` has the rules of its origin.
 pub(super) async fn render(
     visit: &Visiting<'_>,
     url: &str,
     response: &Response,
     robots: &Robots,
-) -> Result<Rendering, NotRendered> {
+) -> Result<Option<Rendering>, NotRendered> {
+    if !has_script(response) {
+        return Ok(None);
+    }
     let worker = &visit.session.worker;
     let missing =
         || NotRendered::NoBrowser("`chromium.path` is not set on the crawling node".to_owned());
@@ -83,10 +86,10 @@ pub(super) async fn render(
             Err(reason) => page.reject(&request, &reason),
         }
     }
-    Ok(Rendering {
+    Ok(Some(Rendering {
         page: page.finish().await?,
         bytes: renderer.bytes,
-    })
+    }))
 }
 
 impl Renderer<'_> {

@@ -335,27 +335,24 @@ impl Visiting<'_> {
                     rendering: None,
                     previous: before.map(|page| page.content),
                 };
-                match robots.as_ref().ok().filter(|_| {
-                    self.job.renders && kind <= Kind::Page && render::has_script(&fetched.response)
-                }) {
-                    None => self.read(entry, fetched).await,
-                    Some(robots) => {
+                let rendered = match robots {
+                    Ok(robots) if self.job.renders && kind <= Kind::Page => {
                         // The page's own requests need a place.
                         drop(exchange.place);
-                        match Box::pin(render::render(self, &entry.url, &fetched.response, robots))
-                            .await
-                        {
-                            Ok(rendering) => {
-                                fetched.rendering = Some(rendering);
-                                self.read(entry, fetched).await
-                            }
-                            Err(NotRendered::Transient(why)) => vec![unasked(Visit::Missed(why))],
-                            Err(NotRendered::NoBrowser(why)) => {
-                                return drop(self.session.pause(self.job, why).await);
-                            }
-                            Err(NotRendered::Stopped) => return,
-                        }
+                        Box::pin(render::render(self, &entry.url, &fetched.response, robots)).await
                     }
+                    _ => Ok(None),
+                };
+                match rendered {
+                    Ok(rendering) => {
+                        fetched.rendering = rendering;
+                        self.read(entry, fetched).await
+                    }
+                    Err(NotRendered::Transient(why)) => vec![unasked(Visit::Missed(why))],
+                    Err(NotRendered::NoBrowser(why)) => {
+                        return drop(self.session.pause(self.job, why).await);
+                    }
+                    Err(NotRendered::Stopped) => return,
                 }
             }
         };
