@@ -8,6 +8,10 @@ from node import NodeCase
 from support import Site
 
 LANGUAGES = "ar ca cs da de el en eo es et eu fa fi fr ga hi hu hy id it lt nb ne nl pl pt ro ru sr sv ta tr yi zh"
+ENGLISH = (
+    "There is a house at the end of the street, and in the summer it is hidden by the trees of its gardens. Nobody "
+    "knows who has been living there, but the children think that they have seen a light in one of the windows."
+)
 TOPICS = {"[UNK]": 0, "car": 1, "automobile": 1, "apple": 2, "fruit": 2}
 
 
@@ -69,6 +73,8 @@ class SiteSearch(NodeCase):
         pages = {
             "/en": page("Guide", "Replacing batteries in the thermo&shy;stat with os.path.join"),
             "/de": page("Anleitung", "Die alten Häuser", lang="de-AT"),
+            "/untagged": page("Notes", ENGLISH, lang=""),
+            **{f"/{word}": page(word, word) for word in ("one", "two")},
             "/notes.txt": (200, {"Content-Type": "text/plain"}, "quartz \0" * 3),
             "/odd": (200, {"Content-Type": "text/markdown; variant=é"}, "# A header that is not ASCII"),
             "/private.txt": (200, {"Content-Type": "text/plain", "X-Robots-Tag": "noindex"}, "quartz"),
@@ -82,6 +88,9 @@ class SiteSearch(NodeCase):
             "join": ["/en"],
             "haus": ["/de"],
             "quartz": ["/notes.txt"],
+            "garden": ["/untagged"],
+            "one": ["/one"],
+            "two": ["/two"],
         }.items():
             self.assertEqual(self.found(query), paths, query)
         self.assertEqual(len(self.found("polyglot")), len(LANGUAGES.split()))

@@ -1,6 +1,5 @@
 //! The documents of a site's index. Internal fields are in the object `crawl`, apart from those of other documents.
 
-use super::language;
 use holdfast_web::sitemap::url_hash;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -29,6 +28,8 @@ pub(crate) struct Document<'a> {
     pub text: &'a str,
     #[serde(skip)]
     pub headings: Vec<&'a str>,
+    #[serde(skip)]
+    pub analyzer: Option<&'static str>,
     pub fetched_at: String,
     /// The first start URL of the job. A later job with the same one removes the document if the page has vanished.
     #[serde(skip)]
@@ -39,17 +40,13 @@ pub(crate) struct Document<'a> {
 }
 
 impl Document<'_> {
-    pub fn analyzer(&self) -> Option<&'static str> {
-        language::analyzer(self.language?)
-    }
-
     /// Encodes the document. Its internal fields include a copy of the title and the text for its analyzer.
     pub fn to_json(&self, has_internal_fields: bool) -> String {
         let mut json = json!(self);
         if has_internal_fields {
             // An update replaces an array, whereas an object would keep the copy in a previous language.
             let stemmed = self
-                .analyzer()
+                .analyzer
                 .map(|name| json!({name: {"title": self.title, "text": self.text}}));
             json["crawl"] = json!({
                 "headings": self.headings, "start": self.start, "digest": self.digest, "stemmed": stemmed.as_slice(),

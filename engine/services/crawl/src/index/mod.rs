@@ -6,6 +6,7 @@ mod language;
 
 pub(crate) use definition::Definition;
 pub(crate) use document::{Document, Stored, document_id};
+pub(crate) use language::analyzer;
 
 use holdfast_api::Problem;
 use holdfast_host::BoxFuture;

@@ -537,18 +537,15 @@ impl<'a> Reading<'a> {
             .content
             .as_ref()
             .map_or(("", ""), |content| (content.main_text(), &content.text));
-        let hash = |text: &str| match text {
+        let title = url_hash(page.title.as_deref().unwrap_or_default());
+        let digest = match main {
             "" => facts.digest,
-            _ => {
-                Facts::digest_of(text.as_bytes())
-                    ^ url_hash(page.title.as_deref().unwrap_or_default())
-            }
+            // The rotation keeps a text from cancelling an equal title.
+            _ => Facts::digest_of(main.as_bytes()) ^ title.rotate_left(1),
         };
-        let digest = hash(main);
-        // Earlier releases hashed the whole text, which must not count as a change.
-        read.content = previous
-            .filter(|previous| *previous == hash(whole))
-            .unwrap_or(digest);
+        // The hash of earlier releases must not count as a change.
+        let is_unchanged = |previous: &u64| *previous == Facts::digest_of(whole.as_bytes()) ^ title;
+        read.content = previous.filter(is_unchanged).unwrap_or(digest);
         let shape = facts
             .images
             .iter()

@@ -6,7 +6,7 @@ use crate::{
     command::{Kind, Note, Visit},
     date,
     frontier::Entry,
-    index::{Document, document_id},
+    index::{Document, analyzer, document_id},
 };
 use holdfast_http::{Head, Response};
 use holdfast_web::{Page, sitemap::Facts};
@@ -88,11 +88,13 @@ impl Reading<'_> {
 
     /// Completes the page's document.
     fn index(&mut self, head: &Head, document: Document<'_>, digest: u64) {
-        let language = header_text(head, "content-language");
+        let header = header_text(head, "content-language");
+        let language = document.language.or(header.as_deref());
         let document = Document {
             url: &self.entry.url,
             host: head.url.host_str(),
-            language: document.language.or(language.as_deref()),
+            language,
+            analyzer: analyzer(language, document.text),
             fetched_at: date(self.wall),
             start: &self.job.start,
             digest: format!("{digest:016x}"),
@@ -101,7 +103,7 @@ impl Reading<'_> {
         let indexed = Indexed {
             id: document_id(document.url),
             json: Some(document.to_json(self.job.reconciles)),
-            analyzer: document.analyzer(),
+            analyzer: document.analyzer,
         };
         self.document = Some((indexed, document.digest));
     }
