@@ -74,7 +74,7 @@ class SiteSearch(NodeCase):
             "/en": page("Guide", "Replacing batteries in the thermo&shy;stat with os.path.join"),
             "/de": page("Anleitung", "Die alten Häuser", lang="de-AT"),
             "/untagged": page("Notes", ENGLISH, lang=""),
-            **{f"/{word}": page(word, word) for word in ("one", "two")},
+            **{f"/{word}": page(word, word) for word in ("alpha", "beta")},
             "/notes.txt": (200, {"Content-Type": "text/plain"}, "quartz \0" * 3),
             "/odd": (200, {"Content-Type": "text/markdown; variant=é"}, "# A header that is not ASCII"),
             "/private.txt": (200, {"Content-Type": "text/plain", "X-Robots-Tag": "noindex"}, "quartz"),
@@ -89,8 +89,8 @@ class SiteSearch(NodeCase):
             "haus": ["/de"],
             "quartz": ["/notes.txt"],
             "garden": ["/untagged"],
-            "one": ["/one"],
-            "two": ["/two"],
+            "alpha": ["/alpha"],
+            "beta": ["/beta"],
         }.items():
             self.assertEqual(self.found(query), paths, query)
         self.assertEqual(len(self.found("polyglot")), len(LANGUAGES.split()))
