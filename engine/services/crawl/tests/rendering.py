@@ -87,6 +87,10 @@ class Rendering(NodeCase):
         self.assertEqual((pages, site.paths(), other.paths()), ({"/": "Open"}, ["/"], ["/open.js"]))
         self.assertRegex(report, "incompletely rendered: 1, .*(secret.js: robots.txt forbids it|excluded)")
 
+    def test_links_resolve_as_in_the_browser(self):
+        site = Site({"/": "<script>history.replaceState({}, '', '/docs/')</script><a href=leaf>.</a>"})
+        self.assertEqual(list(self.pages(site, *RENDER)[0]), ["/", "/docs/leaf"])
+
     def test_a_missing_browser_is_an_error(self):
         error = self.engine("crawl", "localhost:1", "--render", "--chromium", "/missing", code=2).stderr
         self.assertRegex(error, "cannot start Chromium.*/missing")

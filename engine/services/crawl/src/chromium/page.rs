@@ -15,11 +15,13 @@ const QUIET: Duration = Duration::from_millis(500);
 const MAX_TIME: Duration = Duration::from_secs(20);
 const MAX_REQUESTS: usize = 300;
 
-/// Serializes the document with its open shadow roots.
+/// Serializes the document with its open shadow roots, and with its base URL, which the History API may have changed.
 const SERIALIZE: &str = "(() => {
   const roots = (node) => [...node.querySelectorAll('*')].flatMap(({shadowRoot}) => shadowRoot ? [shadowRoot, ...roots(shadowRoot)] : []);
-  const html = document.documentElement;
-  return (html.cloneNode().outerHTML.replace('</html>', '') + html.getHTML({shadowRoots: roots(html)})).toWellFormed();
+  const html = document.documentElement ?? document.createElement('html');
+  const base = Object.assign(document.createElement('base'), {href: document.baseURI});
+  const start = html.cloneNode().outerHTML.replace('</html>', '');
+  return (start + base.outerHTML + html.getHTML({shadowRoots: roots(html)})).toWellFormed();
 })()";
 
 /// A page that is loading. If it is dropped, its browser is stopped.
