@@ -30,7 +30,8 @@ def data(title, html=""):
 
 
 def application():
-    links = '<a href="/pricing">.</a><a href="#/guide?id=setup">.</a><a id="top" href="#/?id=top">.</a><a href="#/">.</a><a href="/moved">.</a>'
+    links = '<a href="/pricing">.</a><a href="/moved">.</a>'
+    links += '<a href="#/guide?id=setup">.</a><a id="top" href="#/?id=top">.</a><a href="#/">.</a>'
     return Site(
         {
             "/": SHELL,
