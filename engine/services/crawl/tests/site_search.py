@@ -141,7 +141,7 @@ class SiteSearch(NodeCase):
         self.assertEqual(json.loads(self.engine("crawl", "show", job, "--json").stdout)["changes"], 0)
 
     def test_an_existing_index_keeps_its_fields(self):
-        mappings = {"dynamic": "strict", "_meta": {"owner": "docs"}, "properties": {"text": {"type": "text"}}}
+        mappings = {"dynamic": "strict", "_meta": {"type": "docs"}, "properties": {"text": {"type": "text"}}}
         mappings["properties"].update({name: {"type": "keyword"} for name in ("host", "language", "fetched_at")})
         (self.folder / "site.json").write_text(json.dumps({"mappings": mappings}))
         self.say("create", "site", "--definition", "site.json")
@@ -149,7 +149,15 @@ class SiteSearch(NodeCase):
         self.assertEqual(self.found("battery"), ["/"])
         with urllib.request.urlopen(f"http://{self.address}/elasticsearch/site/_mapping") as response:
             after = json.load(response)["site"]["mappings"]
-        self.assertEqual((after["_meta"]["owner"], after["properties"]["text"]), ("docs", {"type": "text"}))
+        self.assertEqual((after["_meta"]["type"], after["properties"]["text"]), ("docs", {"type": "text"}))
+        self.assertIn("holdfast", after["_meta"])
+
+    def test_metadata_of_another_shape_stops_the_job_and_not_the_node(self):
+        site = Site({"/": page("Home", "batteries")})
+        for name, meta in ("a", "text"), ("b", {"holdfast": 1}):
+            (self.folder / "site.json").write_text(json.dumps({"mappings": {"_meta": meta}}))
+            self.say("create", name, "--definition", "site.json")
+            self.assertIn("must be objects", self.engine("crawl", site.url, "--index", name, code=1).stderr)
 
     def test_an_embedding_model_finds_pages_by_meaning(self):
         write_model(self.folder / "model")

@@ -40,14 +40,23 @@ fn missing(wanted: &Value, present: &Value) -> Option<Value> {
     }
 }
 
-/// Adds the members of `addition` to an object, recursively.
-fn merge(target: &mut Value, addition: &Value) {
-    match addition.as_object() {
-        Some(members) => members
-            .iter()
-            .for_each(|(name, member)| merge(&mut target[name], member)),
-        None => target.clone_from(addition),
+/// Adds the members of `wanted` that `meta` lacks, recursively.
+fn complete_meta(meta: &mut Value, wanted: &Value) -> Result<(), Problem> {
+    match (meta, wanted) {
+        (meta @ Value::Null, _) => meta.clone_from(wanted),
+        (Value::Object(present), Value::Object(members)) => {
+            for (name, member) in members {
+                complete_meta(present.entry(name).or_insert(Value::Null), member)?;
+            }
+        }
+        (_, Value::Object(_)) => {
+            return Err(Problem::bad_request(
+                "the index's [_meta] and its entries for Holdfast must be objects",
+            ));
+        }
+        _ => {}
     }
+    Ok(())
 }
 
 impl SearchHandle {
@@ -101,18 +110,22 @@ impl SearchHandle {
                 }
                 continue;
             };
-            let (settings, mut mappings) = (
+            let (settings, mappings) = (
                 existing.definition.settings(),
                 existing.definition.mappings(),
             );
-            let Some(mut added) = missing(&definition["mappings"], &mappings) else {
-                return Ok(mappings["_meta"].take());
-            };
-            // `_meta` is replaced as a whole.
-            if !added["_meta"].is_null() {
-                merge(&mut mappings["_meta"], &added["_meta"]);
-                added["_meta"] = mappings["_meta"].clone();
+            let mut meta = mappings["_meta"].clone();
+            complete_meta(&mut meta, &definition["mappings"]["_meta"])?;
+            let fields = missing(
+                &definition["mappings"]["properties"],
+                &mappings["properties"],
+            );
+            if fields.is_none() && meta == mappings["_meta"] {
+                return Ok(meta);
             }
+
+            // `_meta` is replaced as a whole.
+            let added = json!({"_meta": meta, "properties": fields});
             let mut settings = missing(&definition["settings"], settings).unwrap_or(json!({}));
             // Other default fields would hide the documents that the index already has.
             settings
@@ -121,7 +134,7 @@ impl SearchHandle {
             reach
                 .define(index, json!({"settings": settings, "mappings": added}))
                 .await?;
-            return Ok(mappings["_meta"].take());
+            return Ok(meta);
         }
     }
 
