@@ -7,10 +7,12 @@
 mod containers;
 mod editor;
 mod models;
+mod nodes;
 mod numbers;
 mod shared;
 mod text;
 mod tree;
+mod views;
 mod world;
 
 use holdfast_crdt::Mutant;

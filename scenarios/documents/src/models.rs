@@ -20,15 +20,17 @@ pub(crate) enum Content {
     Xml,
     Shared,
     Trees,
+    Nodes,
 }
 
-pub(crate) const CONTENTS: [Content; 6] = [
+pub(crate) const CONTENTS: [Content; 7] = [
     Content::Text,
     Content::Containers,
     Content::Numbers,
     Content::Xml,
     Content::Shared,
     Content::Trees,
+    Content::Nodes,
 ];
 
 /// The models of the kinds of content that need to remember earlier edits.
@@ -51,6 +53,7 @@ impl Models {
             Content::Xml => return editor.edit_xml().map(|()| None),
             Content::Shared => return self.shared.edit(editor).map(|()| None),
             Content::Trees => return self.trees.edit(editor).map(|()| None),
+            Content::Nodes => return editor.edit_nodes().map(|()| None),
             Content::Text => Container::root("text", Shape::Text),
             Content::Containers => {
                 let roots = [("array", Shape::Array), ("map", Shape::Map)];

@@ -8,6 +8,7 @@ use crate::{
     numbers::Numbers,
     shared::Shared,
     tree::Trees,
+    views,
 };
 use holdfast_crdt::{Document, Mutant, Order, StateVector, Undo, authors};
 use holdfast_sim::{
@@ -152,7 +153,8 @@ impl World {
         match self.draws.range(0, 500 + self.deliveries) {
             0..400 => self.edit(at)?,
             400..410 => self.undo_earlier(at),
-            410..450 => self.fetch_diff(at)?,
+            410..446 => self.fetch_diff(at)?,
+            446..450 => self.check_views(at)?,
             450..480 => {
                 self.log.call(|| "sync to disk".to_owned());
                 replica.disk = replica.live.clone();
@@ -366,6 +368,15 @@ impl World {
         updates
             .iter()
             .try_for_each(|update| apply(&mut live.document, update))
+    }
+
+    fn check_views(&mut self, at: usize) -> Checked {
+        self.log
+            .call(|| "read the JSON, and restore the state of the disk on a copy".to_owned());
+        let author = draw_author(&mut self.draws, MAX_REPLICAS + u64::from(self.step));
+        let Replica { live, disk, .. } = &self.replicas[at];
+        views::check_json(&live.document)?;
+        views::check_restore(&live.document, &disk.document, author)
     }
 
     /// Replaces a replica's document by one that is built from its encoding.

@@ -6,6 +6,7 @@ mod choose;
 mod history;
 mod inspect;
 mod judge;
+mod limits;
 mod portrait;
 mod probe;
 mod store;

@@ -145,6 +145,7 @@ impl Run {
 
     /// Executes the whole run.
     pub fn run(&mut self) {
+        self.heed(super::limits::check(self.world.seed()));
         self.build();
         if self.violation.is_some() {
             return;

@@ -41,6 +41,7 @@ pub(crate) struct Entry {
 /// The shares of the steps that a seed spends on optional actions.
 pub(crate) struct Rates {
     pub power_cut: f64,
+    pub io_error: f64,
     pub sessions: f64,
     pub limits: f64,
     pub bulk: f64,
@@ -93,6 +94,7 @@ impl World {
             bulk: if draws.chance(0.06) { 0.03 } else { 0.0 },
             crowd: if draws.chance(0.1) { 0.03 } else { 0.0 },
             expiry: *draws.pick(&[0.05, 0.3, 0.8]),
+            io_error: *draws.pick(&[0.0, 0.0, 0.2]),
         };
         // Only in the last of these can a timeout overflow.
         let epoch = *draws.pick(&[
@@ -158,9 +160,12 @@ impl World {
         }
 
         match draws.range(0, 40) {
-            0..23 => self.write(draws, number)?,
+            0..23 => self.with_io_error(|world| world.write(draws, number))?,
             23..31 => self.read(draws, number)?,
-            31..36 => self.persist(),
+            31..36 => self.with_io_error(|world| {
+                world.persist();
+                Ok(())
+            })?,
             36 => self.copy()?,
             37 => self.corrupt(),
             38 => {
@@ -174,6 +179,28 @@ impl World {
             self.books = None;
         } else {
             self.machine.disk.keep_power();
+        }
+        Ok(())
+    }
+
+    /// Runs an action in which one disk operation may fail. The process must then exit.
+    fn with_io_error(&mut self, action: impl FnOnce(&mut World) -> Checked) -> Checked {
+        let Machine { disk, draws, .. } = &mut self.machine;
+        let errors = disk.fatal_errors();
+        disk.fail_after(
+            draws
+                .chance(self.rates.io_error)
+                .then(|| draws.magnitude(1, 60) - 1),
+        );
+        action(self)?;
+
+        let disk = &mut self.machine.disk;
+        disk.fail_after(None);
+        if disk.fatal_errors() > errors && self.books.is_some() && !disk.power_failed() {
+            return violation(
+                "error-swallowed",
+                "the device reported an error, but the ledger returned success",
+            );
         }
         Ok(())
     }

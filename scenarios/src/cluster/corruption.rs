@@ -24,6 +24,10 @@ fn is_replicated(path: &str) -> bool {
     parts.iter().any(|part| path.starts_with(part))
 }
 
+fn is_ledger_segment(path: &str) -> bool {
+    path.contains("/groups/ledger/") && path.contains("/segment-")
+}
+
 /// Corrupts a node's data, unless that would cost a group its healthy quorum.
 pub(super) async fn inject(
     operator: &Operator,
@@ -70,7 +74,14 @@ pub(super) async fn inject(
         }
         _ => world
             .disk(node, |disk| {
-                corrupt_block(disk, &image, &is_replicated, kind, &mut draws)
+                // The ledger repairs a segment with another member's copy, unlike its other files.
+                let has_segments = disk.files().iter().any(|(path, _)| is_ledger_segment(path));
+                let is_target = if has_segments && draws.chance(0.5) {
+                    is_ledger_segment
+                } else {
+                    is_replicated
+                };
+                corrupt_block(disk, &image, &is_target, kind, &mut draws)
             })
             .map(|block| block.to_string()),
     };

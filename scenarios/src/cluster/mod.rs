@@ -1,5 +1,6 @@
 //! The simulated cluster that most full-lane scenarios share: its nodes, its fault menu and its operator.
 
+mod audit;
 mod backup;
 mod convergence;
 mod corruption;
@@ -8,6 +9,7 @@ pub(crate) mod local;
 mod operator;
 mod process;
 
+pub(crate) use audit::check_audit_trail;
 pub use operator::operate;
 pub use process::SCRUB_INTERVAL;
 pub(crate) use process::{Life, Process, start_processes};

@@ -7,11 +7,12 @@ use holdfast_host::Host;
 use holdfast_node::{
     client::{Client, ClientConfig, ClientError},
     http::ProblemKind,
+    race::{First, first},
     wire::cluster::{ClusterReply, MemberRequest},
 };
 use holdfast_replica::{Consistency, MembershipError};
 use holdfast_sim::{check::Violation, full::World, plan::Action};
-use std::{sync::Arc, time::Duration};
+use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 
 /// The timeout of one attempt.
 const ATTEMPT: Duration = Duration::from_secs(3);
@@ -207,7 +208,33 @@ impl Operator {
 
         self.note("replace_member", node, "erases and adds");
         self.world.lose_disk(node);
-        self.add(&client, node).await
+        match first(self.add(&client, node), self.interrupt_snapshots(node)).await {
+            First::One(result) => result,
+            First::Other(never) => match never {},
+        }
+    }
+
+    /// Cuts the power of a node while it receives a snapshot, so that it must resume the transfer.
+    async fn interrupt_snapshots(&self, node: u32) -> Infallible {
+        let world = &self.world;
+        let mut draws = crate::corruption::draws(world, world.now().as_nanos() as u64);
+        let mut threshold = draws.magnitude(16 << 10, 512 << 10);
+        while world.now() < world.horizon() {
+            let files = world.disk(node, |disk| disk.files());
+            let parts = files
+                .into_iter()
+                .filter(|(path, _)| path.ends_with(".part"));
+            let received = parts.map(|(_, bytes)| bytes).max();
+            let interval = if received.is_some() { 1 } else { 5 };
+            if world.is_running(node) && received > Some(threshold) {
+                self.note("power_cut", node, "cuts the power of");
+                world.power_cut(node);
+                world.restart(node);
+                threshold *= 2;
+            }
+            self.host.sleep(Duration::from_millis(interval)).await;
+        }
+        pending().await
     }
 
     /// Starts a node whose disk is empty, adds it to the cluster, and waits until it votes.

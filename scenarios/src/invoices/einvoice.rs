@@ -13,16 +13,27 @@ use std::collections::BTreeMap;
 
 /// The UNTDID 5305 codes of [`CATEGORIES`].
 const CATEGORY_CODES: [&str; 7] = ["S", "Z", "E", "AE", "K", "G", "O"];
+const BILLING_PROCESS: &str = "urn:fdc:peppol.eu:2017:poacc:billing:01:1.0";
 const TRANSACTION: &str = "SupplyChainTradeTransaction";
 
 /// The paths of a term in UBL and in CII. An empty path means that the syntax does not state it here.
 type Paths<'a> = [&'a str; 2];
 
-/// Checks that an e-invoice has exactly the terms of a document.
-pub fn check(subject: &str, document: &Value, format: &str, file: &str) -> Check {
+/// The terms of an e-invoice that its document's JSON does not have.
+pub struct Supplement<'a> {
+    pub format: &'a str,
+    pub tax_in_euros: Option<String>,
+    /// The Peppol participant ids of the seller and the buyer.
+    pub participant_ids: [Option<&'a str>; 2],
+}
+
+/// Checks that an e-invoice has exactly the terms of a document, and that the engine reads them back.
+pub fn check(subject: &str, document: &Value, supplement: &Supplement<'_>, file: &str) -> Check {
+    check_reading(subject, document, file)?;
     let mut terms = Terms {
         document,
-        syntax: usize::from(format == "cii"),
+        supplement,
+        syntax: usize::from(supplement.format.ends_with("cii")),
         prefix: String::new(),
         expected: BTreeMap::new(),
     };
@@ -37,8 +48,47 @@ pub fn check(subject: &str, document: &Value, format: &str, file: &str) -> Check
     compare("documents", subject, &json!(terms.expected), &json!(actual))
 }
 
+fn check_reading(subject: &str, document: &Value, file: &str) -> Check {
+    let read = holdfast_invoice::read(file.as_bytes())
+        .map_err(|error| Violation("documents", format!("{subject} cannot be read: {error}")))?;
+    let select = |object: &Value, names: &[&str]| -> Value {
+        names
+            .iter()
+            .map(|name| (*name, object[name].clone()))
+            .collect()
+    };
+    let names = [
+        "kind",
+        "number",
+        "issue_date",
+        "due_date",
+        "currency",
+        "totals",
+        "preceding",
+        "foreign",
+    ];
+    let mut expected = select(document, &names);
+    for party in ["seller", "buyer"] {
+        expected[party] = select(
+            &document[party],
+            &["id", "name", "email", "address", "registration"],
+        );
+    }
+    let lines = items(&document["lines"]).iter();
+    expected["lines"] = lines
+        .map(|line| select(line, &["name", "quantity", "price", "amount"]))
+        .collect();
+    compare(
+        "documents",
+        &format!("{subject}, read back"),
+        &expected,
+        &json!(read),
+    )
+}
+
 struct Terms<'a> {
     document: &'a Value,
+    supplement: &'a Supplement<'a>,
     /// The index into [`Paths`].
     syntax: usize,
     prefix: String,
@@ -127,19 +177,44 @@ impl Terms<'_> {
             ["", "CrossIndustryInvoice"],
             "urn:un:unece:uncefact:data:standard:CrossIndustryInvoice:100",
         );
+        let (specification, process) = match self.supplement.format {
+            "ubl" | "cii" => ("urn:cen.eu:en16931:2017", ""),
+            "peppol" => (
+                "urn:cen.eu:en16931:2017#compliant#urn:fdc:peppol.eu:2017:poacc:billing:3.0",
+                BILLING_PROCESS,
+            ),
+            _ => (
+                "urn:cen.eu:en16931:2017#compliant#urn:xeinkauf.de:kosit:xrechnung_3.0",
+                BILLING_PROCESS,
+            ),
+        };
         self.text(
             [
                 "CustomizationID",
                 "ExchangedDocumentContext/GuidelineSpecifiedDocumentContextParameter/ID",
             ],
-            "urn:cen.eu:en16931:2017",
+            specification,
         );
+        let paths = [
+            "ProfileID",
+            "ExchangedDocumentContext/BusinessProcessSpecifiedDocumentContextParameter/ID",
+        ];
+        self.text(paths, process);
         self.group(["", "ExchangedDocument"], |it| {
             it.value(["ID", "ID"], &document["number"]);
             it.text([&format!("{root}TypeCode"), "TypeCode"], code);
             it.date(["IssueDate", "IssueDateTime"], &document["issue_date"]);
-            for note in items(&document["notes"]) {
-                it.value(["Note", "IncludedNote/Content"], note);
+            let mut notes = Vec::from_iter(
+                items(&document["notes"])
+                    .iter()
+                    .map(|note| text(note).to_owned()),
+            );
+            // PEPPOL-EN16931-R002
+            if it.supplement.format == "peppol" {
+                notes = vec![notes.join("\n")];
+            }
+            for note in notes {
+                it.text(["Note", "IncludedNote/Content"], &note);
             }
         });
 
@@ -274,14 +349,14 @@ impl Terms<'_> {
         self.value(order, &document["order_reference"]);
         self.group(
             ["AccountingSupplierParty/Party", "SellerTradeParty"],
-            |it| it.party(&document["seller"]),
+            |it| it.party(&document["seller"], it.supplement.participant_ids[0]),
         );
         self.group(["AccountingCustomerParty/Party", "BuyerTradeParty"], |it| {
-            it.party(&document["buyer"])
+            it.party(&document["buyer"], it.supplement.participant_ids[1])
         });
     }
 
-    fn party(&mut self, party: &Value) {
+    fn party(&mut self, party: &Value, participant_id: Option<&str>) {
         self.value(["PartyIdentification/ID", "ID"], &party["id"]);
         self.value(
             ["PartyLegalEntity/RegistrationName", "Name"],
@@ -299,7 +374,9 @@ impl Terms<'_> {
             &party["registration"],
         );
         let endpoint = ["EndpointID", "URIUniversalCommunication/URIID"];
-        self.attributed(endpoint, text(&party["email"]), "schemeID", ["EM"; 2]);
+        let participant_id = participant_id.and_then(|id| id.split_once(':'));
+        let (scheme, id) = participant_id.unwrap_or(("EM", text(&party["email"])));
+        self.attributed(endpoint, id, "schemeID", [scheme; 2]);
         self.group(["Contact", "DefinedTradeContact"], |it| {
             it.value(["Name", "PersonName"], &party["contact"]);
             it.value(
@@ -407,6 +484,14 @@ impl Terms<'_> {
             ],
             Terms::totals,
         );
+        if let Some(tax) = &self.supplement.tax_in_euros {
+            self.text(["TaxCurrencyCode"; 2], "EUR");
+            let paths = [
+                "TaxTotal/TaxAmount",
+                "SpecifiedTradeSettlementHeaderMonetarySummation/TaxTotalAmount",
+            ];
+            self.attributed(paths, tax, "currencyID", ["EUR"; 2]);
+        }
     }
 
     fn payment(&mut self) {
@@ -438,7 +523,12 @@ impl Terms<'_> {
             |it| {
                 // UNTDID 4461: 1 is unspecified, 30 a transfer and 58 a SEPA transfer.
                 if payment["iban"].is_null() {
-                    return it.text(["PaymentMeansCode", ""], "1");
+                    let in_cii = if it.supplement.format == "cii" {
+                        ""
+                    } else {
+                        "TypeCode"
+                    };
+                    return it.text(["PaymentMeansCode", in_cii], "1");
                 }
                 let code = if document["currency"] == "EUR" {
                     "58"

@@ -121,11 +121,12 @@ impl Party {
 }
 
 /// The payees that any SEPA rail reaches.
-pub(super) const EEA_PAYEES: [Party; 4] = [
+pub(super) const EEA_PAYEES: [Party; 5] = [
     party("Dorn Logistik", "DE02120300000000202051"),
     party("Müller & Söhne", "AT611904300234573201"),
     party("Anna de Vries", "NL91ABNA0417164300"),
     party("Atelier Roux", "FR1420041010050500013M02606"),
+    party("Drukkerij Peeters", "BE68539007547034"),
 ];
 pub(super) const FOREIGN_PAYEES: [Party; 6] = [
     party("Werk Nord", "DE12500105170648489890")
@@ -163,6 +164,9 @@ pub(super) const US_PAYEES: [Party; 5] = [
         ..party("Elm Street Bakery", "5005").routing("021000021")
     },
 ];
+
+/// A structured reference for Belgian accounts, and its digits.
+pub(super) const BELGIAN_REFERENCE: [&str; 2] = ["+++090/9337/55493+++", "090933755493"];
 
 pub(super) const COMPANY_ID: &str = "1234567890";
 
@@ -274,6 +278,10 @@ pub(super) struct Rail {
     pub file_size: usize,
     pub is_enabled: bool,
     pub has_batch_booking: bool,
+    /// Whether its ACH batches end with a debit of the payer's account.
+    pub is_balanced: bool,
+    /// Whether it writes pain.001.001.03 instead of version 9.
+    pub is_version_3: bool,
     pub description: &'static str,
     pub cost: i64,
     pub fee: i64,
@@ -310,6 +318,8 @@ impl Rail {
             file_size: if format == "pacs.008" { 1 } else { 5_000 },
             is_enabled: true,
             has_batch_booking: false,
+            is_balanced: false,
+            is_version_3: false,
             description: "PAYMENT",
             cost: 0,
             fee: 0,

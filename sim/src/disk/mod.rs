@@ -127,6 +127,7 @@ pub struct SimDisk {
     power_left: Option<u64>,
     /// Number of operations left until one fails.
     error_after: Option<u64>,
+    failed_removals: u64,
     /// Whether an operation was attempted after the power failed.
     power_failed: bool,
     /// Files that the current process has written to and that may not have been synced since.
@@ -165,6 +166,7 @@ impl SimDisk {
             cut_counts: CutCounts::default(),
             power_left: None,
             error_after: None,
+            failed_removals: 0,
             power_failed: false,
             unsettled: Vec::new(),
         }
@@ -246,9 +248,13 @@ impl SimDisk {
     }
 
     /// Makes one operation other than a read fail without effect, after `operations` more. `None` cancels this.
-    #[cfg(feature = "engine")]
-    pub(crate) fn fail_after(&mut self, operations: Option<u64>) {
+    pub fn fail_after(&mut self, operations: Option<u64>) {
         self.error_after = operations;
+    }
+
+    /// Returns the number of injected errors that a program must not ignore. A failed removal only leaves garbage.
+    pub fn fatal_errors(&self) -> u64 {
+        self.counts.errors - self.failed_removals
     }
 
     /// Returns the path of each open handle, or an empty string if its file has been removed.
@@ -712,6 +718,7 @@ impl Disk for SimDisk {
     }
 
     fn remove(&mut self, path: &Path) -> io::Result<()> {
+        self.failed_removals += u64::from(self.error_after == Some(0));
         self.begin()?;
         self.spend(self.profile.write_ns);
         let Location { directory, name } = self.names.locate(path)?;

@@ -106,6 +106,22 @@ impl ReplicationMonitor {
         report(raft, checked)
     }
 
+    /// Checks that a leader has started the transfer to a voter that was just requested.
+    pub fn check_transfer(&self, raft: &Raft, to: NodeId) -> Result<(), Violation> {
+        let is_possible = raft.role() == Role::Leader
+            && to != raft.id()
+            && raft.membership().voters.contains(&to);
+        if is_possible && !self.followers[to as usize].is_transferee {
+            return report(
+                raft,
+                Err(format!(
+                    "ignores the request to transfer leadership to node {to}"
+                )),
+            );
+        }
+        Ok(())
+    }
+
     pub fn event(&mut self, event: Event) {
         match (event, &mut self.reported) {
             (Event::Role { role, term }, reported) => {

@@ -242,5 +242,13 @@ impl<W: Workload> Cluster<W> {
         running.replica.transfer_leader(mono, to);
         self.trace.record(now, recipient, 15, n, to);
         self.drain(recipient);
+        if let Some(running) = &self.nodes[recipient as usize].running {
+            self.check(
+                running
+                    .monitor
+                    .replication
+                    .check_transfer(running.replica.raft(), to),
+            );
+        }
     }
 }

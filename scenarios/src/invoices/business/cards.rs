@@ -5,82 +5,231 @@ use serde_json::{Value, json};
 
 pub const CUSTOMER: &str = "card";
 pub const SECRET: &str = "whsec_business";
+/// The amount of every payment, in cents.
+pub const TOTAL: i64 = 4_000;
+/// The amount of every refund and dispute.
+pub const PART: i64 = TOTAL / 4;
 const FEE: i64 = 204;
 const DISPUTE_FEE: i64 = 1_500;
+/// The US cents that Stripe pays out for a euro cent.
+const EXCHANGE_RATE: i64 = 2;
 
-/// The company's account at Stripe. Amounts are in cents.
+/// How a payment is linked to its invoice.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Link {
+    #[default]
+    Linked,
+    /// Its events name no invoice, and the bookkeeper has not resolved it yet.
+    Missing,
+    Dismissed,
+}
+
+/// A card payment in euros.
+#[derive(Clone, Default)]
+pub struct Payment {
+    pub invoice: String,
+    pub link: Link,
+    /// Whether Stripe settles it in US dollars.
+    pub is_converted: bool,
+    /// The refunds that have not failed.
+    pub refunded: i64,
+    /// The funds that disputes have withdrawn and not reinstated.
+    pub disputed: i64,
+    /// The fees in the settlement currency.
+    pub fees: Vec<i64>,
+    /// Its events, oldest first.
+    events: Vec<Value>,
+}
+
+impl Payment {
+    pub fn id(&self) -> String {
+        format!("pi_{}", self.invoice)
+    }
+
+    pub fn net(&self) -> i64 {
+        TOTAL - self.refunded - self.disputed
+    }
+
+    /// Returns the settlement currency, and what the payment has added to Stripe's balance in it.
+    pub fn balance(&self) -> (&'static str, i64) {
+        let fees: i64 = self.fees.iter().sum();
+        if self.is_converted {
+            ("USD", EXCHANGE_RATE * self.net() - fees)
+        } else {
+            ("EUR", self.net() - fees)
+        }
+    }
+
+    fn emit(&mut self, kind: &str, mut object: Value) {
+        object["currency"] = json!("eur");
+        if kind != "payment_intent.succeeded" {
+            object["payment_intent"] = json!(self.id());
+        }
+        let created = self.events.len() + 1;
+        self.events
+            .push(json!({"type": kind, "created": created, "data": {"object": object}}));
+    }
+
+    fn transaction(&mut self, cents: i64, fee: i64) -> Value {
+        let id = format!("txn_{}_{}", self.invoice, self.events.len());
+        self.fees.extend((fee != 0).then_some(fee));
+        if self.is_converted {
+            json!({"id": id, "amount": EXCHANGE_RATE * cents, "fee": fee, "currency": "usd"})
+        } else {
+            json!({"id": id, "amount": cents, "fee": fee, "currency": "eur"})
+        }
+    }
+
+    /// Reports the payment, and attempts that have moved no money. Returns the charge.
+    fn collect(&mut self, draws: &mut Draws) -> Value {
+        let metadata =
+            (self.link == Link::Linked).then(|| json!({"holdfast_invoice": self.invoice}));
+        let intent = json!({"id": self.id(), "amount": TOTAL, "metadata": metadata});
+        self.emit("payment_intent.succeeded", intent);
+
+        let mut attempt = json!({"id": format!("ch_void_{}", self.invoice), "amount": 2 * TOTAL});
+        let (field, value) = draws
+            .pick(&[("status", json!("failed")), ("captured", json!(false))])
+            .clone();
+        attempt[field] = value;
+        if draws.chance(0.3) {
+            self.emit("charge.updated", attempt);
+        }
+
+        let settled = self.transaction(TOTAL, FEE);
+        let charge = json!({"id": format!("ch_{}", self.invoice), "amount": TOTAL, "balance_transaction": settled});
+        self.emit("charge.updated", charge.clone());
+        charge
+    }
+
+    /// Refunds a part. Depending on its API version, Stripe reports the refund itself, the charge's total, or both.
+    fn refund(&mut self, mut charge: Value, may_fail: bool, draws: &mut Draws) {
+        let id = format!("re_{}_{}", self.invoice, self.events.len());
+        let transaction = self.transaction(-PART, 0);
+        let mut refund = json!({"id": id, "amount": PART, "status": "pending", "balance_transaction": transaction});
+        self.refunded += PART;
+        charge["amount_refunded"] = json!(self.refunded);
+        match draws.range(0, 4) {
+            0 => self.emit("refund.created", refund.clone()),
+            1 if !self.is_converted => self.emit("charge.refunded", charge),
+            2 => {
+                charge["refunds"] = json!({"data": [refund]});
+                self.emit("charge.refunded", charge);
+            }
+            _ => {
+                self.emit("refund.created", refund.clone());
+                self.emit("charge.refunded", charge);
+            }
+        }
+
+        if may_fail && draws.chance(0.35) {
+            refund["failure_balance_transaction"] = self.transaction(PART, 0);
+            self.refunded -= PART;
+            let endings = [
+                ("refund.failed", "pending"),
+                ("refund.updated", "failed"),
+                ("charge.refund.updated", "canceled"),
+            ];
+            let (kind, status) = *draws.pick(&endings);
+            refund["status"] = json!(status);
+            self.emit(kind, refund);
+        }
+    }
+
+    /// Opens a dispute, which may stay open, be won or be lost.
+    fn dispute(&mut self, draws: &mut Draws) {
+        let mut dispute = json!({"id": format!("dp_{}", self.invoice), "amount": PART});
+        let result = *draws.pick(&[None, Some("won"), Some("lost")]);
+        let style = if self.is_converted {
+            0
+        } else {
+            draws.range(0, 5)
+        };
+        let mut report = |payment: &mut Payment, kind: &str, status: &str, transactions: Value| {
+            dispute["status"] = json!(status);
+            dispute["balance_transactions"] = transactions;
+            payment.emit(&format!("charge.dispute.{kind}"), dispute.clone());
+        };
+
+        match style {
+            // The balance transactions show what has moved.
+            0 | 1 => {
+                let mut transactions = vec![self.transaction(-PART, DISPUTE_FEE)];
+                report(self, "created", "needs_response", json!(transactions));
+                if result == Some("won") {
+                    transactions.push(self.transaction(PART, 0));
+                }
+                if let Some(status) = result {
+                    report(self, "closed", status, json!(transactions));
+                }
+            }
+            // Only the types of the events show it.
+            2 => {
+                report(self, "funds_withdrawn", "under_review", json!([]));
+                if result == Some("won") {
+                    report(self, "funds_reinstated", "under_review", json!([]));
+                }
+            }
+            // Only the status shows it.
+            3 => {
+                if result != Some("lost") {
+                    report(self, "created", "needs_response", Value::Null);
+                }
+                if let Some(status) = result {
+                    report(self, "closed", status, json!([]));
+                }
+            }
+            // An inquiry moves no money.
+            _ => {
+                report(self, "created", "warning_needs_response", Value::Null);
+                return report(self, "updated", "under_review", json!([]));
+            }
+        }
+        if result != Some("won") {
+            self.disputed += PART;
+        }
+    }
+}
+
+/// The company's account at Stripe.
 #[derive(Default)]
 pub struct Stripe {
-    /// The payments, less refunds and lost disputes.
-    pub received: i64,
-    pub fees: i64,
+    pub payments: Vec<Payment>,
     /// The events that have not been acknowledged for the last time.
     undelivered: Vec<Value>,
 }
 
-fn transaction(id: String, amount: i64, fee: i64) -> Value {
-    json!({"id": id, "amount": amount, "fee": fee, "currency": "eur"})
-}
-
 impl Stripe {
     /// Charges an invoice. The charge may be refunded in part, or disputed.
-    pub fn charge(&mut self, invoice: &str, total: i64, draws: &mut Draws) {
-        let intent = format!("pi_{invoice}");
-        let mut created = 0;
-        let mut emit = |kind: &str, mut object: Value| {
-            object["currency"] = json!("eur");
-            if kind != "payment_intent.succeeded" {
-                object["payment_intent"] = json!(intent);
-            }
-            created += 1;
-            self.undelivered
-                .push(json!({"type": kind, "created": created, "data": {"object": object}}));
+    ///
+    /// Returns the event of the payment if the bookkeeper must also record a refund that Stripe will report.
+    pub fn charge(&mut self, invoice: &str, draws: &mut Draws) -> Option<Value> {
+        let mut payment = Payment {
+            invoice: invoice.to_owned(),
+            link: *draws.pick(&[Link::Linked, Link::Linked, Link::Missing]),
+            is_converted: draws.chance(0.25),
+            ..Payment::default()
         };
-
-        let paid =
-            json!({"id": intent, "amount": total, "metadata": {"holdfast_invoice": invoice}});
-        emit("payment_intent.succeeded", paid);
-        let settled = transaction(format!("txn_{invoice}"), total, FEE);
-        let mut charge =
-            json!({"id": format!("ch_{invoice}"), "amount": total, "balance_transaction": settled});
-        emit("charge.updated", charge.clone());
-        self.received += total;
-        self.fees += FEE;
-
-        let part = total / 4;
-        if draws.chance(0.4) {
-            let mut refund =
-                json!({"id": format!("re_{invoice}"), "amount": part, "status": "pending"});
-            emit("refund.created", refund.clone());
-            charge["amount_refunded"] = json!(part);
-            emit("charge.refunded", charge);
-            if draws.chance(0.3) {
-                refund["status"] = json!("failed");
-                emit("refund.failed", refund);
-            } else {
-                self.received -= part;
-            }
+        let charge = payment.collect(draws);
+        let refunds = draws.range(0, 3);
+        let is_recorded = refunds > 0 && payment.link == Link::Linked && draws.chance(0.3);
+        for _ in 0..refunds {
+            payment.refund(charge.clone(), !is_recorded, draws);
+        }
+        if draws.chance(0.6) {
+            payment.dispute(draws);
         }
 
-        if draws.chance(0.4) {
-            let mut transactions = vec![transaction(
-                format!("txn_out_{invoice}"),
-                -part,
-                DISPUTE_FEE,
-            )];
-            let mut dispute = json!({"id": format!("dp_{invoice}"), "amount": part, "balance_transactions": transactions});
-            emit("charge.dispute.funds_withdrawn", dispute.clone());
-            self.fees += DISPUTE_FEE;
-            if draws.chance(0.5) {
-                transactions.push(transaction(format!("txn_in_{invoice}"), part, 0));
-                dispute["status"] = json!("won");
-            } else {
-                dispute["status"] = json!("lost");
-                self.received -= part;
-            }
-            dispute["balance_transactions"] = json!(transactions);
-            emit("charge.dispute.closed", dispute);
-        }
+        let paid = is_recorded.then(|| payment.events[0].clone());
+        self.undelivered.append(&mut payment.events);
+        self.payments.push(payment);
+        paid
+    }
+
+    /// Returns the payments that the books must show.
+    pub fn linked(&self) -> impl Iterator<Item = &Payment> {
+        let payments = self.payments.iter();
+        payments.filter(|payment| payment.link == Link::Linked)
     }
 
     /// Returns any undelivered event. It may be returned again later.

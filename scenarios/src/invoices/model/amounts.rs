@@ -8,6 +8,9 @@ pub const SCALE: u32 = 4;
 pub const ONE: i64 = 10_i64.pow(SCALE);
 pub const HUNDRED: i64 = 100 * ONE;
 
+/// The taxes of the only rate that consists of several. No other rate has their sum.
+pub const STACKED: [(&str, i64); 2] = [("GST", 50_000), ("QST", 99_750)];
+
 pub const CATEGORIES: [&str; 7] = [
     "standard",
     "zero",
@@ -99,6 +102,22 @@ pub struct Rate {
 impl Rate {
     pub fn category(self) -> &'static str {
         CATEGORIES[self.category]
+    }
+
+    pub fn is_stacked(self) -> bool {
+        self.percent == STACKED.iter().map(|(_, percent)| percent).sum::<i64>()
+    }
+
+    /// Returns the tax on a net amount. Stacked taxes are rounded separately.
+    fn tax_on(self, net: i64) -> i64 {
+        if self.is_stacked() {
+            STACKED
+                .iter()
+                .map(|(_, percent)| share(net, *percent, HUNDRED))
+                .sum()
+        } else {
+            share(net, self.percent, HUNDRED)
+        }
     }
 
     /// Formats the percentage without trailing zeros.
@@ -222,7 +241,7 @@ impl Amounts {
             } else {
                 Subtotal {
                     net: sum,
-                    tax: share(sum, rate.percent, HUNDRED),
+                    tax: rate.tax_on(sum),
                 }
             };
             self.subtotals.insert(rate, subtotal);

@@ -1,9 +1,10 @@
 //! Builds a document from a draft and the records.
 
 use super::{
-    Model, Predicted,
+    EXCHANGE_RATES, Model, Predicted,
     amounts::{
-        Amounts, HUNDRED, Line, ONE, Rate, SCALE, adjustment, decimals, fixed, share, split,
+        Amounts, HUNDRED, Line, ONE, Rate, SCALE, adjustment, decimal, decimals, fixed, share,
+        split,
     },
     calendar::{Day, date, day_of},
     conflict, first, invalid, items, require, text,
@@ -20,11 +21,26 @@ pub struct Document {
     pub amounts: Amounts,
     /// The id under which each rate of the draft is booked, if any.
     pub rate_ids: BTreeMap<Rate, Option<String>>,
+    /// Whether the VAT must also be stated in euros, and the exchange rate if there is a recent one.
+    pub needs_exchange: bool,
+    pub exchange_rate: Option<i64>,
+    /// The customer's Peppol participant id at the time, or null.
+    pub buyer_id: Value,
     /// The other expected fields.
     pub fields: Value,
 }
 
 impl Document {
+    /// Returns the VAT in euros, if the document states it besides its own currency.
+    pub fn tax_in_euros(&self) -> Option<String> {
+        let tax = self.amounts.total() - self.amounts.net();
+        let unit = 10_i64.pow(decimals(&self.currency));
+        Some(decimal(
+            share(100 * tax, self.exchange_rate?, unit * ONE),
+            2,
+        ))
+    }
+
     /// Returns whether EN 16931 can state the amounts: at most two decimals, and VAT less than a unit off its rate.
     pub fn fits_en16931(&self) -> bool {
         let Some(missing) = 2_u32.checked_sub(decimals(&self.currency)) else {
@@ -120,7 +136,19 @@ impl Model {
             &Value::Null
         };
 
+        let needs_exchange = seller["tax_currency"] == "EUR"
+            && defaults.currency != "EUR"
+            && amounts.total() != amounts.net();
+        let exchange_day = defaults.day.min(issue_date);
+        let exchange_rate = (exchange_day - 31..=exchange_day).rev().find_map(|day| {
+            let id = format!("{}-EUR-{}", defaults.currency, date(day));
+            fixed(&self.record(EXCHANGE_RATES, &id)["rate"], SCALE)
+        });
+
         Ok(Document {
+            needs_exchange,
+            exchange_rate: exchange_rate.filter(|_| needs_exchange),
+            buyer_id: customer["peppol_id"].clone(),
             customer: text(&draft["customer"]).to_owned(),
             currency: defaults.currency.to_owned(),
             issue_date,
@@ -235,6 +263,11 @@ impl Model {
         let is_overdrawn = amounts.lines.iter().any(Line::is_overdrawn)
             || (amounts.net() < 0 && amounts.adjustments.iter().any(|(_, amount)| *amount < 0));
         require(!is_overdrawn, invalid("a discount exceeds its base"))?;
+
+        require(
+            !document.needs_exchange || document.exchange_rate.is_some(),
+            invalid("there is no recent exchange rate"),
+        )?;
 
         let buyer = &document.fields["buyer"];
         let has_vat_id = !buyer["vat_id"].is_null();

@@ -2,7 +2,7 @@
 
 use super::{
     Model,
-    amounts::{Rate, Subtotal, decimals},
+    amounts::{HUNDRED, Rate, STACKED, Subtotal, decimals, share},
     calendar::{Day, date},
     compose::Document,
     items,
@@ -235,6 +235,19 @@ pub fn sale(document: &Document, sign: i64) -> BTreeMap<String, i64> {
         ),
     ]);
     for (rate, subtotal) in &amounts.subtotals {
+        if rate.is_stacked() {
+            // The larger tax takes the rounding difference.
+            let smaller = share(subtotal.net, STACKED[0].1, HUNDRED);
+            for ((name, percent), tax) in STACKED.into_iter().zip([smaller, subtotal.tax - smaller])
+            {
+                let percent = Rate { percent, ..*rate }.percent_text();
+                postings.insert(
+                    format!("liabilities:tax:{currency}:{percent}:{name}"),
+                    -sign * tax,
+                );
+            }
+            continue;
+        }
         let mut account = format!("liabilities:vat:{currency}:{}", rate.percent_text());
         if let Some(Some(id)) = document.rate_ids.get(rate) {
             account += &format!(":{id}");

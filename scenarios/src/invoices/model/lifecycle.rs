@@ -20,7 +20,7 @@ pub(super) fn amount(request: &Value, currency: &str) -> Predicted<Option<i64>> 
     let amount = match &request["amount"] {
         Value::Null => return Ok(None),
         Value::Number(number) => number.as_i64(),
-        major => fixed(major, decimals(currency)),
+        major => fixed(&text(major).replace(',', ".").into(), decimals(currency)),
     };
     let amount = amount.filter(|amount| *amount >= 0);
     amount
@@ -130,6 +130,9 @@ impl Model {
         invoice.creditable = invoice.document.amounts.subtotals.clone();
         let postings = sale(&invoice.document, 1);
         self.book(index, "invoice.finalized", day, postings);
+        if self.is_credit_automatic {
+            self.transfer_credit(index);
+        }
         Ok(())
     }
 
@@ -255,6 +258,12 @@ impl Model {
     }
 
     pub(super) fn add_payment(&mut self, index: usize, payment: Payment) {
+        let account = payment.method.clone();
+        self.book_payment(index, payment, &account);
+    }
+
+    /// Records a payment that goes to an account below `assets`.
+    pub(super) fn book_payment(&mut self, index: usize, payment: Payment, account: &str) {
         let invoice = &mut self.invoices[index];
         let kind = if payment.amount < 0 {
             "invoice.refunded"
@@ -263,7 +272,7 @@ impl Model {
         } else {
             "invoice.paid"
         };
-        let account = format!("assets:{}:{}", payment.method, invoice.document.currency);
+        let account = format!("assets:{account}:{}", invoice.document.currency);
         let postings = BTreeMap::from([(account, payment.amount)]);
         let day = payment.day;
         invoice.payments.push(payment);
@@ -322,9 +331,14 @@ impl Model {
     }
 
     pub fn collect(&mut self, index: usize) -> Predicted {
+        let was_draft = self.invoices[index].status == "draft";
         self.finalize(index)?;
         let invoice = &self.invoices[index];
         let amount = invoice.open();
+        // The customer's credit has paid it.
+        if was_draft && invoice.received() > 0 && amount == 0 {
+            return Ok(());
+        }
         require(
             invoice.is_standing() && amount > 0,
             conflict("nothing is open"),

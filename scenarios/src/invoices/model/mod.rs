@@ -8,8 +8,11 @@ pub mod calendar;
 mod catalog;
 mod compose;
 mod credit;
+mod customer_credit;
 mod invoice;
 mod lifecycle;
+mod profiles;
+mod reports;
 mod subscriptions;
 
 pub use background::ChargeResult;
@@ -21,6 +24,9 @@ use calendar::Day;
 use holdfast_node::http::ProblemKind;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The collection of exchange rates.
+pub const EXCHANGE_RATES: &str = "billing/exchange-rates";
 
 /// The kind of an expected error, and its reason.
 #[derive(Clone, Copy, Debug)]
@@ -65,6 +71,8 @@ fn first<'a>(values: &[&'a Value]) -> &'a Value {
 pub struct Model {
     pub today: Day,
     pub is_paused: bool,
+    /// Whether customers' credit pays each new invoice.
+    pub is_credit_automatic: bool,
     /// The records of each collection, such as `customers`, by id.
     pub records: BTreeMap<&'static str, BTreeMap<String, Value>>,
     /// The invoices and credit notes in the order of their creation, including deleted drafts.
@@ -80,31 +88,37 @@ pub struct Model {
 }
 
 impl Model {
-    /// Runs an operation that may change one invoice and create others, and reverts it if it is rejected.
+    /// Runs an operation that may change one invoice, use the credit of others and create more. Reverts it if it is rejected.
     pub fn atomically<T>(
         &mut self,
         index: Option<usize>,
         operation: impl FnOnce(&mut Model) -> Predicted<T>,
     ) -> Predicted<T> {
-        let count = self.invoices.len();
-        let numbering = self.numbering.clone();
-        let saved = index.map(|index| (index, self.invoices[index].clone()));
-        if saved
-            .as_ref()
-            .is_some_and(|(_, invoice)| invoice.is_deleted)
-        {
+        if index.is_some_and(|index| self.invoices[index].is_deleted) {
             return Err(not_found("the draft was deleted"));
         }
+        let count = self.invoices.len();
+        let numbering = self.numbering.clone();
+        let changeable = index.into_iter().chain(self.overpaid());
+        let saved = Vec::from_iter(changeable.map(|index| (index, self.invoices[index].clone())));
 
         let result = operation(self);
         if result.is_err() {
             self.invoices.truncate(count);
             self.numbering = numbering;
-            if let Some((index, invoice)) = saved {
+            for (index, invoice) in saved {
                 self.invoices[index] = invoice;
             }
         }
         result
+    }
+
+    /// Returns the invoices that hold a customer's credit, oldest first.
+    pub fn overpaid(&self) -> Vec<usize> {
+        let indexes = 0..self.invoices.len();
+        indexes
+            .filter(|index| self.invoices[*index].overpaid() > 0)
+            .collect()
     }
 
     pub fn find(&self, id: &str) -> Option<usize> {

@@ -1,11 +1,11 @@
 //! The final checks, once no task is pending.
 
-use super::{User, drafts::CURRENCIES, reads::Filter};
+use super::{User, drafts::CURRENCIES, files::PROFILES, reads::Filter};
 use crate::{
     cluster,
     invoices::{
         api::{Api, Backoff},
-        check::{Check, compare, ensure},
+        check::{Check, Violation, compare, ensure},
         model::{amounts::fixed, items, text},
     },
 };
@@ -39,6 +39,8 @@ impl User {
         self.check_no_charges()?;
         self.check_deliveries()?;
         self.check_ledger().await?;
+        let trail = cluster::check_audit_trail(&self.world, "invoices").await;
+        trail.map_err(|violation| Violation(violation.property, violation.message))?;
         for index in 0..self.model.invoices.len() {
             self.check_mails(index)?;
             let invoice = &self.model.invoices[index];
@@ -70,10 +72,11 @@ impl User {
         draws.shuffle(&mut issued);
 
         for index in issued.into_iter().take(MAX_EXPORTS) {
-            for format in ["ubl", "cii"] {
+            for format in ["ubl", "cii", *draws.pick(&PROFILES)] {
                 self.export(index, format, &mut draws).await?;
             }
         }
+        self.read_reports(&mut draws).await?;
         self.send_malformed(&mut draws).await
     }
 

@@ -35,6 +35,14 @@ impl User {
         Ok(())
     }
 
+    /// Settles the invoices that lose their credit if another invoice uses it.
+    pub(super) async fn settle_overpaid(&mut self) -> Check {
+        for index in self.model.overpaid() {
+            self.settle(index).await?;
+        }
+        Ok(())
+    }
+
     /// Waits for a document's mails, charge and reminders, and applies them to the model.
     pub(super) async fn settle(&mut self, index: usize) -> Check {
         let mut backoff = Backoff::default();

@@ -2,13 +2,18 @@
 
 use super::{
     User,
-    drafts::{maybe, offset, one_of, price, tax},
+    drafts::{CURRENCIES, maybe, offset, one_of, price, tax},
 };
 use crate::invoices::{
     SECOND,
     api::call,
     check::{Check, agree, compare},
-    model::{calendar::date, text},
+    model::{
+        EXCHANGE_RATES,
+        amounts::{SCALE, STACKED, decimal},
+        calendar::date,
+        text,
+    },
     outside::{SENDER, WEB},
 };
 use holdfast_sim::{clock::WORLD_BEGINS, draw::Draws};
@@ -21,7 +26,7 @@ pub const PRODUCTS: [&str; 2] = ["seat", "chair"];
 /// Time zones with their offsets in hours. A run starts near noon there, so no clock fault changes the date.
 const TIME_ZONES: [(&str, i64); 2] = [("Pacific/Auckland", 13), ("Pacific/Honolulu", -10)];
 /// The seller's optional fields. Another workload may set its own.
-const SELLER_DETAILS: [(&str, &str); 10] = [
+const SELLER_DETAILS: [(&str, &str); 11] = [
     ("street", "Am Markt 1\nHinterhaus"),
     ("postcode", "53111"),
     ("city", "Bonn"),
@@ -32,6 +37,7 @@ const SELLER_DETAILS: [(&str, &str); 10] = [
     ("phone", "+49 228 0000"),
     ("bic", "COBADEFFXXX"),
     ("account_name", "Seller & Partners"),
+    ("peppol_id", "9930:DE123456789"),
 ];
 
 fn customer(id: &str) -> Value {
@@ -40,11 +46,12 @@ fn customer(id: &str) -> Value {
             "name": "Café des Arts", "country": "FR", "vat_id": "FR40303265045", "email": "arts@buyer.example",
             "iban": "FR1420041010050500013M02606", "stripe_customer": "cus_1", "stripe_payment_method": "pm_1",
             "street": "3 rue Neuve\nBâtiment B\n2e étage", "postcode": "69001", "city": "Lyon", "region": "Rhône",
-            "registration": "RCS 303265045", "contact": "Purchasing",
+            "registration": "RCS 303265045", "contact": "Purchasing", "peppol_id": "9957:FR40303265045",
         }),
         "customer-2" => json!({
             "name": "Kreis Druck", "country": "DE", "vat_id": "DE811907980", "email": "druck@buyer.example",
-            "due_days": 1, "language": "de", "stripe_customer": "cus_2",
+            "due_days": 1, "language": "de", "stripe_customer": "cus_2", "postcode": "50667", "city": "Köln",
+            "buyer_reference": "04011000-12345-03",
         }),
         _ => json!({
             "name": "Alpen Sport", "country": "CH", "email": "sport@buyer.example", "currency": "CHF",
@@ -63,7 +70,9 @@ fn product(id: &str, draws: &mut Draws) -> Value {
 }
 
 fn customer_update(draws: &mut Draws) -> Value {
-    match draws.range(0, 8) {
+    match draws.range(0, 10) {
+        7 => json!({"peppol_id": one_of(draws, &["", "9930:DE811907980"])}),
+        8 => json!({*draws.pick(&["city", "postcode", "buyer_reference"]): ""}),
         0 => json!({"email": one_of(draws, &["", "new@buyer.example"])}),
         1 => json!({"tax": if draws.chance(0.5) { tax(draws) } else { json!("") }}),
         2 => json!({"name": one_of(draws, &["Renamed Ltd", ""])}),
@@ -76,7 +85,18 @@ fn customer_update(draws: &mut Draws) -> Value {
 }
 
 fn seller_update(draws: &mut Draws) -> Value {
-    match draws.range(0, 5) {
+    match draws.range(0, 6) {
+        4 => {
+            let codes = [
+                ("sort_code", "12-34-56"),
+                ("routing_number", "021000021"),
+                ("bank_code", "062-000"),
+            ];
+            let (name, code) = *draws.pick(&codes);
+            let mut fields = json!({"account_number": "7".repeat(40), "sort_code": "", "routing_number": "", "bank_code": ""});
+            fields[name] = json!(code);
+            fields
+        }
         0..2 => json!({"reminders": one_of(draws, &["", "1", "1,2,3", "2,5", "3,10"])}),
         2 => {
             json!({"due_days": offset(draws, &[0, 3, 7]), "language": one_of(draws, &["en", "fr"])})
@@ -106,14 +126,20 @@ impl User {
                 seller[name] = json!(value);
             }
         }
-        self.set("seller", "", &seller).await?;
         // The model has the rules of data version 20. This request waits for the end of a rolling upgrade.
         let policy = call(
             Method::PUT,
             "/billing/credit-policy",
-            &json!({"mode": "manual"}),
+            &json!({"mode": if self.model.is_credit_automatic { "automatic" } else { "manual" }}),
         );
         self.api.expect(&policy).await?;
+        if draws.chance(0.3) && !self.world.is_shared_by_workloads() {
+            seller["tax_currency"] = json!("EUR");
+            for currency in ["CHF", "JPY", "ISK"] {
+                self.set_exchange_rate(currency, draws).await?;
+            }
+        }
+        self.set("seller", "", &seller).await?;
         // Another workload may rename the seller.
         self.model
             .records
@@ -129,6 +155,16 @@ impl User {
             let rate = self.rate(id, draws);
             self.set("rates", id, &rate).await?;
         }
+        let parts: Value = STACKED
+            .iter()
+            .map(|(name, percent)| (*name, decimal(*percent, SCALE)))
+            .collect();
+        self.set(
+            "rates",
+            "stacked",
+            &json!({"percent": "14.975", "parts": parts}),
+        )
+        .await?;
         for id in CUSTOMERS {
             self.set("customers", id, &customer(id)).await?;
         }
@@ -178,7 +214,7 @@ impl User {
         self.follow_renewals().await
     }
 
-    async fn remove(&mut self, collection: &'static str, id: &str) -> Check {
+    pub(super) async fn remove(&mut self, collection: &'static str, id: &str) -> Check {
         self.settle_all().await?;
         let path = format!("/{collection}/{id}");
         let response = self.api.write(Method::DELETE, &path, &Value::Null).await?;
@@ -188,6 +224,17 @@ impl User {
             response,
         )
         .map(drop)
+    }
+
+    async fn set_exchange_rate(&mut self, currency: &str, draws: &mut Draws) -> Check {
+        let day = self.model.today + offset(draws, &[-31, -30, -5, -5, 0, 1]);
+        let rate = json!({"rate": decimal(draws.range(50, 20_000) as i64, SCALE)});
+        self.set(
+            EXCHANGE_RATES,
+            &format!("{currency}-EUR-{}", date(day)),
+            &rate,
+        )
+        .await
     }
 
     fn rate(&self, id: &str, draws: &mut Draws) -> Value {
@@ -200,6 +247,11 @@ impl User {
     }
 
     pub(super) async fn edit_catalog(&mut self, draws: &mut Draws) -> Check {
+        if !self.model.seller()["tax_currency"].is_null() && draws.chance(0.3) {
+            return self
+                .set_exchange_rate(*draws.pick(&CURRENCIES[1..]), draws)
+                .await;
+        }
         let (collection, id) = match draws.range(0, 12) {
             0..4 => ("customers", *draws.pick(&CUSTOMERS)),
             4..6 => ("products", *draws.pick(&PRODUCTS)),

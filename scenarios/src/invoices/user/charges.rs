@@ -206,6 +206,7 @@ impl User {
         }) else {
             return Ok(());
         };
+        self.settle_overpaid().await?;
         self.settle(index).await?;
         let invoice = &self.model.invoices[index];
         let currency = if draws.chance(0.1) {

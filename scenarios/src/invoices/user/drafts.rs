@@ -36,7 +36,10 @@ pub fn offset(draws: &mut Draws, choices: &[i64]) -> i64 {
 
 pub fn tax(draws: &mut Draws) -> Value {
     if draws.chance(0.8) {
-        return one_of(draws, &["19", "19", "7", "5.5", "reduced", "changing"]);
+        return one_of(
+            draws,
+            &["19", "19", "7", "5.5", "reduced", "changing", "stacked"],
+        );
     }
     one_of(
         draws,

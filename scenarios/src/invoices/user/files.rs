@@ -1,4 +1,4 @@
-//! The steps that exchange files, and those that send malformed requests.
+//! The steps that exchange files.
 
 use super::{User, sheets};
 use crate::invoices::{
@@ -6,223 +6,19 @@ use crate::invoices::{
     check::{Check, agree, compare, ensure},
     einvoice,
     model::{
+        Rejection,
         amounts::{decimal, decimals},
-        conflict, invalid, text,
+        conflict, text,
     },
 };
 use holdfast_sim::draw::Draws;
 use http::Method;
 use serde_json::{Value, json};
 
-/// Returns fields that make a draft invalid in any state.
-fn malformed_drafts() -> Vec<Value> {
-    let line = |fields: Value| {
-        let mut line = json!({"name": "Item", "price": "10"});
-        line.as_object_mut()
-            .expect("an object")
-            .extend(fields.as_object().cloned().unwrap_or_default());
-        json!({"lines": [line]})
-    };
-    vec![
-        json!({"id": "with:colon"}),
-        json!({"id": "events"}),
-        json!({"id": "x".repeat(101)}),
-        json!({"customer": "missing"}),
-        json!({"series": "missing"}),
-        json!({"due_days": 3_661}),
-        json!({"due_days": 1, "due_date": "2030-01-01"}),
-        json!({"period": {"start": "2026-01-02", "end": "2026-01-01"}}),
-        json!({"delivery_address": {"country": "UK"}}),
-        json!({"prepaid": "-1"}),
-        json!({"prepaid": "0.001", "currency": "EUR"}),
-        json!({"discounts": [{"percent": "100.01"}]}),
-        json!({"discounts": [{"percent": "1", "amount": "1"}]}),
-        line(json!({"tax": "101"})),
-        line(json!({"tax": "0.19"})),
-        line(json!({"unit": "bucketful"})),
-        line(json!({"price": "999999999999999", "quantity": 10})),
-        line(json!({"discounts": [{"percent": "1", "tax": "7"}]})),
-    ]
-}
-
-/// Returns updates of records that are invalid in any state.
-fn malformed_records() -> Vec<(Method, &'static str, Value)> {
-    let customer = |name: &str, value: &str| {
-        let mut fields = json!({"name": "Invalid", "country": "FR"});
-        fields[name] = json!(value);
-        (Method::PATCH, "/customers/customer-invalid", fields)
-    };
-    vec![
-        customer("country", "France"),
-        customer("email", "no-address"),
-        customer("email", "two words@buyer.example"),
-        customer("email", &format!("{}@buyer.example", "x".repeat(250))),
-        customer("iban", "DE00370400440532013000"),
-        customer("vat_id", "123456789"),
-        customer("tax", "missing"),
-        (Method::PATCH, "/seller", json!({"reminders": "3,3"})),
-        (Method::PATCH, "/seller", json!({"reminders": "0"})),
-        (
-            Method::PATCH,
-            "/seller",
-            json!({"time_zone": "Nowhere/Town"}),
-        ),
-        (Method::PATCH, "/seller", json!({"bic": "SHORT"})),
-        (Method::PATCH, "/seller", json!({"country": ""})),
-        (
-            Method::PATCH,
-            "/products/invalid",
-            json!({"prices": {"EUR": "1"}}),
-        ),
-        (
-            Method::PATCH,
-            "/products/%20padded",
-            json!({"name": "Item"}),
-        ),
-        (
-            Method::PATCH,
-            "/products/invalid",
-            json!({"name": "Item", "unit": "bucketful"}),
-        ),
-        (
-            Method::PATCH,
-            "/products/invalid",
-            json!({"name": "Item", "prices": {"EURO": "1"}}),
-        ),
-        (
-            Method::PATCH,
-            "/customers/%20padded",
-            json!({"name": "Invalid", "country": "FR"}),
-        ),
-        (Method::PATCH, "/seller", json!({"country": "Germany"})),
-        (Method::PATCH, "/seller", json!({"vat_id": "123456789"})),
-        (Method::PATCH, "/seller", json!({"email": "no-address"})),
-        (
-            Method::PATCH,
-            "/seller",
-            json!({"iban": "DE00370400440532013000"}),
-        ),
-        (Method::PATCH, "/seller", json!({"due_days": 3_661})),
-        (Method::PATCH, "/rates/%20padded", json!({"percent": "7"})),
-        (
-            Method::PATCH,
-            "/rates/invalid",
-            json!({"percent": "7", "changes": {"soon": "8"}}),
-        ),
-        (
-            Method::PATCH,
-            "/rates/invalid",
-            json!({"category": "exempt", "reason_code": "UNKNOWN"}),
-        ),
-        (Method::PATCH, "/rates/invalid", json!({"percent": "0"})),
-        (Method::PATCH, "/rates/invalid", json!({"percent": "100.5"})),
-        (
-            Method::PATCH,
-            "/rates/invalid",
-            json!({"percent": "7", "category": "exempt"}),
-        ),
-        (
-            Method::PATCH,
-            "/rates/invalid",
-            json!({"percent": "7", "reason": "Exempt"}),
-        ),
-        (
-            Method::PATCH,
-            "/series/invalid",
-            json!({"pattern": "NO-COUNTER"}),
-        ),
-        (
-            Method::PATCH,
-            "/webhooks/invalid",
-            json!({"url": "outside"}),
-        ),
-        (
-            Method::PATCH,
-            "/webhooks/invalid",
-            json!({"url": "http://outside/hooks/invalid", "secret": "whsec_c2hvcnQ="}),
-        ),
-    ]
-}
-
-/// Returns other requests that are invalid in any state.
-fn malformed_requests() -> Vec<(Method, &'static str, Value)> {
-    let subscription = |unit: &str| {
-        let lines = json!([{"name": "Item", "price": "10", "unit": unit}]);
-        json!({"customer": "customer-1", "interval": "month", "lines": lines})
-    };
-    vec![
-        (
-            Method::PUT,
-            "/subscriptions/with:colon",
-            subscription("hour"),
-        ),
-        (
-            Method::PUT,
-            "/subscriptions/invalid",
-            subscription("bucketful"),
-        ),
-        (
-            Method::POST,
-            "/subscriptions/invalid/change",
-            json!({"lines": subscription("bucketful")["lines"]}),
-        ),
-        (
-            Method::POST,
-            "/sale-1/send",
-            json!({"by_hand": true, "to": ["office@buyer.example"]}),
-        ),
-        (
-            Method::POST,
-            "/sale-1/send",
-            json!({"to": vec!["office@buyer.example"; 21]}),
-        ),
-        (
-            Method::POST,
-            "/sale-1/payments",
-            json!({"id": "stripe:pi_1"}),
-        ),
-        (
-            Method::POST,
-            "/sale-1/credit-notes",
-            json!({"amount": 1, "lines": [{"line": 1}]}),
-        ),
-        (
-            Method::POST,
-            "/bank-lines/1/assign",
-            json!({"invoices": []}),
-        ),
-        (Method::POST, "/statements", json!("not a statement")),
-        (Method::PUT, "/logo", json!("not an image")),
-    ]
-}
+/// The formats of e-invoices that follow a profile of EN 16931.
+pub const PROFILES: [&str; 3] = ["xrechnung", "xrechnung-cii", "peppol"];
 
 impl User {
-    /// Sends one of the lists of malformed requests.
-    pub(super) async fn send_malformed(&mut self, draws: &mut Draws) -> Check {
-        let complete = |mut draft: Value| {
-            for (name, value) in [
-                ("customer", json!("customer-1")),
-                ("lines", json!([{"name": "Item", "price": "10"}])),
-            ] {
-                if draft[name].is_null() {
-                    draft[name] = value;
-                }
-            }
-            (Method::POST, "", draft)
-        };
-        let requests = match draws.range(0, 3) {
-            0 => malformed_drafts().into_iter().map(complete).collect(),
-            1 => malformed_records(),
-            _ => malformed_requests(),
-        };
-        for (method, path, body) in requests {
-            let subject = format!("{method} /v1/invoices{path} with {body}");
-            let response = self.api.write(method, path, &body).await?;
-            agree::<()>(&subject, Err(invalid("it is malformed")), response)?;
-        }
-        Ok(())
-    }
-
     pub(super) async fn use_file(&mut self, draws: &mut Draws) -> Check {
         let index = self.pick(draws, |invoice| invoice.number.is_some());
         match (draws.range(0, 8), index) {
@@ -232,7 +28,8 @@ impl User {
                 .await
                 .map(drop),
             (3.., Some(index)) if !self.model.invoices[index].is_deleted => {
-                let format = *draws.pick(&["ubl", "cii", "ubl", "cii", "html", "text"]);
+                let profile = *draws.pick(&PROFILES);
+                let format = *draws.pick(&["ubl", "cii", profile, profile, "html", "text"]);
                 self.export(index, format, draws).await
             }
             _ => self.read_sheets(draws).await,
@@ -241,12 +38,22 @@ impl User {
 
     /// Exports a document, and validates it if it is an e-invoice. PDFs depend on the build's features.
     pub(super) async fn export(&mut self, index: usize, format: &str, draws: &mut Draws) -> Check {
-        let is_xml = matches!(format, "ubl" | "cii");
+        let is_xml = !matches!(format, "html" | "text");
+        // The model does not know the seller's fields that other workloads set.
+        if PROFILES.contains(&format) && self.world.is_shared_by_workloads() {
+            return Ok(());
+        }
         let invoice = &self.model.invoices[index];
         let has_e_invoice =
             !matches!(invoice.status, "draft" | "void") && invoice.document.fits_en16931();
+        let mut violated = self
+            .model
+            .missing_fields(&invoice.document, format == "peppol");
+        violated.retain(|_| has_e_invoice && PROFILES.contains(&format));
         let predicted = if is_xml && !has_e_invoice {
             Err(conflict("it has no e-invoice"))
+        } else if !violated.is_empty() {
+            Err(conflict("it lacks a field of the profile"))
         } else {
             Ok(())
         };
@@ -256,6 +63,14 @@ impl User {
             .api
             .send(&call(Method::GET, &path, &Value::Null))
             .await?;
+        if let Err(problem) = &response {
+            // The error must name the field to set, unlike the validator's findings.
+            let names_rule = violated.iter().any(|rule| problem.detail.contains(rule))
+                && problem.detail.starts_with('`');
+            ensure(violated.is_empty() || names_rule, "rejection", || {
+                format!("{path}: expected a field for one of {violated:?}, got {problem}")
+            })?;
+        }
         let Some(((), file)) = agree(&path, predicted, response)? else {
             return Ok(());
         };
@@ -263,7 +78,7 @@ impl User {
         let file = text(&file);
         let decimals = decimals(&invoice.document.currency);
         let payable = decimal(invoice.document.amounts.payable(), decimals);
-        let element = if format == "ubl" {
+        let element = if !format.ends_with("cii") {
             "</cbc:PayableAmount>"
         } else {
             "</ram:DuePayableAmount>"
@@ -277,7 +92,20 @@ impl User {
         }
         let shown = self.api.get(&own_path).await?;
         self.check_document(index, &shown)?;
-        einvoice::check(&path, &shown["document"], format, file)?;
+        let document = &self.model.invoices[index].document;
+        let supplement = einvoice::Supplement {
+            format,
+            tax_in_euros: document.tax_in_euros(),
+            participant_ids: [
+                &self.model.seller()["peppol_id"],
+                self.model.buyer_id(document),
+            ]
+            .map(Value::as_str),
+        };
+        // The profiles tolerate less rounding than whole units, so such amounts are stated in other terms.
+        if decimals == 2 || !PROFILES.contains(&format) {
+            einvoice::check(&path, &shown["document"], &supplement, file)?;
+        }
 
         let is_damaged = draws.chance(0.3);
         let mut file = file.to_owned();
@@ -302,15 +130,20 @@ impl User {
     /// Reads some sheets of lines, and creates an invoice from the last.
     async fn read_sheets(&mut self, draws: &mut Draws) -> Check {
         let mut draft = self.terms(draws);
-        for _ in 0..4 {
+        for _ in 0..10 {
             let (file, predicted) = sheets::draw(draws);
             let subject = format!("the sheet {file:?}");
             let response = self
                 .api
                 .send(&upload(Method::POST, "/sheets", file))
                 .await?;
+            if let (Err(Rejection(_, cause)), Err(problem)) = (&predicted, &response) {
+                ensure(problem.detail.contains(cause), "rejection", || {
+                    format!("{subject}: expected an error with {cause:?}, got {problem}")
+                })?;
+            }
             if let Some((expected, sheet)) = agree(&subject, predicted, response)? {
-                compare("documents", &subject, &expected, &sheet["draft"])?;
+                compare("documents", &subject, &expected, &sheet)?;
                 draft["lines"] = sheet["draft"]["lines"].clone();
             }
         }

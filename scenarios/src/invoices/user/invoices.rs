@@ -27,6 +27,7 @@ pub enum Verb {
     Pay,
     Refund,
     Credit,
+    ApplyCredit,
     Void,
     WriteOff,
     Collect,
@@ -52,6 +53,7 @@ impl Verb {
             Verb::Pay => "/payments",
             Verb::Refund => "/refunds",
             Verb::Credit => "/credit-notes",
+            Verb::ApplyCredit => "/apply-credit",
             Verb::Void => "/void",
             Verb::WriteOff => "/write-off",
             Verb::Collect => "/collect",
@@ -72,6 +74,7 @@ impl Verb {
             Verb::Remind => model.remind(index)?,
             Verb::Pay => model.pay(index, body)?,
             Verb::Refund => model.refund(index, body)?,
+            Verb::ApplyCredit => model.apply_credit(index)?,
             Verb::Void => model.void(index)?,
             Verb::WriteOff => model.write_off(index)?,
             Verb::Collect => model.collect(index)?,
@@ -95,10 +98,11 @@ pub fn amount_near(draws: &mut Draws, limit: i64, currency: &str) -> Value {
         5 => limit / 2,
         _ => draws.range(1, limit.max(2) as u64) as i64,
     };
-    if draws.chance(0.3) {
-        json!(decimal(amount, decimals(currency)))
-    } else {
-        json!(amount)
+    let major = decimal(amount, decimals(currency));
+    match draws.range(0, 10) {
+        0 if decimals(currency) == 2 => json!(major.replace('.', ",")),
+        0..3 => json!(major),
+        _ => json!(amount),
     }
 }
 
@@ -153,6 +157,10 @@ impl User {
 
     /// Sends a request, and checks its response against the model.
     async fn execute(&mut self, request: Request, draws: &mut Draws) -> Check {
+        if self.model.is_credit_automatic || matches!(request.target, Some((Verb::ApplyCredit, _)))
+        {
+            self.settle_overpaid().await?;
+        }
         let (method, path) = match request.target {
             Some((verb, index)) => {
                 self.settle(index).await?;
@@ -358,6 +366,34 @@ impl User {
         };
         let body = self.credit_note(index, draws);
         self.apply(Verb::Credit, index, body, draws).await
+    }
+
+    /// Pays an invoice with credit. If its customer has none, it often overpays another invoice first.
+    pub(super) async fn apply_credit(&mut self, draws: &mut Draws) -> Check {
+        let Some(index) = self.pick(draws, |invoice| invoice.open() > 0) else {
+            return Ok(());
+        };
+        let invoices = &self.model.invoices;
+        let account = |invoice: &Invoice| {
+            (
+                invoice.document.customer.clone(),
+                invoice.document.currency.clone(),
+            )
+        };
+        let sibling = (0..invoices.len()).rfind(|other| {
+            *other != index
+                && invoices[*other].is_standing()
+                && account(&invoices[*other]) == account(&invoices[index])
+        });
+        if let Some(sibling) = sibling.filter(|_| draws.chance(0.7)) {
+            let open = invoices[index].open();
+            let amount =
+                invoices[sibling].unsettled() + offset(draws, &[1, open / 2, open, 2 * open]);
+            let body = json!({"amount": decimal(amount, decimals(&invoices[index].document.currency)), "allow_overpayment": true});
+            self.apply(Verb::Pay, sibling, body, draws).await?;
+        }
+        self.apply(Verb::ApplyCredit, index, Value::Null, draws)
+            .await
     }
 
     pub(super) async fn close(&mut self, draws: &mut Draws) -> Check {

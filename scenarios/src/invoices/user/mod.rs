@@ -9,7 +9,9 @@ mod charges;
 mod drafts;
 mod files;
 mod invoices;
+mod malformed;
 mod reads;
+mod reports;
 mod sheets;
 mod statements;
 mod subscriptions;
@@ -41,6 +43,7 @@ enum Action {
     Pay,
     Refund,
     Credit,
+    ApplyCredit,
     Close,
     Repeat,
     Collect,
@@ -61,13 +64,14 @@ enum Action {
 }
 
 /// The actions with their weights. The last three would disturb other workloads on the same cluster.
-const ACTIONS: [(Action, usize); 23] = [
+const ACTIONS: [(Action, usize); 24] = [
     (Action::Create, 16),
     (Action::EditDraft, 5),
     (Action::Send, 7),
     (Action::Pay, 8),
     (Action::Refund, 4),
     (Action::Credit, 9),
+    (Action::ApplyCredit, 3),
     (Action::Close, 5),
     (Action::Repeat, 5),
     (Action::Collect, 4),
@@ -146,6 +150,11 @@ impl User {
                 actions.extend(std::iter::repeat_n(*action, *weight));
             }
         }
+        // Renewals would compete for credit in an order that the model cannot follow.
+        if swarm.chance(0.25) && !self.world.is_shared_by_workloads() {
+            self.model.is_credit_automatic = true;
+            actions.retain(|action| *action != Action::Subscribe);
+        }
         self.set_up(&mut swarm).await?;
 
         let horizon = self.world.horizon();
@@ -186,6 +195,7 @@ impl User {
             Action::Pay => self.pay(draws).await,
             Action::Refund => self.refund(draws).await,
             Action::Credit => self.credit(draws).await,
+            Action::ApplyCredit => self.apply_credit(draws).await,
             Action::Close => self.close(draws).await,
             Action::Repeat => self.repeat(draws).await,
             Action::Collect => self.collect(draws).await,

@@ -72,13 +72,14 @@ impl Filter {
 impl User {
     pub(super) async fn read(&mut self, draws: &mut Draws) -> Check {
         let index = self.pick(draws, |_| true);
-        match (draws.range(0, 14), index) {
+        match (draws.range(0, 17), index) {
             (0..2, Some(index)) => self.show(index, draws).await,
             (2..5, Some(index)) => self.prove(index).await,
             (5, _) => self.read_events(draws.range(20, 101)).await,
             (6..8, _) => self.read_catalog(draws).await,
             (8, _) => self.read_subscriptions(draws.range(1, 4)).await,
             (9, _) => self.read_bank_lines(draws).await,
+            (10..13, _) => self.read_reports(draws).await,
             _ => {
                 let filter = self.filter(draws);
                 self.read_invoices(&filter, draws.range(2, 12)).await

@@ -47,6 +47,8 @@ const ACH_DEFECTS: &[(&str, &[Edit])] = &[
     ("another number in the batch control", &[(4, 93, "2")]),
     ("a long batch control", &[(4, 94, "X")]),
     ("a wrong batch count", &[(5, 6, "2")]),
+    ("a wrong block count", &[(5, 12, "3")]),
+    ("a long file control", &[(5, 94, "X")]),
     ("a wrong record count", &[(5, 20, "3")]),
     ("a wrong hash", &[(5, 21, "1")]),
     ("wrong debits", &[(5, 31, "1")]),

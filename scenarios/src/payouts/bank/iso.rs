@@ -3,7 +3,7 @@
 use crate::{
     payouts::{
         calendar::date,
-        catalog::{Party, Scheme},
+        catalog::{BELGIAN_REFERENCE, Party, Scheme},
         expect::{Checked, expect_equal},
         model::{AttemptId, Model},
     },
@@ -50,6 +50,7 @@ impl Received {
     pub fn check_payments(&self, model: &Model, attempts: &[AttemptId]) -> Checked {
         let rail = model.rail(attempts[0]);
         let mut expected = Expected::new(model, self, rail.scheme.is_sepa());
+        expected.is_version_3 = rail.is_version_3;
         match rail.format {
             "pain.001" => expected.pain_001(attempts),
             _ => expected.pacs_008(attempts),
@@ -70,6 +71,7 @@ struct Expected<'a> {
     model: &'a Model,
     received: &'a Received,
     has_sepa_characters: bool,
+    is_version_3: bool,
     prefix: String,
     leaves: Vec<Leaf>,
 }
@@ -80,6 +82,7 @@ impl<'a> Expected<'a> {
             model,
             received,
             has_sepa_characters,
+            is_version_3: false,
             prefix: String::new(),
             leaves: Vec::new(),
         }
@@ -153,6 +156,14 @@ impl<'a> Expected<'a> {
         let [street, postcode, region] = party.street;
         self.group(path, |it| {
             it.text("Nm", party.name);
+            if it.is_version_3 && it.has_sepa_characters {
+                it.leaf("PstlAdr/Ctry", party.country);
+                it.text("PstlAdr/AdrLine", street);
+                return it.text(
+                    "PstlAdr/AdrLine",
+                    format!("{postcode} {}", party.town).trim(),
+                );
+            }
             it.text("PstlAdr/StrtNm", street);
             it.text("PstlAdr/PstCd", postcode);
             it.text("PstlAdr/TwnNm", party.town);
@@ -168,7 +179,7 @@ impl<'a> Expected<'a> {
 
     fn bank(&mut self, path: &str, party: &Party) {
         self.group(&format!("{path}/FinInstnId"), |it| {
-            it.leaf("BICFI", party.bic);
+            it.leaf(if it.is_version_3 { "BIC" } else { "BICFI" }, party.bic);
             if !party.routing.is_empty() {
                 it.leaf("ClrSysMmbId/ClrSysId/Cd", "USABA");
                 it.leaf("ClrSysMmbId/MmbId", party.routing);
@@ -207,7 +218,7 @@ impl<'a> Expected<'a> {
     }
 
     fn uetr(&mut self, scheme: Scheme, index: usize) {
-        if !scheme.is_sepa() {
+        if !scheme.is_sepa() && !self.is_version_3 {
             self.leaf("PmtId/UETR", self.received.chosen("/UETR", index, &UETR));
         }
     }
@@ -229,13 +240,17 @@ impl<'a> Expected<'a> {
             .reference
             .as_deref()
             .unwrap_or_default();
-        if !reference.to_uppercase().starts_with("RF") {
+        let (issuer, structured) = if reference.to_uppercase().starts_with("RF") {
+            ("ISO", reference.to_uppercase())
+        } else if reference == BELGIAN_REFERENCE[0] && payee.iban_country() == Some("BE") {
+            ("BBA", BELGIAN_REFERENCE[1].to_owned())
+        } else {
             return self.text("RmtInf/Ustrd", reference);
-        }
+        };
         self.group("RmtInf/Strd/CdtrRefInf", |it| {
             it.leaf("Tp/CdOrPrtry/Cd", "SCOR");
-            it.leaf("Tp/Issr", "ISO");
-            it.leaf("Ref", reference.to_uppercase());
+            it.leaf("Tp/Issr", issuer);
+            it.leaf("Ref", structured);
         });
     }
 
@@ -249,7 +264,12 @@ impl<'a> Expected<'a> {
         let rail = self.model.rail(attempts[0]);
         let (file, _, date) = self.delivery(attempts[0]);
         let total = self.total(attempts);
-        self.document("pain.001.001.09", "CstmrCdtTrfInitn", |it| {
+        let (name, date_path) = if self.is_version_3 {
+            ("pain.001.001.03", "ReqdExctnDt")
+        } else {
+            ("pain.001.001.09", "ReqdExctnDt/Dt")
+        };
+        self.document(name, "CstmrCdtTrfInitn", |it| {
             it.header(attempts);
             it.leaf("GrpHdr/CtrlSum", &total);
             it.text("GrpHdr/InitgPty/Nm", rail.account.holder.name);
@@ -260,7 +280,7 @@ impl<'a> Expected<'a> {
                 it.leaf("NbOfTxs", attempts.len());
                 it.leaf("CtrlSum", &total);
                 it.payment_type(rail.scheme);
-                it.leaf("ReqdExctnDt/Dt", date);
+                it.leaf(date_path, date);
                 it.payer(&rail.account.holder);
                 it.charge_bearer(rail.scheme);
                 for (index, id) in attempts.iter().enumerate() {
@@ -328,6 +348,7 @@ impl<'a> Expected<'a> {
         let is_interbank = rail.format == "pacs.008";
         let (version, interbank_id) = match is_interbank {
             true => ("08", end_to_end.as_str()),
+            false if rail.is_version_3 => ("03", ""),
             false => ("09", ""),
         };
 

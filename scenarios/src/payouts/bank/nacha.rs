@@ -14,17 +14,30 @@ fn number(field: &str) -> u64 {
     field.parse().unwrap_or(0)
 }
 
-/// Returns the number of records, the entry hash and the total of some entries and addenda.
-fn totals(records: &[&str]) -> (usize, u64, u64) {
-    let entries = || records.iter().filter(|record| record.starts_with('6'));
+fn is_credit(record: &str) -> bool {
+    record.starts_with("622") || record.starts_with("632")
+}
+
+fn is_debit(record: &str) -> bool {
+    record.starts_with('6') && !is_credit(record)
+}
+
+fn sum(records: &[&str], is_counted: fn(&str) -> bool) -> u64 {
+    let entries = records.iter().filter(|record| is_counted(record));
+    entries.map(|entry| number(&entry[29..39])).sum()
+}
+
+/// Returns the number of entries and addenda, and the fields of a control record with their hash, debits and credits.
+fn totals(records: &[&str]) -> (usize, String) {
     let count = records
         .iter()
         .filter(|record| record.starts_with(['6', '7']));
-    let hash: u64 = entries().map(|entry| number(&entry[3..11])).sum();
+    let entries = records.iter().filter(|record| record.starts_with('6'));
+    let hash = entries.map(|entry| number(&entry[3..11])).sum::<u64>() % HASH_MODULUS;
+    let (debits, credits) = (sum(records, is_debit), sum(records, is_credit));
     (
         count.count(),
-        hash % HASH_MODULUS,
-        entries().map(|entry| number(&entry[29..39])).sum(),
+        format!("{hash:010}{debits:012}{credits:012}"),
     )
 }
 
@@ -65,13 +78,9 @@ pub(super) fn parse(text: &str) -> Checked<Vec<Instruction>> {
     let batches: Vec<&[&str]> = body
         .split_inclusive(|record| record.starts_with('8'))
         .collect();
-    let (count, hash, total) = totals(body);
+    let (count, sums) = totals(body);
     let blocks = records.len().div_ceil(10);
-    let expected = format!(
-        "9{:06}{blocks:06}{count:08}{hash:010}{:012}{total:012}",
-        batches.len(),
-        0
-    );
+    let expected = format!("9{:06}{blocks:06}{count:08}{sums}", batches.len());
     expect_equal(
         PROPERTY,
         "file control",
@@ -82,8 +91,21 @@ pub(super) fn parse(text: &str) -> Checked<Vec<Instruction>> {
     let mut instructions = Vec::new();
     for (index, batch) in batches.into_iter().enumerate() {
         check_batch(batch, index + 1, &header[4..12])?;
-        for pair in batch.windows(2).filter(|pair| pair[0].starts_with('6')) {
-            instructions.push(parse_entry([header, batch[0], pair[0]], pair[1])?);
+        let offsets = batch.iter().filter(|record| is_debit(record));
+        let offsets = offsets.map(|entry| {
+            let is_balanced = number(&entry[29..39]) == sum(batch, is_credit);
+            json!([
+                &entry[1..3],
+                &entry[3..12],
+                entry[12..29].trim_end(),
+                is_balanced
+            ])
+        });
+        let offsets = json!(Vec::from_iter(offsets));
+        for pair in batch.windows(2).filter(|pair| is_credit(pair[0])) {
+            let mut instruction = parse_entry([header, batch[0], pair[0]], pair[1])?;
+            instruction.fields["offsets"] = offsets.clone();
+            instructions.push(instruction);
         }
     }
     Ok(instructions)
@@ -91,18 +113,22 @@ pub(super) fn parse(text: &str) -> Checked<Vec<Instruction>> {
 
 fn check_batch(batch: &[&str], position: usize, bank: &str) -> Checked {
     let header = batch[0];
+    let class = if batch.iter().any(|record| is_debit(record)) {
+        "200"
+    } else {
+        "220"
+    };
     let trailer = format!("{bank}{position:07}");
     expect_equal(
         PROPERTY,
         "batch header",
-        ("5220", "1", trailer.as_str()),
-        (&header[..4], &header[78..79], &header[79..]),
+        ("5", class, "1", trailer.as_str()),
+        (&header[..1], &header[1..4], &header[78..79], &header[79..]),
     )?;
 
-    let (count, hash, total) = totals(batch);
+    let (count, sums) = totals(batch);
     let control = format!(
-        "8220{count:06}{hash:010}{:012}{total:012}{}{:25}{trailer}",
-        0,
+        "8{class}{count:06}{sums}{}{:25}{trailer}",
         &header[40..50],
         ""
     );

@@ -22,6 +22,41 @@ const ACKNOWLEDGEMENTS: [(&str, News); 6] = [
     ("ACWC", News::Accepted),
 ];
 
+/// A notification of change: its code and data, and the routing number, account and account type that they mean.
+type ChangeNotice = (
+    &'static str,
+    &'static str,
+    Option<&'static str>,
+    Option<&'static str>,
+    Option<bool>,
+);
+const CORRECTIONS: [ChangeNotice; 6] = [
+    ("C01", "9000-1", None, Some("9000-1"), None),
+    ("C02", "026009593", Some("026009593"), None, None),
+    (
+        "C03",
+        "111000025   90002",
+        Some("111000025"),
+        Some("90002"),
+        None,
+    ),
+    ("C05", "32", None, None, Some(true)),
+    (
+        "C06",
+        "90003               32",
+        None,
+        Some("90003"),
+        Some(true),
+    ),
+    (
+        "C07",
+        "0260095939000490004900049022",
+        Some("026009593"),
+        Some("90004900049000490"),
+        Some(false),
+    ),
+];
+
 impl Message {
     /// Builds the report of a payment that is no payout of the service.
     pub fn unknown_payment(end_to_end: &str) -> Message {
@@ -160,7 +195,8 @@ impl Bank {
         for id in pending.iter().copied() {
             // The operator has resolved such an attempt as failed by mistake.
             let must_pay = model[id].reports.has_ended_locally;
-            match draws.range(0, 100) {
+            let (low, high) = if self.is_erratic { (28, 50) } else { (0, 100) };
+            match draws.range(low, high) {
                 0..8 => continue,
                 8..36 if !must_pay => {
                     self.reject(model, draws, id);
@@ -233,48 +269,30 @@ impl Bank {
 
     fn pay_ach(&mut self, model: &Model, draws: &mut Draws, pending: &[AttemptId]) {
         self.pay(model, pending);
-        for id in pending.iter().copied() {
-            let none = Correction::default();
-            let (code, data, correction) = match draws.range(0, 8) {
-                0 => (
-                    "C01",
-                    "90001",
-                    Correction {
-                        account: Some("90001"),
-                        ..none
-                    },
-                ),
-                1 => (
-                    "C02",
-                    "026009593",
-                    Correction {
-                        routing: Some("026009593"),
-                        ..none
-                    },
-                ),
-                2 => (
-                    "C03",
-                    "111000025   90002",
-                    Correction {
-                        routing: Some("111000025"),
-                        account: Some("90002"),
-                        ..none
-                    },
-                ),
-                3 => (
-                    "C05",
-                    "32",
-                    Correction {
-                        is_savings: Some(true),
-                        ..none
-                    },
-                ),
-                _ => continue,
-            };
+        let mut messages = Vec::new();
+        for id in pending
+            .iter()
+            .copied()
+            .filter(|_| draws.chance(0.5))
+            .collect::<Vec<_>>()
+        {
+            let (code, data, routing, account, is_savings) = *draws.pick(&CORRECTIONS);
             let text = self.ach_response(model, draws, id, code, data);
-            self.outgoing
-                .push(Message::new(text, Fact::Correction(id, correction)));
+            let correction = Correction {
+                account,
+                routing,
+                is_savings,
+            };
+            messages.push(Message::new(text, Fact::Correction(id, correction)));
         }
+
+        // Some banks deliver a day's files as one.
+        if let [first, .., last] = &mut messages[..] {
+            first.text = format!("{}\n{}", first.text, last.text);
+            first.facts.append(&mut last.facts);
+            messages.pop();
+        }
+        self.outgoing.append(&mut messages);
     }
 
     fn ach_response(

@@ -175,6 +175,7 @@ impl Workload {
 
     async fn assign_lines(&mut self, message: &Message) -> Checked {
         for line in self.api.list("/lines?", 2).await? {
+            self.check_candidates(&line)?;
             let mut assignments = message.assignments.iter();
             let Some((_, assignment)) = assignments.find(|(reference, assignment)| {
                 text(&line["text"]).contains(reference) && !assignment.is_null()

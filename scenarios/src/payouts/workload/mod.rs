@@ -3,6 +3,7 @@
 
 mod audits;
 mod bank_steps;
+mod candidates;
 mod lists;
 mod orders;
 mod payouts;
@@ -35,6 +36,7 @@ const OVERTIME: Duration = Duration::from_secs(30);
 enum Step {
     Create,
     CreateLookalike,
+    Follow,
     Repeat,
     Import,
     Reimport,
@@ -68,9 +70,10 @@ enum Step {
 }
 
 /// The steps, each with its weight and the share of seeds that have it.
-const STEPS: [(Step, usize, f64); 32] = [
+const STEPS: [(Step, usize, f64); 33] = [
     (Step::Create, 16, 1.0),
     (Step::CreateLookalike, 5, 0.6),
+    (Step::Follow, 4, 0.6),
     (Step::Repeat, 2, 0.6),
     (Step::Import, 2, 0.6),
     (Step::Reimport, 3, 0.7),
@@ -103,6 +106,22 @@ const STEPS: [(Step, usize, f64); 32] = [
     (Step::Audit, 5, 1.0),
 ];
 
+/// The steps that follow a payout after it was sent.
+const FOLLOW_UPS: [Step; 12] = [
+    Step::Process,
+    Step::Process,
+    Step::Deliver,
+    Step::Retry,
+    Step::Retry,
+    Step::Approve,
+    Step::SendNow,
+    Step::Resolve,
+    Step::Resolve,
+    Step::Surprise,
+    Step::ChangeFile,
+    Step::Statement,
+];
+
 pub(super) struct Workload {
     world: World,
     api: Api,
@@ -112,6 +131,8 @@ pub(super) struct Workload {
     /// The random stream and the number of the current step.
     draws: Draws,
     number: u32,
+    /// The payout that all operations are about, while a step follows it.
+    followed: Option<usize>,
     /// The seconds by which the nodes' clocks are ahead of simulated time.
     clock_offset: i64,
     /// The share of bank responses that go through the inbox. The others are uploaded.
@@ -136,6 +157,7 @@ impl Workload {
             bank: Bank::default(),
             model: Model::default(),
             number: 0,
+            followed: None,
             clock_offset: 0,
             inbox_share: 0.0,
             has_webhooks: false,
@@ -183,6 +205,7 @@ impl Workload {
         match step {
             Step::Create => self.create_new().await,
             Step::CreateLookalike => self.create_lookalike().await,
+            Step::Follow => self.follow().await,
             Step::Repeat => self.repeat_order().await,
             Step::Import => self.import_new().await,
             Step::Reimport => self.import_again().await,
@@ -219,6 +242,24 @@ impl Workload {
         }
     }
 
+    /// Orders a payout and takes it through several steps, while the bank contradicts itself. Random steps rarely lead
+    /// one payout that far.
+    async fn follow(&mut self) -> Checked {
+        self.create_new().await?;
+        self.followed = self.model.payouts.len().checked_sub(1);
+        self.bank.is_erratic = true;
+        let follow_ups = [(); 7].map(|()| *self.draws.pick(&FOLLOW_UPS));
+        for step in [Step::Approve, Step::SendNow, Step::Process]
+            .into_iter()
+            .chain(follow_ups)
+        {
+            self.sync().await?;
+            Box::pin(self.perform(step)).await?;
+        }
+        (self.followed, self.bank.is_erratic) = (None, false);
+        Ok(())
+    }
+
     /// Lets everything that is in flight arrive, and then checks the whole state.
     async fn finish(&mut self) -> Checked {
         if cluster::is_restored(&self.world) {
@@ -239,6 +280,7 @@ impl Workload {
         self.verified_balances.clear();
         self.sync().await?;
         self.audit_all().await?;
+        cluster::check_audit_trail(&self.world, "payouts").await?;
         self.send_all_invalid_requests().await
     }
 
@@ -256,6 +298,7 @@ impl Workload {
         if self.draws.chance(0.2) {
             candidates = self.model.select(|_| true);
         }
+        candidates.retain(|id| self.followed.is_none_or(|payout| payout == id.0));
         let id = self.pick(&candidates)?;
         Some(self.model.current(id.0))
     }

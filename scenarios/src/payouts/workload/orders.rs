@@ -4,7 +4,7 @@ use super::{Workload, setup::limited_source};
 use crate::payouts::{
     api::request,
     calendar::{DAY, date},
-    catalog::{EEA_PAYEES, FOREIGN_PAYEES, Party, Rail, Scheme, US_PAYEES},
+    catalog::{BELGIAN_REFERENCE, EEA_PAYEES, FOREIGN_PAYEES, Party, Rail, Scheme, US_PAYEES},
     expect::{Checked, expect_fields, text},
     model::{CONFLICT, Order, Prediction, Status},
 };
@@ -97,7 +97,7 @@ impl Workload {
         })
     }
 
-    fn draw_reference(&mut self, rail: &Rail) -> Option<String> {
+    fn draw_reference(&mut self, rail: &Rail, payee: &Party) -> Option<String> {
         let number = self.number;
         Some(match self.draws.range(0, 12) {
             0..7 if rail.scheme == Scheme::Test => {
@@ -111,6 +111,10 @@ impl Workload {
             3 => format!("Flat {number:03}"),
             4 => "RF18539007547034".to_owned(),
             5 => "x".repeat(*self.draws.pick(&[80, 81, 140])),
+            6..10 if payee.iban_country() == Some("BE") => (*self
+                .draws
+                .pick(&[BELGIAN_REFERENCE[0], "+++090/9337/55494+++"]))
+            .to_owned(),
             _ => format!("Invoice {number:04}"),
         })
     }
@@ -118,13 +122,14 @@ impl Workload {
     pub(super) fn draw_order(&mut self, rail: &Rail) -> Order {
         let today = self.model.now / DAY;
         let currency = rail.account.currency;
+        let payee = self.pick_payee(rail);
         let mut order = Order {
             id: self.draw_id(),
             amount: self.draw_amount(rail),
             currency,
-            payee: self.pick_payee(rail),
+            payee,
             recipient: None,
-            reference: self.draw_reference(rail),
+            reference: self.draw_reference(rail, &payee),
             source: None,
             rail: (rail.scheme == Scheme::Test || self.draws.chance(0.25)).then_some(rail.id),
             is_fastest: self.draws.chance(0.4),

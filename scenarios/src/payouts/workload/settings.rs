@@ -329,6 +329,13 @@ impl Workload {
             (patch("/webhooks/other", &json!({})), BadRequest),
             (upload("/inbox", "<Document>"), BadRequest),
             (
+                upload(
+                    "/lists?unknown=1",
+                    &format!("Name,IBAN,Amount,Currency\n{row}"),
+                ),
+                BadRequest,
+            ),
+            (
                 upload("/inbox?unknown=1", &corrupt::ach_return()),
                 BadRequest,
             ),
@@ -357,6 +364,19 @@ impl Workload {
             ),
             (&rail_path, json!({"description": "ELEVENCHARS"})),
             (&rail_path, json!({"description": "---"})),
+            (&rail_path, json!({"description": "ÜBER"})),
+            (&rail_path, json!({"pain_version": 4})),
+            (
+                &rail_path,
+                json!({"pain_version": 3, "format": if rail.scheme.is_ach() { "nacha" } else { "pacs.008" }}),
+            ),
+            (&rail_path, json!({"balanced": true, "format": "pain.001"})),
+            (&account_path, json!({"company_id": "12345678901"})),
+            (&account_path, json!({"iban": "DE03120300000000202051"})),
+            (
+                "/rules/other",
+                json!({"approvals": 1, "currency": "EUR", "above": "0.001"}),
+            ),
             (
                 "/recipients/other",
                 json!({"name": "Other", "iban": "DE03120300000000202051"}),

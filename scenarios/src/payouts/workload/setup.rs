@@ -180,6 +180,7 @@ impl Workload {
         for _ in 0..self.draws.range(0, 3) {
             self.vary_terms(&mut rail, &mut fields);
         }
+        self.vary_dialect(&mut rail, &mut fields);
 
         let reply = self
             .configure(request(
@@ -215,12 +216,8 @@ impl Workload {
                 fields["days"] = rail.hours.days.into();
             }
             4 if rail.scheme.is_ach() => {
-                rail.description = "PAYROLL";
+                rail.description = "PAY 2026-1";
                 fields["description"] = rail.description.into();
-            }
-            4 if rail.account.id != "eur-2" => {
-                rail.format = *self.draws.pick(&["pain.001", "pacs.008"]);
-                fields["format"] = rail.format.into();
             }
             5 => {
                 rail.has_batch_booking = true;
@@ -230,6 +227,30 @@ impl Workload {
                 rail.file_size = self.draws.range(1, 4) as usize;
                 fields["file_size"] = rail.file_size.into();
             }
+        }
+    }
+
+    /// Chooses among the forms of files that banks demand.
+    fn vary_dialect(&mut self, rail: &mut Rail, fields: &mut Value) {
+        match self.draws.range(0, 5) {
+            0 | 1 if rail.scheme.is_ach() => {
+                rail.is_balanced = true;
+                fields["balanced"] = true.into();
+            }
+            _ if rail.scheme.is_ach() => {}
+            0 if rail.account.id != "eur-2" => {
+                rail.format = if rail.format == "pain.001" {
+                    "pacs.008"
+                } else {
+                    "pain.001"
+                };
+                fields["format"] = rail.format.into();
+            }
+            1 if rail.format == "pain.001" => {
+                rail.is_version_3 = true;
+                fields["pain_version"] = 3.into();
+            }
+            _ => {}
         }
     }
 

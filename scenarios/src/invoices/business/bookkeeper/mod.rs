@@ -1,5 +1,7 @@
 //! The company's bookkeeper, who bills, pays, imports statements and audits the books.
 
+mod stripe;
+
 use super::{
     bank::{Account, Format, IBAN, Transfer},
     cards::{self, Stripe},
@@ -72,13 +74,12 @@ fn amount(value: &Value) -> i64 {
     fixed(value, 2).unwrap_or_default()
 }
 
-/// Returns the debit of an account in a trial balance, in cents.
-fn debit_balance(report: &Value, name: &str) -> Option<i64> {
+/// Returns the debits minus the credits of an account in a trial balance, in cents.
+fn balance(report: &Value, name: &str) -> Option<i64> {
     let mut accounts = items(&report["accounts"]).iter();
-    fixed(
-        &accounts.find(|account| account["account"] == name)?["debit"],
-        0,
-    )
+    let account = accounts.find(|account| account["account"] == name)?;
+    let side = |name: &str| fixed(&account[name], 0).unwrap_or(0);
+    Some(side("debit") - side("credit"))
 }
 
 impl Bookkeeper {
@@ -203,10 +204,10 @@ impl Bookkeeper {
         for _ in 0..self.draws.range(0, 5) {
             self.receive(day);
         }
-        if self.draws.chance(0.4) {
+        if self.draws.chance(0.6) {
             self.sell_by_card(day).await?;
         }
-        let events = self.draws.range(0, 5);
+        let events = self.draws.range(0, 8);
         self.deliver_events(events).await?;
 
         for _ in 0..self.draws.range(0, 4) {
@@ -237,32 +238,6 @@ impl Bookkeeper {
             total,
             is_paid: false,
         });
-        Ok(())
-    }
-
-    async fn sell_by_card(&mut self, day: Day) -> Check {
-        let id = format!("card-{day}");
-        let lines = json!([{"name": "Lamp", "price": "40.00"}]);
-        let draft = json!({"id": id, "customer": cards::CUSTOMER, "lines": lines, "prices_include_tax": true, "finalize": true});
-        self.write(Method::POST, "/invoices", draft).await?;
-        self.stripe.charge(&id, 4_000, &mut self.draws);
-        Ok(())
-    }
-
-    /// Delivers up to `limit` of Stripe's events.
-    async fn deliver_events(&mut self, limit: u64) -> Check {
-        for _ in 0..limit {
-            let Some(event) = self.stripe.next_event(&mut self.draws) else {
-                break;
-            };
-            let response = self.api.send_event(&event, cards::SECRET, 0).await?;
-            response.map_err(|problem| {
-                Violation(
-                    "rejection",
-                    format!("{event}: expected success, got {problem}"),
-                )
-            })?;
-        }
         Ok(())
     }
 
@@ -406,6 +381,7 @@ impl Bookkeeper {
         }
         self.deliver_events(u64::MAX).await?;
         self.api.drain().await?;
+        self.resolve_payments().await?;
         self.review().await?;
 
         let mut backoff = Backoff::default();
@@ -441,7 +417,7 @@ impl Bookkeeper {
                     date(day)
                 ))
                 .await?;
-            let booked = debit_balance(&report, "assets:bank:main");
+            let booked = balance(&report, "assets:bank:main");
             let expected = self.account.balance(day);
             ensure(booked == Some(expected), "ledger-equals-bank", || {
                 format!(
@@ -453,32 +429,9 @@ impl Bookkeeper {
         Ok(())
     }
 
-    /// Waits until the ledger has Stripe's balance and fees.
-    async fn check_stripe(&mut self) -> Check {
-        let Stripe { received, fees, .. } = self.stripe;
-        let expected = [
-            ("assets:stripe:EUR", received - fees),
-            ("expenses:stripe-fees:EUR", fees),
-        ];
-        let mut backoff = Backoff::default();
-        loop {
-            let report = self.get("/ledger/trial-balance?ledger=978").await?;
-            let booked =
-                expected.map(|(name, _)| (name, debit_balance(&report, name).unwrap_or(0)));
-            if booked == expected {
-                return Ok(());
-            }
-            backoff
-                .wait(&self.world, || {
-                    format!("the balances {expected:?}, not {booked:?}")
-                })
-                .await?;
-        }
-    }
-
     /// Checks that each matched line is from the invoice's customer, and that the invoices have no other money.
     async fn check_payers(&mut self) -> Check {
-        let mut matched = self.stripe.received;
+        let mut matched: i64 = self.stripe.linked().map(cards::Payment::net).sum();
         for line in self.lines("matched").await? {
             let numbers = items(&line["matched"]);
             let mut invoices = self

@@ -1,0 +1,115 @@
+//! One node with tiny limits among scripted peers. An overlay never fills a store or a rate limit, and could not predict
+//! the result exactly.
+
+mod queries;
+mod rates;
+mod stores;
+
+use holdfast_kademlia::{
+    Config, Id, Message, Node, Outbox, Sibling,
+    krpc::{Body, Call, ITEM_REPLY_LIMIT_BYTES, Query, Reply},
+};
+use holdfast_sim::{
+    check::Violation,
+    draw::{Domain, Draws},
+    overlay::{BEGIN, Chance},
+};
+use holdfast_worker::machine::mismatch;
+use std::{
+    fmt::Debug,
+    net::{Ipv4Addr, SocketAddrV4},
+    sync::Arc,
+};
+
+const MS: u64 = 1_000_000;
+const SECOND: u64 = 1_000 * MS;
+/// The number of configurations per seed.
+const ROUNDS: u64 = 4;
+/// The first [`Domain::Scenario`] entity of the rounds.
+const FIRST_ROUND: u64 = 1 << 42;
+
+type Checked<T = ()> = Result<T, Violation>;
+
+pub fn check(seed: u64) -> Checked {
+    for round in 0..ROUNDS {
+        let mut draws = Draws::new(seed, Domain::Scenario, FIRST_ROUND + round);
+        stores::check_items(&mut draws)?;
+        stores::check_torrents(&mut draws)?;
+        rates::check(&mut draws)?;
+        queries::check(&mut draws)?;
+    }
+    Ok(())
+}
+
+fn expect<T: PartialEq + Debug>(subject: &str, expected: T, actual: T) -> Checked {
+    if expected == actual {
+        return Ok(());
+    }
+    let message = format!("{subject}: {}", mismatch(&expected, &actual));
+    Err(Violation::new("limits", message))
+}
+
+/// Returns a public address in a subnet of its own.
+fn address(source: u8, port: u16) -> SocketAddrV4 {
+    SocketAddrV4::new(Ipv4Addr::new(20, source, 0, 1), port)
+}
+
+fn reply(datagram: &[u8]) -> Option<Reply<'_>> {
+    match Message::decode(datagram).ok()?.body {
+        Body::Reply(reply) => Some(reply),
+        _ => None,
+    }
+}
+
+/// The node under test.
+struct Subject {
+    node: Node<SocketAddrV4>,
+    now: u64,
+    rng: Chance,
+    out: Outbox<SocketAddrV4>,
+}
+
+impl Subject {
+    fn new(config: Config, draws: &mut Draws) -> Subject {
+        let mut rng = Chance::new(draws.bits(), 0, 0);
+        let node = Node::new(Id::random(&mut rng), Arc::new(config), BEGIN, &mut rng);
+        Subject {
+            node,
+            now: BEGIN,
+            rng,
+            out: Outbox::new(),
+        }
+    }
+
+    fn receive(&mut self, from: SocketAddrV4, datagram: &[u8]) {
+        self.node.receive(
+            self.now,
+            from,
+            datagram,
+            Sibling::None,
+            &mut self.rng,
+            &mut self.out,
+        );
+    }
+
+    /// Sends a datagram. Returns the response, which is empty if there is none.
+    fn exchange(&mut self, from: SocketAddrV4, datagram: &[u8]) -> Vec<u8> {
+        self.out.clear();
+        self.receive(from, datagram);
+        self.node.check();
+        self.out
+            .datagrams()
+            .flat_map(|(_, bytes)| bytes)
+            .copied()
+            .collect()
+    }
+
+    /// Sends a query as a read-only node, which is not pinged in return.
+    fn call(&mut self, from: SocketAddrV4, call: Call<'_>) -> Vec<u8> {
+        let mut query = Query::new(Id::MAX, call);
+        query.is_read_only = true;
+        let mut datagram = Vec::new();
+        Message::query(b"t", query).encode_padded(ITEM_REPLY_LIMIT_BYTES, &mut datagram);
+        self.exchange(from, &datagram)
+    }
+}

@@ -1,0 +1,36 @@
+//! The check that the audit trail names what each change has concerned.
+
+use super::Cluster;
+use holdfast_node::OFFERED;
+use holdfast_replica::Consistency;
+use holdfast_sim::{check::Violation, full::World};
+
+/// The operations that record no resource. The trail is replicated state, so fixing them needs a new data version.
+const WITHOUT_RESOURCE: [&str; 1] = ["payoutsDismiss"];
+
+/// Checks the first node's trail, if it can be read. An operation of `service` whose path names a resource must have
+/// recorded one, except when it was repeated.
+pub(crate) async fn check_audit_trail(world: &World, service: &str) -> Result<(), Violation> {
+    let Some(tables) = world.shared::<Cluster>().tables(0) else {
+        return Ok(());
+    };
+    let read = tables.read(Consistency::Stale, |reader| {
+        let sql = "SELECT operation FROM audit WHERE outcome = 'done' GROUP BY operation HAVING max(resource) = ''";
+        reader.all(sql, [], |row| row.get::<_, String>(0))
+    });
+    let mut anonymous = read.await.unwrap_or_default();
+    anonymous.retain(|id| !WITHOUT_RESOURCE.contains(&id.as_str()));
+
+    let services = OFFERED.iter().filter(|offered| offered.name == service);
+    let paths = services.flat_map(|service| service.all_paths());
+    let mut operations = paths
+        .filter(|path| path.template.contains('{'))
+        .flat_map(|path| path.operations);
+    match operations.find(|operation| anonymous.iter().any(|id| id == operation.id)) {
+        Some(operation) => Err(Violation::new(
+            "audit",
+            format!("the audit trail has {} without a resource", operation.id),
+        )),
+        None => Ok(()),
+    }
+}
