@@ -4,6 +4,7 @@ use crate::{
     AccountRef, Balance, Bank, Command, Imported, Operation, SINCE,
     account::Directory,
     command::{Report, RunningBalances},
+    upgrade,
 };
 use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_host::Disk;
@@ -196,6 +197,25 @@ impl<'a> Importer<'a> {
                 Ok(steps) if steps.is_empty() => break,
                 Ok(_) => {}
                 Err(rejection) => return Ok(Err(rejection)),
+            }
+        }
+
+        for part in parts.iter().filter(|part| !part.account.is_restricted) {
+            let lines = part.lines.iter().map(|(_, report)| &report.line);
+            let lines = lines.filter(|line| line.legacy_id.is_none());
+            let lines = Vec::from_iter(lines.map(|line| (line.date, line.amount)));
+            if lines.is_empty() {
+                continue;
+            }
+            let currency = part.account.currency;
+            let check =
+                move |tables: Reader<'_>| separated(upgrade::check_lines(tables, currency, &lines));
+            if let Err(rejection) = self
+                .backend
+                .read_tables(Consistency::Linearizable, check)
+                .await?
+            {
+                return Ok(Err(rejection));
             }
         }
 

@@ -23,6 +23,7 @@ mod launch;
 mod line;
 pub mod participant;
 pub mod text;
+mod upgrade;
 mod worker;
 
 pub use account::{Account, Balance, Totals, totals};

@@ -6,7 +6,7 @@ use crate::{
     types::{Customer, CustomerOptions, Record, SELLER, Seller, SellerOptions, Status},
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
-use holdfast_invoice::{Document, Number, Profile, Supplement, cii, ubl};
+use holdfast_invoice::{Document, Number, Period, Profile, Supplement, cii, ubl};
 use holdfast_paper::{Extras, Logo};
 use holdfast_tables::{Reader, SqlError};
 use schemars::JsonSchema;
@@ -190,6 +190,29 @@ fn rounding_error(document: &Document) -> Option<String> {
     })
 }
 
+/// Extends a document's period to those of its lines, such as prorations (PEPPOL-EN16931-R110, R111). The lines that had
+/// the document's period then state it themselves.
+fn with_enclosing_period(document: &Document) -> Cow<'_, Document> {
+    let Some(own) = document.period else {
+        return Cow::Borrowed(document);
+    };
+    let periods = document.lines.iter().filter_map(|line| line.period);
+    let enclosing = periods.fold(own, |all, one| Period {
+        start: all.start.min(one.start),
+        end: all.end.max(one.end),
+    });
+    if enclosing == own {
+        return Cow::Borrowed(document);
+    }
+
+    let mut document = document.clone();
+    document.period = Some(enclosing);
+    for line in &mut document.lines {
+        line.period.get_or_insert(own);
+    }
+    Cow::Owned(document)
+}
+
 impl Printable {
     pub(crate) fn file_name(&self, format: Format) -> String {
         file_name(self.document.number.as_deref().unwrap_or("draft"), format)
@@ -251,10 +274,11 @@ impl Printable {
         } else {
             cii::write_with
         };
-        let xml = write(&self.document, &self.document.supplement, profile);
+        let supplement = &self.document.supplement;
         if profile == Profile::En16931 {
-            return Ok(xml);
+            return Ok(write(&self.document, supplement, profile));
         }
+        let xml = write(&with_enclosing_period(&self.document), supplement, profile);
 
         // The profiles have rules about texts and rounding that finalising does not check.
         let findings = validate(xml.as_bytes())?.findings;

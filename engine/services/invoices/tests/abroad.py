@@ -49,6 +49,8 @@ class Profiles(Case):
                 self.ask("POST", f"/{country}-{id}/credit-notes", {"id": f"{country}-credit-{id}"})["id"]
                 for id in ["discounts", "prepaid"]
             ]
+        prorated = {**line(1), "period": {"start": day(-9), "end": day(-1)}}
+        ids.append(self.issue(line(1), prorated, id="prorated", period={"start": day(0), "end": day(29)})["id"])
         for id in ids:
             for format in ["xrechnung", "xrechnung-cii", "peppol"]:
                 (self.folder / f"{id}.{format}.xml").write_bytes(self.ask("GET", f"/{id}/file?format={format}"))

@@ -1,6 +1,6 @@
 //! Pairs the lines of a file with those that the bank book has, and stores the rest.
 
-use super::{ApplyContext, Mutant};
+use super::{ApplyContext, MAX_SHIFT, Mutant};
 use crate::{
     Account, AccountRef, Balance, Imported, Row, State,
     command::Report,
@@ -13,9 +13,6 @@ use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params, rejection::Applied};
 use std::collections::{BTreeMap, btree_map::Entry};
 use xxhash_rust::xxh3::xxh3_128;
-
-/// The number of days by which two formats may date one line differently.
-const MAX_SHIFT: i64 = 4;
 
 /// A stored line that no position of the file stands for yet.
 struct Candidate {

@@ -15,6 +15,9 @@ use holdfast_tables::{
 };
 use std::{collections::BTreeMap, sync::Arc};
 
+/// The number of days by which two formats may date one line differently.
+pub(crate) const MAX_SHIFT: i64 = 4;
+
 /// A planted bug for measuring the simulator. Active only with debug assertions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
