@@ -76,6 +76,8 @@ pub(crate) fn point_names() -> impl Iterator<Item = &'static str> {
 pub(crate) struct EventMenu {
     has_cluster: bool,
     restores: bool,
+    /// The share of seeds with a rolling upgrade.
+    upgrades: f64,
     /// Prefixes of the names of the background tasks that triggers single out.
     tasks: &'static [&'static str],
 }
@@ -85,6 +87,7 @@ impl EventMenu {
     pub(crate) const MACHINES: EventMenu = EventMenu {
         has_cluster: false,
         restores: false,
+        upgrades: 0.0,
         tasks: &[],
     };
 
@@ -93,6 +96,7 @@ impl EventMenu {
         EventMenu {
             has_cluster: true,
             restores: true,
+            upgrades: 0.1,
             tasks,
         }
     }
@@ -100,6 +104,12 @@ impl EventMenu {
     /// Excludes restores, for a scenario whose checks cannot follow the cluster back to the time of a backup.
     pub(crate) const fn without_restore(mut self) -> EventMenu {
         self.restores = false;
+        self
+    }
+
+    /// Makes rolling upgrades frequent, for a scenario that tests a migration.
+    pub(crate) const fn with_frequent_upgrades(mut self) -> EventMenu {
+        self.upgrades = 0.5;
         self
     }
 
@@ -120,7 +130,7 @@ impl EventMenu {
             (0.15, 1, |_, _, node| Action::ReplaceMember { node }),
             (0.3, 2, |_, _, node| Action::Backup { node }),
             (0.25, 1, |_, _, node| Action::Restore { node }),
-            (0.1, 1, |_, draws, _| Action::Upgrade {
+            (self.upgrades, 1, |_, draws, _| Action::Upgrade {
                 from: *draws.pick(&OLD_VERSIONS),
             }),
             (0.15, 3, |_, _, node| Action::ReadError { node }),

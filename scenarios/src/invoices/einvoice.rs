@@ -30,6 +30,11 @@ pub struct Supplement<'a> {
 /// Checks that an e-invoice has exactly the terms of a document, and that the engine reads them back.
 pub fn check(subject: &str, document: &Value, supplement: &Supplement<'_>, file: &str) -> Check {
     check_reading(subject, document, file)?;
+    let mut document = document.clone();
+    if !matches!(supplement.format, "ubl" | "cii") {
+        enclose_periods(&mut document);
+    }
+    let document = &document;
     let mut terms = Terms {
         document,
         supplement,
@@ -46,6 +51,28 @@ pub fn check(subject: &str, document: &Value, supplement: &Supplement<'_>, file:
         actual.entry(path).or_default().push(text);
     }
     compare("documents", subject, &json!(terms.expected), &json!(actual))
+}
+
+/// Applies PEPPOL-EN16931-R110 and R111: the period of a document includes those of its lines.
+fn enclose_periods(document: &mut Value) {
+    let own = document["period"].clone();
+    let lines = items(&document["lines"]).iter();
+    let periods = Vec::from_iter(lines.map(|line| &line["period"]).chain([&own]));
+    let dates = |name: &'static str| {
+        periods
+            .iter()
+            .filter_map(move |period| period[name].as_str())
+    };
+    let enclosing = json!({"start": dates("start").min(), "end": dates("end").max()});
+    if own.is_null() || own == enclosing {
+        return;
+    }
+    document["period"] = enclosing;
+    for line in document["lines"].as_array_mut().into_iter().flatten() {
+        if line["period"].is_null() {
+            line["period"] = own.clone();
+        }
+    }
 }
 
 fn check_reading(subject: &str, document: &Value, file: &str) -> Check {

@@ -102,14 +102,14 @@ impl Payment {
         charge
     }
 
-    /// Refunds a part. Depending on its API version, Stripe reports the refund itself, the charge's total, or both.
-    fn refund(&mut self, mut charge: Value, may_fail: bool, draws: &mut Draws) {
+    /// Refunds a part. Depending on the `style` of the webhook, Stripe reports the refund itself, the charge's total, or both.
+    fn refund(&mut self, mut charge: Value, style: u64, may_fail: bool, draws: &mut Draws) {
         let id = format!("re_{}_{}", self.invoice, self.events.len());
         let transaction = self.transaction(-PART, 0);
         let mut refund = json!({"id": id, "amount": PART, "status": "pending", "balance_transaction": transaction});
         self.refunded += PART;
         charge["amount_refunded"] = json!(self.refunded);
-        match draws.range(0, 4) {
+        match style {
             0 => self.emit("refund.created", refund.clone()),
             1 if !self.is_converted => self.emit("charge.refunded", charge),
             2 => {
@@ -213,8 +213,9 @@ impl Stripe {
         let charge = payment.collect(draws);
         let refunds = draws.range(0, 3);
         let is_recorded = refunds > 0 && payment.link == Link::Linked && draws.chance(0.3);
+        let style = draws.range(0, 4);
         for _ in 0..refunds {
-            payment.refund(charge.clone(), !is_recorded, draws);
+            payment.refund(charge.clone(), style, !is_recorded, draws);
         }
         if draws.chance(0.6) {
             payment.dispute(draws);

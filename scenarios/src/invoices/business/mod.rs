@@ -42,7 +42,7 @@ static FULL: FullLane = FullLane {
     // The bookkeeper before and after the faults.
     clients: 2,
     faults: plan,
-    events: EventMenu::cluster(&["bank", "invoices", "payouts"]),
+    events: EventMenu::cluster(&["bank", "invoices", "payouts"]).with_frequent_upgrades(),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
 

@@ -129,6 +129,10 @@ impl Model {
         )?;
 
         let document = self.check_terms(request, subscription.period(0))?;
+        let begun = (1..).map(|number| subscription.period(number));
+        for period in begun.take_while(|(start, _)| *start <= self.today) {
+            self.check_terms(request, period)?;
+        }
         subscription.terms["currency"] = json!(document.currency);
         self.subscriptions.push(subscription);
         Ok(self.subscriptions.len() - 1)

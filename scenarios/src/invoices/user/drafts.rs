@@ -36,10 +36,7 @@ pub fn offset(draws: &mut Draws, choices: &[i64]) -> i64 {
 
 pub fn tax(draws: &mut Draws) -> Value {
     if draws.chance(0.8) {
-        return one_of(
-            draws,
-            &["19", "19", "7", "5.5", "reduced", "changing", "stacked"],
-        );
+        return one_of(draws, &["19", "19", "7", "5.5", "reduced", "changing"]);
     }
     one_of(
         draws,
@@ -156,6 +153,10 @@ impl User {
             |_| json!({"street": "Dock 4", "postcode": "3011", "city": "Rotterdam", "country": "NL"}),
         );
         self.add_dates(&mut draft, draws);
+        // Subscriptions have no stacked rate, because a proration may lose its parts.
+        maybe(&mut draft["lines"][0], "tax", 0.1, draws, |_| {
+            json!("stacked")
+        });
         self.add_amounts(&mut draft, draws);
 
         match draws.range(0, 10) {

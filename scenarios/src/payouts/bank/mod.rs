@@ -58,8 +58,6 @@ pub(super) struct Bank {
     pub files: BTreeMap<String, Bytes>,
     /// The payment files that were reported as lost, and must arrive again.
     pub lost: BTreeSet<String>,
-    /// Whether it often reports the rejection of a transfer that it pays.
-    pub is_erratic: bool,
     /// The responses that have not been delivered.
     pub outgoing: Vec<Message>,
     transfers: BTreeMap<AttemptId, Transfer>,

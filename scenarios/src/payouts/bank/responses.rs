@@ -195,8 +195,7 @@ impl Bank {
         for id in pending.iter().copied() {
             // The operator has resolved such an attempt as failed by mistake.
             let must_pay = model[id].reports.has_ended_locally;
-            let (low, high) = if self.is_erratic { (28, 50) } else { (0, 100) };
-            match draws.range(low, high) {
+            match draws.range(0, 100) {
                 0..8 => continue,
                 8..36 if !must_pay => {
                     self.reject(model, draws, id);
@@ -213,6 +212,25 @@ impl Bank {
         }
         self.pay(model, &paid);
         self.confirm(model, draws, file, &paid);
+    }
+
+    /// Pays a pending transfer. Returns a report that it was rejected, and one that it was settled.
+    pub fn pay_but_reject(
+        &mut self,
+        model: &Model,
+        draws: &mut Draws,
+        id: AttemptId,
+    ) -> Option<[Message; 2]> {
+        let is_pending = self.with_state(State::Pending).contains(&id);
+        if !is_pending || model.rail(id).scheme.is_ach() || model[id].reports.has_ended_locally {
+            return None;
+        }
+        self.pay(model, &[id]);
+        let reports = [
+            ("RJCT", News::Rejected(Some("MS03"))),
+            ("ACSC", News::Settled),
+        ];
+        Some(reports.map(|(status, news)| transfer_status(model, draws, id, status, news)))
     }
 
     fn reject(&mut self, model: &Model, draws: &mut Draws, id: AttemptId) {

@@ -4,6 +4,7 @@
 mod audits;
 mod bank_steps;
 mod candidates;
+mod follow;
 mod lists;
 mod orders;
 mod payouts;
@@ -104,22 +105,6 @@ const STEPS: [(Step, usize, f64); 33] = [
     (Step::Statement, 4, 0.85),
     (Step::Deliver, 5, 1.0),
     (Step::Audit, 5, 1.0),
-];
-
-/// The steps that follow a payout after it was sent.
-const FOLLOW_UPS: [Step; 12] = [
-    Step::Process,
-    Step::Process,
-    Step::Deliver,
-    Step::Retry,
-    Step::Retry,
-    Step::Approve,
-    Step::SendNow,
-    Step::Resolve,
-    Step::Resolve,
-    Step::Surprise,
-    Step::ChangeFile,
-    Step::Statement,
 ];
 
 pub(super) struct Workload {
@@ -240,24 +225,6 @@ impl Workload {
             Step::Deliver => self.deliver_late().await,
             Step::Audit => self.audit_one().await,
         }
-    }
-
-    /// Orders a payout and takes it through several steps, while the bank contradicts itself. Random steps rarely lead
-    /// one payout that far.
-    async fn follow(&mut self) -> Checked {
-        self.create_new().await?;
-        self.followed = self.model.payouts.len().checked_sub(1);
-        self.bank.is_erratic = true;
-        let follow_ups = [(); 7].map(|()| *self.draws.pick(&FOLLOW_UPS));
-        for step in [Step::Approve, Step::SendNow, Step::Process]
-            .into_iter()
-            .chain(follow_ups)
-        {
-            self.sync().await?;
-            Box::pin(self.perform(step)).await?;
-        }
-        (self.followed, self.bank.is_erratic) = (None, false);
-        Ok(())
     }
 
     /// Lets everything that is in flight arrive, and then checks the whole state.

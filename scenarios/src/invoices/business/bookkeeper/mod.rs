@@ -1,6 +1,7 @@
 //! The company's bookkeeper, who bills, pays, imports statements and audits the books.
 
 mod stripe;
+mod upgrade;
 
 use super::{
     bank::{Account, Format, IBAN, Transfer},
@@ -66,6 +67,8 @@ pub struct Bookkeeper {
     days: RangeInclusive<Day>,
     /// The days that no statement with balances has covered.
     missing: BTreeSet<Day>,
+    /// Whether payouts may have booked the first day by themselves, on the day of the import.
+    has_old_entries: bool,
     /// The credits that the bank may still reverse.
     reversible: Vec<Transfer>,
 }
@@ -94,6 +97,7 @@ impl Bookkeeper {
             invoices: Vec::new(),
             days: first..=first - 1,
             missing: BTreeSet::new(),
+            has_old_entries: false,
             reversible: Vec::new(),
         }
     }
@@ -124,6 +128,7 @@ impl Bookkeeper {
             .await?;
         self.write(Method::PATCH, "/payouts/rails/sepa-instant", json!({}))
             .await?;
+        self.work_before_upgrade().await?;
         // This waits for the end of a rolling upgrade, after which the bank book exists.
         self.write(Method::PATCH, "/bank/accounts/main", json!({}))
             .await?;
@@ -168,6 +173,7 @@ impl Bookkeeper {
         loop {
             match self.api.send(&call).await? {
                 Ok(body) => return Ok(body),
+                Err(problem) if problem.detail.contains("has not been written yet") => {}
                 // Payouts reject a node whose clock is ahead of the leader's.
                 Err(problem) if problem.detail.contains("this node's clock reads") => {
                     self.api.switch_node()
@@ -191,12 +197,18 @@ impl Bookkeeper {
             .await
     }
 
-    async fn next_day(&mut self) -> Check {
+    fn begin_day(&mut self) -> Day {
         let day = self.days.end() + 1;
         self.days = *self.days.start()..=day;
         self.missing.insert(day);
+        day
+    }
+
+    async fn next_day(&mut self) -> Check {
+        let day = self.begin_day();
         for _ in 0..self.draws.range(1, 4) {
-            self.issue(day).await?;
+            let total = *self.draws.pick(&PRICES);
+            self.issue(day, total).await?;
         }
         if self.world.now() < self.world.horizon() && self.draws.chance(0.4) {
             self.pay_supplier(day).await?;
@@ -223,9 +235,8 @@ impl Bookkeeper {
         Ok(())
     }
 
-    async fn issue(&mut self, day: Day) -> Check {
+    async fn issue(&mut self, day: Day, total: i64) -> Check {
         let customer = self.draws.range(0, CUSTOMERS.len() as u64) as usize;
-        let total = *self.draws.pick(&PRICES);
         let draft = json!({
             "id": format!("order-{}", self.invoices.len()), "customer": format!("c{customer}"), "issue_date": date(day),
             "lines": [{"name": "Work", "price": decimal(total, 2)}], "prices_include_tax": true, "finalize": true,
@@ -329,6 +340,12 @@ impl Bookkeeper {
 
         match self.api.send(&call).await? {
             Err(_) if is_truncated => self.world.mark("truncated-file-rejected"),
+            Err(problem)
+                if self.has_old_entries && problem.detail.contains("before the upgrade") =>
+            {
+                let first = *self.days.start();
+                return Box::pin(self.import(Format::Statement, first..=first)).await;
+            }
             Ok(_) if !is_truncated => {
                 let has_balances = matches!(format, Format::Statement | Format::Mt940);
                 self.missing
@@ -410,7 +427,13 @@ impl Bookkeeper {
             .0
             .first()
             .map_or(*self.days.end(), |transfer| transfer.day);
-        for day in first..=*self.days.end() {
+        let last = *self.days.end();
+        let days = if self.has_old_entries {
+            last + 100..=last + 100
+        } else {
+            first..=last
+        };
+        for day in days {
             let report = self
                 .get(&format!(
                     "/ledger/trial-balance?ledger=978&date={}",
