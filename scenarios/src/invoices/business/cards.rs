@@ -50,7 +50,7 @@ impl Payment {
         TOTAL - self.refunded - self.disputed
     }
 
-    /// Returns the settlement currency, and what the payment has added to Stripe's balance in it.
+    /// Returns the settlement currency, and the amount that the payment has added to Stripe's balance in it.
     pub fn balance(&self) -> (&'static str, i64) {
         let fees: i64 = self.fees.iter().sum();
         if self.is_converted {

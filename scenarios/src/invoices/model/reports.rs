@@ -18,7 +18,7 @@ const AGES: [(&str, i64); 5] = [
     ("days_over_90", i64::MAX),
 ];
 
-/// What one invoice adds to the receivables.
+/// One invoice's share of the receivables.
 struct Balance<'a> {
     invoice: &'a Invoice,
     days_overdue: i64,

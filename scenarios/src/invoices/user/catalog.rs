@@ -248,9 +248,8 @@ impl User {
 
     pub(super) async fn edit_catalog(&mut self, draws: &mut Draws) -> Check {
         if !self.model.seller()["tax_currency"].is_null() && draws.chance(0.3) {
-            return self
-                .set_exchange_rate(*draws.pick(&CURRENCIES[1..]), draws)
-                .await;
+            let currency = *draws.pick(&CURRENCIES[1..]);
+            return self.set_exchange_rate(currency, draws).await;
         }
         let (collection, id) = match draws.range(0, 12) {
             0..4 => ("customers", *draws.pick(&CUSTOMERS)),

@@ -13,7 +13,7 @@ use crate::invoices::{
 };
 use holdfast_sim::draw::Draws;
 use http::Method;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 /// The formats of e-invoices that follow a profile of EN 16931.
 pub const PROFILES: [&str; 3] = ["xrechnung", "xrechnung-cii", "peppol"];

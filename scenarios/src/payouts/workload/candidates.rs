@@ -86,7 +86,6 @@ impl Workload {
 
     fn awaits_debit(&self, id: AttemptId, account: &str) -> bool {
         let attempt = &self.model[id];
-        // The model has already applied the statement, so it cannot tell whether another line has debited the attempt.
         self.model.rail(id).account.id == account && attempt.status.is_at_bank()
     }
 }

@@ -111,7 +111,7 @@ impl Workload {
             3 => format!("Flat {number:03}"),
             4 => "RF18539007547034".to_owned(),
             5 => "x".repeat(*self.draws.pick(&[80, 81, 140])),
-            6..10 if payee.iban_country() == Some("BE") => (*self
+            7..11 if payee.iban_country() == Some("BE") => (*self
                 .draws
                 .pick(&[BELGIAN_REFERENCE[0], "+++090/9337/55494+++"]))
             .to_owned(),

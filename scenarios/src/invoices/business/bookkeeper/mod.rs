@@ -428,6 +428,7 @@ impl Bookkeeper {
             .first()
             .map_or(*self.days.end(), |transfer| transfer.day);
         let last = *self.days.end();
+        // Old entries are dated on the day of their import, so only a later day has all of them.
         let days = if self.has_old_entries {
             last + 100..=last + 100
         } else {
