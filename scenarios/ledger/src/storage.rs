@@ -129,7 +129,7 @@ impl World {
             .as_ref()
             .is_some_and(|books| books.damage().is_some());
         let has_disk_faults = self.profile.sync_error > 0.0
-            || self.rates.io_error > 0.0
+            || self.machine.disk.counts().errors > 0
             || self.machine.disk.power_failed();
         self.exit();
         if has_disk_faults {
