@@ -288,17 +288,17 @@ fn expected_ach_fields(model: &Model, id: AttemptId) -> Value {
     let delivery = model[id].delivery.as_ref().expect("it is in a file");
     let payee = delivery.payee;
     json!({
-           "payer": [payer.routing, COMPANY_ID, payer.name.to_uppercase(), COMPANY_ID],
-           "class": if payee.is_company { "CCD" } else { "PPD" },
-           "description": rail.description,
-    "offsets": Vec::from_iter(rail.is_balanced.then(|| json!(["27", payer.routing, payer.account, true]))),
-           "is_same_day": rail.scheme == Scheme::AchSameDay,
-           "date": date(delivery.date),
-           "code": if payee.is_savings { "32" } else { "22" },
-           "bank": payee.routing,
-           "account": payee.account,
-           "amount": order.amount,
-           "name": payee.name[..payee.name.len().min(22)].to_uppercase(),
-           "reference": order.reference.as_deref().unwrap_or_default().to_uppercase(),
-       })
+        "payer": [payer.routing, COMPANY_ID, payer.name.to_uppercase(), COMPANY_ID],
+        "class": if payee.is_company { "CCD" } else { "PPD" },
+        "description": rail.description,
+        "offsets": Vec::from_iter(rail.is_balanced.then(|| json!(["27", payer.routing, payer.account, true]))),
+        "is_same_day": rail.scheme == Scheme::AchSameDay,
+        "date": date(delivery.date),
+        "code": if payee.is_savings { "32" } else { "22" },
+        "bank": payee.routing,
+        "account": payee.account,
+        "amount": order.amount,
+        "name": payee.name[..payee.name.len().min(22)].to_uppercase(),
+        "reference": order.reference.as_deref().unwrap_or_default().to_uppercase(),
+    })
 }
