@@ -64,19 +64,11 @@ impl Bookkeeper {
             body: Bytes::from(file.clone()).into(),
             ..Call::new(Method::POST, path, Effect::Command)
         };
-        for is_repeated in [false, true] {
+        let mut summary = json!({"outgoing": 1, "lines": expected});
+        for _ in 0..2 {
             let reply = self.api.expect(&upload("/v1/invoices/statements")).await?;
-            let new = if is_repeated {
-                json!(0)
-            } else {
-                reply["new"].clone()
-            };
-            compare(
-                "import",
-                "a statement",
-                &json!({"new": new, "outgoing": 1, "lines": expected}),
-                &reply,
-            )?;
+            compare("import", "a statement", &summary, &reply)?;
+            summary["new"] = json!(0);
         }
         self.has_old_entries = self.draws.chance(0.5);
         if self.has_old_entries {
