@@ -8,17 +8,25 @@ use holdfast_sim::{check::Violation, full::World};
 /// The operations that record no resource. The trail is replicated state, so fixing them needs a new data version.
 const WITHOUT_RESOURCE: [&str; 1] = ["payoutsDismiss"];
 
-/// Checks the first node's trail, if it can be read. An operation of `service` whose path names a resource must have
+/// Checks the trail of the first node that can read it. An operation of `service` whose path names a resource must have
 /// recorded one, except when it was repeated.
 pub(crate) async fn check_audit_trail(world: &World, service: &str) -> Result<(), Violation> {
-    let Some(tables) = world.shared::<Cluster>().tables(0) else {
-        return Ok(());
-    };
-    let read = tables.read(Consistency::Stale, |reader| {
-        let sql = "SELECT operation FROM audit WHERE outcome = 'done' GROUP BY operation HAVING max(resource) = ''";
-        reader.all(sql, [], |row| row.get::<_, String>(0))
-    });
-    let mut anonymous = read.await.unwrap_or_default();
+    let mut anonymous = None;
+    for node in 0..world.plan().nodes {
+        let Some(tables) = world.shared::<Cluster>().tables(node) else {
+            continue;
+        };
+        let read = tables.read(Consistency::Stale, |reader| {
+            let sql = "SELECT operation FROM audit WHERE outcome = 'done' GROUP BY operation HAVING max(resource) = ''";
+            reader.all(sql, [], |row| row.get::<_, String>(0))
+        });
+        anonymous = read.await.ok();
+        if anonymous.is_some() {
+            break;
+        }
+    }
+    let unreadable = || Violation::new("audit", "no node can read the audit trail");
+    let mut anonymous = anonymous.ok_or_else(unreadable)?;
     anonymous.retain(|id| !WITHOUT_RESOURCE.contains(&id.as_str()));
 
     let services = OFFERED.iter().filter(|offered| offered.name == service);

@@ -252,6 +252,11 @@ impl SimDisk {
         self.error_after = operations;
     }
 
+    /// Returns whether the error that [`fail_after`](SimDisk::fail_after) scheduled is still to come.
+    pub(crate) fn awaits_error(&self) -> bool {
+        self.error_after.is_some()
+    }
+
     /// Returns the number of injected errors that a program must not ignore. A failed removal only leaves garbage.
     pub fn fatal_errors(&self) -> u64 {
         self.counts.errors - self.failed_removals

@@ -3,6 +3,7 @@
 //! There are no tasks, futures or threads. A [`Cluster`] holds every node's disk, clock and process and every message
 //! in flight. `Clone` copies all of it, so a run can be saved, branched and rewound.
 
+mod branches;
 mod calls;
 mod client;
 mod cluster;

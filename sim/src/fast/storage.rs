@@ -1,6 +1,7 @@
 //! Starts and stops processes, and performs their disk I/O.
 
 use super::{
+    branches::Branch,
     cluster::{Cluster, Event},
     faults::Crash,
     node::{Device, Running, Starting, take_from},
@@ -20,7 +21,7 @@ use holdfast_replica::{Mutant, Replica, Store, StoreCommand, StoreError, StoreOp
 use std::path::Path;
 
 /// The replica's data directory on its machine's disk.
-const DIRECTORY: &str = "/data";
+pub(super) const DIRECTORY: &str = "/data";
 pub(super) const LOG: &str = "/data/log";
 /// The file that holds the term and vote.
 pub(super) const HARD_STATE: &str = "/data/hard-state";
@@ -34,22 +35,17 @@ pub(super) const RESTART_NS: u64 = 500_000_000;
 const PROCESS: u64 = 1 << 63;
 /// The first entity of [`Domain::Scenario`] that places I/O errors, to which the node's number is added.
 const IO_ERRORS: u64 = 1 << 45;
+/// The same for the choice of the batches whose operations all fail in turn.
+const BRANCHES: u64 = IO_ERRORS + (1 << 32);
+/// The frequency of such batches, relative to that of batches with one error on an unreliable disk.
+const BRANCH_RATE: f64 = 0.1;
 
 impl<W: Workload> Cluster<W> {
     /// Starts a process on a machine that has none. It recovers, and joins the group once its device has finished
     /// reading.
     pub(super) fn start_node(&mut self, node: u32) {
         let now = self.now;
-        let mut settings = self.setup.settings.clone();
-        settings.raft.id = u64::from(node) + 1;
-        let options = StoreOptions {
-            segment_bytes: self.setup.segment_bytes,
-            max_entry_bytes: Replica::<W::Machine>::max_entry_bytes(&settings) as u32,
-            group: 1,
-            snapshot_chunk_bytes: self.setup.snapshot_chunk_bytes,
-            node: settings.raft.id,
-            mutant: settings.mutant,
-        };
+        let options = self.store_options(node);
         let error_after = self.draw_io_error(node, 0.4, 60);
         let machine = &mut self.nodes[node as usize];
         assert!(!machine.is_up());
@@ -140,6 +136,18 @@ impl<W: Workload> Cluster<W> {
         self.note_state(node, "recovering", 0);
     }
 
+    fn store_options(&self, node: u32) -> StoreOptions {
+        let settings = &self.setup.settings;
+        StoreOptions {
+            segment_bytes: self.setup.segment_bytes,
+            max_entry_bytes: Replica::<W::Machine>::max_entry_bytes(settings) as u32,
+            group: 1,
+            snapshot_chunk_bytes: self.setup.snapshot_chunk_bytes,
+            node: u64::from(node) + 1,
+            mutant: settings.mutant,
+        }
+    }
+
     /// Decides whether one of a node's next `operations` disk operations fails, and returns the number before it. Disks
     /// are unreliable from the plan's first sync error until the faults end.
     fn draw_io_error(&self, node: u32, probability: f64, operations: u64) -> Option<u64> {
@@ -164,8 +172,8 @@ impl<W: Workload> Cluster<W> {
             .then(|| draws.range(0, operations))
     }
 
-    /// Returns the position of an I/O error in a node's next batch. Rare commands are the most likely to get one.
-    fn draw_batch_error(&self, node: u32) -> Option<u64> {
+    /// Returns the probability of an I/O error in a node's next batch. Rare commands are the most likely to get one.
+    fn batch_error_probability(&self, node: u32) -> Option<f64> {
         let running = self.nodes[node as usize].running.as_ref()?;
         let probability = |command: &StoreCommand<W::Machine>| match command {
             StoreCommand::Persist {
@@ -178,8 +186,23 @@ impl<W: Workload> Cluster<W> {
             StoreCommand::Persist { .. } => 0.001,
             _ => 0.03,
         };
-        let highest = running.queue.iter().map(probability).reduce(f64::max)?;
-        self.draw_io_error(node, highest, 12)
+        running.queue.iter().map(probability).reduce(f64::max)
+    }
+
+    /// Copies a node's store and disk before its next batch, with the given probability.
+    fn draw_branch(&self, node: u32, probability: f64) -> Option<Branch<W::Machine>> {
+        let machine = &self.nodes[node as usize];
+        let running = machine.running.as_ref()?;
+        let entity = BRANCHES + u64::from(node);
+        let stream = draw::draw(self.setup.plan.chance(), Domain::Scenario, entity, self.now);
+        let is_chosen = Draws::new(stream, Domain::DiskFault, 0).chance(probability);
+        (is_chosen && !machine.disk.awaits_cut()).then(|| Branch {
+            disk: machine.disk.clone(),
+            store: running.store.clone(),
+            batch: running.queue.iter().cloned().collect(),
+            options: self.store_options(node),
+            template: self.setup.machine.clone(),
+        })
     }
 
     /// Starts the replica of a process that has finished recovery.
@@ -266,7 +289,9 @@ impl<W: Workload> Cluster<W> {
         if running.is_none_or(|running| running.device.is_busy || running.queue.is_empty()) {
             return;
         }
-        let error_after = self.draw_batch_error(node);
+        let probability = self.batch_error_probability(node).unwrap_or(0.0);
+        let error_after = self.draw_io_error(node, probability, 12);
+        let branch = self.draw_branch(node, probability * BRANCH_RATE);
         let machine = &mut self.nodes[node as usize];
         let running = machine.running.as_mut().expect("checked above");
         running.device.is_busy = true;
@@ -304,6 +329,11 @@ impl<W: Workload> Cluster<W> {
         if self.stored(node, written).is_none() {
             return;
         }
+        if let Some(branch) = branch {
+            let checked = branch.fail_each_operation(self.nodes[node as usize].promised);
+            self.check(checked.map_err(|violation| violation.at(node)));
+        }
+
         let seed = self.setup.plan.chance();
         let profile = &self.setup.plan.disk;
         let machine = &mut self.nodes[node as usize];
