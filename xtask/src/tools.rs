@@ -16,7 +16,7 @@ pub struct Tool {
 }
 
 /// All system programs that tests use.
-pub const TOOLS: [Tool; 15] = [
+pub const TOOLS: [Tool; 16] = [
     Tool {
         program: "age",
         package: "age",
@@ -36,6 +36,11 @@ pub const TOOLS: [Tool; 15] = [
         program: "chromium",
         package: "chromium",
         needed_for: "testing the console in a browser",
+    },
+    Tool {
+        program: "promtool",
+        package: "prometheus",
+        needed_for: "checking the metrics and the alert rules",
     },
     Tool {
         program: "hledger",

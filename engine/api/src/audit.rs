@@ -1,7 +1,8 @@
 //! Audit logging: records every requested change, whether it was applied or rejected.
 //!
 //! There are two records. The `audit` table explains the current state: each change to a table-backed service is
-//! written to it, with its actor, by the transaction that applies the change. It is replicated, identical on every
+//! written to it, with its actor, by the transaction that applies the change. Administrative changes to other services
+//! follow shortly after they succeed. It is replicated, identical on every
 //! node, stored with the state, and served at `/v1/audit`. The audit log shows the requests that one node received: the
 //! node logs every mutating request to any service, including leadership transfers and rejected requests, to the
 //! tracing target [`LogAudit::TARGET`]. Retention of that log is up to the operator.
@@ -10,7 +11,7 @@
 //! in memory; each would cost a row on every node's disk and evict other entries from the bounded table. Their durable
 //! record is the store's own history: the revisions of each key since the last compaction.
 
-use crate::{auth::Actor, time::rfc3339};
+use crate::{admin_trail::AdminTrail, auth::Actor, time::rfc3339};
 use holdfast_host::UnixTime;
 use std::{
     net::SocketAddr,
@@ -51,6 +52,7 @@ pub trait Audit: Send + Sync + 'static {
 pub struct LogAudit {
     is_silent: bool,
     records: AtomicU64,
+    admin_trail: AdminTrail,
 }
 
 impl LogAudit {
@@ -70,6 +72,20 @@ impl LogAudit {
         }
     }
 
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_admin_trail(self, admin_trail: AdminTrail) -> LogAudit {
+        LogAudit {
+            admin_trail,
+            ..self
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn admin_trail(&self) -> &AdminTrail {
+        &self.admin_trail
+    }
+
     /// Returns the number of records so far.
     pub fn records(&self) -> u64 {
         self.records.load(Ordering::Relaxed)
@@ -79,6 +95,11 @@ impl LogAudit {
 impl Audit for LogAudit {
     fn record(&self, record: &Record<'_>) {
         self.records.fetch_add(1, Ordering::Relaxed);
+        let has_succeeded = record.status.is_some_and(|status| status < 300);
+        if has_succeeded && self.admin_trail.covers(record.operation) {
+            self.admin_trail
+                .add(record.actor, record.operation, record.resource);
+        }
         if self.is_silent {
             return;
         }

@@ -13,14 +13,15 @@
 /// async fn get(context: RequestContext<'_>, request: ThingName) -> HandlerResult<Thing> { … }
 /// ```
 ///
-/// The first line has the request and reply types, the path and the handler. The entry in the route table follows. `show` and
-/// `fault` are optional, and override the trait's methods of these names.
+/// The first line has the request and reply types, the path and the handler. The entry in the route table follows. `header`,
+/// `show` and `fault` are optional, and override the trait's items of these names.
 #[macro_export]
 macro_rules! operations {
     ($(
         $(#[$attribute:meta])*
         $name:ident: $request:ty => $reply:ty, at $path:expr, by $handler:expr,
         $operation:expr
+        $(, header: $header:literal)?
         $(, show: $show:expr)?
         $(, fault: $fault:expr)?;
     )+) => {$(
@@ -34,6 +35,7 @@ macro_rules! operations {
 
             const PATH: &'static str = $path;
             const OPERATION: $crate::table::Operation = $operation;
+            $(const HEADER: &'static str = $header;)?
 
             $(fn show(reply: &$reply) -> String {
                 let show: fn(&$reply) -> String = $show;

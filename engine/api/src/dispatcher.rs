@@ -10,6 +10,7 @@ use crate::{
     router::method_not_allowed,
     socket,
     table::{Access, Call, Effect, Operation, Path},
+    telemetry::{SYSTEM, Served},
 };
 use holdfast_host::{BoxFuture, Moment};
 use http::{
@@ -58,6 +59,7 @@ impl Dispatcher {
         let (path, values) = found?;
         let operation = path.operation(&head.method);
         guard.operation = operation;
+        guard.service = operation.map_or(SYSTEM, |operation| service_of(operation.access));
         self.origins.check(head)?;
         let Some(operation) = operation else {
             return Err(method_not_allowed(path, &head.method));
@@ -141,6 +143,7 @@ impl Dispatcher {
             return Err(Problem::bad_request("gRPC requires HTTP/2"));
         }
         let found = self.grpc.find(head.uri.path())?;
+        guard.service = service_of(found.access);
         let identity = self.admit(found.access, guard).await?;
         let host = &self.backend.host;
         let service = match found.access {
@@ -231,8 +234,19 @@ impl Handler for Dispatcher {
             && let Some(handler) = self.grpc.handler(request.uri().path())
         {
             return Box::pin(async move {
+                let host = &self.backend.host;
+                let started_at = host.now();
+                let (uri, context) = (request.uri().clone(), trace_context(request.headers()));
                 let result = self.forward(handler, request, remote).await;
-                result.unwrap_or_else(|problem| grpc::refused(&problem))
+                let response = result.unwrap_or_else(|problem| grpc::refused(&problem));
+                // Only the etcd API has such handlers.
+                let served = Served {
+                    path: uri.path(),
+                    headers: Some(&context),
+                    ..Served::new("kv", "etcd", effective_status(&response), started_at)
+                };
+                self.backend.metrics.telemetry().record(host, &served);
+                response
             });
         }
         Box::pin(async move {
@@ -254,6 +268,7 @@ impl Handler for Dispatcher {
                 started_at: host.now(),
                 request: self.request_ids.name(&head.headers),
                 operation: None,
+                service: SYSTEM,
                 actor: Actor::Anonymous,
                 rate_status: None,
                 status: None,
@@ -305,6 +320,10 @@ impl Handler for Dispatcher {
             self.origins.allow(&head, headers);
             let took = host.now().since(guard.started_at);
             self.backend.metrics.answered(label, status, took);
+            self.backend
+                .metrics
+                .telemetry()
+                .record(host, &guard.served(label, &response));
             response
         })
     }
@@ -347,9 +366,58 @@ struct AuditGuard<'a> {
     started_at: Moment,
     request: HeaderValue,
     operation: Option<&'static Operation>,
+    service: &'static str,
     actor: Actor,
     rate_status: Option<Standing>,
     status: Option<u16>,
+}
+
+impl AuditGuard<'_> {
+    /// Describes the request. `route` names it if no operation does.
+    fn served(&self, route: &'static str, response: &Response<ReplyBody>) -> Served<'_> {
+        let length = self.head.headers.get(header::CONTENT_LENGTH);
+        // Only a request that succeeded has sent all that it announced.
+        let length = length.filter(|_| response.status().is_success());
+        Served {
+            service: self.service,
+            operation: self.operation.map_or(route, |operation| operation.id),
+            status: effective_status(response),
+            started_at: self.started_at,
+            request_bytes: length
+                .and_then(|length| length.to_str().ok()?.parse().ok())
+                .unwrap_or(0),
+            response_bytes: response.body().size_hint().exact().unwrap_or(0),
+            path: self.head.uri.path(),
+            request_id: self.request.to_str().expect("request ids are ASCII"),
+            headers: Some(&self.head.headers),
+        }
+    }
+}
+
+/// Returns the service that a scope belongs to.
+fn service_of(access: Access) -> &'static str {
+    match access {
+        Access::Scope(Scope::ADMIN | Scope::STATUS_READ) | Access::Open | Access::Probe => SYSTEM,
+        Access::Scope(scope) => scope.area(),
+    }
+}
+
+/// Returns the HTTP status, or the class of a gRPC error that is known when the response begins.
+fn effective_status(response: &Response<ReplyBody>) -> u16 {
+    use tonic::Code::{DataLoss, DeadlineExceeded, Internal, Ok, Unavailable, Unknown};
+    let code = response.headers().get("grpc-status");
+    match code.map(|code| tonic::Code::from_bytes(code.as_bytes())) {
+        None | Some(Ok) => response.status().as_u16(),
+        Some(DataLoss | DeadlineExceeded | Internal | Unavailable | Unknown) => 500,
+        Some(_) => 400,
+    }
+}
+
+/// Copies the trace context of a request. This allocates nothing if it has none.
+fn trace_context(headers: &HeaderMap) -> HeaderMap {
+    const NAME: HeaderName = HeaderName::from_static("traceparent");
+    let values = headers.get_all(NAME).iter();
+    values.map(|value| (NAME, value.clone())).collect()
 }
 
 impl Drop for AuditGuard<'_> {

@@ -60,6 +60,18 @@ impl LateGroup {
         with_retries(host, attempt).await.map(Some).map_err(unread)
     }
 
+    /// Runs `call` on this node's replica, if it is running. This needs no quorum and never waits for the group to start.
+    pub async fn peek<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(DiskAccess<'_>) -> T + Send + 'static,
+    ) -> Option<T> {
+        self.group
+            .begun()?
+            .call(Consistency::Stale.into(), call)
+            .await
+            .ok()
+    }
+
     /// Reads the tables of a table-backed group. Returns the default value if the group does not exist yet.
     pub async fn read_tables<T: Default + Send + 'static>(
         &self,

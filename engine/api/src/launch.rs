@@ -45,6 +45,9 @@ pub struct Manifest {
     pub grpc_descriptors: &'static [u8],
     /// Present if it accepts writes without a quorum. Verifies the checksums of its journal, given that directory.
     pub journal: Option<VerifyJournal>,
+    /// The ids or gRPC paths of its administrative operations, which the node adds to the audit table. Changes to the shared
+    /// tables are always there.
+    pub admin_operations: &'static [&'static str],
 }
 
 /// See [`Manifest::journal`].
@@ -66,6 +69,7 @@ impl Manifest {
             request_tasks: &[],
             grpc_descriptors: &[],
             journal: None,
+            admin_operations: &[],
         }
     }
 }

@@ -6,6 +6,8 @@
 //! 9457), lists are [paginated](page), an [`Idempotency-Key`](idempotency) identifies a retry, an
 //! [entity tag](conditional) identifies a version, and [`Scope`]s control access.
 
+#[doc(hidden)]
+pub mod admin_trail;
 mod allowed_hosts;
 pub mod audit;
 pub mod auth;
@@ -50,6 +52,8 @@ pub mod show;
 mod socket;
 mod streams;
 pub mod table;
+#[doc(hidden)]
+pub mod telemetry;
 pub mod time;
 mod tls;
 pub mod typed;

@@ -2,6 +2,7 @@
 
 pub use holdfast_replica::Latencies;
 
+use crate::telemetry::Telemetry;
 use std::{
     collections::BTreeMap,
     fmt::Write,
@@ -18,6 +19,7 @@ pub struct Metrics {
     /// Requests by route and status.
     requests: Mutex<BTreeMap<(&'static str, u16), u64>>,
     latencies: Mutex<BTreeMap<&'static str, std::sync::Arc<Latencies>>>,
+    telemetry: Telemetry,
     /// Commands proposed to the replica.
     pub proposals: AtomicU64,
     /// Commands with an unknown outcome.
@@ -27,6 +29,19 @@ pub struct Metrics {
 }
 
 impl Metrics {
+    #[doc(hidden)]
+    pub fn with_telemetry(telemetry: Telemetry) -> Metrics {
+        Metrics {
+            telemetry,
+            ..Metrics::default()
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn telemetry(&self) -> &Telemetry {
+        &self.telemetry
+    }
+
     /// Records a completed request.
     pub fn answered(&self, route: &'static str, status: u16, took: Duration) {
         *self

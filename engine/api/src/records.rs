@@ -2,6 +2,7 @@
 
 use crate::{
     Answer, HandlerResult, Problem, ProblemKind as P, RequestContext, Scope, Typed, Value,
+    admin_trail::AdminEntries,
     backend::READ,
     operations,
     page::{ListRequest, Position},
@@ -37,6 +38,7 @@ pub static SERVICE: Service = Service {
             operations: &[Revive::OPERATION],
         },
     ],
+    tables: Some(|services, _| services.with(AdminEntries)),
     ..Service::BARE
 };
 

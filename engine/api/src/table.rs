@@ -49,7 +49,8 @@ pub struct Service {
     pub tables: Option<fn(Services, &Planted) -> Services>,
     /// Starts the service on a node. Needed if it has shared state, background tasks or gRPC methods.
     pub begin: Option<fn(Begin<'_>)>,
-    /// The script of its console page, if it has one: `export function page(main, leaving, rest, api)`.
+    /// The script of its console page, if it has one: `export function page(main, signal, route)`. Its first line may name
+    /// its place in the navigation, such as `// Data > SQL`.
     pub page: Option<&'static str>,
 }
 
@@ -206,6 +207,16 @@ pub struct Types {
     pub fault: fn(&Value) -> Option<String>,
     /// Its CLI command: `engine <service> <verb>`.
     pub verb: Option<Verb>,
+}
+
+impl Types {
+    /// The argument for which `show` returns the header. No response is a bare boolean, and this struct cannot gain a field.
+    pub(crate) const HEADER: bool = true;
+
+    /// Returns the operation's [`Typed::HEADER`](crate::Typed::HEADER).
+    pub fn header(&self) -> String {
+        (self.show)(&Value::Bool(Self::HEADER))
+    }
 }
 
 /// An operation's name and flags on the command line.

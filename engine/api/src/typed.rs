@@ -39,6 +39,10 @@ pub trait Typed: Sized + 'static {
     /// Its entry in the route table.
     const OPERATION: Operation;
 
+    /// The column names of a list that [`show`](Typed::show) prints, separated like its cells: by tabs or by two spaces. Empty
+    /// for other responses.
+    const HEADER: &'static str = "";
+
     /// Formats the response for the command line.
     fn show(reply: &Self::Reply) -> String {
         show::text(&serde_json::to_value(reply).expect("a reply encodes"))
@@ -354,6 +358,7 @@ const fn types_of<T: Typed>() -> Types {
         request: |generator| T::Request::json_schema(generator),
         check: |request| read_members::<T::Request>(request.clone()).map(drop),
         show: |reply| match T::Reply::deserialize(reply) {
+            _ if *reply == Types::HEADER => T::HEADER.to_owned(),
             Ok(reply) => T::show(&reply),
             // The response is from a newer node and has more fields.
             Err(_) => show::text(reply),

@@ -3,7 +3,10 @@ use crate::os::{service::give_to_owner, write_secret};
 use clap::{Args, Subcommand};
 use holdfast_client::{
     Client, ClientError,
-    wire::cluster::{ClusterReply, MemberRequest},
+    wire::{
+        cluster::{ClusterReply, MemberRequest},
+        overview::Overview,
+    },
 };
 use holdfast_host::{Host, tokio_host::make_files_private};
 use rand_chacha::rand_core::RngCore;
@@ -22,7 +25,7 @@ const QUIET: Duration = Duration::from_secs(2);
 /// Show and change cluster membership
 #[derive(Debug, Subcommand)]
 pub enum Cluster {
-    /// List the members and their replication progress
+    /// List the members, their replication progress and their alarms
     Status,
     /// Add a member, or update a member's address. Start the new node with all members as --peer, including itself
     Add(Member),
@@ -117,10 +120,7 @@ async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Re
     }
     let client = connection.client(host).await?;
     let reply = match cluster {
-        Cluster::Status => {
-            let reply = ask(&client).await?;
-            return print(connection, &reply);
-        }
+        Cluster::Status => return status(&client, connection).await,
         Cluster::Add(Member { node, address }) => {
             let request = MemberRequest {
                 node,
@@ -154,6 +154,51 @@ async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Re
     Ok(())
 }
 
+async fn status(client: &Client, connection: &Connection) -> Result<(), Failure> {
+    let (endpoint, mut reply) = find_leader(client).await?;
+    // A node before data version 25 has no overview.
+    let overview = client.overview(endpoint).await.unwrap_or_default();
+    if reply.leader != Some(reply.node) {
+        add_progress(&mut reply, &overview);
+    }
+    print(connection, &reply)?;
+    if connection.json {
+        return Ok(());
+    }
+
+    for member in &overview.members {
+        for alarm in member.health.iter().flat_map(|health| &health.alarms) {
+            writeln!(
+                io::stdout(),
+                "alarm {} on node {}: {}",
+                alarm.name,
+                member.node,
+                alarm.detail
+            )?;
+        }
+    }
+    Ok(())
+}
+
+/// Completes a follower's member list with the reports of the groups' leaders.
+fn add_progress(reply: &mut ClusterReply, overview: &Overview) {
+    for member in &mut reply.members {
+        let node = member.node;
+        let replicas = || {
+            overview
+                .groups
+                .iter()
+                .flat_map(|group| &group.replicas)
+                .filter(|replica| replica.node == node)
+        };
+        let queried = overview.members.iter().find(|other| other.node == node);
+        member.behind = replicas()
+            .filter_map(|replica| replica.behind)
+            .reduce(u64::saturating_add);
+        member.answers = queried.map(|other| other.is_reachable).or(member.answers);
+    }
+}
+
 async fn hand_over(
     host: &Host,
     client: &Client,
@@ -167,7 +212,7 @@ async fn hand_over(
         // Repeat the request, because the leader aborts a transfer that takes too long.
         client.transfer_leader(node).await?;
         host.sleep(LOOK_EVERY).await;
-        if let Ok(reply) = ask(client).await
+        if let Ok((_, reply)) = find_leader(client).await
             && reply.leader == Some(node)
         {
             return print(connection, &reply);
@@ -192,14 +237,14 @@ fn write_key(host: &Host, file: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Queries the endpoints in turn and returns the leader's member list. If none is the leader, returns the first
-/// response.
-async fn ask(client: &Client) -> Result<ClusterReply, ClientError> {
+/// Queries the endpoints in turn and returns the leader's, with its member list. If none is the leader, returns the first
+/// that responds.
+async fn find_leader(client: &Client) -> Result<(&str, ClusterReply), ClientError> {
     let (mut known, mut failed) = (None, None);
     for endpoint in client.endpoints() {
         match client.cluster(endpoint).await {
-            Ok(reply) if reply.leader == Some(reply.node) => return Ok(reply),
-            Ok(reply) => known = known.or(Some(reply)),
+            Ok(reply) if reply.leader == Some(reply.node) => return Ok((endpoint, reply)),
+            Ok(reply) => known = known.or(Some((endpoint.as_str(), reply))),
             Err(error) => failed = failed.or(Some(error)),
         }
     }
@@ -231,7 +276,7 @@ async fn wait(
             tells = until;
         }
         host.sleep(LOOK_EVERY).await;
-        if let Ok(newer) = ask(client).await {
+        if let Ok((_, newer)) = find_leader(client).await {
             reply = newer;
         }
     }
@@ -247,6 +292,7 @@ fn print(connection: &Connection, reply: &ClusterReply) -> Result<(), Failure> {
     for member in &reply.members {
         let behind = member.behind.map_or("-".to_owned(), |b| b.to_string());
         let state = match (Some(member.node) == reply.leader, member.answers) {
+            (true, Some(false)) => "leader, unreachable",
             (true, _) => "leader",
             (_, Some(true)) => "reachable",
             (_, Some(false)) => "unreachable",
@@ -258,7 +304,11 @@ fn print(connection: &Connection, reply: &ClusterReply) -> Result<(), Failure> {
         );
         writeln!(out, "{}", line.trim_end())?;
     }
-    if let Some(leader) = reply.leader.filter(|leader| *leader != reply.node) {
+    let is_incomplete = reply.members.iter().any(|member| member.answers.is_none());
+    if let Some(leader) = reply
+        .leader
+        .filter(|leader| *leader != reply.node && is_incomplete)
+    {
         writeln!(
             out,
             "node {leader} is the leader: only it reports reachability and replication lag (use --endpoint)"

@@ -9,6 +9,7 @@ pub mod os;
 pub mod progress;
 pub mod restore;
 pub mod status;
+pub mod table;
 pub mod upload;
 pub mod verify;
 

@@ -1,6 +1,6 @@
 //! Commands derived from the operations of services: `engine <service> <verb>`.
 
-use super::{Connection, Failure, contents, finish, print_json};
+use super::{Connection, Failure, contents, finish, print_json, table::Table};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use holdfast_api::{
@@ -13,7 +13,7 @@ use holdfast_host::Host;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use std::{
-    io::{self, Read, Write},
+    io::{self, Read},
     process::ExitCode,
 };
 
@@ -493,6 +493,7 @@ impl Given {
             types,
             ..
         } = self.operation;
+        let mut table = Table::new(&types.header());
         loop {
             let asked = client.ask_at(path.template, operation, self.members.clone());
             let reply: Value = asked.await.map_err(|error| self.worded(error))?;
@@ -500,7 +501,7 @@ impl Given {
                 Some(items) if connection.json => items.iter().try_for_each(print_json),
                 _ if connection.json && reply.is_null() => print_json(&self.done()),
                 _ if connection.json => print_json(&reply),
-                _ => print(&(types.show)(&reply)),
+                _ => table.print(&(types.show)(&reply)),
             };
             // Report a failed result even if the output could not be written.
             if let Some(fault) = (types.fault)(&reply) {
@@ -536,12 +537,6 @@ impl Given {
         let last = named.max_by_key(|(name, _)| path.template.find(&***name));
         json!({done.trim_end(): last.map(|(_, value)| value)})
     }
-}
-
-fn print(text: &str) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    out.write_all(text.as_bytes())?;
-    out.flush()
 }
 
 #[cfg(test)]

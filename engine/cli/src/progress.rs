@@ -1,7 +1,21 @@
 //! Progress output for long-running commands.
 
 use holdfast_host::{Host, Moment};
+use indicatif::{ProgressBar, ProgressStyle};
 use std::{fmt::Display, time::Duration};
+
+/// Awaits work whose progress is unknown. A terminal shows `message` and the elapsed time meanwhile.
+pub async fn with_spinner<T>(message: String, work: impl Future<Output = T>) -> T {
+    let style =
+        ProgressStyle::with_template("{spinner} {msg} ({elapsed})").expect("the template is valid");
+    let spinner = ProgressBar::new_spinner()
+        .with_style(style)
+        .with_message(message);
+    spinner.enable_steady_tick(Duration::from_millis(200));
+    let result = work.await;
+    spinner.finish_and_clear();
+    result
+}
 
 /// A progress reporter that prints to standard error at most once per interval.
 pub struct Progress {

@@ -9,6 +9,7 @@ use crate::os::{
     service::{give_to_owner, keep_private},
     without_parents,
 };
+use crate::progress::with_spinner;
 use clap::Args;
 use holdfast_cluster::{
     Catalog,
@@ -98,6 +99,7 @@ impl Restore {
             None => check_with(disk, &file, &keys),
             Some(target) => restore(disk, (&file, &keys), target, catalog),
         });
+        let done = with_spinner(format!("reading {name}"), done);
         let head = done.await.map_err(|error| {
             Failure::Incomplete(match error {
                 BackupError::Write { .. } => format!("{error}. Fix the problem and restore again"),

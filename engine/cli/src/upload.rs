@@ -1,7 +1,7 @@
 //! Sends a file as the body of a request.
 
 use super::{Connection, Failure};
-use crate::os::files::read_input;
+use crate::{os::files::read_input, progress::with_spinner};
 use bytes::Bytes;
 use holdfast_api::{client::decode, percent_encode};
 use holdfast_client::{Call, Effect};
@@ -29,7 +29,8 @@ pub async fn upload<T: DeserializeOwned>(
     parameters: &[(&str, Option<&str>)],
 ) -> Result<T, Failure> {
     let bytes = read_input(file, MAX_FILE_BYTES).map_err(|error| about(file, error))?;
-    post(host, connection, (bytes, None), path, parameters).await
+    let posted = post(host, connection, (bytes, None), path, parameters);
+    with_spinner(format!("importing {}", file.display()), posted).await
 }
 
 /// Like `upload`, for bytes with an optional media type.

@@ -1,5 +1,6 @@
 use super::{Connection, Failure, finish, print_json};
 use crate::os::without_parents;
+use crate::progress::with_spinner;
 use clap::Args;
 use holdfast_cluster::{Catalog, verify::verify};
 use holdfast_host::Host;
@@ -34,9 +35,8 @@ impl Verify {
         catalog: &'static Catalog,
     ) -> Result<(), Failure> {
         let data = without_parents(&self.data)?;
-        let report = host
-            .blocking(move |disk| verify(disk, &data, catalog))
-            .await;
+        let report = host.blocking(move |disk| verify(disk, &data, catalog));
+        let report = with_spinner(format!("verifying {}", self.data.display()), report).await;
         let report = report.map_err(|error| Failure::Invalid(error.to_string()))?;
 
         for file in &report.unverified {

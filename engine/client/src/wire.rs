@@ -22,6 +22,6 @@ pub use holdfast_api::{Consistency, Value};
 #[cfg(feature = "dht")]
 pub use holdfast_blobs_server::wire as blobs;
 pub use holdfast_cluster::wire::{
-    Alarm, GroupReply, NodeStatus, StatusReply, TaskReply, TransferRequest, cluster,
+    Alarm, GroupReply, NodeStatus, StatusReply, TaskReply, TransferRequest, cluster, overview,
 };
 pub use holdfast_kv::api::types::*;

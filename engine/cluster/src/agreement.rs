@@ -4,7 +4,7 @@
 //! before, or if it joined a cluster that does. That ends when no member has `[auth]` any more. A node that never had it
 //! stays open, so authentication can be enabled node by node.
 
-use crate::{config::Config, replica::VERSION_TIMEOUT, wire::Alarm};
+use crate::{config::Config, maintenance::Summary, replica::VERSION_TIMEOUT, wire::Alarm};
 use futures_util::future::join_all;
 use holdfast_api::budget::Budgets;
 use holdfast_host::{Disk, OpenMode, write_durably};
@@ -39,6 +39,8 @@ struct Report {
     cluster: u64,
     settings: Settings,
     is_disk_full: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    summary: Option<Summary>,
 }
 
 impl Report {
@@ -81,6 +83,7 @@ impl Agreement {
             cluster: config.cluster.identity(),
             settings,
             is_disk_full: false,
+            summary: None,
         };
         let (data, has_auth) = (config.node.data.clone(), own.has_auth());
         let was_required = replica.host().blocking(move |disk| has_marker(disk, &data));
@@ -96,7 +99,7 @@ impl Agreement {
             is_new: is_new.into(),
         }));
 
-        agreement.publish();
+        agreement.publish(None);
         if has_auth {
             agreement.require_keys(true).await?;
         } else if was_required || is_new {
@@ -116,9 +119,10 @@ impl Agreement {
     }
 
     /// Makes this node's current report available to the other members.
-    pub(crate) fn publish(&self) {
+    pub(crate) fn publish(&self, summary: Option<Summary>) {
         let replica = &self.0.replica;
         let mut own = lock(&self.0.own);
+        own.summary = summary;
         own.is_disk_full = Budgets::of(replica.host()).disk.is_full();
         replica.set_report(serde_json::to_vec(&*own).expect("a report encodes"));
     }
@@ -128,7 +132,8 @@ impl Agreement {
         self.0.requires_keys.load(Relaxed) && !lock(&self.0.own).has_auth()
     }
 
-    pub(crate) async fn run(&self) {
+    /// Polls the members, and passes their summaries and this node's to `sample` at the regular interval.
+    pub(crate) async fn run(&self, sample: impl Fn(u64, BTreeMap<u64, Summary>)) {
         loop {
             let interval = if self.lacks_auth() {
                 CLOSED_POLL_INTERVAL
@@ -139,7 +144,37 @@ impl Agreement {
             if let Err(error) = self.poll().await {
                 tracing::warn!(%error, file = MARKER, "cannot update the data directory");
             }
+            if interval == POLL_INTERVAL {
+                sample(self.0.node, self.summaries());
+            }
         }
+    }
+
+    fn summaries(&self) -> BTreeMap<u64, Summary> {
+        let own = lock(&self.0.own)
+            .summary
+            .clone()
+            .map(|summary| (self.0.node, summary));
+        let reports = lock(&self.0.reports);
+        let others = reports
+            .iter()
+            .filter_map(|(peer, report)| Some((*peer, report.as_ref()?.summary.clone()?)));
+        others.chain(own).collect()
+    }
+
+    /// Returns the other members that respond now, each with its summary if it has one.
+    pub(crate) async fn query_summaries(&self) -> BTreeMap<u64, Option<Summary>> {
+        let (peers, _) = self.peers().await;
+        let reports = join_all(
+            peers
+                .iter()
+                .map(|(peer, address)| self.query(*peer, address)),
+        )
+        .await;
+        let reports = peers.into_keys().zip(reports);
+        reports
+            .filter_map(|(peer, report)| Some((peer, report?.summary)))
+            .collect()
     }
 
     /// Returns the other members' addresses, and whether the list reflects all membership changes that this node has

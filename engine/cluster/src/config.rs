@@ -7,6 +7,7 @@ mod http;
 mod peer_tls;
 mod quotas;
 mod scrub;
+mod telemetry;
 mod tls;
 
 pub use backup::BackupSection;
@@ -15,6 +16,7 @@ pub use http::HttpSection;
 pub use peer_tls::PeerTlsSection;
 pub use quotas::QuotasSection;
 pub use scrub::ScrubSection;
+pub use telemetry::TelemetrySection;
 pub use tls::TlsSection;
 
 use fnv::FnvHasher;
@@ -45,6 +47,7 @@ pub struct Config {
     pub peer_tls: PeerTlsSection,
     pub scrub: ScrubSection,
     pub backup: BackupSection,
+    pub telemetry: TelemetrySection,
     pub kv: KvSection,
     pub etcd: EtcdSection,
     pub has_auth: bool,

@@ -30,6 +30,7 @@ mod lineage;
 #[doc(hidden)]
 pub mod maintenance;
 mod mutant;
+mod process;
 mod quarantine;
 pub mod recover;
 #[doc(hidden)]

@@ -2,11 +2,14 @@
 //! hangs, verifies and repairs files, and raises alarms.
 
 mod alarms;
+mod history;
 mod integrity;
+mod overview;
 mod space;
 mod split_brain;
 
 pub(crate) use alarms::Reading;
+pub(crate) use overview::Summary;
 
 use crate::{
     Catalog, Mutant,
@@ -18,15 +21,18 @@ use crate::{
     wire::Alarm,
 };
 use alarms::SLOW_WRITE;
+use history::History;
 use holdfast_api::{
     budget::Budgets,
     lifecycle::{HealthCheck, Lifecycle},
-    metrics::Page,
+    metrics::{Metrics, Page},
+    telemetry::{Exporter, Telemetry},
 };
-use holdfast_host::{Host, Supervisor, race::both};
+use holdfast_host::{Host, Moment, Supervisor, UnixTime, race::both};
 use holdfast_kv::{Kv, api::Keeper};
 use holdfast_planted::planted;
 use holdfast_replica::{Consistency, ReplicaHandle};
+use overview::Findings;
 use split_brain::SplitBrainDetector;
 use std::{
     convert::Infallible,
@@ -84,6 +90,11 @@ pub struct Maintenance {
     can_repair_first_group: bool,
     /// The error of the scheduled backup, while it keeps failing.
     pub(crate) backup_error: watch::Sender<Option<String>>,
+    pub(crate) metrics: Arc<Metrics>,
+    started_at: Moment,
+    pub(crate) start_time: UnixTime,
+    findings: Arc<Mutex<Findings>>,
+    history: Arc<Mutex<History>>,
 }
 
 impl Maintenance {
@@ -111,7 +122,20 @@ impl Maintenance {
             scrub: config.scrub.clone(),
             can_repair_first_group: crate::repair::is_possible(config),
             backup_error: watch::Sender::default(),
+            metrics: Arc::new(Metrics::with_telemetry(telemetry(&starter.host, config))),
+            started_at: starter.host.now(),
+            start_time: starter.host.unix_time(),
+            findings: Arc::default(),
+            history: Arc::default(),
         }
+    }
+
+    pub(crate) fn findings(&self) -> MutexGuard<'_, Findings> {
+        self.findings.lock().expect("no panic under this lock")
+    }
+
+    fn history(&self) -> MutexGuard<'_, History> {
+        self.history.lock().expect("no panic under this lock")
     }
 
     /// Registers a started service for health checks and shutdown.
@@ -153,7 +177,11 @@ impl Maintenance {
             self.keeper.run().await;
         });
         let compaction = supervision::run_task(&self.host, "kv", "kv-compaction", compaction);
-        let budgets = Box::pin(both(self.watch_space(), self.agreement.run()));
+        let sample = |node, summaries| {
+            let time_ms = self.host.unix_time().as_nanos() / 1_000_000;
+            self.history().add(time_ms, node, summaries);
+        };
+        let budgets = Box::pin(both(self.watch_space(), self.agreement.run(sample)));
         let watches = both(both(self.watch(), self.watch_disk()), budgets);
         both(both(compaction, Box::pin(self.scrub())), watches).await;
         unreachable!("the maintenance loop never ends")
@@ -184,8 +212,9 @@ impl Maintenance {
                 self.credentials.renew().await;
             }
             self.split_brain.probe(&self.replica).await;
-            let mut now = self.read(None).await.alarms();
-            self.agreement.publish();
+            let reading = self.read(None).await;
+            self.agreement.publish(Some(self.summary(&reading).await));
+            let mut now = reading.alarms();
             now.retain(|alarm| !ALARMS.contains(&(&alarm.name, false)));
             // Compare other alarms by name only, because their text contains numbers that change.
             let is_in = |all: &[Alarm], one: &Alarm| {
@@ -270,4 +299,22 @@ impl Maintenance {
             conflicting_peers: self.split_brain.conflicting_peers(),
         }
     }
+}
+
+fn telemetry(host: &Host, config: &Config) -> Telemetry {
+    let section = &config.telemetry;
+    let exporter = section.otlp_endpoint.as_deref().map(|endpoint| {
+        let request = Exporter::request(endpoint).expect("the configuration was validated");
+        Exporter::new(
+            host,
+            request,
+            section.sample_percent,
+            &config.cluster.name,
+            config.node.id,
+        )
+    });
+    Telemetry::new(
+        Some(section.slow_request).filter(|limit| !limit.is_zero()),
+        exporter,
+    )
 }

@@ -1,6 +1,7 @@
 //! The JSON types of a node's status.
 
 pub mod cluster;
+pub mod overview;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};

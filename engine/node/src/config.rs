@@ -16,7 +16,7 @@ pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, parse_grant};
 pub use holdfast_cluster::config::explain;
 pub use holdfast_cluster::config::{
     BackupSection, ClusterSection, ConfigError, HttpSection, LimitsSection, NodeSection,
-    PeerTlsSection, QuotasSection, RaftSection, ScrubSection, TlsSection,
+    PeerTlsSection, QuotasSection, RaftSection, ScrubSection, TelemetrySection, TlsSection,
 };
 pub use jwt::JwtSection;
 pub use services::*;
@@ -62,6 +62,7 @@ impl NodeConfig {
             peer_tls: self.peer_tls.clone(),
             scrub: self.scrub.clone(),
             backup: self.backup.clone(),
+            telemetry: self.telemetry.clone(),
             kv: self.kv,
             etcd: self.etcd.clone(),
             has_auth: self.auth.is_on(),
@@ -109,6 +110,7 @@ impl NodeConfig {
         })
         .or_else(|| self.scrub.validation_error())
         .or_else(|| self.backup.validation_error())
+        .or_else(|| self.telemetry.validation_error())
         .or_else(|| self.tls.validation_error())
         .or_else(|| self.peer_tls.validation_error())
         .or_else(|| base.check_times())

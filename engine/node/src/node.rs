@@ -134,14 +134,14 @@ impl Node {
     }
 
     /// Runs background maintenance: compacts old key versions, monitors the quota, expires leases, reloads renewed
-    /// certificates, logs alarms, scrubs and repairs files, takes scheduled backups, and transfers leadership when the
-    /// disk hangs. The future never completes. For a
-    /// long-running node, run it concurrently with the node and drop it before shutdown.
+    /// certificates, logs alarms, scrubs and repairs files, takes scheduled backups, records administrative changes,
+    /// exports spans, and transfers leadership when the disk hangs. The future never completes. For a long-running node,
+    /// run it concurrently with the node and drop it before shutdown.
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
         let (maintenance, etcd) = (self.parts.api.maintenance.clone(), self.etcd());
-        let (tables, backups) = (
+        let (tables, background) = (
             self.tables().clone(),
-            holdfast_cluster::api::scheduled_backups(&self.parts.api.dispatcher.parts),
+            holdfast_cluster::api::background_work(&self.parts.api.dispatcher.parts),
         );
         Box::pin(async move {
             let host = maintenance.host.clone();
@@ -149,7 +149,7 @@ impl Node {
             let fence = Box::pin(maintenance.fence_old_versions(&tables, &etcd));
             both(
                 both(Box::pin(maintenance.clone().run()), leases),
-                both(fence, backups),
+                both(fence, background),
             )
             .await;
             unreachable!("the maintenance never ends")

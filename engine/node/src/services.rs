@@ -34,7 +34,7 @@ services! {
     holdfast_columns::MANIFEST => "columns",
     holdfast_search::MANIFEST => "search",
     holdfast_crawl::MANIFEST => "crawl",
-    Manifest::new(&records::SERVICE),
+    Manifest { aliases: &["admin"], ..Manifest::new(&records::SERVICE) },
     holdfast_cluster::api::MANIFEST,
 }
 
@@ -93,6 +93,20 @@ mod tests {
         let paths = OFFERED.iter().flat_map(|service| service.paths);
         let operations: usize = paths.map(|path| path.operations.len()).sum();
         assert_eq!(described, operations);
+    }
+
+    #[test]
+    fn every_administrative_operation_exists() {
+        for manifest in MANIFESTS {
+            let operations = manifest
+                .service
+                .all_paths()
+                .flat_map(|path| path.operations);
+            let ids: Vec<&str> = operations.map(|operation| operation.id).collect();
+            for id in manifest.admin_operations {
+                assert!(id.starts_with('/') || ids.contains(id), "{id}");
+            }
+        }
     }
 
     #[test]

@@ -154,6 +154,7 @@ pub fn pack(
         "node.toml",
         "README.md",
         "UPGRADE.md",
+        "alerts.yml",
         "dashboard.json",
     ] {
         install(&deploy.join(file), &directory.join(file), 0o644)?;
@@ -196,6 +197,7 @@ fn debian(
         ("node.toml", "etc/holdfast/node.toml"),
         ("README.md", "usr/share/doc/holdfast/README.md"),
         ("UPGRADE.md", "usr/share/doc/holdfast/UPGRADE.md"),
+        ("alerts.yml", "usr/share/doc/holdfast/alerts.yml"),
         ("dashboard.json", "usr/share/doc/holdfast/dashboard.json"),
         ("../../LICENSE", "usr/share/doc/holdfast/copyright"),
         ("debian/conffiles", "DEBIAN/conffiles"),

@@ -73,7 +73,7 @@ pub fn linters(root: &Path) -> Result<Vec<Linter>, XtaskError> {
         (
             "tsc",
             TSC,
-            "--noEmit --allowJs --checkJs --strict --target es2022 --module preserve",
+            "--noEmit --allowJs --checkJs --strict --target es2023 --module preserve",
             without_tests(&javascript),
         ),
         (

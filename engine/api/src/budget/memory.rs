@@ -87,6 +87,15 @@ impl MemoryBudget {
         self.0.services().values().map(|share| share.bytes).sum()
     }
 
+    /// Returns the reserved bytes of each service that has used the pool.
+    pub fn reserved_by_service(&self) -> Vec<(&'static str, u64)> {
+        let services = self.0.services();
+        services
+            .iter()
+            .map(|(service, share)| (*service, share.bytes))
+            .collect()
+    }
+
     /// Returns the number of requests that were rejected for lack of memory.
     pub fn rejections(&self) -> u64 {
         self.0.rejections.load(Relaxed)

@@ -159,6 +159,7 @@ impl State {
         }
         let requested = self.replica.transfer_leader(request.to);
         requested.map_err(super::to_problem)?;
+        self.audit(&call, &format!("node {}", request.to));
         let mut response = json_reply(&request);
         // The transfer is asynchronous: the status shows whether it succeeded.
         *response.status_mut() = StatusCode::ACCEPTED;

@@ -59,7 +59,10 @@ impl Backups {
                 Ok(backup) => {
                     let _ = result_sender.send(Ok(()));
                     match backup.send(&chunks).await {
-                        Ok(bytes) => tracing::info!(%actor, bytes, "backup sent"),
+                        Ok(bytes) => {
+                            node.findings().last_backup = Some(node.host.unix_time());
+                            tracing::info!(%actor, bytes, "backup sent");
+                        }
                         Err(error) => {
                             tracing::warn!(%actor, %error, "backup interrupted");
                             let _ = chunks.send(Err(BrokenOff)).await;
@@ -87,6 +90,7 @@ impl State {
         let source = || call.parts.get().cloned().ok_or_else(blobs_disabled);
         let blobs = blobs.then(source).transpose()?;
         let body = self.backups.start(call.actor, consistency, blobs).await?;
+        self.audit(&call, &format!("node {}", self.about.node));
         let mut response = Response::new(ReplyBody::Fallible(body));
         let headers = response.headers_mut();
         headers.insert(

@@ -18,6 +18,15 @@ impl State {
         Ok(json_reply(&self.cluster_reply(&status).await))
     }
 
+    pub(super) async fn overview(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+        Query::parse(call.head.uri.query())?.finish()?;
+        let status = self.replica.status().await.map_err(to_problem)?;
+        let overview =
+            self.maintenance
+                .overview(&self.about.cluster, status.id, reply(&status).members);
+        Ok(json_reply(&overview.await))
+    }
+
     pub(super) async fn add_member(
         &self,
         mut call: Call<'_>,
@@ -50,15 +59,18 @@ impl State {
                 return Err(Problem::new(ProblemKind::WrongStatus, detail));
             }
         }
-        self.change_membership(match replaces {
+        let replaced = replaces.map_or(String::new(), |old| format!(", replacing node {old}"));
+        let resource = format!("node {node} at {address}{replaced}");
+        let command = match replaces {
             Some(old) => GroupCommand::Replace {
                 old,
                 new: node,
                 address,
             },
             None => GroupCommand::Add { node, address },
-        })
-        .await
+        };
+        self.change_membership(command, || self.audit(&call, &resource))
+            .await
     }
 
     pub(super) async fn remove_member(
@@ -72,12 +84,15 @@ impl State {
             .and_then(|n| n.parse().ok());
         let node =
             number.ok_or_else(|| Problem::bad_request("invalid node ID: expected a number"))?;
-        self.change_membership(GroupCommand::Remove { node }).await
+        let audit = || self.audit(&call, &format!("node {node}"));
+        self.change_membership(GroupCommand::Remove { node }, audit)
+            .await
     }
 
     async fn change_membership(
         &self,
         command: GroupCommand,
+        on_accepted: impl FnOnce(),
     ) -> Result<Response<ReplyBody>, Problem> {
         let until = self.host.now().saturating_add(CONTACT_TIMEOUT);
         let outcome = loop {
@@ -105,6 +120,7 @@ impl State {
             };
             Problem::new(kind, format!("node {node}: {why}"))
         })?;
+        on_accepted();
         let status = self.replica.status().await.map_err(to_problem)?;
         let mut response = json_reply(&self.cluster_reply(&status).await);
         // The change is accepted and proceeds in steps, even across leader changes.

@@ -1,4 +1,4 @@
-//! The web console. Its forms are generated from the OpenAPI document.
+//! Serves the web console: the shell in `src/console`, and each service's own page.
 
 use super::state;
 use bytes::Bytes;
@@ -7,26 +7,39 @@ use holdfast_api::{
     table::{Access, Effect, Head, Operation, Path, Reply, Run, Service},
 };
 use http::{HeaderValue, Method, Response, header};
+use serde_json::{Value, json};
+
+macro_rules! files {
+    ($($name:literal,)+) => {
+        &[$(($name, include_str!(concat!("../console/", $name)))),+]
+    };
+}
 
 const PAGE: &str = include_str!("../console/index.html");
 /// The console's files. Services provide their own pages, such as `flags.js`, which `pages.js` lists.
-const FILES: &[(&str, &str)] = &[
-    ("again.js", include_str!("../console/again.js")),
-    ("api.js", include_str!("../console/api.js")),
-    ("cluster.js", include_str!("../console/cluster.js")),
-    ("console.css", include_str!("../console/console.css")),
-    ("forms.js", include_str!("../console/forms.js")),
-    ("main.js", include_str!("../console/main.js")),
-    ("schema.js", include_str!("../console/schema.js")),
-    ("show.js", include_str!("../console/show.js")),
-    ("text.js", include_str!("../console/text.js")),
+const FILES: &[(&str, &str)] = files![
+    "audit.js",
+    "chart.js",
+    "console.css",
+    "explorer.js",
+    "format.js",
+    "forms.js",
+    "http.js",
+    "main.js",
+    "overview.js",
+    "schema.js",
+    "show.js",
+    "text.js",
+    "ui.js",
 ];
+/// The path by which a service's page imports the shell's modules in the source tree, where `tsc` checks it.
+const SHELL_IN_SOURCE: &str = "\"../../../cluster/src/console/";
 /// The response to `/` for non-browser clients: an index of API paths. Riak clients discover their paths here.
 const INDEX: &str = r#"{"openapi":"/openapi.json","riak_kv_wm_buckets":"/buckets","riak_kv_wm_bucket_type":"/types","riak_kv_wm_counter":"/buckets","riak_kv_wm_ping":"/ping","riak_kv_wm_stats":"/stats"}"#;
-/// The console's Content-Security-Policy: scripts and styles come only from the node.
+/// The console's Content-Security-Policy: scripts and styles come only from the node, and no string is parsed as HTML.
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; \
-     form-action 'none'; frame-ancestors 'none'",
+     form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
 );
 
 /// The console's routes.
@@ -92,21 +105,25 @@ fn find_file(services: &[&Service], name: &str) -> Option<Bytes> {
     if name == "pages.js" {
         return Some(pages(services).into());
     }
-    let own = FILES.iter().find(|(known, _)| *known == name);
-    let text = own.map(|(_, text)| *text).or_else(|| {
-        let service = name.strip_suffix(".js")?;
-        services.iter().find(|known| known.name == service)?.page
-    });
-    text.map(Bytes::from)
+    if let Some((_, text)) = FILES.iter().find(|(known, _)| *known == name) {
+        return Some(Bytes::from(*text));
+    }
+    let name = name.strip_suffix(".js")?;
+    let page = services.iter().find(|service| service.name == name)?.page?;
+    Some(page.replace(SHELL_IN_SOURCE, "\"./").into())
 }
 
-/// Generates the script that imports the services' own pages.
+/// Generates the script that lists the services' pages. The first line of a page names its group and title.
 fn pages(services: &[&Service]) -> String {
-    let paged = services.iter().filter(|service| service.page.is_some());
-    let names: Vec<&str> = paged.map(|service| service.name).collect();
-    let import = |name: &&str| format!("import {{ page as {name} }} from \"./{name}.js\";\n");
-    let imports: String = names.iter().map(import).collect();
-    format!("{imports}export const OWN = {{ {} }};\n", names.join(", "))
+    let pages = services.iter().filter_map(|service| {
+        let first_line = service.page?.lines().next().unwrap_or_default();
+        let place = first_line
+            .strip_prefix("// ")
+            .and_then(|place| place.split_once(" > "));
+        let (group, title) = place.unwrap_or(("Other", service.name));
+        Some(json!({"name": service.name, "group": group, "title": title}))
+    });
+    format!("export const PAGES = {};\n", Value::from_iter(pages))
 }
 
 fn file(kind: &'static str, text: impl Into<Bytes>) -> Response<ReplyBody> {

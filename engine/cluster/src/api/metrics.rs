@@ -4,10 +4,15 @@ use super::{
     Problem, State,
     admin::{ROLES, text_reply},
 };
-use crate::maintenance::{ALARMS, Reading};
+use crate::{
+    maintenance::{ALARMS, Reading},
+    process,
+};
 use holdfast_api::{
     ReplyBody,
+    budget::Budgets,
     metrics::{Kind, Page},
+    telemetry::SYSTEM,
 };
 use holdfast_host::Supervisor;
 use holdfast_kv::Kv;
@@ -19,6 +24,8 @@ impl State {
     pub(super) async fn metrics_page(&self) -> Result<Response<ReplyBody>, Problem> {
         let mut page = Page::new();
         self.backend.metrics.write(&mut page);
+        self.write_services(&mut page);
+        self.write_process(&mut page).await;
         self.write_connections(&mut page);
         page.gauge(
             "holdfast_failed",
@@ -53,6 +60,54 @@ impl State {
             page.into_text(),
             "text/plain; version=0.0.4; charset=utf-8",
         ))
+    }
+
+    fn write_services(&self, page: &mut Page) {
+        let areas = self.backend.scopes.iter().map(|scope| scope.area());
+        let services = areas.filter(|area| !matches!(*area, "admin" | "status"));
+        let services: Vec<_> = services.chain([SYSTEM]).collect();
+        self.backend.metrics.telemetry().write(page, &services);
+
+        let help = "Memory that a service's requests in flight have reserved.";
+        page.family("holdfast_service_request_memory_bytes", Kind::Gauge, help);
+        for (service, bytes) in Budgets::of(&self.host).memory.reserved_by_service() {
+            let service = if service.is_empty() { SYSTEM } else { service };
+            page.sample(&[("service", service)], bytes as f64);
+        }
+        let help = "Size of a service's files and log. `tables` stands for the services that share the tables.";
+        page.family("holdfast_service_disk_bytes", Kind::Gauge, help);
+        for (service, bytes) in &self.maintenance.findings().disk_bytes {
+            page.sample(&[("service", service)], *bytes as f64);
+        }
+    }
+
+    async fn write_process(&self, page: &mut Page) {
+        process::write_metrics(&self.host, page).await;
+        let findings = self.maintenance.findings();
+        let times = [
+            (
+                "process_start_time_seconds",
+                "Start of the node, in seconds since the Unix epoch.",
+                Some(self.maintenance.start_time),
+            ),
+            (
+                "holdfast_last_backup_timestamp_seconds",
+                "Time of this node's last backup; 0 if it knows of none.",
+                findings.last_backup,
+            ),
+            (
+                "holdfast_last_scrub_timestamp_seconds",
+                "End of this node's last complete scrub; 0 before the first.",
+                findings.last_scrub,
+            ),
+        ];
+        for (name, help, time) in times {
+            page.gauge(
+                name,
+                help,
+                time.map_or(0, |time| time.as_nanos() / 1_000_000_000) as f64,
+            );
+        }
     }
 
     fn write_connections(&self, page: &mut Page) {
@@ -101,7 +156,7 @@ impl State {
             let is_raised = alarms.iter().any(|alarm| alarm.name == name);
             page.sample(&[("name", &name)], f64::from(u8::from(is_raised)));
         }
-        let memory = &holdfast_api::budget::Budgets::of(&self.host).memory;
+        let memory = &Budgets::of(&self.host).memory;
         page.gauge(
             "holdfast_request_memory_bytes",
             "Memory that requests in flight have reserved from the pool.",

@@ -23,13 +23,14 @@ use health::Readiness;
 use holdfast_api::{
     Backend, Begin, Dispatcher, Limits, Listeners, Parts, Planted, Problem, ProblemKind,
     ServerStats,
+    admin_trail::AdminTrail,
     audit::LogAudit,
     auth::Authenticator,
     backend::to_problem,
     call::{json_reply, json_response},
     table::{Call, scopes},
 };
-use holdfast_host::{BoxFuture, Host};
+use holdfast_host::{BoxFuture, Host, race::both};
 use holdfast_kv::{
     Kv,
     api::{KvApi, KvLimits},
@@ -104,11 +105,8 @@ pub fn start(
             progress: limits.watch_progress,
         },
         listeners,
-        metrics: Arc::default(),
-        audit_log: match config.logs_audit {
-            true => LogAudit::logging(),
-            false => LogAudit::counting(),
-        },
+        metrics: maintenance.metrics.clone(),
+        audit_log: audit_log(config, maintenance),
         failed: replica.failed(),
     });
     let mut parts = Parts::default();
@@ -162,13 +160,38 @@ pub fn start(
     }
 }
 
-/// Takes the scheduled backups. The future ends at once if there are none.
-pub fn scheduled_backups(parts: &Parts) -> BoxFuture<'static, ()> {
+fn audit_log(config: &Config, maintenance: &Maintenance) -> LogAudit {
+    let log = if config.logs_audit {
+        LogAudit::logging()
+    } else {
+        LogAudit::counting()
+    };
+    let manifests = maintenance.catalog.manifests.iter();
+    let operations = manifests.flat_map(|manifest| manifest.admin_operations);
+    log.with_admin_trail(AdminTrail::new(operations.copied().collect()))
+}
+
+impl State {
+    /// Adds a successful request to the audit table. `resource` says what it concerned, which its path may not.
+    fn audit(&self, call: &Call<'_>, resource: &str) {
+        let trail = self.backend.audit_log.admin_trail();
+        trail.add(call.actor, call.operation.id, resource);
+    }
+}
+
+/// Takes the scheduled backups, adds administrative changes to the audit table, and exports spans.
+pub fn background_work(parts: &Parts) -> BoxFuture<'static, ()> {
     let state: &State = parts.get().expect("`start` inserts the node's state");
     let (backups, section) = (state.backups.clone(), state.schedule.clone());
+    let backend = state.backend.clone();
     Box::pin(async move {
         let report = |error| drop(backups.node.backup_error.send_replace(error));
-        crate::backup::schedule::run(&backups, &section, report).await;
+        let backups = crate::backup::schedule::run(&backups, &section, report);
+        let trail = backend
+            .audit_log
+            .admin_trail()
+            .run(&backend.host, &backend.tables);
+        both(backups, both(trail, backend.metrics.telemetry().export())).await;
     })
 }
 

@@ -6,6 +6,7 @@ use crate::{
     wire::{
         NodeStatus, TransferRequest,
         cluster::{ClusterReply, MemberRequest},
+        overview::Overview,
     },
 };
 use holdfast_api::{
@@ -51,6 +52,12 @@ pub static SERVICE: Service = Service {
             label: "cluster",
             parameters: &[],
             operations: &[CLUSTER],
+        },
+        Path {
+            template: "/v1/cluster/overview",
+            label: "overview",
+            parameters: &[],
+            operations: &[OVERVIEW],
         },
         Path {
             template: "/v1/cluster/members",
@@ -154,6 +161,16 @@ const CLUSTER: Operation = Operation {
     ),
     refusals: &[REPLICA_ERRORS],
     run: |call| Box::pin(state(&call).cluster(call)),
+};
+
+const OVERVIEW: Operation = Operation {
+    id: "clusterOverview",
+    summary: "Show the health, replication lag and recent load of all members",
+    reply: Reply::json::<Overview>(
+        "The overview. Any member can provide it, also without a quorum.",
+    ),
+    run: |call| Box::pin(state(&call).overview(call)),
+    ..CLUSTER
 };
 
 /// The response to an accepted membership change, which proceeds asynchronously.

@@ -73,7 +73,12 @@ async fn take_if_due(
     let ages = existing
         .iter()
         .filter_map(|(time, _)| now.as_nanos().checked_sub(time.as_nanos()));
-    let age = ages.min().map(Duration::from_nanos);
+    let age = ages.min();
+    if let Some(age) = age {
+        let newest = UnixTime::from_nanos(now.as_nanos() - age);
+        backups.node.findings().last_backup.get_or_insert(newest);
+    }
+    let age = age.map(Duration::from_nanos);
     if let Some(age) = age.filter(|age| *age < section.interval) {
         return Ok(section.interval - age);
     }

@@ -1,6 +1,6 @@
 // Every operation of the OpenAPI document as a form.
 
-import { ask, query } from "./api.js";
+import { query, request as ask } from "./http.js";
 import { example, readable, resolved } from "./schema.js";
 import { fault, following, make, prose, show, told } from "./show.js";
 

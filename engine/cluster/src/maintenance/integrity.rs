@@ -41,9 +41,11 @@ impl Maintenance {
             self.host
                 .sleep(std::mem::replace(&mut delay, settings.interval))
                 .await;
+            let mut is_complete = true;
             for (name, group) in self.all_groups() {
                 // A group that has stopped is reported elsewhere.
                 let Ok(bytes) = group.scrub(settings.bytes_per_second).await else {
+                    is_complete = false;
                     continue;
                 };
                 tracing::debug!(group = name, bytes, "scrub finished");
@@ -52,6 +54,9 @@ impl Maintenance {
                     // The next pass tries again.
                     let _ = group.compare().await;
                 }
+            }
+            if is_complete {
+                self.findings().last_scrub = Some(self.host.unix_time());
             }
         }
     }

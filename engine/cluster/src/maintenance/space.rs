@@ -1,11 +1,21 @@
-//! Measures the services that have a quota, and frees the unused pages of databases when space is short.
+//! Measures the services' files, and frees the unused pages of databases when space is short.
 
 use super::Maintenance;
-use crate::{budgets::size_of, folder::TABLES, wire::Alarm};
-use holdfast_api::budget::{Budgets, DiskBudget};
+use crate::{
+    budgets::size_of,
+    folder::{TABLES, replica_of},
+    wire::Alarm,
+};
+use holdfast_api::{
+    budget::{Budgets, DiskBudget, SHARED_TABLES},
+    launch::JOURNALS,
+};
 use holdfast_replica::{Consistency, DiskAccess};
 use holdfast_tables::Tables;
-use std::{any::Any, path::PathBuf};
+use std::{any::Any, collections::BTreeMap, path::PathBuf};
+
+/// The number of polls between two measurements of all services. Those with a quota are measured at each.
+const POLLS_PER_SURVEY: u64 = 5;
 
 impl Maintenance {
     fn disk_budget(&self) -> &DiskBudget {
@@ -21,7 +31,7 @@ impl Maintenance {
             .filter_map(|manifest| manifest.group);
         match groups.find(|group| group.name == service) {
             Some(group) => self.data.join("groups").join(group.name).join(group.files),
-            None if service == holdfast_api::budget::SHARED_TABLES => self.data.join(TABLES),
+            None if service == SHARED_TABLES => self.data.join(TABLES),
             // This build does not have the service.
             None => self.data.join("groups").join(service),
         }
@@ -29,7 +39,11 @@ impl Maintenance {
 
     pub(super) async fn watch_space(&self) {
         let budget = self.disk_budget();
-        loop {
+        for poll in 0u64.. {
+            if poll.is_multiple_of(POLLS_PER_SURVEY) {
+                let sizes = self.measure_services().await;
+                self.findings().disk_bytes = sizes;
+            }
             if budget.is_full() || !self.quota_alarms().is_empty() {
                 self.shrink_databases().await;
             }
@@ -40,6 +54,33 @@ impl Maintenance {
             }
             self.host.sleep(super::POLL_INTERVAL).await;
         }
+    }
+
+    /// Returns the size of each service that has files, including its log and snapshots.
+    async fn measure_services(&self) -> BTreeMap<String, u64> {
+        let mut paths = vec![
+            ("kv", replica_of(&self.data)),
+            (SHARED_TABLES, self.data.join(TABLES)),
+            (SHARED_TABLES, self.data.join(format!("{TABLES}-wal"))),
+        ];
+        for manifest in self.catalog.manifests {
+            let name = manifest.service.name;
+            paths.push(match (manifest.group, manifest.journal) {
+                (Some(group), _) => (name, self.data.join("groups").join(group.name)),
+                (None, Some(_)) => (name, self.data.join(JOURNALS).join(name)),
+                (None, None) => (name, self.data.join(name)),
+            });
+        }
+
+        let sizes = self.host.blocking(move |disk| {
+            let mut sizes = BTreeMap::new();
+            for (service, path) in paths {
+                *sizes.entry(service.to_owned()).or_default() += size_of(disk, &path);
+            }
+            sizes.retain(|_, bytes| *bytes > 0);
+            sizes
+        });
+        sizes.await
     }
 
     async fn shrink_databases(&self) {

@@ -12,9 +12,13 @@ pub mod process;
 pub mod serve;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
-use holdfast_cli::{Connection, operations, os};
+use holdfast_cli::{Connection, Failure, finish, operations, os};
 use holdfast_node::{CATALOG, OFFERED};
-use std::{ffi::OsString, process::ExitCode};
+use std::{
+    ffi::OsString,
+    io::{self, Write},
+    process::ExitCode,
+};
 
 /// Holdfast: replicated services for back ends, in one program.
 ///
@@ -42,6 +46,11 @@ pub enum Command {
     Backup(holdfast_cli::backup::Backup),
     Restore(holdfast_cli::restore::Restore),
     Verify(holdfast_cli::verify::Verify),
+    /// Print a shell's completion script, for example with `source <(engine completions bash)`
+    Completions {
+        /// The shell
+        shell: clap_complete::Shell,
+    },
     /// Show and change cluster membership
     #[command(subcommand)]
     Cluster(holdfast_cli::cluster::Cluster),
@@ -139,6 +148,15 @@ impl Command {
             }
             Command::Verify(verify) => {
                 os::run(|host| holdfast_cli::verify::run(host, verify, connection, &CATALOG))
+            }
+            Command::Completions { .. } if connection.is_given() => {
+                conflict("`completions` prints a script and does not contact a node")
+            }
+            Command::Completions { shell } => {
+                let mut command = operations::with_operations(Arguments::command(), OFFERED);
+                let mut script = Vec::new();
+                clap_complete::generate(shell, &mut command, "engine", &mut script);
+                finish(io::stdout().write_all(&script).map_err(Failure::Io))
             }
             Command::Cluster(cluster) => match cluster.conflict(&connection) {
                 Some(message) => conflict(message),

@@ -39,7 +39,7 @@ use crate::bridges::*;
 use holdfast_api::launch::Launcher;
 use holdfast_cluster::config::{
     BackupSection, ClusterSection, HttpSection, LimitsSection, NodeSection, PeerTlsSection,
-    QuotasSection, RaftSection, ScrubSection, TlsSection,
+    QuotasSection, RaftSection, ScrubSection, TelemetrySection, TlsSection,
 };
 use serde::Deserialize;
 use std::path::PathBuf;
@@ -87,6 +87,8 @@ sections! {
     jwt: JwtSection,
     /// `[audit]`: the audit log.
     audit: AuditSection,
+    /// `[telemetry]`: the slow-request log and traces.
+    telemetry: TelemetrySection,
     /// `[scrub]`: background verification and repair of the data.
     scrub: ScrubSection,
     /// `[backup]`: scheduled backups.

@@ -65,6 +65,7 @@ const DEFINITION: Service = Service {
             ])
     }),
     begin: Some(keys::Keys::begin),
+    page: Some(include_str!("console.js")),
     ..Service::BARE
 };
 
@@ -100,7 +101,8 @@ operations! {
     Keys: ListRequest => KeysReply, at "/v1/clocks/keys", by list_keys,
         Operation::read::<Self>("clocksKeys", READS, "List keys", "A page of keys.")
             .refusing(&[&[P::InvalidCursor], READ])
-            .verb("keys", &[]);
+            .verb("keys", &[]),
+        header: "KEY";
 
     /// Reads the values of a key.
     Get: GetRequest => KeyReply, at "/v1/clocks/keys/{+key}", by get,

@@ -110,6 +110,10 @@ impl Deref for Columns {
     }
 }
 
+fn tables_of(machine: &mut dyn Any) -> &mut Tables {
+    machine.downcast_mut().expect("the group keeps tables")
+}
+
 /// Converts a problem from the node into an SQL error.
 pub(crate) fn error_of(problem: Problem) -> Error {
     let kind = match problem.kind {
@@ -221,19 +225,21 @@ impl Columns {
         // A rejected call has not run and is retried, so the closure must survive it.
         let work = Arc::new(Mutex::new(Some(work)));
         let done = self.group.call(self.host(), consistency, move |access| {
-            let (machine, work): (&mut dyn Any, _) = (
-                access.machine,
-                work.lock().expect("no panic under this lock").take(),
-            );
-            machine
-                .downcast_mut::<Tables>()
-                .expect("the group keeps tables")
-                .work(access.disk, work.expect("it runs once"))
+            let work = work.lock().expect("no panic under this lock").take();
+            tables_of(access.machine).work(access.disk, work.expect("it runs once"))
         });
         done.await
             .map_err(error_of)?
             .transpose()
             .map_err(|error| ErrorKind::Storage.because(error.0))
+    }
+
+    /// Returns the tables of this node's replica, if it is running.
+    pub(crate) async fn local_catalog(&self) -> Option<Catalog> {
+        let read = self.group.peek(|access| {
+            tables_of(access.machine).work(access.disk, |store, _| Ok(store.catalog().clone()))
+        });
+        read.await?.ok()
     }
 
     /// Returns a snapshot of the tables. Unless the read is stale, it includes every previously acknowledged

@@ -3,6 +3,7 @@
 use crate::{
     Columns, ColumnsOptions, ColumnsSection, OwnTable, Tables,
     api::SERVICE,
+    catalog::user_tables,
     clickhouse,
     columnar::{DETAILS_SINCE, Sizes, StoreOptions},
     postgres,
@@ -13,7 +14,7 @@ use holdfast_api::{
         GroupSpec, LaunchError, Launcher, Manifest, NodeSettings, Setup, StartContext, StateKind,
         Step,
     },
-    lifecycle::Lifecycle,
+    lifecycle::{HealthCheck, Lifecycle},
 };
 use holdfast_host::{BoxFuture, Disk, Listener, race::both};
 use std::{net::SocketAddr, sync::Arc, time::Duration};
@@ -172,7 +173,7 @@ fn serve(columns: Columns, context: &mut StartContext) {
     }));
 }
 
-/// The running servers of the compatibility protocols.
+/// The column store, and the running servers of its compatibility protocols.
 struct Servers {
     columns: Columns,
     clickhouse: Option<Server>,
@@ -181,6 +182,31 @@ struct Servers {
 impl Lifecycle for Servers {
     fn name(&self) -> &'static str {
         GROUP.name
+    }
+
+    fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if check.metrics().is_none() {
+                return;
+            }
+            let read = self.columns.local_catalog();
+            let catalog = check.read_disk(Box::pin(read)).await.flatten();
+            if let (Some(catalog), Some(page)) = (catalog, check.metrics()) {
+                let rows: u64 = user_tables(&catalog)
+                    .map(|(_, table)| table.version().rows)
+                    .sum();
+                page.gauge(
+                    "holdfast_columns_tables",
+                    "Tables in the column store.",
+                    user_tables(&catalog).count() as f64,
+                );
+                page.gauge(
+                    "holdfast_columns_rows",
+                    "Rows in all tables of the column store.",
+                    rows as f64,
+                );
+            }
+        })
     }
 
     fn drain(&self, timeout: Duration) -> BoxFuture<'_, ()> {

@@ -16,6 +16,7 @@ pub const MANIFEST: Manifest = Manifest {
     has_alarm: true,
     aliases: &["urlfrontier"],
     grpc_descriptors: include_bytes!("../proto/urlfrontier.binpb"),
+    admin_operations: &["crawlDelete", "crawlPause", "crawlResume", "crawlStart"],
     ..Manifest::new(&SERVICE)
 };
 

@@ -130,6 +130,7 @@ operations! {
         .refusing(&[&[P::InvalidCursor], READ])
         .by(list_or_edit)
         .verb("list", &[]),
+        header: "NAME\tBYTES\tCHANGED",
         show: show_list;
 
     /// Reads a document. With a WebSocket upgrade, serves a Yjs client instead.

@@ -1,69 +1,160 @@
-// Documents, and a text that everybody edits who has it open.
+// Data > Documents
 
-import { key, query, read } from "./api.js";
-import { fault, following, make, table } from "./show.js";
-import { SharedText } from "./text.js";
+import { bytes, plain, time } from "../../../cluster/src/console/format.js";
+import { apiKey, get, HttpError, path, send, withQuery } from "../../../cluster/src/console/http.js";
+import { SharedText } from "../../../cluster/src/console/text.js";
+import {
+  button, card, confirmed, dialog, empty, facts, field, formDialog, h, heading, input, link, list, loader, navigate, quiet, row, table, toast,
+} from "../../../cluster/src/console/ui.js";
 
-const COLUMNS = ["name", "bytes", "changed_at"];
-const place = (name) => `#documents/open/${encodeURIComponent(name)}`;
-const link = ({ name }) => make("a", { href: place(name) }, name);
+/**
+ * @typedef {{name: string, bytes: number, changed_at: string}} Summary
+ * @typedef {{version: string, kept_at: string, authors: string[]}} Version
+ * @typedef {{kept?: string, inserted?: string, deleted?: string}} Piece
+ */
 
-export function page(main, leaving, [kind, name]) {
-  if (kind === "open") return edit(main, leaving, name);
-  const found = make("div");
-  const wanted = make("input", { id: "document", required: true, autocomplete: "off" });
-  const open = (event) => { event.preventDefault(); location.hash = place(wanted.value) };
-  const list = async (cursor) => {
-    const asked = query({ limit: 100, ...(cursor && { cursor }) });
-    const reply = await read(`/v1/documents?${asked}`, { signal: leaving }).catch((error) => error);
-    if (reply instanceof Error) return found.replaceChildren(fault(reply));
-    found.append(table(reply.documents, COLUMNS, { name: link }), following(reply, list));
-  };
-  main.append(make("h1", {}, "Documents"),
-    make("form", { submit: open, class: "buttons" }, make("label", { for: "document" }, "Open or create"), wanted, make("button", {}, "Open")),
-    found);
-  list();
+const RECONNECT_MS = 1000;
+
+/** @type {import("../../../cluster/src/console/ui.js").Page} */
+export const page = (main, signal, [view, name]) => (view === "open" ? edit(main, signal, name) : browse(main));
+
+const create = () => {
+  const name = input({ required: true, placeholder: "team/notes" });
+  formDialog("New document", field("Name", name), "Open", () => navigate("documents", "open", name.value));
+};
+
+/** @param {HTMLElement} main */
+function browse(main) {
+  /** @type {import("../../../cluster/src/console/ui.js").Column<Summary>[]} */
+  const layout = [
+    ["Name", ({ name }) => link(name, "documents", "open", name), "wide"],
+    ["Size", (one) => bytes(one.bytes), "number"],
+    ["Changed", (one) => time(one.changed_at), "number"],
+  ];
+  const documents = list("Documents", layout, async (cursor) => {
+    const reply = await get("/v1/documents", { cursor });
+    return [reply.documents, reply.next];
+  }, () => empty("No documents yet", "Create one here, or connect a Yjs provider to `/v1/documents`."));
+
+  const actions = button("New document", create, { class: "primary" });
+  main.append(heading("Documents", { about: "Several people can edit one at the same time.", actions }), card("", documents));
 }
 
-function edit(main, leaving, name) {
+/**
+ * Returns a text area that follows the root `text` of a document.
+ * @param {AbortSignal} signal
+ * @param {string} name
+ */
+function editor(signal, name) {
   const text = new SharedText("text");
-  const state = make("p", { class: "quiet", role: "status" }, "Connecting …");
+  const state = h("p", { class: "quiet", role: "status" }, "Connecting…");
+  /** @type {WebSocket | undefined} */
   let socket;
-  const say = (message) => { if (message && socket?.readyState === WebSocket.OPEN) socket.send(message) };
-  const area = make("textarea", { id: "text", rows: 20, class: "page", disabled: true, input: () => say(text.become(area.value)) });
-  main.append(make("p", {}, make("a", { href: "#documents" }, "All documents")), make("h1", {}, name), state,
-    make("label", { for: "text" }, "Text"), area);
+  /** @param {Uint8Array | null} message */
+  const transmit = (message) => message && socket?.readyState === WebSocket.OPEN && socket.send(message);
+  const area = h("textarea", { id: "text", rows: 14, disabled: true });
+  area.addEventListener("input", () => transmit(text.become(area.value)));
 
-  /** Shows what others have written. The caret stays at its letters. */
+  // Shows the others' edits. The caret stays at its characters.
   const draw = () => {
-    const marks = [area.selectionStart, area.selectionEnd];
-    const before = area.value;
-    const now = text.toString();
+    const [before, now] = [area.value, text.toString()];
     if (now === before) return;
     let same = 0;
     while (same < before.length && before[same] === now[same]) same++;
-    const moved = marks.map((mark) => (mark <= same ? mark : Math.max(same, mark + now.length - before.length)));
+    const [start, end] = [area.selectionStart, area.selectionEnd].map((at) => (at <= same ? at : Math.max(same, at + now.length - before.length)));
     area.value = now;
-    area.setSelectionRange(...moved);
+    area.setSelectionRange(start, end);
   };
   const connect = () => {
-    if (leaving.aborted) return;
-    const scheme = location.protocol === "https:" ? "wss:" : "ws:";
-    const asked = key() ? `?${query({ key: key() })}` : "";
-    socket = new WebSocket(`${scheme}//${location.host}/v1/documents/${encodeURIComponent(name)}${asked}`);
+    if (signal.aborted) return;
+    socket = new WebSocket(location.origin.replace("http", "ws") + withQuery(path`/v1/documents/${name}`, { key: apiKey() }));
     socket.binaryType = "arraybuffer";
-    socket.onopen = () => say(text.greeting());
-    socket.onmessage = ({ data }) => {
-      say(text.hear(new Uint8Array(data)));
+    socket.addEventListener("open", () => transmit(text.greeting()));
+    socket.addEventListener("message", ({ data }) => {
+      transmit(text.hear(new Uint8Array(data)));
       draw();
       area.disabled = false;
       state.textContent = "Connected. Your edits are shared with everyone who has this document open.";
-    };
-    socket.onclose = ({ code, reason }) => {
+    });
+    socket.addEventListener("close", ({ code, reason }) => {
       state.textContent = reason || "Not connected. Your edits will be sent after reconnecting.";
-      if (code < 4400 || code > 4499) setTimeout(connect, 1000);
-    };
+      if (code < 4400 || code > 4499) setTimeout(connect, RECONNECT_MS);
+    });
   };
-  leaving.addEventListener("abort", () => socket.close());
+  signal.addEventListener("abort", () => socket?.close());
   connect();
+  return [field("Text", area), state];
+}
+
+/** @param {Piece} piece */
+const marked = ({ kept, inserted, deleted }) => kept ?? (inserted ? h("ins", {}, inserted) : h("del", {}, deleted));
+
+/**
+ * @param {string} name
+ * @param {string} from
+ */
+async function compare(name, from) {
+  /** @type {{texts: Record<string, Piece[]>, values: Record<string, {from: unknown, to: unknown}>}} */
+  const { texts, values } = await get(path`/v1/comparisons/${name}`, { from });
+  const changes = [
+    ...Object.values(texts).map((pieces) => h("pre", {}, pieces.map(marked))),
+    ...Object.entries(values).map(([root, change]) => h("pre", {}, `${root}: `, h("del", {}, plain(change.from)), " ", h("ins", {}, plain(change.to)))),
+  ];
+  dialog(`Changes since ${from}`, (close) => [changes.length ? changes : empty("No changes"), row(button("Close", close))]);
+}
+
+/**
+ * Returns `absent` for a document that has not been written yet.
+ * @param {object} absent
+ * @returns {(error: unknown) => object}
+ */
+const ifNew = (absent) => (error) => {
+  if (error instanceof HttpError && error.status === 404) return absent;
+  throw error;
+};
+
+/**
+ * @param {HTMLElement} main
+ * @param {AbortSignal} signal
+ * @param {string} name
+ */
+function edit(main, signal, name) {
+  /** @param {string} version */
+  const restore = async (version) => {
+    if (!(await confirmed(`Restore ${version}?`, "This replaces the current content for everyone.", "Restore version"))) return;
+    await send("POST", path`/v1/document-history/${name}`, { version });
+    toast("The version was restored.");
+    await history.refresh();
+  };
+  const history = loader(async () => {
+    /** @type {{versions: Version[]}} */
+    const { versions } = await get(path`/v1/document-history/${name}`).catch(ifNew({ versions: [] }));
+    if (!versions.length) return empty("No versions yet", "Save a version to compare with it or return to it later.");
+    return table("Versions", [
+      ["Version", ({ version }) => version, "wide"],
+      ["Saved", ({ kept_at }) => time(kept_at), "nowrap"],
+      ["Authors", ({ authors }) => authors.join(", ")],
+      ["", ({ version }) => row(button("Compare", () => compare(name, version)), button("Restore", () => restore(version)))],
+    ], versions);
+  });
+  const others = loader(async () => {
+    const { content: { text: _, ...roots } } = await get(path`/v1/documents/${name}`).catch(ifNew({ content: {} }));
+    const shown = Object.entries(roots).map(([root, value]) => [root, plain(value)]);
+    return shown.length > 0 && card("Other content", quiet("Only the plain text can be edited here."), facts(Object.fromEntries(shown)));
+  });
+
+  const saveVersion = () => {
+    const version = input({ required: true });
+    formDialog("Save a version", field("Version name", version), "Save", async () => {
+      await send("POST", path`/v1/versions/${name}`, { version: version.value });
+      await history.refresh();
+    });
+  };
+  const remove = async () => {
+    if (!(await confirmed(`Delete ${name}?`, "Its content and its versions are removed for everyone.", "Delete document"))) return;
+    await send("DELETE", path`/v1/documents/${name}`);
+    navigate("documents");
+  };
+  const actions = [button("Save a version", saveVersion), button("Delete", remove)];
+  main.append(heading(name, { parent: link("Documents", "documents"), actions }), card("", editor(signal, name)), others, card("History", history));
 }

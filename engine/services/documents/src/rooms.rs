@@ -253,8 +253,16 @@ impl Lifecycle for Rooms {
         SERVICE_NAME
     }
 
-    fn check<'a>(&'a self, _: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
+    fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
         self.0.cache.evict();
+        if let Some(page) = check.metrics() {
+            let help = "Documents that clients have open on this node.";
+            page.gauge(
+                "holdfast_documents_open",
+                help,
+                self.open().rooms.len() as f64,
+            );
+        }
         Box::pin(std::future::ready(()))
     }
 

@@ -1,6 +1,7 @@
 //! The client API: applies, compares and shows flag files, and evaluates flags.
 
 mod apply;
+mod browse;
 mod clients;
 mod compare;
 mod compat;
@@ -30,6 +31,7 @@ use crate::{
     usage::UsageTables,
 };
 use apply::{ApplyFile, Restore};
+use browse::{ListSets, ShowTargeting};
 use drafts::ProposeFile;
 use edit::{Create, SetPercentage};
 use holdfast_api::{Parts, Scope, launch::Manifest, table::Service, typed_paths};
@@ -50,6 +52,8 @@ const DEFINITION: Service = Service {
     about: "Feature flags in flagd format, with targeting rules and variants. Official OpenFeature clients use `/ofrep/v1`.",
     paths: typed_paths!("flags":
         List;
+        ListSets;
+        ShowTargeting;
         Show, ApplyFile;
         Compare;
         History, Restore;

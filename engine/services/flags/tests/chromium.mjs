@@ -37,13 +37,13 @@ if (key) {
   await page.waitForFunction(() => !globalThis.beta().includes(true));
   shop.close();
 } else {
-  page.on("dialog", (dialog) => dialog.accept());
   await page.goto(`${url}/#flags`);
-  await page.getByLabel("New flag").fill("banner");
+  await page.getByRole("button", { name: "New flag" }).click();
+  await page.getByLabel("Flag key").fill("banner");
   await page.getByRole("button", { name: "Create" }).click();
-  await page.getByRole("link", { name: "banner" }).click();
-  await page.getByLabel("Percentage").fill("25");
+  await page.getByLabel("Percentage", { exact: true }).fill("25");
   await page.getByRole("button", { name: "Roll out" }).click();
+  await page.getByRole("button", { name: "Change percentage" }).click();
   await page.getByText("Version 2 is active.").waitFor();
 }
 await browser.close();

@@ -15,6 +15,7 @@ pub const MANIFEST: Manifest = Manifest {
         "gnutella-give",
         "gnutella-upload",
     ],
+    admin_operations: &["gnutellaSharePath", "gnutellaUnshare"],
     ..Manifest::new(&SERVICE)
 };
 

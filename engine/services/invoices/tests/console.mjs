@@ -11,14 +11,13 @@ const page = await browser.newPage();
 page.setDefaultTimeout(60_000);
 const faults = [];
 page.on("pageerror", (error) => faults.push(error.message));
-page.on("dialog", (dialog) => dialog.accept());
 const main = page.locator("main");
 const sees = (text) => main.getByText(text).first().waitFor();
 const button = (name) => main.getByRole("button", { name, exact: true }).first();
 
 await page.goto(`http://${address}/#invoices`);
 await sees(/-0055$/);
-await button("Next page").click();
+await button("Show more").click();
 await sees("<b>Odd</b> Ltd");
 
 await page.getByPlaceholder("Number, customer or reference").fill("odd</b");
@@ -29,6 +28,7 @@ await main.getByRole("link", { name: "Draft" }).click();
 await sees("Walnut desk");
 
 await button("Send").click();
+await page.getByRole("button", { name: "Send email" }).click();
 await sees("invoice.sent");
 await sees("Reconciled with the ledger.");
 const [saved] = await Promise.all([page.waitForEvent("download"), button("PDF").click()]);

@@ -40,6 +40,7 @@ const DEFINITION: Service = Service {
         },
     ],
     tables: Some(|services, _| services.with(Keys)),
+    page: Some(include_str!("console.js")),
     ..Service::BARE
 };
 
@@ -68,6 +69,7 @@ operations! {
         )
         .refusing(&[&[P::InvalidCursor], READ])
         .verb("list", &[]),
+        header: "ID\tSCOPES\tSTATE\tNAME",
         show: |reply| reply.keys.iter().map(row).collect();
 
     /// Creates a key. The node that receives the request generates it; the log and tables store only its hash.

@@ -15,6 +15,7 @@ pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
     aliases: &["journal"],
     request_tasks: &["ledger-client"],
+    admin_operations: &["ledgerClose"],
     ..Manifest::new(&SERVICE)
 };
 
@@ -125,6 +126,7 @@ fn start(section: &LedgerSection, context: &mut StartContext) {
     let host = context.setup.host.clone();
     let members = context.cluster.members();
     let cluster = section.cluster;
+    let metrics = context.backend().metrics.clone();
     let mut listener = context.setup.resources.remove::<TigerBeetleListener>();
     context.spawn("ledger", async move {
         while let Some((books, next_expiry)) = local.start().await {
@@ -139,7 +141,7 @@ fn start(section: &LedgerSection, context: &mut StartContext) {
             match &mut listener {
                 Some(listener) => {
                     tracing::info!(clients = %listener.local_addr(), "the ledger is listening for TigerBeetle clients");
-                    local.run_until_restart(server.serve_on(listener)).await;
+                    local.run_until_restart(server.serve_on(listener, metrics.clone())).await;
                 }
                 None => local.run_until_restart(server.end_reservations()).await,
             }

@@ -5,7 +5,7 @@ use crate::{
     operation::{Operation, REGISTER, REGISTER_BYTES},
     sessions::Eviction,
 };
-use holdfast_api::budget::admit_write;
+use holdfast_api::{budget::admit_write, metrics::Metrics, telemetry::Served};
 use holdfast_host::{BoxFuture, Host, Listener, ListenerSocket, Stream};
 use holdfast_planted::planted;
 use holdfast_replica::{
@@ -56,11 +56,11 @@ pub struct TigerBeetleServer {
 impl TigerBeetleServer {
     /// Serves clients and expires reservations until the task is aborted.
     pub async fn serve(self, mut listener: Listener) {
-        self.serve_on(&mut *listener).await;
+        self.serve_on(&mut *listener, Arc::default()).await;
     }
 
     /// Like [`serve`](Self::serve), for a listener that outlives the replica.
-    pub(crate) async fn serve_on(self, listener: &mut dyn ListenerSocket) {
+    pub(crate) async fn serve_on(self, listener: &mut dyn ListenerSocket, metrics: Arc<Metrics>) {
         let expiry = self.clone();
         self.host.spawn("ledger-expiry", async move {
             expiry.end_reservations().await;
@@ -80,9 +80,9 @@ impl TigerBeetleServer {
                 tracing::warn!(%from, "too many connections to the ledger");
                 continue;
             }
-            let (server, open) = (self.clone(), open.clone());
+            let (server, open, metrics) = (self.clone(), open.clone(), metrics.clone());
             self.host.spawn("ledger-client", async move {
-                let end = server.talk(stream).await;
+                let end = server.talk(stream, &metrics).await;
                 tracing::debug!(%from, ?end, "ledger client disconnected");
                 open.fetch_sub(1, Ordering::Relaxed);
             });
@@ -90,7 +90,7 @@ impl TigerBeetleServer {
     }
 
     /// Serves one client frame by frame, until it disconnects or sends an invalid frame.
-    async fn talk(&self, mut stream: Stream) -> io::Result<()> {
+    async fn talk(&self, mut stream: Stream, metrics: &Metrics) -> io::Result<()> {
         let mut body = Vec::new();
         loop {
             let mut head = [0; HEADER_BYTES];
@@ -107,7 +107,26 @@ impl TigerBeetleServer {
             }
             let answer = match header.command() {
                 ping if ping == Command::Ping as u8 => Ok(Some(self.pong(&header))),
-                asks if asks == Command::Request as u8 => self.answer(&header, &body).await,
+                asks if asks == Command::Request as u8 => {
+                    let started_at = self.host.now();
+                    let answer = self.answer(&header, &body).await;
+                    let served = Served {
+                        request_bytes: body.len() as u64,
+                        response_bytes: answer
+                            .iter()
+                            .flatten()
+                            .map(|frame| frame.len() as u64)
+                            .sum(),
+                        ..Served::new(
+                            "ledger",
+                            "tigerbeetle",
+                            if answer.is_ok() { 200 } else { 503 },
+                            started_at,
+                        )
+                    };
+                    metrics.telemetry().record(&self.host, &served);
+                    answer
+                }
                 _ => return Ok(()),
             };
             let answer = match answer {

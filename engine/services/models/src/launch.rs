@@ -14,6 +14,18 @@ pub const MANIFEST: Manifest = Manifest {
     aliases: &["inference", "model"],
     request_tasks: &["model-shadow", "model-stream", "model-stream-request"],
     grpc_descriptors: holdfast_inference::grpc::DESCRIPTORS,
+    admin_operations: &[
+        "modelsAdd",
+        "modelsAlias",
+        "modelsCanary",
+        "modelsDelete",
+        "modelsDeploy",
+        "modelsLoad",
+        "modelsRollback",
+        "modelsSet",
+        "modelsShadow",
+        "modelsUnload",
+    ],
     ..Manifest::new(&SERVICE)
 };
 

@@ -10,7 +10,6 @@ const page = await browser.newPage();
 page.setDefaultTimeout(60_000);
 const faults = [];
 page.on("pageerror", (error) => faults.push(error.message));
-page.on("dialog", (dialog) => dialog.accept());
 const main = page.locator("main");
 const link = (name) => main.getByRole("link", { name, exact: true });
 
@@ -21,7 +20,9 @@ await page.keyboard.press("Enter");
 await link("other").waitFor({ state: "detached" });
 await main.getByText("<b>Odd</b> Ltd").waitFor();
 await link("odd").click();
+await main.getByRole("heading", { name: "odd" }).waitFor();
 await main.getByRole("button", { name: "Approve" }).click();
+await page.getByRole("button", { name: "Approve payout" }).click();
 await main.getByText("approved", { exact: true }).first().waitFor();
 
 assert.deepEqual(faults, []);

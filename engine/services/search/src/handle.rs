@@ -3,6 +3,7 @@
 use crate::{
     access::source_bytes,
     api::WRITES,
+    audit::{self, AdminChange},
     elastic::{Parameters, apply_alias_filters},
     feed::Embedder,
     machine::{encode, encode_extended, in_store},
@@ -55,7 +56,7 @@ pub struct SearchLimits {
 /// A handle to the indexes of a node.
 #[derive(Clone)]
 pub struct SearchHandle {
-    group: LateGroup,
+    pub(crate) group: LateGroup,
     pub(crate) limits: SearchLimits,
     searches: Arc<Semaphore>,
     large_commands: Arc<Semaphore>,
@@ -278,13 +279,26 @@ impl<'a> Reach<'a> {
 
     pub async fn propose(self, command: Command) -> Result<Done, SearchError> {
         self.admit(&command).await?;
-        self.propose_encoded(encode(&command)).await
+        let done = self.propose_encoded(encode(&command)).await?;
+        self.audit(audit::of_command(&command));
+        Ok(done)
     }
 
     /// Proposes an extended command. The cluster must have the [level](Self::level) for it.
     pub async fn propose_extended(self, command: ExtendedCommand) -> Result<Done, SearchError> {
         self.admit_extended(&command).await?;
-        self.propose_encoded(encode_extended(&command)).await
+        let done = self.propose_encoded(encode_extended(&command)).await?;
+        self.audit(audit::of_extended(&command));
+        Ok(done)
+    }
+
+    fn audit(self, change: Option<AdminChange>) {
+        if let (Some((operation, resource)), Some(identity)) = (change, self.identity) {
+            self.backend
+                .audit_log
+                .admin_trail()
+                .add(identity.actor, operation, &resource);
+        }
     }
 
     async fn propose_encoded(self, payload: Bytes) -> Result<Done, SearchError> {

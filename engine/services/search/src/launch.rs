@@ -85,6 +85,7 @@ fn start(section: &SearchSection, context: &mut StartContext) {
         );
 
     let host = setup.host.clone();
+    context.services.push(Arc::new(handle.clone()));
     context.add_part(handle);
     context.spawn("search", async move {
         while let Some((replica, due)) = local.start().await {

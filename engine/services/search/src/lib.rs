@@ -9,6 +9,7 @@
 
 mod access;
 pub mod api;
+mod audit;
 mod compat;
 mod config;
 mod define;
@@ -17,6 +18,7 @@ mod feed;
 mod handle;
 pub mod import;
 mod launch;
+mod lifecycle;
 mod listener;
 mod machine;
 mod maintenance;

@@ -410,6 +410,7 @@ fn answers_are_as_described() {
     judge.see("addMember", &node.post("/v1/cluster/members", member));
     judge.see("addMember", &node.post("/v1/cluster/members", member));
     judge.see("cluster", &node.get("/v1/cluster"));
+    judge.see("clusterOverview", &node.get("/v1/cluster/overview"));
     judge.see(
         "removeMember",
         &request("DELETE", "/v1/cluster/members/2", &[]),

@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-fn demo(port: u16, temporary: &Path) -> Command {
+pub fn demo(port: u16, temporary: &Path) -> Command {
     let mut command = Command::new(ENGINE);
     command.args(["demo", "--port", &port.to_string()]);
     command.env("TMPDIR", temporary).stdin(Stdio::null());
@@ -115,7 +115,7 @@ fn the_story_is_told_its_commands_work_and_nothing_is_left() {
 }
 
 /// A process that gets SIGTERM when this is dropped.
-struct Stopped(std::process::Child);
+pub struct Stopped(pub std::process::Child);
 
 impl Drop for Stopped {
     fn drop(&mut self) {

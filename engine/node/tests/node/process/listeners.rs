@@ -1,4 +1,4 @@
-//! Clients of other protocols on the client port, and browsers.
+//! Clients of other protocols on the client port.
 
 use crate::process::{
     engine::Engine,
@@ -53,30 +53,4 @@ fn the_consoles_text_ends_like_that_of_yjs() {
     let output = output.expect("Node.js runs");
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{told}");
-}
-
-#[test]
-fn the_console_is_used_in_a_browser() {
-    let Some(home) = std::env::var_os("HOLDFAST_PLAYWRIGHT") else {
-        return skip("the console: HOLDFAST_PLAYWRIGHT does not name its client");
-    };
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let mut programs = std::env::split_paths(&path).map(|folder| folder.join("chromium"));
-    let Some(chromium) = programs.find(|program| program.is_file()) else {
-        return skip("the console: Chromium is not there");
-    };
-    let folder = tempfile::tempdir().expect("a folder");
-    let printed = make(&["--scope", "*"]);
-    let key = printed.lines().next().expect("the key");
-    let engine = start(folder.path(), &printed);
-    let script = format!(
-        "{}/tests/node/process/console.mjs",
-        env!("CARGO_MANIFEST_DIR")
-    );
-    let mut node = Command::new("node");
-    node.arg(script).arg(home).args([port(&engine), key]);
-    let output = node.arg(chromium).output().expect("Node.js runs");
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{told}");
-    engine.stop();
 }

@@ -518,3 +518,28 @@ fn a_backup_that_is_restored_on_two_peers_raises_an_alarm() {
     first.out(&["kv", "put", "a", "1"]);
     place.add_second(&first, &second);
 }
+
+#[test]
+fn a_follower_reports_every_member_and_the_leaders_alarms() {
+    let nodes = Cluster::new(3);
+    let mut engines = nodes.three();
+    told(&cluster(
+        &[&engines[0]],
+        &[&["lead", "1"], &LONG[..]].concat(),
+    ));
+    engines.pop().expect("three nodes").kill();
+
+    wait_for("the follower's report", || {
+        let status = engines[1].out(&["cluster", "status"]);
+        let last_cells = |line: usize| {
+            status
+                .lines()
+                .nth(line)
+                .map(|line| Vec::from_iter(line.split_whitespace().skip(3)))
+        };
+        last_cells(1) == Some(vec!["0", "leader"])
+            && last_cells(2) == Some(vec!["0", "reachable"])
+            && last_cells(3).is_some_and(|cells| cells.ends_with(&["unreachable"]))
+            && status.contains("alarm member-down on node 1: node 3 is unreachable")
+    });
+}

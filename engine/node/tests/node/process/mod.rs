@@ -4,6 +4,7 @@ mod agreement;
 mod backup;
 mod bounds;
 mod cluster;
+mod console;
 mod curl;
 mod demo;
 mod deploy;
@@ -22,6 +23,7 @@ mod released;
 mod schemathesis;
 mod service;
 mod tasks;
+mod telemetry;
 
 // Tests of one service are in its directory. They are linked here, so that one test binary contains the node.
 #[path = "../../../../services/blobs/tests/on_node/process.rs"]

@@ -153,6 +153,7 @@ operations! {
         Operation::read::<Self>("bankAccounts", READS, "List bank accounts", "All accounts.")
             .refusing(READ_ERRORS)
             .verb("accounts", &[]),
+        header: "ID\tCURRENCY\tNUMBER",
         show: |page| columns(&page.items, &["id", "currency", "number"]);
 
     /// Creates or changes a bank account.

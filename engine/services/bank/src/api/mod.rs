@@ -30,6 +30,7 @@ const DEFINITION: Service = Service {
     about: "The bank book: statements, their matches with invoices and payouts, and the review queue. Amounts are \
      decimal strings in major units.",
     paths: &joined::<{ TYPED.len() + import::PATHS.len() }>(TYPED, import::PATHS),
+    page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
 

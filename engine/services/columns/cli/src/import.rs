@@ -7,16 +7,15 @@ use holdfast_api::{
     percent_encode,
 };
 use holdfast_cli::os::files::{read_input, regular_file};
+use holdfast_cli::progress::with_spinner;
 use holdfast_columns::{
     api::{IMPORT_PATH, ImportReply, Show, TableRequest},
     sql::{Type, parse_type},
 };
 use holdfast_host::Host;
-use indicatif::ProgressBar;
 use std::{
     io::{self, Write},
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 /// The maximum size of piped input, which is buffered in memory so that the request can be retried.
@@ -221,11 +220,8 @@ impl Import {
                 .map(|key| format!("{key}/{number}"));
             let mut call = change(host, self.target(table, is_first, &inferred), key.as_ref());
             call.body = content.clone();
-            let spinner =
-                ProgressBar::new_spinner().with_message(format!("importing {}", file.display()));
-            spinner.enable_steady_tick(Duration::from_millis(200));
-            let answer = client.send(&call).await;
-            spinner.finish_and_clear();
+            let answer =
+                with_spinner(format!("importing {}", file.display()), client.send(&call)).await;
             let answer = answer.map_err(|error| match error {
                 ClientError::Refused(problem)
                     if problem.kind == holdfast_api::ProblemKind::BadRequest =>

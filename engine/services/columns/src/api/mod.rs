@@ -64,6 +64,7 @@ const DEFINITION: Service = Service {
             operations: &[import::IMPORT],
         },
     ],
+    page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
 

@@ -80,7 +80,8 @@ operations! {
     List: ListRequest => ListReply, at "/v1/columns/tables", by list,
         Operation::read::<Self>("columnsList", READS, "List tables", "All tables.")
             .refusing(OF_READS)
-            .verb("list", &[]);
+            .verb("list", &[]),
+        header: "BYTES\tFILES\tNAME\tROWS\tVERSION";
 
     /// Describes a table.
     Show: TableRequest => TableReply, at "/v1/columns/tables/{table}", by handle_show,

@@ -8,11 +8,13 @@ use super::{
 };
 use crate::{
     answer::Answer,
+    api::problem,
     handle::error_of,
     input::Input,
     session::{Reply, Request, Session},
     spool::Spool,
 };
+use holdfast_api::telemetry::Served;
 use holdfast_columnar::sql::{
     Command, Error, ErrorKind, SessionZone, Statement,
     statement::{Control, CopyOptions},
@@ -253,12 +255,22 @@ impl Connection {
         }
         // Rows are computed as they are sent, so defer the commit: an error in them must still roll back the
         // transaction.
+        let backend = self.session.columns.backend.clone();
+        let started_at = backend.host.now();
         let work = if place == Place::Last && !request.is_streamed() {
             self.session.execute_last(&request)
         } else {
             self.session.execute(&request)
         };
-        let reply = unless_gone(&mut self.wire, work).await?;
+        let reply = unless_gone(&mut self.wire, work).await;
+        let status = match &reply {
+            Ok(_) => 200,
+            Err(Stop::Failed(error)) => problem(error.clone()).kind.status().as_u16(),
+            Err(_) => 400,
+        };
+        let served = Served::new("columns", "postgresql", status, started_at);
+        backend.metrics.telemetry().record(&backend.host, &served);
+        let reply = reply?;
         for notice in std::mem::take(&mut self.session.notices) {
             self.wire.tell(b'N', "NOTICE", "00000", &notice);
         }

@@ -372,7 +372,23 @@ impl Session {
         let began = host.now();
         let finished = transaction.draft.finish(self.key.clone(), transaction.rows);
         let changes = self.audited.map(|remote| (remote, finished.summary()));
+        let is_definition = |step: &Step| !matches!(step, Step::Insert(..) | Step::Delete(..));
+        let definitions = finished
+            .steps
+            .iter()
+            .any(is_definition)
+            .then(|| finished.summary());
         let done = self.columns.commit(finished).await;
+        if let (
+            Some(summary),
+            Ok(Done {
+                is_replayed: false, ..
+            }),
+        ) = (definitions, &done)
+        {
+            let trail = self.columns.backend.audit_log.admin_trail();
+            trail.add(self.identity.actor, "columnsDefine", &summary);
+        }
         transaction
             .uploads
             .1

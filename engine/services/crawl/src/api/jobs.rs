@@ -156,6 +156,7 @@ operations! {
         Operation::read::<Self>("crawlList", READS, "List crawl jobs", "A page of jobs.")
             .refusing(OF_READS)
             .verb("list", &[]),
+        header: "ID\tSTATUS\tURL\tPROGRESS",
         show: show_list;
 
     /// Lists the URLs that a job has visited.
@@ -168,6 +169,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("pages", &[]),
+        header: "STATUS\tOUTCOME\tURL\tDETAIL",
         show: show_pages;
 }
 

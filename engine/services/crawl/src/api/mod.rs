@@ -32,6 +32,7 @@ const DEFINITION: Service = Service {
         SitemapFile;
     ),
     foreign: sitemaps::PUBLIC,
+    page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
 

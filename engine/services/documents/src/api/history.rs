@@ -26,6 +26,7 @@ operations! {
         Operation::read::<Self>("documentsHistory", READS, "List the versions of a document with their authors", "All versions.")
             .refusing(&[&[P::NotFound], READ])
             .verb("history", &[]),
+        header: "VERSION\tSAVED\tAUTHORS",
         show: show_history;
 
     /// Returns a document to the content of a version.

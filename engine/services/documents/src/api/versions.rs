@@ -63,6 +63,7 @@ operations! {
         )
         .refusing(&[&[P::NotFound], READ])
         .verb("versions", &[]),
+        header: "VERSION\tBYTES\tSAVED",
         show: show_versions;
 
     /// Saves the current state of a document as a version.

@@ -335,6 +335,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("list", &[]),
+        header: "ID\tSTATE\tSTARTED\tSTOPPED\tSHIPPED",
         show: show_list;
 }
 

@@ -155,6 +155,7 @@ operations! {
             "The drafts.",
         )
         .verb("drafts", &[]),
+        header: "DRAFT\tSET\tBASE\tPROPOSED\tAUTHOR\tNOTE",
         show: |reply| reply.drafts.iter().map(DraftReply::line).collect();
 
     /// Shows a draft and how it would change evaluations.

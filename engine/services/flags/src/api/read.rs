@@ -55,6 +55,7 @@ operations! {
         Operation::read::<Self>("flagsList", READS, "List the flags of a set", "The flags.")
             .refusing(&[&[P::NotFound], READ])
             .verb("list", &[]),
+        header: "FLAG\tSTATE\tDEFAULT\tVARIANTS",
         show: show_list;
 
     /// Lists the versions of a set.
@@ -67,6 +68,7 @@ operations! {
         )
         .refusing(&[&[P::InvalidCursor], READ])
         .verb("history", &[]),
+        header: "VERSION\tAPPLIED\tAUTHOR\tNOTE",
         show: show_history;
 }
 

@@ -74,6 +74,7 @@ operations! {
     ShowUsage: ListFlagsRequest => FlagUsageReply, at "/v1/flags/usage", by show_usage,
         Operation::read::<Self>("flagsUsage", READS, "Count evaluations by flag and variant", "The counts.")
             .refusing(&[&[P::NotFound], READ]).verb("usage", &[]),
+        header: "FLAG\tVARIANT\tEVALUATIONS\tBULK\tLAST",
         show: |reply| show::columns(&reply.variants, &["flag", "variant", "evaluations", "bulk_evaluations", "last_evaluated_at"]);
 
     /// Lists stale flags.

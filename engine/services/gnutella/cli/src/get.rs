@@ -284,6 +284,7 @@ impl Downloads {
                 status.hash
             )
         };
-        node.print_all::<api::Downloads, _>(line).await
+        node.print_all::<api::Downloads, _>("NAME\tSTATE\tPROGRESS\tHASH\tERROR", line)
+            .await
     }
 }

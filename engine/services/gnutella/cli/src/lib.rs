@@ -11,7 +11,7 @@ use holdfast_api::{
     Typed,
     page::{ListRequest, Page},
 };
-use holdfast_cli::{Connection, Failure, finish, print_json};
+use holdfast_cli::{Connection, Failure, finish, print_json, table::Table};
 use holdfast_client::Client;
 use holdfast_host::Host;
 use serde::Serialize;
@@ -68,17 +68,26 @@ impl Node {
     }
 
     /// Prints the items of all pages of a list.
-    async fn print_all<L, T>(&self, text: fn(&T) -> String) -> Result<(), Failure>
+    async fn print_all<L, T>(&self, header: &str, text: fn(&T) -> String) -> Result<(), Failure>
     where
         L: Typed<Request = ListRequest, Reply = Page<T>>,
         T: Serialize,
     {
         let mut request = ListRequest::default();
+        let mut table = Table::new(header);
         loop {
             let page = self.client.ask::<L>(&request).await?;
-            page.items
-                .iter()
-                .try_for_each(|item| self.print(item, text))?;
+            if self.connection.json {
+                page.items.iter().try_for_each(print_json)?;
+            } else {
+                table.print(
+                    &page
+                        .items
+                        .iter()
+                        .map(|item| text(item) + "\n")
+                        .collect::<String>(),
+                )?;
+            }
             request.cursor = page.next;
             if request.cursor.is_none() {
                 return Ok(());

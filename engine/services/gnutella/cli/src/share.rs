@@ -71,7 +71,9 @@ impl Share {
                         file.index
                     )
                 };
-                return node.print_all::<Files, _>(line).await;
+                return node
+                    .print_all::<Files, _>("NAME\tSIZE\tHASH\tINDEX", line)
+                    .await;
             }
             (None, None) => {
                 let all = client.ask::<Shares>(&Nothing {}).await?.items;

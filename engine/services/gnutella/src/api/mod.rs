@@ -28,6 +28,7 @@ const DEFINITION: Service = Service {
     name: "gnutella",
     about: "This node's Gnutella service, enabled by `gnutella.listen`: file sharing, keyword search, and downloads by SHA-1.",
     paths: &joined::<{ TYPED.len() + file::PATHS.len() }>(TYPED, file::PATHS),
+    page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
 

@@ -175,6 +175,7 @@ operations! {
 
     CustomerRecords: ListRequest => Page<CustomerRecord>, at "/v1/invoices/customers", by list,
         listing::<Self>("invoicesCustomers", "List customers").verb("customers", &[]),
+        header: "ID\tNAME\tCOUNTRY\tEMAIL",
         show: |page| show::columns(&page.items, &["id", "name", "country", "email"]);
 
     SetProduct: Product => Product, at "/v1/invoices/products/{id}", by set,
@@ -188,6 +189,7 @@ operations! {
 
     Products: ListRequest => Page<Product>, at "/v1/invoices/products", by list,
         listing::<Self>("invoicesProducts", "List products").verb("products", &[]),
+        header: "ID\tNAME\tPRICES\tTAX",
         show: |page| show::columns(&page.items, &["id", "name", "prices", "tax"]);
 
     SetRateRecord: RateRecord => RateRecord, at "/v1/invoices/rates/{id}", by set,
@@ -198,6 +200,7 @@ operations! {
 
     RateRecords: ListRequest => Page<RateRecord>, at "/v1/invoices/rates", by list,
         listing::<Self>("invoicesRates", "List VAT rates").verb("rates", &[]),
+        header: "ID\tPERCENT\tCATEGORY\tCHANGES\tPARTS\tREASON",
         show: |page| show::columns(&page.items, &["id", "percent", "category", "changes", "parts", "reason"]);
 
     SetExchangeRate: ExchangeRate => ExchangeRate, at "/v1/invoices/billing/exchange-rates/{id}", by set,
@@ -208,6 +211,7 @@ operations! {
 
     ExchangeRates: ListRequest => Page<ExchangeRate>, at "/v1/invoices/billing/exchange-rates", by list,
         listing::<Self>("invoicesExchangeRates", "List exchange rates").verb("exchange-rates", &[]),
+        header: "ID\tRATE",
         show: |page| show::columns(&page.items, &["id", "rate"]);
 
     SetSeries: Series => Series, at "/v1/invoices/series/{id}", by set,
@@ -215,6 +219,7 @@ operations! {
 
     SeriesList: ListRequest => Page<Series>, at "/v1/invoices/series", by list,
         listing::<Self>("invoicesSeries", "List the configured number series").verb("series", &[]),
+        header: "ID\tPATTERN\tFIRST",
         show: |page| show::columns(&page.items, &["id", "pattern", "first"]);
 
     SetWebhook: Webhook => Webhook, at "/v1/invoices/webhooks/{id}", by set,
@@ -226,6 +231,7 @@ operations! {
 
     Webhooks: ListRequest => Page<Webhook>, at "/v1/invoices/webhooks", by list,
         listing::<Self>("invoicesWebhooks", "List webhooks").verb("webhooks", &[]),
+        header: "ID\tURL\tEVENTS",
         show: |page| show::columns(&page.items, &["id", "url", "events"]);
 }
 

@@ -49,6 +49,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("list", &[]),
+        header: "NUMBER  STATUS  ISSUED  TOTAL  CUSTOMER",
         show: |page| page.items.iter().map(show::row).collect();
 
     /// Lists the events of all invoices.
@@ -61,6 +62,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("events", &[]),
+        header: "SEQUENCE\tTIME\tTYPE\tINVOICE\tDETAIL",
         show: show_events;
 
     /// Lists unfinished tasks.

@@ -8,7 +8,9 @@ pub mod records;
 use bytes::Bytes;
 use clap::{Args, Subcommand};
 use holdfast_api::ProblemKind;
-use holdfast_cli::{Connection, Failure, finish, print_json, progress::Progress, readable};
+use holdfast_cli::{
+    Connection, Failure, finish, print_json, progress::Progress, readable, table::Table,
+};
 use holdfast_client::{
     Client, Condition, RangeQuery, WatchItem, after_prefix,
     wire::{Consistency, KeySet, KeyValue, RangeReply, WatchEvent, WatchLine},
@@ -243,17 +245,19 @@ impl List {
             keys_only: true,
             ..RangeQuery::default()
         };
+        let mut table = Table::new("KEY\tVERSION\tCHANGED");
         all_pages(&client, query, |page| {
             if connection.json {
                 return print_json(page);
             }
-            let mut out = io::stdout().lock();
-            for pair in &page.kvs {
+            let rows = page.kvs.iter().map(|pair| {
                 let key = readable(&pair.key.0);
-                let (version, changed) = (pair.version, pair.mod_revision);
-                writeln!(out, "{key}\tversion {version}\trevision {changed}")?;
-            }
-            out.flush()
+                format!(
+                    "{key}\tversion {}\trevision {}\n",
+                    pair.version, pair.mod_revision
+                )
+            });
+            table.print(&rows.collect::<String>())
         })
         .await
     }

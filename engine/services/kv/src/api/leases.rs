@@ -195,7 +195,8 @@ operations! {
     Leases: ListRequest => LeasesReply, at "/v1/kv/leases", by leases,
         Operation::read::<Self>("kvLeases", Scope::KV_READ, "List leases", "A page of leases.")
             .refusing(&[&[P::InvalidCursor, P::OutcomeUnknown], READ])
-            .verb("leases", &[]);
+            .verb("leases", &[]),
+        header: "LEASE\tTTL";
 
     /// Returns a lease's remaining time and attached keys.
     Show: LeaseRequest => LeaseDetails, at "/v1/kv/leases/{lease}", by show,

@@ -36,6 +36,25 @@ pub const MANIFEST: Manifest = Manifest {
         "etcd-watch",
         "watch",
     ],
+    admin_operations: &[
+        "/etcdserverpb.Auth/AuthEnable",
+        "/etcdserverpb.Auth/AuthDisable",
+        "/etcdserverpb.Auth/UserAdd",
+        "/etcdserverpb.Auth/UserDelete",
+        "/etcdserverpb.Auth/UserChangePassword",
+        "/etcdserverpb.Auth/UserGrantRole",
+        "/etcdserverpb.Auth/UserRevokeRole",
+        "/etcdserverpb.Auth/RoleAdd",
+        "/etcdserverpb.Auth/RoleDelete",
+        "/etcdserverpb.Auth/RoleGrantPermission",
+        "/etcdserverpb.Auth/RoleRevokePermission",
+        "/etcdserverpb.Cluster/MemberAdd",
+        "/etcdserverpb.Cluster/MemberRemove",
+        "/etcdserverpb.Cluster/MemberUpdate",
+        "/etcdserverpb.Cluster/MemberPromote",
+        "/etcdserverpb.Maintenance/MoveLeader",
+        "/etcdserverpb.Maintenance/Snapshot",
+    ],
     ..Manifest::new(&SERVICE)
 };
 

@@ -285,6 +285,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("accounts", &[]),
+        header: "ACCOUNT\tBALANCE\tLEDGER\tAMOUNT",
         show: show_accounts;
 }
 

@@ -70,6 +70,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("changes", &[]),
+        header: "TIME\tID\tDEBIT\tCREDIT\tAMOUNT\tKIND",
         show: show_changes;
 }
 

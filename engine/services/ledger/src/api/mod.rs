@@ -88,6 +88,7 @@ const DEFINITION: Service = Service {
             .with(crate::journal::Journal)
             .with(crate::journal::Batches)
     }),
+    page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
 

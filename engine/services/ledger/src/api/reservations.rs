@@ -48,6 +48,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("reservations", &[]),
+        header: "ID\tDEBIT\tCREDIT\tAMOUNT\tEXPIRES",
         show: show_reservations;
 }
 

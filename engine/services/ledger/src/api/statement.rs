@@ -123,6 +123,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("statement", &[]),
+        header: "TIME\tID\tCOUNTERPART\tCHANGE\tBALANCE\tKIND\tAMOUNT\tTOTAL\tDESCRIPTION",
         show: show_statement;
 
     /// [`StatementReport`] without the currency.

@@ -4,6 +4,7 @@ use holdfast_cli::{
     Connection, Failure, finish,
     os::{self, Output},
     print_json,
+    table::Table,
 };
 use holdfast_client::wire::links::{JobEvent, NewJobRequest};
 use holdfast_host::Host;
@@ -132,10 +133,13 @@ impl Talk {
             }
             Talk::List => {
                 let mut cursor: Option<String> = None;
+                let mut table = Table::new("ID\tSTATUS\tVERSION\tSITE\tPROGRESS\tLINKS\tBROKEN");
                 loop {
                     let page = client.links_jobs(cursor.as_deref()).await?;
-                    for job in &page.jobs {
-                        print_job(job, is_json)?;
+                    if is_json {
+                        page.jobs.iter().try_for_each(print_json)?;
+                    } else {
+                        table.print(&page.jobs.iter().map(job_row).collect::<String>())?;
                     }
                     cursor = page.next;
                     if cursor.is_none() {
@@ -230,20 +234,21 @@ fn print_job(job: &CheckJob, is_json: bool) -> io::Result<()> {
     if is_json {
         return print_json(job);
     }
-    let mut out = io::stdout().lock();
-    let done = job.targets.saturating_sub(job.pending);
-    writeln!(
-        out,
-        "{}\t{}\tversion {}\t{}\t{done} of {} targets\t{} links\t{} broken",
+    Table::new("").print(&job_row(job))
+}
+
+fn job_row(job: &CheckJob) -> String {
+    format!(
+        "{}\t{}\tversion {}\t{}\t{} of {} targets\t{} links\t{} broken\n",
         job.id,
         job.status.name(),
         job.version,
         job.target_domain,
+        job.targets.saturating_sub(job.pending),
         job.targets,
         job.total_links,
         job.broken_count
-    )?;
-    out.flush()
+    )
 }
 
 fn write_details(out: &mut impl Write, job: &CheckJob) -> io::Result<()> {

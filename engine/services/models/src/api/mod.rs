@@ -35,6 +35,7 @@ const DEFINITION: Service = Service {
     about: "Machine-learning models: versions, traffic routing and the prediction log. Inference requests are served under /v2.",
     paths: &joined::<{ upload::PATHS.len() + TYPED.len() }>(upload::PATHS, TYPED),
     foreign: oip::PATHS,
+    page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
 

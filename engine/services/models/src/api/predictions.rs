@@ -246,7 +246,9 @@ fn repeated(reply: &Repeated) -> String {
 
 operations! {
     Log: LogRequest => Logged, at "/v1/models/{name}/predictions", by on_server(log),
-        reading::<Self>("modelsLog", "List recent predictions").verb("log", &[]), show: listed;
+        reading::<Self>("modelsLog", "List recent predictions").verb("log", &[]),
+        header: "ID\tTIME\tVERSION\tREQUEST\tOUTPUTS",
+        show: listed;
 
     GetPrediction: PredictionName => Prediction, at "/v1/models/{name}/predictions/{prediction}", by on_server(get),
         reading::<Self>("modelsPrediction", "Show the inputs and outputs of a prediction").verb("prediction", &[]), show: whole;

@@ -227,7 +227,9 @@ fn counted(reply: &StatsReply) -> String {
 
 operations! {
     List: ListRequest => Page<Model>, at "/v1/models", by list,
-        reading::<Self>("modelsList", "List models").verb("list", &[]), show: |page| page.items.iter().map(line).collect();
+        reading::<Self>("modelsList", "List models").verb("list", &[]),
+        header: "NAME\tVERSIONS",
+        show: |page| page.items.iter().map(line).collect();
 
     Get: Named => Shown, at "/v1/models/{name}", by on_server(get),
         reading::<Self>("modelsGet", "Show a model, its tensors and its versions").verb("show", &[]), show: shown;

@@ -373,6 +373,7 @@ const FILE: Reply = Reply::json::<File>("The file.");
 operations! {
     Files: ListRequest => Page<File>, at "/v1/payouts/files", by files,
         reading::<Self>("payoutsFiles", "List payment files", "A page of files, newest first.").verb("files", &[]),
+        header: "ID  STATE  RAIL  PAYOUTS  TOTAL  NAME",
         show: |page| page.items.iter().map(show::file).collect();
 
     GetFile: FileName => File, at "/v1/payouts/files/{file}", by file,
@@ -403,7 +404,9 @@ operations! {
     Findings: ListRequest => Page<Finding>, at "/v1/payouts/findings", by findings,
         reading::<Self>("payoutsFindings", "List findings from banks and the ledger that need manual review",
             "A page of findings, oldest first.")
-            .verb("findings", &[]), show: |page| columns(&page.items, &["id", "time", "text"]);
+            .verb("findings", &[]),
+        header: "ID\tTIME\tTEXT",
+        show: |page| columns(&page.items, &["id", "time", "text"]);
 
     Dismiss: DismissRequest => CountReply, at "/v1/payouts/findings/{finding}/dismiss", by dismiss,
         posting::<Self>("payoutsDismiss", TREASURY, "Dismiss a resolved finding",

@@ -500,6 +500,7 @@ const COUNT: Reply = Reply::json::<CountReply>("The payout counts.");
 operations! {
     List: ListPayouts => Page<Payout>, at "/v1/payouts", by list,
         reading::<Self>("payoutsList", "List and search payouts", "A page of payouts, newest first.").verb("list", &[]),
+        header: "ID  STATUS  AMOUNT  RAIL  PAYEE",
         show: |page| page.items.iter().map(show::row).collect();
 
     Create: CreateRequest => Payout, at "/v1/payouts", by create,
@@ -545,5 +546,6 @@ operations! {
 
     Events: EventsRequest => Page<Event>, at "/v1/payouts/events", by events,
         reading::<Self>("payoutsEvents", "List status changes", "A page of events, oldest first.").verb("events", &[]),
+        header: "SEQUENCE\tTIME\tATTEMPT\tSTATUS\tAMOUNT\tCURRENCY",
         show: |page| holdfast_api::show::columns(&page.items, &["sequence", "time", "end_to_end", "status", "amount", "currency"]);
 }

@@ -298,6 +298,7 @@ operations! {
 
     Accounts: ListRequest => Page<Account>, at "/v1/payouts/accounts", by list,
         listing::<Self>("payoutsAccounts", "List your bank accounts").verb("accounts", &[]),
+        header: "ID\tCURRENCY\tNAME\tIBAN\tROUTING\tACCOUNT",
         show: |page| columns(&page.items, &["id", "currency", "name", "iban", "routing", "account_number"]);
 
     SetRailRecord: RailRecord => RailRecord, at "/v1/payouts/rails/{id}", by set_rail,
@@ -311,6 +312,7 @@ operations! {
 
     RailRecords: ListRequest => Page<RailRecord>, at "/v1/payouts/rails", by list,
         listing::<Self>("payoutsRails", "List rails").verb("rails", &[]),
+        header: "ID\tSCHEME\tACCOUNT\tENABLED\tCUT-OFFS\tZONE",
         show: |page| columns(&page.items, &["id", "scheme", "account", "enabled", "cut_offs", "zone"]);
 
     /// [`SetRailRecord`] without the fields of data version 20.
@@ -334,6 +336,7 @@ operations! {
 
     Recipients: ListRequest => Page<Recipient>, at "/v1/payouts/recipients", by list,
         listing::<Self>("payoutsRecipients", "List recipients").verb("recipients", &[]),
+        header: "ID\tNAME\tIBAN\tROUTING\tACCOUNT",
         show: |page| columns(&page.items, &["id", "name", "iban", "routing", "account_number"]);
 
     SetRule: Rule => Rule, at "/v1/payouts/rules/{id}", by set,
@@ -345,6 +348,7 @@ operations! {
 
     Rules: ListRequest => Page<Rule>, at "/v1/payouts/rules", by list,
         listing::<Self>("payoutsRules", "List rules").verb("rules", &[]),
+        header: "ID\tABOVE\tCURRENCY\tAPPROVALS\tAPPROVERS\tREFUSE",
         show: |page| columns(&page.items, &["id", "above", "currency", "approvals", "approvers", "refuse"]);
 
     SetWebhook: Webhook => Webhook, at "/v1/payouts/webhooks/{id}", by set_webhook,
@@ -355,10 +359,12 @@ operations! {
 
     Webhooks: ListRequest => Page<Webhook>, at "/v1/payouts/webhooks", by list,
         listing::<Self>("payoutsWebhooks", "List webhooks").verb("webhooks", &[]),
+        header: "ID\tURL\tEVENTS",
         show: |page| columns(&page.items, &["id", "url", "events"]);
 
     Notices: ListRequest => Page<Notice>, at "/v1/payouts/notices", by list,
         listing::<Self>("payoutsNotices", "List recipient accounts that banks have blocked or corrected").verb("notices", &[]),
+        header: "ID\tBLOCKED\tCORRECTED",
         show: |page| columns(&page.items, &["id", "blocked", "corrected"]);
 
     ForgetNotice: Named => (), at "/v1/payouts/notices/{id}", by delete::<Notice>,

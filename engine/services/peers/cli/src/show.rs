@@ -1,6 +1,6 @@
 //! Prints DHT responses as text or JSON.
 
-use holdfast_cli::{print_json, readable};
+use holdfast_cli::{print_json, readable, table::Table};
 use holdfast_client::wire::dht::{
     DhtFamily, DhtItemReply, DhtKeptReply, DhtLookupReply, DhtNodesReply, DhtPeersReply, DhtReport,
     DhtSamplesReply, DhtStatusReply,
@@ -63,11 +63,11 @@ pub fn nodes(reply: &DhtNodesReply, is_json: bool) -> io::Result<()> {
     if is_json {
         return print_json(reply);
     }
-    let mut out = io::stdout().lock();
-    for node in &reply.nodes {
-        writeln!(out, "{}\t{}", node.id, node.address)?;
-    }
-    out.flush()
+    let rows = reply
+        .nodes
+        .iter()
+        .map(|node| format!("{}\t{}\n", node.id, node.address));
+    Table::new("ID\tADDRESS").print(&rows.collect::<String>())
 }
 
 /// Prints each hop: the queried node, the hop that returned it, and the response time.

@@ -82,6 +82,7 @@ const DEFINITION: Service = Service {
             operations: &[FORGET_ITEM],
         },
     ],
+    page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
 

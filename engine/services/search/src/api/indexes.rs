@@ -96,6 +96,7 @@ operations! {
         Operation::read::<Self>("searchList", READS, "List indexes", "The indexes.")
             .refusing(OF_READS)
             .verb("list", &[]),
+        header: "INDEX\tDOCUMENTS\tSIZE\tVERSION",
         show: show_list;
 
     /// Creates an index.

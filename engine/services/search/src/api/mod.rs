@@ -1,6 +1,7 @@
 //! The REST operations of search.
 
 mod documents;
+mod explain;
 mod indexes;
 mod query;
 mod ranking;
@@ -11,6 +12,7 @@ pub use documents::{
     Delete, DocumentReply, DocumentRequest, Get, GetRequest, Put, Refused, Writes, WritesReply,
     WritesRequest,
 };
+use explain::Explain;
 use holdfast_api::{
     Problem, ProblemKind as P, RequestContext, Scope, backend::READ, table::Service, typed_paths,
 };
@@ -27,6 +29,7 @@ const DEFINITION: Service = Service {
     about: "Full-text search over JSON documents, with Lucene query syntax. Elasticsearch clients use /elasticsearch.",
     paths: typed_paths!("search":
         Find;
+        Explain;
         Complete;
         List;
         Show, Create, Drop;
@@ -34,6 +37,7 @@ const DEFINITION: Service = Service {
         Writes;
     ),
     foreign: crate::elastic::PATHS,
+    page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
 

@@ -16,8 +16,8 @@ use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind, RequestContext, operations, table::Operation,
 };
 use holdfast_fulltext::{
-    Asking, By, Clause, Definition, Error, Field, Fragments, Highlighter, Hit, Key, Kind, Missing,
-    Page, Search, Sort, View,
+    Asking, By, Clause, Definition, Error, Explanation, Field, Fragments, Highlighter, Hit, Key,
+    Kind, Missing, Page, Search, Sort, View,
     lucene::{Operator, ParseError, Parsed, Query, Syntax},
     options::excerpt,
 };
@@ -168,10 +168,28 @@ operations! {
         show: show_find;
 }
 
-async fn find(asked: RequestContext<'_>, request: FindRequest) -> HandlerResult<FindReply> {
+/// Whether a search also explains its scores.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Detail {
+    Hits,
+    Explanations,
+}
+
+/// A page of hits, and the explanation of each if they were requested.
+type Searched = (FindReply, Vec<Option<Explanation>>);
+
+async fn find(context: RequestContext<'_>, request: FindRequest) -> HandlerResult<FindReply> {
+    Ok(search(&context, request, Detail::Hits).await?.0.into())
+}
+
+pub(super) async fn search(
+    context: &RequestContext<'_>,
+    request: FindRequest,
+    detail: Detail,
+) -> Result<Searched, Problem> {
     let reach = Reach {
         consistency: request.consistency,
-        ..reach(&asked)?
+        ..reach(context)?
     };
     let foreign = || {
         Problem::new(
@@ -231,7 +249,7 @@ async fn find(asked: RequestContext<'_>, request: FindRequest) -> HandlerResult<
     }
     let found = reach.search(move || match request.parse(&view.definition, after.now) {
         Ok(parsed) => request
-            .answer(view, parsed, after, ranking.as_ref())
+            .answer(view, parsed, after, ranking.as_ref(), detail)
             .map(Ok),
         Err(error) => Ok(Err(error)),
     });
@@ -240,9 +258,9 @@ async fn find(asked: RequestContext<'_>, request: FindRequest) -> HandlerResult<
             .with("position", error.position)
             .with("suggestion", error.suggestion)
     };
-    let mut reply = found.await?.map_err(refused)?;
+    let (mut reply, explanations) = found.await?.map_err(refused)?;
     reply.notes.extend(note);
-    Ok(reply.into())
+    Ok((reply, explanations))
 }
 
 fn show_find(reply: &FindReply) -> String {
@@ -365,7 +383,8 @@ impl FindRequest {
         parsed: Parsed,
         after: After,
         ranking: Option<&Ranking>,
-    ) -> Result<FindReply, Error> {
+        detail: Detail,
+    ) -> Result<Searched, Error> {
         let search = Search(std::slice::from_ref(&view));
         let query = words::preferring_cjk_words(&parsed.query, self.text());
         let queries = &[match ranking {
@@ -400,7 +419,11 @@ impl FindRequest {
             keys: last.keys.clone(),
             ..after
         });
-        Ok(FindReply {
+        let explained = hits.iter().filter(|_| detail == Detail::Explanations);
+        let explanations = explained
+            .map(|hit| self.explain(&view, &parsed.query, hit, ranking))
+            .collect::<Result<_, _>>()?;
+        let reply = FindReply {
             version: view.version,
             query: parsed.query.canonical(""),
             total: found.total,
@@ -414,7 +437,28 @@ impl FindRequest {
                 .collect(),
             did_you_mean: words::corrected(&view, &parsed.query, self.text())?,
             after: next.as_ref().map(After::encode),
-        })
+        };
+        Ok((reply, explanations))
+    }
+
+    fn explain(
+        &self,
+        view: &View,
+        query: &Query,
+        hit: &Hit,
+        ranking: Option<&Ranking>,
+    ) -> Result<Option<Explanation>, Error> {
+        let query = words::preferring_cjk_words(query, self.text());
+        let of_words = view.explain_at(&query.into(), hit.address)?;
+        if ranking.is_none() {
+            return Ok(of_words);
+        }
+        // A hit that only its embedding has found has no score for its words.
+        Ok(Some(Explanation {
+            value: hit.score,
+            description: "the index's ranking, which adds its boost and embedding to:".to_owned(),
+            details: Vec::from_iter(of_words),
+        }))
     }
 
     fn count_facets(

@@ -1,0 +1,154 @@
+//! The recent load of the cluster, computed from the counters in the members' summaries.
+
+use super::overview::Summary;
+use crate::wire::overview::{LoadSample, ServiceLoad};
+use holdfast_api::metrics::Latencies;
+use std::collections::{BTreeMap, VecDeque};
+
+const MAX_SAMPLES: usize = 60;
+
+/// The latest samples, and the summaries from which the next one is computed.
+#[derive(Default)]
+pub(crate) struct History {
+    samples: VecDeque<LoadSample>,
+    previous: BTreeMap<u64, Summary>,
+}
+
+/// The requests to one service per second.
+#[derive(Default)]
+struct Rates {
+    /// Cumulative, by latency bucket.
+    buckets: Vec<f64>,
+    errors: f64,
+}
+
+impl History {
+    pub fn samples(&self) -> Vec<LoadSample> {
+        self.samples.iter().cloned().collect()
+    }
+
+    /// Adds a sample. `own` is the ID of this node.
+    pub fn add(&mut self, time_ms: u64, own: u64, summaries: BTreeMap<u64, Summary>) {
+        let mut services: BTreeMap<&String, Rates> = BTreeMap::new();
+        for (node, summary) in &summaries {
+            // The counters of a member that has restarted begin at zero.
+            let uptime_ms = summary.health.uptime_ms;
+            let previous = self
+                .previous
+                .get(node)
+                .filter(|previous| previous.health.uptime_ms <= uptime_ms);
+            let elapsed_ms = uptime_ms - previous.map_or(0, |previous| previous.health.uptime_ms);
+            let per_second = |now: u64, before: u64| {
+                now.saturating_sub(before) as f64 * 1000.0 / elapsed_ms.max(1) as f64
+            };
+
+            for (service, requests) in &summary.requests {
+                let before = previous.and_then(|previous| previous.requests.get(service));
+                let rates = services.entry(service).or_default();
+                rates.errors +=
+                    per_second(requests.errors, before.map_or(0, |before| before.errors));
+                rates
+                    .buckets
+                    .resize(requests.buckets.len().max(rates.buckets.len()), 0.0);
+                for (bucket, count) in requests.buckets.iter().enumerate() {
+                    let before = before.and_then(|before| before.buckets.get(bucket));
+                    rates.buckets[bucket] += per_second(*count, before.copied().unwrap_or(0));
+                }
+            }
+        }
+
+        let services = services
+            .into_iter()
+            .filter_map(|(service, rates)| Some((service.clone(), rates.load()?)));
+        let resident = summaries
+            .iter()
+            .filter_map(|(node, summary)| Some((node.to_string(), summary.health.resident_bytes?)));
+        if self.samples.len() == MAX_SAMPLES {
+            self.samples.pop_front();
+        }
+        self.samples.push_back(LoadSample {
+            time_ms,
+            services: services.collect(),
+            resident_bytes: resident.collect(),
+            disk_bytes: summaries
+                .get(&own)
+                .map(|summary| summary.health.disk_bytes.clone())
+                .unwrap_or_default(),
+        });
+        self.previous = summaries;
+    }
+}
+
+impl Rates {
+    /// Returns `None` if there were no requests.
+    fn load(&self) -> Option<ServiceLoad> {
+        let rate = self.buckets.last().copied().filter(|rate| *rate > 0.0)?;
+        Some(ServiceLoad {
+            rate: rate as f32,
+            errors: self.errors as f32,
+            p99: self.latency_at(0.99 * rate) as f32,
+        })
+    }
+
+    /// Returns the latency below which this many requests were served, like Prometheus' `histogram_quantile`.
+    fn latency_at(&self, rank: f64) -> f64 {
+        let empty = Latencies::default();
+        let (mut lower, mut below) = (0.0, 0.0);
+        for ((upper, _), count) in empty.buckets().zip(&self.buckets) {
+            if upper.is_infinite() {
+                break;
+            }
+            if *count >= rank {
+                return lower + (upper - lower) * (rank - below) / (count - below);
+            }
+            (lower, below) = (upper, *count);
+        }
+        lower
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::maintenance::overview::Requests;
+
+    /// A node whose requests all took between 1 and 2.5 ms.
+    fn summary(uptime_ms: u64, count: u64, errors: u64) -> Summary {
+        let mut summary = Summary::default();
+        summary.health.uptime_ms = uptime_ms;
+        let buckets = [vec![0; 2], vec![count; 13]].concat();
+        summary
+            .requests
+            .insert("kv".to_owned(), Requests { buckets, errors });
+        summary
+    }
+
+    #[test]
+    fn rates_are_summed_over_members_and_survive_a_restart() {
+        let mut history = History::default();
+        history.add(
+            0,
+            1,
+            [(1, summary(10_000, 100, 0)), (2, summary(90_000, 900, 7))].into(),
+        );
+        history.add(
+            5000,
+            1,
+            [(1, summary(14_000, 140, 4)), (2, summary(2_000, 10, 0))].into(),
+        );
+        history.add(10_000, 1, [(1, summary(20_000, 140, 4))].into());
+
+        let samples = history.samples();
+        let load = &samples[1].services["kv"];
+        assert_eq!((load.rate, load.errors), (15.0, 1.0));
+        assert!((load.p99 - 0.002_485).abs() < 1e-7, "{}", load.p99);
+        assert!(samples[2].services.is_empty());
+    }
+
+    #[test]
+    fn only_the_latest_samples_are_kept() {
+        let mut history = History::default();
+        (0..100).for_each(|time_ms| history.add(time_ms, 1, BTreeMap::new()));
+        assert_eq!(history.samples()[0].time_ms, 40);
+    }
+}

@@ -1,0 +1,84 @@
+// Sign-in, the keyboard, themes, API keys and the explorer, on a node that requires keys.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { click, confirm, inspect, main, MARKUP, page, sees, type, url } from "./support.mjs";
+
+const statusWith = async (key) => (await fetch(`${url}v1/kv/range?prefix=a`, { headers: { Authorization: `Bearer ${key}` } })).status;
+const background = () => page.evaluate(() => getComputedStyle(document.body).backgroundColor);
+
+test("a deep link leads through the sign-in, by keyboard alone", async () => {
+  const response = await page.goto(`${url}#keys`);
+  assert.doesNotMatch(response.headers()["content-security-policy"], /unsafe/);
+  await sees("This cluster requires an API key.");
+  await inspect("sign-in");
+  await page.keyboard.type("wrong");
+  await page.keyboard.press("Enter");
+  await main.getByRole("alert").waitFor();
+  await type("API key", process.env.KEY);
+  await page.keyboard.press("Enter");
+  await sees("No API keys yet");
+
+  await page.keyboard.press("Control+k");
+  await page.keyboard.type("key-v");
+  await page.keyboard.press("Enter");
+  await sees("No keys yet");
+  await page.keyboard.press("/");
+  assert.equal(await page.evaluate(() => document.activeElement.labels[0].textContent), "Prefix");
+  await page.goBack();
+});
+
+test("API keys: create and revoke", async () => {
+  await click("New key");
+  await type("Name", MARKUP);
+  await type("Scopes", "kv:read");
+  await inspect("key-dialog");
+  await confirm("Create");
+  const key = await main.getByRole("status").locator("code").textContent();
+  assert.equal(await statusWith(key), 200);
+  await inspect("keys");
+  await click(`Revoke ${MARKUP}`);
+  await confirm("Revoke key");
+  await main.getByRole("cell", { name: "revoked", exact: true }).waitFor();
+  assert.equal(await statusWith(key), 401);
+});
+
+test("every page of an empty node is free of errors", async () => {
+  const links = await page.getByRole("navigation", { name: "Pages" }).getByRole("link").all();
+  assert(links.length > 15);
+  for (const link of links) {
+    await link.click();
+    await main.getByRole("heading", { name: await link.textContent(), exact: true, level: 1 }).waitFor();
+    await main.locator(".card, .empty").first().waitFor();
+    await main.locator("[aria-busy]").first().waitFor({ state: "detached" });
+    assert.deepEqual(await main.getByRole("alert").allTextContents(), []);
+  }
+  await inspect("explorer");
+});
+
+test("the explorer runs any operation, also from an old link", async () => {
+  await page.goto(`${url}#kv/kvPut`);
+  const put = main.locator("details[open]");
+  await put.getByLabel("key", { exact: true }).fill("red shoes");
+  await put.getByLabel("value", { exact: true }).fill(MARKUP);
+  await put.getByRole("button", { name: "Send" }).click();
+  await sees("The key was written.");
+  await page.goto(`${url}#api/kv/kvGet`);
+  const read = main.locator("#kvGet[open]");
+  await read.getByLabel("key", { exact: true }).fill("red shoes");
+  await read.getByRole("button", { name: "Read" }).click();
+  await sees(MARKUP);
+  await inspect("explorer-form");
+  await page.goto(`${url}#records/listAudit`);
+  await sees("keysRevoke");
+});
+
+test("the theme is remembered, and signing out forgets the key", async () => {
+  await page.goto(`${url}#cluster`);
+  const light = await background();
+  await page.getByLabel("Theme").selectOption("dark");
+  await page.reload();
+  await sees("1 of 1");
+  assert.notEqual(await background(), light);
+  await page.getByRole("button", { name: "Sign out" }).click();
+  await sees("This cluster requires an API key.");
+});
