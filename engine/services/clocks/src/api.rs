@@ -66,7 +66,6 @@ const DEFINITION: Service = Service {
     }),
     begin: Some(keys::Keys::begin),
     page: Some(include_str!("console.js")),
-    ..Service::BARE
 };
 
 /// The scope required for reads.

@@ -138,12 +138,13 @@ function rowsView(result, took, sql) {
     (cells) => (cells[at] === null ? quiet("null") : plain(cells[at])),
     NUMERIC.test(type) ? "number" : rows.some((cells) => plain(cells[at]).length > 40) ? "wide" : "nowrap",
   ];
-  /** @type {(title: string, format: string) => HTMLElement} */
-  const saver = (title, format) => button(title, () => download(withQuery("/v1/columns/query", { sql, format }), `result.${format}`));
+  /** @type {(title: string, format: string, name: string) => HTMLElement} */
+  const saver = (title, format, name) => button(title, () => download(withQuery("/v1/columns/query", { sql, format }), name));
+  const savers = [saver("Download CSV", "spreadsheet", "result.csv"), saver("Download Parquet", "parquet", "result.parquet")];
   const size = `${isTruncated ? "The first " : ""}${counted(rows.length, "row")} in ${took}`;
   return [
     rows.length > 1 && chartView(result),
-    card("Result", row(quiet(size), sql && [saver("Download CSV", "csv"), saver("Download Parquet", "parquet")]), table("Result", columns.map(layout), rows)),
+    card("Result", row(quiet(size), sql && savers), table("Result", columns.map(layout), rows)),
   ];
 }
 

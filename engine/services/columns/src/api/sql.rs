@@ -25,8 +25,17 @@ pub const QUERY_PATH: &str = "/v1/columns/query";
 /// The path of the endpoint for arbitrary statements.
 pub const SQL_PATH: &str = "/v1/columns/sql";
 
-/// The result formats, in the same order as their media types.
-const FORMATS: [&str; 7] = ["json", "jsonl", "csv", "tsv", "arrow", "parquet", "table"];
+/// The result formats, in the same order as their media types. The last can only be chosen by name.
+const FORMATS: [&str; 8] = [
+    "json",
+    "jsonl",
+    "csv",
+    "tsv",
+    "arrow",
+    "parquet",
+    "table",
+    "spreadsheet",
+];
 const MEDIA_TYPES: [&str; 7] = [
     "application/json",
     "application/x-ndjson",
@@ -39,7 +48,7 @@ const MEDIA_TYPES: [&str; 7] = [
 const FORMAT: Parameter = Parameter::query(
     "format",
     Kind::Choice(&FORMATS),
-    "The result format. Defaults to the `Accept` header, or else JSON.",
+    "The result format. Defaults to the `Accept` header, or else JSON. `spreadsheet` is CSV in which no text can become a formula.",
 );
 
 /// SQL statements and their parameter values.

@@ -1,6 +1,7 @@
 //! The output formats for query results.
 
 mod json;
+mod spreadsheet;
 mod table;
 mod text;
 
@@ -9,6 +10,7 @@ use holdfast_columnar::{
     Exchange, Exporter,
     sql::{Batch, Builder, Dialect, Error, Field, Result, SqlType, Type, Value, list},
 };
+use spreadsheet::Spreadsheet;
 pub(crate) use text::{Separated, Spelling};
 
 /// A streaming encoder for a query result.
@@ -172,6 +174,7 @@ pub(crate) fn encoder(
             separated(Separated::csv(fields, spelling, headers > 0)),
             "text/csv; charset=utf-8",
         ),
+        "spreadsheet" if is_ours => (Box::new(Spreadsheet::new(fields)), "text/csv; charset=utf-8"),
         "tsv" | "tabseparated" => (
             separated(Separated::tsv(fields, spelling, headers > 0)),
             "text/tab-separated-values; charset=utf-8",
@@ -204,7 +207,7 @@ pub(crate) fn encoder(
         }
         _ if is_ours => return Err(holdfast_columnar::sql::ErrorKind::Unsupported.because(
             format!(
-                "unknown format {format} (available: table, json, jsonl, csv, tsv, arrow, parquet)"
+                "unknown format {format} (available: table, json, jsonl, csv, tsv, spreadsheet, arrow, parquet)"
             ),
         )),
         _ => return Err(Error::unsupported(format!("format {format}"))),

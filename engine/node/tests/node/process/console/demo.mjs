@@ -47,8 +47,11 @@ test("SQL: browse the schema, query, chart, download and import", async () => {
   await type("Statement", "SELECT product, sum(net) AS net FROM sales GROUP BY product ORDER BY net DESC");
   await page.keyboard.press("Control+Enter");
   await main.getByRole("list", { name: "net by product" }).getByText("Glazed stoneware mug").waitFor();
-  assert.match(await downloaded("Download CSV"), /^product,net\r?\n/);
   await inspect("sql");
+  await type("Statement", `SELECT '=1+1' AS "@text", -1.5 AS number, NULL AS nothing`);
+  await click("Run");
+  await cell("=1+1").waitFor();
+  assert.equal(await downloaded("Download CSV"), "\u00ef\u00bb\u00bf'@text,number,nothing\r\n'=1+1,-1.5,\r\n");
 
   await upload("My notes.csv", `id,note\n9007199254740993,"${MARKUP.replaceAll('"', '""')}"\n`);
   await confirm("Import");
