@@ -142,11 +142,12 @@ impl Replicas {
         None
     }
 
-    /// Checks that the audit log has each acknowledged change exactly once.
+    /// Checks that the audit log has each acknowledged change of the tables exactly once. The operator's changes to the
+    /// cluster are recorded separately, and are not compared.
     pub async fn audit(&self, host: &Host) {
         let read = |reader: Reader<'_>| {
             reader.all(
-                "SELECT operation, resource FROM audit WHERE outcome = 'done' ORDER BY id",
+                "SELECT operation, resource FROM audit WHERE outcome = 'done' AND service != 'admin' ORDER BY id",
                 [],
                 |row| Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?)),
             )

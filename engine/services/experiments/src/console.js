@@ -2,7 +2,7 @@
 
 import { lineChart } from "../../../cluster/src/console/chart.js";
 import { approximate, count, percent, time } from "../../../cluster/src/console/format.js";
-import { download, get, path, send } from "../../../cluster/src/console/http.js";
+import { apiKey, download, get, path, send } from "../../../cluster/src/console/http.js";
 import {
   badge, button, card, confirmed, empty, facts, field, formDialog, h, heading, input, link, list, loader, notice, prose, quiet, select, stats, table, toast,
 } from "../../../cluster/src/console/ui.js";
@@ -79,7 +79,9 @@ function actions(experiment, variants, refresh) {
   };
 
   if (state === "draft") return button("Start", start, { class: "primary" });
-  const report = button("Download report", () => download(path`/v1/experiments/${id}/report.html`, `${id}.html`));
+  const target = path`/v1/experiments/${id}/report.html`;
+  // A link cannot carry the API key.
+  const report = apiKey() ? button("Download the full report", () => download(target, `${id}.html`)) : h("a", { href: target }, "Full report");
   const isRunning = state === "running";
   return [report, isRunning && traffic(experiment) < 1 && button("Ramp", ramp), isRunning && button("Stop", stop), !experiment.shipped && button("Ship", ship)];
 }
