@@ -23,23 +23,6 @@ test("the first page is small, and shows every member and the load", async () =>
   await inspect("overview");
 });
 
-test("a backup and a leadership transfer are shown and audited", async () => {
-  await (await fetch(`${url}v1/backup`)).arrayBuffer();
-  await open("cluster");
-  await main.locator(".stats div").filter({ hasText: "Last backup" }).getByText("ago").waitFor();
-  await main.getByRole("button", { name: "Make leader" }).first().click();
-  await confirm("Transfer leadership");
-  await sees("Leadership is being transferred");
-
-  await open("audit");
-  await cell("backup").waitFor();
-  while (!(await api("GET", "v1/audit")).entries.some(({ operation }) => operation === "transferLeadership")) await page.waitForTimeout(200);
-  await type("Filter", "transferLeadership");
-  await cell("backup").waitFor({ state: "detached" });
-  await cell("transferLeadership").waitFor();
-  await inspect("audit");
-});
-
 test("SQL: browse the schema, query, chart, download and import", async () => {
   await open("columns");
   await main.getByText(/^sales/).click();
@@ -363,4 +346,22 @@ test("a disabled service says how to enable it", async () => {
   await open("dht");
   await sees("dht.enabled = true");
   await inspect("dht-disabled");
+});
+
+test("a backup and a leadership transfer are shown and audited", async () => {
+  await (await fetch(`${url}v1/backup`)).arrayBuffer();
+  await open("cluster");
+  await main.locator(".stats div").filter({ hasText: "Last backup" }).getByText("ago").waitFor();
+  await main.getByRole("button", { name: "Make leader" }).first().click();
+  await confirm("Transfer leadership");
+  await sees("Leadership is being transferred");
+
+  const isRecorded = async () => (await (await fetch(`${url}v1/audit`)).text()).includes("transferLeadership");
+  for (let attempt = 0; attempt < 300 && !(await isRecorded()); attempt++) await page.waitForTimeout(200);
+  await open("audit");
+  await cell("backup").waitFor();
+  await type("Filter", "transferLeadership");
+  await cell("backup").waitFor({ state: "detached" });
+  await cell("transferLeadership").waitFor();
+  await inspect("audit");
 });

@@ -33,7 +33,7 @@ after(() => browser.close());
 afterEach(() => assert.deepEqual(errors.splice(0), []));
 
 /** The open dialog, or else the page. */
-const scope = async () => ((await page.locator("dialog").count()) ? page.locator("dialog").last() : main);
+const scope = async () => ((await page.locator("dialog[open]").count()) ? page.locator("dialog[open]").last() : main);
 
 export async function open(route) {
   await page.goto("about:blank");
@@ -54,7 +54,7 @@ export async function confirm(name) {
 
 export async function upload(name, content) {
   await main.locator("input[type=file]").setInputFiles({ name, mimeType: "application/octet-stream", buffer: Buffer.from(content) });
-  await page.locator("dialog").waitFor();
+  await page.locator("dialog[open]").waitFor();
 }
 
 export async function downloaded(name) {
