@@ -6,6 +6,8 @@ use holdfast_api::metrics::Latencies;
 use std::collections::{BTreeMap, VecDeque};
 
 const MAX_SAMPLES: usize = 60;
+/// The uptime up to which all requests of a member that was not sampled before count as recent.
+const MAX_FIRST_INTERVAL_MS: u64 = 10_000;
 
 /// The latest samples, and the summaries from which the next one is computed.
 #[derive(Default)]
@@ -37,6 +39,9 @@ impl History {
                 .previous
                 .get(node)
                 .filter(|previous| previous.health.uptime_ms <= uptime_ms);
+            if previous.is_none() && uptime_ms > MAX_FIRST_INTERVAL_MS {
+                continue;
+            }
             let elapsed_ms = uptime_ms - previous.map_or(0, |previous| previous.health.uptime_ms);
             let per_second = |now: u64, before: u64| {
                 now.saturating_sub(before) as f64 * 1000.0 / elapsed_ms.max(1) as f64
@@ -139,6 +144,10 @@ mod tests {
         history.add(10_000, 1, [(1, summary(20_000, 140, 4))].into());
 
         let samples = history.samples();
+        assert_eq!(
+            samples[0].services["kv"].rate, 10.0,
+            "node 2's requests may be old"
+        );
         let load = &samples[1].services["kv"];
         assert_eq!((load.rate, load.errors), (15.0, 1.0));
         assert!((load.p99 - 0.002_485).abs() < 1e-7, "{}", load.p99);

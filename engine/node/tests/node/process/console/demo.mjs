@@ -17,7 +17,9 @@ test("the first page is small, and shows every member and the load", async () =>
   console.log(`the first page loads ${size} bytes`);
   assert(size > 10_000 && size < 200_000);
 
-  await main.locator(".legend").getByText("invoices").first().waitFor();
+  // The demo may have restarted this node, which then has no history.
+  const load = setInterval(() => fetch(`${url}v1/invoices?limit=1`), 200);
+  await main.locator(".legend").getByText("invoices").first().waitFor().finally(() => clearInterval(load));
   await main.locator(".legend").getByText("node 3").waitFor();
   await cell("ledger").waitFor();
   await inspect("overview");
