@@ -564,6 +564,15 @@ impl Raft {
         is_there && self.configuration.is_voter(self.config.id)
     }
 
+    /// Restarts the timer with the same timeout, unless [`campaign_soon`](Raft::campaign_soon) has expired it. A replica that
+    /// has since ceased to be a voter would otherwise forget its leader after every message.
+    fn restart_election_timer(&mut self, now: Nanos) {
+        if self.randomized_timeout == 0 {
+            self.reset_election_clock(now);
+        }
+        self.contact = now;
+    }
+
     fn reset_election_clock(&mut self, now: Nanos) {
         self.contact = now;
         let timeout = self.config.election_timeout;

@@ -103,7 +103,7 @@ impl Raft {
         if can_vote && self.log.is_up_to_date(last_index, last_term) {
             if !pre {
                 assert_eq!(message.term, self.term);
-                self.contact = now;
+                self.restart_election_timer(now);
                 self.vote = Some(message.from);
             }
             let reply = Message {

@@ -87,7 +87,7 @@ impl Raft {
         }
         self.leader = Some(leader);
         self.is_dismissed = false;
-        self.contact = now;
+        self.restart_election_timer(now);
         if self.config.lease_reads {
             self.promised_until = now.saturating_add(self.config.election_timeout);
         }
