@@ -7,6 +7,7 @@ import {
 } from "./support.mjs";
 
 const fixture = (name) => fileURLToPath(new URL(`../../../../../../fixtures/${name}`, import.meta.url));
+const isAudited = async (operation) => (await (await fetch(`${url}v1/audit`)).text()).includes(operation);
 const cell = (name) => main.getByRole("cell", { name, exact: true }).first();
 
 test("the first page is small, and shows every member and the load", async () => {
@@ -358,8 +359,7 @@ test("a backup and a leadership transfer are shown and audited", async () => {
   await confirm("Transfer leadership");
   await sees("Leadership is being transferred");
 
-  const isRecorded = async () => (await (await fetch(`${url}v1/audit`)).text()).includes("transferLeadership");
-  for (let attempt = 0; attempt < 300 && !(await isRecorded()); attempt++) await page.waitForTimeout(200);
+  for (let attempt = 0; attempt < 300 && !(await isAudited("transferLeadership")); attempt++) await page.waitForTimeout(200);
   await open("audit");
   await cell("backup").waitFor();
   await type("Filter", "transferLeadership");
