@@ -279,7 +279,7 @@ impl Client {
     pub async fn open(&self, call: &Call) -> Result<Opened, ClientError> {
         check_target(call)?;
         let shared = &self.shared;
-        let endpoint = shared.endpoint().to_owned();
+        let endpoint = shared.endpoint().1.to_owned();
         let opened = shared.connections.open(&endpoint, call).await;
         let opened = opened.map_err(|failed| match failed {
             Failed::BeforeSending(detail) | Failed::AfterSending(detail) => {
@@ -379,7 +379,8 @@ impl Client {
             let mut on_delay = shared.config.on_delay;
             let delayed = shared.host.now().saturating_add(REPORT_DELAY_AFTER);
             for attempt in 0.. {
-                let error = match self.attempt(shared.endpoint(), call, ticket).await {
+                let (rotation, endpoint) = shared.endpoint();
+                let error = match self.attempt(endpoint, call, ticket).await {
                     Ok(response) => return Ok(response),
                     Err(error) => error,
                 };
@@ -389,7 +390,8 @@ impl Client {
                     ClientError::Refused(problem) => is_transient(problem.kind),
                 };
                 if should_retry {
-                    shared.rotation.fetch_add(1, Ordering::Relaxed);
+                    // Concurrent calls that fail at one endpoint must switch once, or they may end up there again.
+                    shared.rotation.fetch_max(rotation + 1, Ordering::Relaxed);
                 }
                 if !error.is_definite() {
                     unknown = Some(error.clone());
@@ -552,9 +554,11 @@ pub fn decode<T: DeserializeOwned>(response: &Answer) -> Result<T, ClientError> 
 }
 
 impl Shared {
-    fn endpoint(&self) -> &str {
+    /// Returns the current rotation and the endpoint that it selects.
+    fn endpoint(&self) -> (usize, &str) {
         let endpoints = &self.config.endpoints;
-        &endpoints[self.rotation.load(Ordering::Relaxed) % endpoints.len()]
+        let rotation = self.rotation.load(Ordering::Relaxed);
+        (rotation, &endpoints[rotation % endpoints.len()])
     }
 
     /// Creates the first ticket of a session. The session id combines the log index at which it opens with a random

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use std::{
     sync::{
         Mutex,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -24,7 +24,11 @@ const PAUSE: Duration = Duration::from_millis(150);
 
 /// A client for a set of nodes.
 pub(crate) struct Rest {
-    client: Client,
+    host: Host,
+    /// One client per node, so that a request tries every node, whatever concurrent requests do.
+    clients: Vec<Client>,
+    /// The number of requests begun, which spreads their first attempts over the nodes.
+    begun: AtomicUsize,
     timeout: Duration,
     keys: Mutex<ChaCha8Rng>,
     answered: AtomicU64,
@@ -32,8 +36,11 @@ pub(crate) struct Rest {
 
 impl Rest {
     pub fn new(host: &Host, endpoints: Vec<String>, timeout: Duration) -> Rest {
+        let connect = |endpoint| Client::new(host, ClientConfig::single_attempt(vec![endpoint]));
         Rest {
-            client: Client::new(host, ClientConfig::single_attempt(endpoints)),
+            host: host.clone(),
+            clients: endpoints.into_iter().map(connect).collect(),
+            begun: AtomicUsize::new(0),
             timeout,
             keys: Mutex::new(host.rng("shop")),
             answered: AtomicU64::new(0),
@@ -91,7 +98,7 @@ impl Rest {
 
     /// Polls a target until its response satisfies `is_done`.
     pub async fn wait(&self, target: &str, is_done: impl Fn(&Value) -> bool) -> Result<Value> {
-        let host = self.client.host();
+        let host = &self.host;
         let deadline = host.now().saturating_add(self.timeout);
         loop {
             let answer = self.get(target).await?;
@@ -119,12 +126,13 @@ impl Rest {
     /// Tries the nodes in turn until one responds.
     fn send(&self, call: Call) -> BoxFuture<'_, Result<Value>> {
         Box::pin(async move {
-            let host = self.client.host();
+            let host = &self.host;
             let deadline = host.now().saturating_add(self.timeout);
             let mut pause = Duration::from_millis(2);
+            let mut node = self.begun.fetch_add(1, Ordering::Relaxed);
             loop {
-                let answer = self.client.send(&call).await;
-                self.client.go_on();
+                let answer = self.clients[node % self.clients.len()].send(&call).await;
+                node += 1;
                 let error = match answer.and_then(|answer| decode(&answer)) {
                     Ok(answer) => {
                         self.answered.fetch_add(1, Ordering::Relaxed);

@@ -338,3 +338,24 @@ fn a_backup_passes_over_nodes_that_take_none() {
         backup(endpoints).expect("one takes it");
     }
 }
+
+#[test]
+fn concurrent_failures_at_one_endpoint_switch_only_once() {
+    let node = TestNode::start();
+    let silent = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port"));
+    let address = |listener: &TcpListener| listener.local_addr().expect("bound").to_string();
+    let mut config = ClientConfig::single_attempt(silent.iter().map(address).collect());
+    config.attempt_timeout = Duration::from_millis(500);
+    let client = Client::new(node.host(), config);
+    let failed_endpoint = async || match client.ready().await {
+        Err(ClientError::Unreachable { endpoint, .. }) => endpoint,
+        other => panic!("{other:?}"),
+    };
+
+    node.runtime.block_on(async {
+        let (one, two, three) =
+            tokio::join!(failed_endpoint(), failed_endpoint(), failed_endpoint());
+        assert!(one == two && two == three);
+        assert_ne!(failed_endpoint().await, one);
+    });
+}
