@@ -11,7 +11,11 @@
 //! in memory; each would cost a row on every node's disk and evict other entries from the bounded table. Their durable
 //! record is the store's own history: the revisions of each key since the last compaction.
 
-use crate::{admin_trail::AdminTrail, auth::Actor, time::rfc3339};
+use crate::{
+    admin_trail::{AdminTrail, Outcome},
+    auth::Actor,
+    time::rfc3339,
+};
 use holdfast_host::UnixTime;
 use std::{
     net::SocketAddr,
@@ -52,7 +56,7 @@ pub trait Audit: Send + Sync + 'static {
 pub struct LogAudit {
     is_silent: bool,
     records: AtomicU64,
-    admin_trail: AdminTrail,
+    admin_trail: Option<AdminTrail>,
 }
 
 impl LogAudit {
@@ -76,14 +80,41 @@ impl LogAudit {
     #[must_use]
     pub fn with_admin_trail(self, admin_trail: AdminTrail) -> LogAudit {
         LogAudit {
-            admin_trail,
+            admin_trail: Some(admin_trail),
             ..self
         }
     }
 
     #[doc(hidden)]
-    pub fn admin_trail(&self) -> &AdminTrail {
-        &self.admin_trail
+    pub fn admin_trail(&self) -> Option<&AdminTrail> {
+        self.admin_trail.as_ref()
+    }
+
+    /// Whether a service's manifest lists this operation as administrative.
+    #[doc(hidden)]
+    pub fn is_administrative(&self, operation: &str) -> bool {
+        self.admin_trail()
+            .is_some_and(|trail| trail.covers(operation))
+    }
+
+    /// Makes an administrative change, and adds it to the audit table unless it is rejected.
+    #[doc(hidden)]
+    pub async fn administer<T>(
+        &self,
+        actor: Actor,
+        (operation, resource): (&str, &str),
+        change: impl Future<Output = T>,
+        outcome_of: impl FnOnce(&T) -> Outcome,
+    ) -> T {
+        let intent = match self.admin_trail() {
+            Some(trail) => Box::pin(trail.begin(actor, operation, resource)).await,
+            None => None,
+        };
+        let result = change.await;
+        if let Some(intent) = intent {
+            Box::pin(intent.end(outcome_of(&result))).await;
+        }
+        result
     }
 
     /// Returns the number of records so far.
@@ -95,11 +126,6 @@ impl LogAudit {
 impl Audit for LogAudit {
     fn record(&self, record: &Record<'_>) {
         self.records.fetch_add(1, Ordering::Relaxed);
-        let has_succeeded = record.status.is_some_and(|status| status < 300);
-        if has_succeeded && self.admin_trail.covers(record.operation) {
-            self.admin_trail
-                .add(record.actor, record.operation, record.resource);
-        }
         if self.is_silent {
             return;
         }

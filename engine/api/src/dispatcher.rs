@@ -1,6 +1,7 @@
 use crate::{
     AllowedHosts, Backend, Handler, Parts, PathValues, Problem, ProblemKind, REQUEST_ID_HEADER,
     ReplyBody, RequestIds, Router, Scope, Upload,
+    admin_trail::Outcome,
     audit::{Audit, Record},
     auth::{self, Actor, Identity},
     budget::{Reservation, admit_write, charge_response, has_own_files, offloaded},
@@ -9,7 +10,7 @@ use crate::{
     rate::{RateLimiter, Standing},
     router::method_not_allowed,
     socket,
-    table::{Access, Call, Effect, Operation, Path},
+    table::{Access, Answering, Call, Effect, Operation, Path},
     telemetry::{SYSTEM, Served},
 };
 use holdfast_host::{BoxFuture, Moment};
@@ -105,7 +106,7 @@ impl Dispatcher {
         }
 
         host.delay_point("request").await;
-        let running = pin!(self.isolate((operation.run)(call)));
+        let running = pin!(self.isolate(self.run(call)));
         let result = offloaded(host, &memory, running).await?;
         if result.is_ok() && operation.effect == Effect::Change {
             host.delay_point("acknowledge").await;
@@ -121,6 +122,17 @@ impl Dispatcher {
             );
         }
         charge_response(result?, memory, operation)
+    }
+
+    /// Runs an operation, and adds it to the audit table if it is administrative.
+    fn run<'a>(&'a self, call: Call<'a>) -> Answering<'a> {
+        let (operation, log) = (call.operation, &self.backend.audit_log);
+        if operation.effect == Effect::Read || !log.is_administrative(operation.id) {
+            return (operation.run)(call);
+        }
+        let (actor, subject) = (call.actor, (operation.id, call.head.uri.path()));
+        let change = async move { (operation.run)(call).await };
+        Box::pin(log.administer(actor, subject, change, Outcome::of))
     }
 
     fn is_authenticated_by_handler(&self, operation: &Operation, headers: &HeaderMap) -> bool {

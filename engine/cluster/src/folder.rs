@@ -7,6 +7,7 @@
 //! <data>/groups/     the same for each group except the first
 //! <data>/tables.db   the tables of the services, as of one index of the log
 //! <data>/journal/    writes to documents and vector clocks that the cluster has not committed yet
+//! <data>/audit/      administrative changes that are not in the audit table yet
 //! <data>/quarantine/ the files of each group from before its last repair
 //! <data>/blobs/      content-addressed blobs
 //! <data>/dht/        the node's DHT tables
@@ -39,6 +40,8 @@ static IDENTITY_WRITE_LOCK: std::sync::Mutex<()> = std::sync::Mutex::new(());
 const MAX_IDENTITY_BYTES: u64 = 64 << 10;
 /// The name of the tables file.
 pub(crate) const TABLES: &str = "tables.db";
+/// The name of the directory of pending audit entries.
+pub(crate) const PENDING_AUDIT: &str = "audit";
 const CHECKSUM: &str = "crc32c = ";
 /// The name of the file that marks an unfinished restore.
 pub(crate) const RESTORING: &str = "restoring";

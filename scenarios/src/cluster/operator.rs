@@ -1,7 +1,7 @@
 //! The operator: performs a plan's operator actions during the faults, by the procedures in the manual.
 
 use super::{
-    Cluster, PEER_PORT, Phase, backup, convergence, corruption, divergence, endpoints, name,
+    Cluster, PEER_PORT, Phase, audit, backup, convergence, corruption, divergence, endpoints, name,
 };
 use holdfast_host::Host;
 use holdfast_node::{
@@ -52,6 +52,7 @@ impl Operator {
         let fork_ns = world.plan().fork.map_or(u64::MAX, |fork| fork.at_ns);
         let mut restore_from = None;
         let mut diverging = None;
+        let mut transfers = 0;
         for event in world.events() {
             world.sleep_until(Duration::from_nanos(event.at_ns)).await;
             let is_late = world.now() >= world.horizon() || event.at_ns > fork_ns;
@@ -67,7 +68,8 @@ impl Operator {
                 Action::TransferLeadership { node } => {
                     self.note("transfer_leadership", node, "transfers leadership to");
                     // The transfer may fail, and the node may not be a member at the moment.
-                    let _ = self.client(self.nodes()).transfer_leader(id(node)).await;
+                    let transfer = self.client(self.nodes()).transfer_leader(id(node)).await;
+                    transfers += u32::from(transfer.is_ok());
                 }
                 Action::ReplaceMember { node } => self.replace(node).await?,
                 Action::Backup { node } => backup::verify(self, node).await?,
@@ -81,6 +83,7 @@ impl Operator {
         self.cluster.note_healed(world.now());
 
         self.cluster.reached(Phase::Settling).await;
+        audit::check_transfers(self, transfers).await?;
         if let Some(node) = restore_from {
             backup::restore_cluster(self, node).await?;
         }

@@ -157,9 +157,17 @@ impl State {
                 request.to
             )));
         }
-        let requested = self.replica.transfer_leader(request.to);
-        requested.map_err(super::to_problem)?;
-        self.audit(&call, &format!("node {}", request.to));
+        let transfer = async {
+            self.replica
+                .transfer_leader(request.to)
+                .map_err(super::to_problem)
+        };
+        self.administer(
+            (call.actor, call.operation),
+            &format!("node {}", request.to),
+            transfer,
+        )
+        .await?;
         let mut response = json_reply(&request);
         // The transfer is asynchronous: the status shows whether it succeeded.
         *response.status_mut() = StatusCode::ACCEPTED;

@@ -89,8 +89,11 @@ impl State {
         query.finish()?;
         let source = || call.parts.get().cloned().ok_or_else(blobs_disabled);
         let blobs = blobs.then(source).transpose()?;
-        let body = self.backups.start(call.actor, consistency, blobs).await?;
-        self.audit(&call, &format!("node {}", self.about.node));
+        let start = self.backups.start(call.actor, consistency, blobs);
+        let resource = format!("node {}", self.about.node);
+        let body = self
+            .administer((call.actor, call.operation), &resource, start)
+            .await?;
         let mut response = Response::new(ReplyBody::Fallible(body));
         let headers = response.headers_mut();
         headers.insert(

@@ -69,8 +69,13 @@ impl State {
             },
             None => GroupCommand::Add { node, address },
         };
-        self.change_membership(command, || self.audit(&call, &resource))
-            .await
+        self.administer(
+            (call.actor, call.operation),
+            &resource,
+            self.change_membership(command),
+        )
+        .await?;
+        self.accepted().await
     }
 
     pub(super) async fn remove_member(
@@ -84,16 +89,17 @@ impl State {
             .and_then(|n| n.parse().ok());
         let node =
             number.ok_or_else(|| Problem::bad_request("invalid node ID: expected a number"))?;
-        let audit = || self.audit(&call, &format!("node {node}"));
-        self.change_membership(GroupCommand::Remove { node }, audit)
-            .await
+        let removal = self.change_membership(GroupCommand::Remove { node });
+        self.administer(
+            (call.actor, call.operation),
+            &format!("node {node}"),
+            removal,
+        )
+        .await?;
+        self.accepted().await
     }
 
-    async fn change_membership(
-        &self,
-        command: GroupCommand,
-        on_accepted: impl FnOnce(),
-    ) -> Result<Response<ReplyBody>, Problem> {
+    async fn change_membership(&self, command: GroupCommand) -> Result<(), Problem> {
         let until = self.host.now().saturating_add(CONTACT_TIMEOUT);
         let outcome = loop {
             let outcome = self.replica.change_group(command.clone()).await;
@@ -119,8 +125,10 @@ impl State {
                 _ => return Problem::new(kind, why.to_string()),
             };
             Problem::new(kind, format!("node {node}: {why}"))
-        })?;
-        on_accepted();
+        })
+    }
+
+    async fn accepted(&self) -> Result<Response<ReplyBody>, Problem> {
         let status = self.replica.status().await.map_err(to_problem)?;
         let mut response = json_reply(&self.cluster_reply(&status).await);
         // The change is accepted and proceeds in steps, even across leader changes.

@@ -15,6 +15,7 @@ pub use table::{MANIFEST, SERVICE};
 
 use crate::{
     config::{BackupSection, Config},
+    folder::PENDING_AUDIT,
     groups::Groups,
     maintenance::Maintenance,
 };
@@ -23,11 +24,13 @@ use health::Readiness;
 use holdfast_api::{
     Backend, Begin, Dispatcher, Limits, Listeners, Parts, Planted, Problem, ProblemKind,
     ServerStats,
-    admin_trail::AdminTrail,
+    admin_trail::{AdminTrail, Outcome},
     audit::LogAudit,
+    auth::Actor,
     auth::Authenticator,
     backend::to_problem,
     call::{json_reply, json_response},
+    table::Operation,
     table::{Call, scopes},
 };
 use holdfast_host::{BoxFuture, Host, race::both};
@@ -168,14 +171,25 @@ fn audit_log(config: &Config, maintenance: &Maintenance) -> LogAudit {
     };
     let manifests = maintenance.catalog.manifests.iter();
     let operations = manifests.flat_map(|manifest| manifest.admin_operations);
-    log.with_admin_trail(AdminTrail::new(operations.copied().collect()))
+    let directory = config.node.data.join(PENDING_AUDIT);
+    log.with_admin_trail(AdminTrail::new(
+        &maintenance.host,
+        directory,
+        operations.copied().collect(),
+    ))
 }
 
 impl State {
-    /// Adds a successful request to the audit table. `resource` says what it concerned, which its path may not.
-    fn audit(&self, call: &Call<'_>, resource: &str) {
-        let trail = self.backend.audit_log.admin_trail();
-        trail.add(call.actor, call.operation.id, resource);
+    /// Makes a change and adds it to the audit table. `resource` says what it concerns, which the request's path may not.
+    async fn administer<T>(
+        &self,
+        (actor, operation): (Actor, &Operation),
+        resource: &str,
+        change: impl Future<Output = Result<T, Problem>>,
+    ) -> Result<T, Problem> {
+        let log = &self.backend.audit_log;
+        log.administer(actor, (operation.id, resource), change, Outcome::of)
+            .await
     }
 }
 
@@ -190,7 +204,8 @@ pub fn background_work(parts: &Parts) -> BoxFuture<'static, ()> {
         let trail = backend
             .audit_log
             .admin_trail()
-            .run(&backend.host, &backend.tables);
+            .expect("`start` creates the trail");
+        let trail = trail.run(&backend.tables);
         both(backups, both(trail, backend.metrics.telemetry().export())).await;
     })
 }

@@ -12,7 +12,7 @@ use crate::{
 use bytes::Bytes;
 use holdfast_api::{
     Backend, Consistency, DiskGroup, GroupCreator, LateGroup, Parts, Problem, ProblemKind, Scope,
-    auth::Identity,
+    admin_trail::Outcome, auth::Identity,
 };
 use holdfast_fulltext::{
     Absent, Command, ConditionalWrite, Done, Error, ErrorKind, ExtendedCommand, IndexInfo, Mutant,
@@ -279,26 +279,34 @@ impl<'a> Reach<'a> {
 
     pub async fn propose(self, command: Command) -> Result<Done, SearchError> {
         self.admit(&command).await?;
-        let done = self.propose_encoded(encode(&command)).await?;
-        self.audit(audit::of_command(&command));
-        Ok(done)
+        self.propose_audited(audit::of_command(&command), encode(&command))
+            .await
     }
 
     /// Proposes an extended command. The cluster must have the [level](Self::level) for it.
     pub async fn propose_extended(self, command: ExtendedCommand) -> Result<Done, SearchError> {
         self.admit_extended(&command).await?;
-        let done = self.propose_encoded(encode_extended(&command)).await?;
-        self.audit(audit::of_extended(&command));
-        Ok(done)
+        self.propose_audited(audit::of_extended(&command), encode_extended(&command))
+            .await
     }
 
-    fn audit(self, change: Option<AdminChange>) {
-        if let (Some((operation, resource)), Some(identity)) = (change, self.identity) {
-            self.backend
-                .audit_log
-                .admin_trail()
-                .add(identity.actor, operation, &resource);
-        }
+    async fn propose_audited(
+        self,
+        change: Option<AdminChange>,
+        payload: Bytes,
+    ) -> Result<Done, SearchError> {
+        let (Some((operation, resource)), Some(identity)) = (change, self.identity) else {
+            return self.propose_encoded(payload).await;
+        };
+        let outcome_of = |result: &Result<Done, SearchError>| match result {
+            Ok(_) => Outcome::Done,
+            Err(SearchError::Index(_)) => Outcome::Rejected,
+            Err(SearchError::Node(problem)) => Outcome::of_problem(problem),
+        };
+        let proposal = Box::pin(self.propose_encoded(payload));
+        let log = &self.backend.audit_log;
+        log.administer(identity.actor, (operation, &resource), proposal, outcome_of)
+            .await
     }
 
     async fn propose_encoded(self, payload: Bytes) -> Result<Done, SearchError> {

@@ -1,8 +1,10 @@
 //! The binary `engine` as an operator meets it: how it starts, what it refuses, how it stops, what survives.
 
 mod agreement;
+mod audit;
 mod backup;
 mod bounds;
+mod cli;
 mod cluster;
 mod console;
 mod curl;

@@ -1,6 +1,6 @@
-//! Metrics, alert rules, the slow-request log, traces, and the audit trail of administrative changes.
+//! Metrics, alert rules, the slow-request log and traces.
 
-use crate::process::engine::{ANY_PORTS, Engine, refused_start, run, succeed, wait_for};
+use crate::process::engine::{ANY_PORTS, Engine, refused_start, succeed, wait_for};
 use holdfast_fixtures::skip;
 use serde_json::{Value, json};
 use std::{
@@ -13,7 +13,7 @@ const DEPLOY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
 const TRACE: &str = "0af7651916cd43dd8448eb211c80319c";
 const PARENT: &str = "b7ad6b7169203331";
 
-fn start(directory: &tempfile::TempDir, settings: &[&str]) -> Engine {
+pub fn start(directory: &tempfile::TempDir, settings: &[&str]) -> Engine {
     let settings = settings.iter().flat_map(|setting| ["--set", setting]);
     let arguments: Vec<&str> = ANY_PORTS.into_iter().chain(settings).collect();
     let engine = Engine::start_with(directory.path(), &arguments);
@@ -22,7 +22,7 @@ fn start(directory: &tempfile::TempDir, settings: &[&str]) -> Engine {
 }
 
 /// Sends a request, and returns the body of the response.
-fn request(engine: &Engine, line: &str, header: &str, body: &str) -> String {
+pub fn request(engine: &Engine, line: &str, header: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(&engine.address).expect("it listens");
     let length = body.len();
     let head = format!(
@@ -42,7 +42,7 @@ fn request(engine: &Engine, line: &str, header: &str, body: &str) -> String {
         .to_owned()
 }
 
-fn get(engine: &Engine, path: &str) -> Value {
+pub fn get(engine: &Engine, path: &str) -> Value {
     serde_json::from_str(&request(engine, &format!("GET {path}"), "", "")).expect("JSON")
 }
 
@@ -245,50 +245,25 @@ fn invalid_telemetry_settings_are_rejected() {
 }
 
 #[test]
-fn only_successful_administrative_changes_enter_the_audit_table() {
+fn memory_is_attributed_to_the_service_that_holds_it() {
     let directory = tempfile::tempdir().expect("a directory");
     let engine = start(&directory, &[]);
-    request(&engine, "DELETE /v1/cluster/members/9", "", "");
-    request(
-        &engine,
-        "POST /v3/auth/role/add",
-        "",
-        r#"{"name": "readers"}"#,
-    );
-    request(
-        &engine,
-        "POST /v1/cluster/members",
-        "",
-        r#"{"node": 2, "address": "127.0.0.1:1"}"#,
-    );
-    request(&engine, "DELETE /v1/cluster/members/2", "", "");
+    for key in 0..8 {
+        request(
+            &engine,
+            &format!("PUT /v1/kv/keys/{key}"),
+            "",
+            &"x".repeat(500_000),
+        );
+    }
+    let edit = json!({"changes": [{"write": {"text": "y".repeat(100_000)}}]});
+    request(&engine, "POST /v1/documents/notes", "", &edit.to_string());
 
-    let entries = || {
-        get(&engine, "/v1/audit")["entries"]
-            .as_array()
-            .expect("entries")
-            .clone()
-    };
-    wait_for("the entries", || entries().len() == 3);
-    let recorded = entries()
-        .into_iter()
-        .map(|entry| json!([entry["operation"], entry["resource"]]));
-    let expected = json!([
-        ["removeMember", "node 2"],
-        ["addMember", "node 2 at 127.0.0.1:1"],
-        ["/etcdserverpb.Auth/RoleAdd", ""]
-    ]);
-    assert_eq!(Value::from_iter(recorded), expected);
-}
-
-#[test]
-fn completions_include_the_commands_of_operations() {
-    let script =
-        succeed(Command::new(crate::process::engine::ENGINE).args(["completions", "bash"]));
-    let complete = "COMP_WORDS=(engine keys rev); COMP_CWORD=2; _engine engine rev keys; echo \"${COMPREPLY[*]}\"";
-    let directory = tempfile::tempdir().expect("a directory");
-    let file = directory.path().join("complete.sh");
-    std::fs::write(&file, script + complete).expect("written");
-    assert_eq!(succeed(Command::new("bash").arg(file)), "revoke\n");
-    assert_eq!(run(&["completions", "sh"]).0, Some(2));
+    let sample = |service| format!(r#"holdfast_service_memory_bytes{{service="{service}"}}"#);
+    wait_for("a measurement", || {
+        engine.metrics().contains(&sample("documents"))
+    });
+    assert!((4e6..5e6).contains(&engine.metric(&sample("kv"))));
+    assert!((1e5..1e6).contains(&engine.metric(&sample("documents"))));
+    assert!(engine.metric(&sample("tables")) > 1e4);
 }

@@ -30,6 +30,7 @@ use crate::{
 use changes::Followup;
 use holdfast_api::{
     Consistency,
+    admin_trail::Outcome,
     audit::{Audit, Record},
     auth::Identity,
     budget,
@@ -378,17 +379,20 @@ impl Session {
             .iter()
             .any(is_definition)
             .then(|| finished.summary());
-        let done = self.columns.commit(finished).await;
-        if let (
-            Some(summary),
-            Ok(Done {
-                is_replayed: false, ..
-            }),
-        ) = (definitions, &done)
-        {
-            let trail = self.columns.backend.audit_log.admin_trail();
-            trail.add(self.identity.actor, "columnsDefine", &summary);
-        }
+        let commit = Box::pin(self.columns.commit(finished));
+        let done = match &definitions {
+            Some(summary) => {
+                let log = &self.columns.backend.audit_log;
+                log.administer(
+                    self.identity.actor,
+                    ("columnsDefine", summary),
+                    commit,
+                    audit_outcome,
+                )
+                .await
+            }
+            None => commit.await,
+        };
         transaction
             .uploads
             .1
@@ -522,5 +526,14 @@ impl Session {
             }
             _ => self.query(request).await,
         }
+    }
+}
+
+/// Returns how the audit table records a commit. A replay has an entry already.
+fn audit_outcome(done: &Result<Done>) -> Outcome {
+    match done {
+        Ok(done) if !done.is_replayed => Outcome::Done,
+        Err(error) if error.kind == ErrorKind::Unknown => Outcome::Unknown,
+        _ => Outcome::Rejected,
     }
 }

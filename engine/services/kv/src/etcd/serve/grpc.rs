@@ -153,7 +153,11 @@ impl Etcd {
         let answer = match self.identify(method, headers).await {
             Ok(caller) => {
                 witness.knows(&caller);
-                self.answer(method, caller, requests).await
+                if witness.is_administrative() {
+                    Box::pin(witness.administer(caller, requests)).await
+                } else {
+                    self.answer(method, caller, requests).await
+                }
             }
             Err(error) => Err(error),
         };

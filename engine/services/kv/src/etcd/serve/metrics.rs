@@ -1,8 +1,9 @@
 //! Counts and audits calls, and exports the metrics that etcd's dashboards and alerts use.
 
-use super::{Caller, Etcd, locked, maintenance::weight};
+use super::{Caller, Etcd, Reply, Requests, locked, maintenance::weight};
 use crate::{Kv, etcd::users::Who};
 use holdfast_api::{
+    admin_trail::Outcome,
     audit::{Audit, Record},
     auth::Actor,
     metrics::{Kind, Page},
@@ -11,6 +12,7 @@ use holdfast_etcd::{Code, Error, Flow, Method};
 use holdfast_host::Moment;
 use holdfast_replica::Status;
 use std::{
+    future::ready,
     net::SocketAddr,
     sync::atomic::{AtomicU64, Ordering},
 };
@@ -96,6 +98,14 @@ fn asks_for_change(method: Method) -> bool {
     !reads.contains(&method) && !others.contains(&method)
 }
 
+fn outcome_of(result: &Result<Reply, Error>) -> Outcome {
+    match result.as_ref().map_err(|error| error.code) {
+        Ok(_) => Outcome::Done,
+        Err(Code::Unavailable | Code::DeadlineExceeded | Code::Internal) => Outcome::Unknown,
+        Err(_) => Outcome::Rejected,
+    }
+}
+
 /// A call in progress. It is counted and audited on drop, so even if the client disconnects.
 pub(super) struct Witness<'a> {
     etcd: &'a Etcd,
@@ -113,6 +123,29 @@ impl Witness<'_> {
         if let Who::User(name, _) = &caller.who {
             self.user = format!("by etcd user {name}");
         }
+    }
+
+    pub fn is_administrative(&self) -> bool {
+        let log = &self.etcd.parts.backend.audit_log;
+        asks_for_change(self.method) && log.is_administrative(self.method.path())
+    }
+
+    /// Handles an administrative call, and adds it to the audit table.
+    pub async fn administer(&self, caller: Caller, requests: Requests) -> Result<Reply, Error> {
+        let parts = &self.etcd.parts;
+        let (log, subject) = (&parts.backend.audit_log, (self.method.path(), &*self.user));
+        let is_admin = caller.check_admin(&parts.pulse.users()).is_ok();
+        let change = self.etcd.answer(self.method, caller, requests);
+        if is_admin {
+            return log
+                .administer(self.actor, subject, change, outcome_of)
+                .await;
+        }
+
+        // Other clients must not fill the table with abandoned calls. They can still succeed, as in changing their own password.
+        let reply = change.await?;
+        log.administer(self.actor, subject, ready(Ok(reply)), outcome_of)
+            .await
     }
 
     pub fn ends(&mut self, error: Option<&Error>) {

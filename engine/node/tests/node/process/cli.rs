@@ -1,0 +1,64 @@
+//! What the commands of all services have in common.
+
+use crate::process::{
+    engine::{ENGINE, run, succeed},
+    telemetry::start,
+};
+use std::process::Command;
+
+#[test]
+fn completions_include_the_commands_of_operations() {
+    let script = succeed(Command::new(ENGINE).args(["completions", "bash"]));
+    let complete = "COMP_WORDS=(engine keys rev); COMP_CWORD=2; _engine engine rev keys; echo \"${COMPREPLY[*]}\"";
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("complete.sh");
+    std::fs::write(&file, script + complete).expect("written");
+    assert_eq!(succeed(Command::new("bash").arg(file)), "revoke\n");
+    assert_eq!(run(&["completions", "sh"]).0, Some(2));
+}
+
+#[test]
+fn the_same_failure_has_the_same_exit_code_in_every_service() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let engine = start(&directory, &[]);
+    let code = |command: &str, endpoint: &str| {
+        let options = ["--endpoint", endpoint, "--timeout", "2s"];
+        run(&Vec::from_iter(command.split(' ').chain(options))).0
+    };
+
+    let reads = [
+        "kv get",
+        "documents get",
+        "invoices show",
+        "payouts get",
+        "crawl show",
+        "models show",
+    ];
+    for read in reads {
+        assert_eq!(
+            code(&format!("{read} missing"), &engine.address),
+            Some(1),
+            "{read}"
+        );
+        assert_eq!(
+            code(read, &engine.address),
+            Some(2),
+            "{read} without its argument"
+        );
+    }
+    let imports = [
+        "kv import",
+        "flags apply",
+        "flags diff",
+        "bank import",
+        "payouts import",
+        "models add name",
+    ];
+    for import in imports {
+        assert_eq!(
+            code(&format!("{import} missing.json"), &engine.address),
+            Some(1),
+            "{import}"
+        );
+    }
+}
