@@ -56,3 +56,11 @@ impl Product {
 pub(crate) fn major(cents: i64) -> String {
     format!("{}.{:02}", cents / 100, cents % 100)
 }
+
+/// Returns the products and their prices as CSV.
+pub fn price_list() -> String {
+    let rows = PRODUCTS
+        .iter()
+        .map(|product| format!("{},{}\n", product.name, product.price));
+    format!("product,price\n{}", String::from_iter(rows))
+}

@@ -6,11 +6,13 @@
 mod audit;
 mod catalog;
 mod open;
+mod peers;
 mod rest;
 mod site;
 mod story;
 mod trade;
 
+pub use catalog::price_list;
 pub use site::serve_site;
 pub use story::{Stage, play};
 

@@ -2,6 +2,7 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 use holdfast_cli::os::{child::Child, environment, scratch_folder, variables};
+use holdfast_demo::price_list;
 use std::{
     fs::{self, File},
     io::{self, IsTerminal},
@@ -12,6 +13,8 @@ use std::{
 
 /// The number of nodes.
 pub const NODES: usize = 3;
+/// The file that the last node shares in Gnutella.
+pub const SHARED_FILE: &str = "price list.csv";
 
 /// Nodes with their data in a temporary directory. They are killed when this value is dropped or when this process
 /// dies.
@@ -37,6 +40,8 @@ impl LocalCluster {
             folder: scratch_folder()?,
             first_port,
         };
+        fs::create_dir(cluster.shared_folder())?;
+        fs::write(cluster.shared_folder().join(SHARED_FILE), price_list())?;
         (1..=NODES).try_for_each(|node| cluster.start_node(node))?;
         Ok(cluster)
     }
@@ -53,6 +58,30 @@ impl LocalCluster {
     /// Returns the directory with the data and logs of all nodes.
     pub fn folder(&self) -> &Path {
         self.folder.path()
+    }
+
+    fn shared_folder(&self) -> PathBuf {
+        self.folder().join("shared")
+    }
+
+    /// Returns the settings of a DHT and a Gnutella network that consist of these nodes only. They need no further TCP ports
+    /// of the user's choice: the DHT uses the peer port's number over UDP, and Gnutella any free port.
+    fn peer_to_peer_settings(&self, node: usize) -> Vec<String> {
+        let others = (1..=NODES).filter(|other| *other != node);
+        let others: Vec<String> = others
+            .map(|other| self.peer_address(other).to_string())
+            .collect();
+        let mut settings = vec![
+            "dht.enabled=true".to_owned(),
+            format!("dht.listen={}", self.peer_address(node)),
+            format!("dht.bootstrap={others:?}"),
+            "gnutella.listen=127.0.0.1:0".to_owned(),
+            "gnutella.discover=false".to_owned(),
+        ];
+        if node == NODES {
+            settings.push(r#"gnutella.directories=["shared"]"#.to_owned());
+        }
+        settings
     }
 
     fn log(&self, node: usize) -> PathBuf {
@@ -74,6 +103,10 @@ impl LocalCluster {
             command.args(["--peer", &format!("{peer}={}", self.peer_address(peer))]);
         }
         command.args(["--cluster-name", "demo", "--set", "ledger.enabled=true"]);
+        for setting in self.peer_to_peer_settings(node) {
+            command.args(["--set", &setting]);
+        }
+        command.current_dir(self.folder());
         // Settings meant for the user's own nodes, such as an outbox or a mail server, must not affect the demo nodes.
         let names = variables().into_iter().map(|(name, _)| name);
         for name in names.filter(|name| name.starts_with("HOLDFAST_")) {

@@ -2,7 +2,7 @@
 
 mod cluster;
 
-use self::cluster::{Casualty, LocalCluster, NODES, open_in_browser};
+use self::cluster::{Casualty, LocalCluster, NODES, SHARED_FILE, open_in_browser};
 use clap::Args;
 use holdfast_cli::{
     Failure, finish,
@@ -90,7 +90,11 @@ impl Demo {
             patience: TIMEOUT,
         };
         let shop = Shop::new(host, settings);
-        match first(Box::pin(play(&shop, &mut stage)), casualty(host, &cluster)).await {
+        let script = async {
+            play(&shop, &mut stage).await?;
+            shop.connect_peers().await
+        };
+        match first(Box::pin(script), casualty(host, &cluster)).await {
             First::One(told) => told.map_err(|fault| Failure::Incomplete(fault.to_string()))?,
             First::Other(Casualty {
                 node,
@@ -106,6 +110,7 @@ impl Demo {
         if self.once {
             return Ok(());
         }
+        stage.tell("peers", &format!("the nodes form a private DHT and Gnutella network, where node {NODES} shares `{SHARED_FILE}`"));
         self.invite(&cluster.borrow())?;
         loop {
             let node = casualty(host, &cluster).await.node;

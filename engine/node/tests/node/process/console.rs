@@ -1,11 +1,7 @@
 //! The web console in Chromium. The steps are in `console/*.mjs`.
 #![cfg(all(feature = "columns", feature = "search"))]
 
-use crate::process::{
-    demo,
-    engine::{ANY_PORTS, ENGINE, Engine, within},
-    keys,
-};
+use crate::process::{demo, engine::ENGINE, keys};
 use holdfast_fixtures::{free_ports, skip};
 use std::{
     io::{BufRead, BufReader},
@@ -75,36 +71,4 @@ fn the_shell_works_on_a_node_that_requires_keys() {
     let key = printed.lines().next().expect("the key");
     run(browser.env("KEY", key), &engine.address);
     engine.stop();
-}
-
-#[test]
-fn the_peer_to_peer_pages_work_with_one_peer() {
-    let Some(mut browser) = browser("peers.mjs") else {
-        return;
-    };
-    let directory = tempfile::tempdir().expect("a directory");
-    let shared = within(&directory, "shared");
-    std::fs::create_dir(&shared).expect("created");
-    std::fs::write(
-        format!("{shared}/<img src=x> harbour.txt"),
-        "High tide at noon.",
-    )
-    .expect("written");
-    let [own, peer] = [0, 1].map(|_| format!("127.0.0.1:{}", free_ports(1)[0]));
-    let start = |name: &str, address: &str, setting: String| {
-        let settings = [
-            "dht.enabled=true".to_owned(),
-            format!("dht.listen={address}"),
-            format!("gnutella.listen={address}"),
-            setting,
-        ];
-        let settings = settings.iter().flat_map(|setting| ["--set", setting]);
-        let arguments: Vec<&str> = ANY_PORTS.into_iter().chain(settings).collect();
-        Engine::start_with(&directory.path().join(name), &arguments)
-    };
-    let _peer = start("peer", &peer, format!("gnutella.directories=[{shared:?}]"));
-    let engine = start("own", &own, format!("dht.bootstrap=[{peer:?}]"));
-
-    browser.env("DHT_PEER", &peer).env("GNUTELLA_PEER", &peer);
-    run(&mut browser, &engine.address);
 }

@@ -1,5 +1,9 @@
 // The daily task of each service, on the cluster of `engine demo`.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import {
@@ -8,6 +12,7 @@ import {
 
 const fixture = (name) => fileURLToPath(new URL(`../../../../../../fixtures/${name}`, import.meta.url));
 const isAudited = async (operation) => (await (await fetch(`${url}v1/audit`)).text()).includes(operation);
+const nodeUrl = (node) => `http://127.0.0.1:${Number(new URL(url).port) + node - 1}/`;
 const cell = (name) => main.getByRole("cell", { name, exact: true }).first();
 
 test("the first page is small, and shows every member and the load", async () => {
@@ -22,6 +27,7 @@ test("the first page is small, and shows every member and the load", async () =>
   const load = setInterval(() => fetch(`${url}v1/invoices?limit=1`), 200);
   await main.locator(".legend").getByText("invoices").first().waitFor().finally(() => clearInterval(load));
   await main.locator(".legend").getByText("node 3").waitFor();
+  await main.locator(".card").filter({ hasText: "Memory by service" }).locator(".legend").getByText("models").waitFor();
   await cell("ledger").waitFor();
   await inspect("overview");
 });
@@ -345,10 +351,54 @@ test("clocks: resolve siblings", async () => {
   assert.deepEqual((await api("GET", "v1/clocks/keys/cart")).values.map(({ value }) => value), ["milk"]);
 });
 
-test("a disabled service says how to enable it", async () => {
+test("DHT: peers and a lookup", async () => {
+  const peer = (await (await fetch(`${nodeUrl(2)}v1/dht`)).json()).families[0].address;
   await open("dht");
-  await sees("dht.enabled = true");
-  await inspect("dht-disabled");
+  await main.getByRole("group", { name: "Routing table" }).getByText(peer).waitFor();
+  await click("Look up");
+  await main.getByRole("group", { name: "Closest nodes" }).getByText(peer).waitFor();
+  await inspect("dht");
+});
+
+test("Gnutella: peers, a search and a download", async (context) => {
+  const directory = mkdtempSync(join(tmpdir(), "shared-"));
+  context.after(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, "<img src=x> price of tea.txt"), "Two coins.");
+  execFileSync(process.env.ENGINE, ["gnutella", "share", directory, "--endpoint", new URL(nodeUrl(3)).host]);
+  const peer = (await (await fetch(`${nodeUrl(3)}v1/gnutella/peers`)).json()).address;
+
+  await open("gnutella");
+  await click("Add a peer");
+  await type("Address", peer);
+  await confirm("Connect");
+  await main.getByRole("cell", { name: peer }).waitFor();
+  await type("Words", "price");
+  // The peer is searched once its routing table has arrived.
+  const found = main.getByRole("button", { name: /^Download .*price of tea/ });
+  for (let attempt = 0; attempt < 20 && !(await found.count()); attempt++) {
+    await click("Search");
+    await page.waitForTimeout(2500);
+  }
+  await sees("price list.csv");
+  await found.click();
+  await sees(/^done$/);
+  assert.equal(await downloaded("Save"), "Two coins.");
+  await inspect("gnutella");
+});
+
+test("API keys: create and revoke", async () => {
+  await open("keys");
+  await click("New key");
+  await type("Name", MARKUP);
+  await type("Scopes", "kv:read");
+  await inspect("key-dialog");
+  await confirm("Create");
+  await cell("active").waitFor();
+  await inspect("keys");
+  await click(`Revoke ${MARKUP}`);
+  await confirm("Revoke key");
+  await cell("revoked").waitFor();
+  assert((await api("GET", "v1/keys")).keys[0].revoked_at);
 });
 
 test("a backup and a leadership transfer are shown and audited", async () => {

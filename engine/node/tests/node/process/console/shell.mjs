@@ -27,15 +27,13 @@ test("a deep link leads through the sign-in, by keyboard alone", async () => {
   await page.goBack();
 });
 
-test("API keys: create and revoke", async () => {
+test("a key that the console creates is accepted until it is revoked", async () => {
   await click("New key");
   await type("Name", MARKUP);
   await type("Scopes", "kv:read");
-  await inspect("key-dialog");
   await confirm("Create");
   const key = await main.getByRole("status").locator("code").textContent();
   assert.equal(await statusWith(key), 200);
-  await inspect("keys");
   await click(`Revoke ${MARKUP}`);
   await confirm("Revoke key");
   await main.getByRole("cell", { name: "revoked", exact: true }).waitFor();
@@ -53,6 +51,12 @@ test("every page of an empty node is free of errors", async () => {
     assert.deepEqual(await main.getByRole("alert").allTextContents(), []);
   }
   await inspect("explorer");
+});
+
+test("a disabled service says how to enable it", async () => {
+  await page.goto(`${url}#dht`);
+  await sees("dht.enabled = true");
+  await inspect("dht-disabled");
 });
 
 test("the explorer runs any operation, also from an old link", async () => {
