@@ -1,6 +1,7 @@
 use super::{Connection, Failure, finish, print_json};
 use crate::os::{service::give_to_owner, write_secret};
 use clap::{Args, Subcommand};
+use holdfast_api::ProblemKind;
 use holdfast_client::{
     Client, ClientError,
     wire::{
@@ -156,8 +157,13 @@ async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Re
 
 async fn status(client: &Client, connection: &Connection) -> Result<(), Failure> {
     let (endpoint, mut reply) = find_leader(client).await?;
-    // A node before data version 25 has no overview.
-    let overview = client.overview(endpoint).await.unwrap_or_default();
+    let overview = client.overview(endpoint).await.unwrap_or_else(|error| {
+        // A node before data version 25 has no overview.
+        if error.problem_kind() != Some(ProblemKind::UnknownRoute) {
+            eprintln!("warning: cannot read the members' alarms: {error}");
+        }
+        Overview::default()
+    });
     if reply.leader != Some(reply.node) {
         add_progress(&mut reply, &overview);
     }

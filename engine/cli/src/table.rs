@@ -59,6 +59,10 @@ impl Table {
     }
 
     fn cells<'a>(&self, mut line: &'a str) -> Vec<&'a str> {
+        // An indented line continues the previous row.
+        if line.starts_with(' ') {
+            return vec![line];
+        }
         if self.header.contains('\t') {
             return line.split('\t').collect();
         }
@@ -97,8 +101,8 @@ mod tests {
     fn cells_may_be_separated_by_spaces() {
         let mut table = Table::with_alignment("ID  NAME", true);
         assert_eq!(
-            table.format("first     A  B\n"),
-            "ID     NAME\nfirst  A  B\n"
+            table.format("first     A  B\n    a  note\n"),
+            "ID     NAME\nfirst  A  B\n    a  note\n"
         );
     }
 }

@@ -238,6 +238,7 @@ operations! {
         Operation::read::<Self>("bankLines", READS, "List the bank lines that wait for review", "A page of lines, oldest first.")
             .refusing(READ_ERRORS)
             .verb("lines", &[]),
+        header: "ID  ACCOUNT  DATE  AMOUNT  PARTY  TEXT",
         show: |page| page.items.iter().map(BookLine::show).collect();
 
     /// Reads a line.

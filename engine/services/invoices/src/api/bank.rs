@@ -238,6 +238,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("bank-lines", &[]),
+        header: "STATE  DATE  AMOUNT  PAYER  INVOICES",
         show: |page| page.items.iter().map(show::bank_line).collect();
 
     /// Assigns a bank line to invoices.

@@ -75,6 +75,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("tasks", &[]),
+        header: "INVOICE  STATE  SINCE  TASK",
         show: show_tasks;
 }
 

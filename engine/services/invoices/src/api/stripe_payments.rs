@@ -96,6 +96,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("stripe-payments", &[]),
+        header: "ID  INVOICE  RECEIVED  DETAILS",
         show: |page| page.items.iter().map(show_payment).collect();
 
     /// Assigns a Stripe payment to an invoice.

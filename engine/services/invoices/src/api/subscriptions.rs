@@ -100,6 +100,7 @@ operations! {
         )
         .refusing(OF_READS)
         .verb("subscriptions", &[]),
+        header: "ID  STATUS  CUSTOMER  INTERVAL  INVOICES",
         show: |page| page.items.iter().map(show::subscription).collect();
 }
 

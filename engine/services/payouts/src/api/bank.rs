@@ -394,7 +394,8 @@ operations! {
     Unmatched: ListRequest => Page<BankLine>, at "/v1/payouts/lines", by unmatched,
         reading::<Self>("payoutsUnmatched", "List unmatched bank statement lines with their candidate payouts",
             "A page of lines, oldest first.")
-            .verb("unmatched", &[]), show: |page| page.items.iter().map(show::line).collect();
+            .verb("unmatched", &[]), header: "ID  ACCOUNT  DATE  AMOUNT  TEXT",
+        show: |page| page.items.iter().map(show::line).collect();
 
     Assign: AssignRequest => (), at "/v1/payouts/lines/{line}/assign", by assign,
         posting::<Self>("payoutsAssign", TREASURY, "Assign a bank statement line to payouts, a file or a ledger account",

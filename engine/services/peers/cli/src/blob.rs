@@ -5,6 +5,7 @@ use holdfast_cli::{
     Connection, Failure,
     os::{self, Place, without_parents},
     print_json,
+    table::Table,
 };
 use holdfast_client::{
     Client, ClientError, FileContent,
@@ -258,10 +259,13 @@ fn http_config(timeout: Duration) -> ClientConfig {
 async fn list(host: &Host, connection: &Connection) -> Result<(), Failure> {
     let client = connection.client(host).await?;
     let mut cursor: Option<String> = None;
+    let mut table = Table::new("ID\tBYTES");
     loop {
         let page = client.blobs(cursor.as_deref()).await?;
-        for blob in &page.blobs {
-            print(blob, connection.json)?;
+        if connection.json {
+            page.blobs.iter().try_for_each(print_json)?;
+        } else {
+            table.print(&page.blobs.iter().map(row).collect::<String>())?;
         }
         match page.next {
             Some(next) => cursor = Some(next),
@@ -274,9 +278,11 @@ fn print(blob: &BlobReply, is_json: bool) -> io::Result<()> {
     if is_json {
         return print_json(blob);
     }
-    let mut out = io::stdout().lock();
-    writeln!(out, "{}\t{}", blob.id, blob.bytes)?;
-    out.flush()
+    Table::new("").print(&row(blob))
+}
+
+fn row(blob: &BlobReply) -> String {
+    format!("{}\t{}\n", blob.id, blob.bytes)
 }
 
 fn not_announced() -> Failure {

@@ -156,21 +156,21 @@ pub fn samples(reply: &DhtSamplesReply, is_json: bool) -> io::Result<()> {
     if is_json {
         return print_json(reply);
     }
-    let mut out = io::stdout().lock();
+    let mut rows = String::new();
     for sample in &reply.samples {
         for info_hash in &sample.info_hashes {
             let (total, from) = (sample.total, sample.from.address);
-            writeln!(out, "{info_hash}\t{from}\tone of {total}")?;
+            rows += &format!("{info_hash}\t{from}\tone of {total}\n");
         }
     }
-    out.flush()
+    Table::new("INFO-HASH\tFROM\tSAMPLE").print(&rows)
 }
 
 pub fn kept(reply: &DhtKeptReply, is_json: bool) -> io::Result<()> {
     if is_json {
         return print_json(reply);
     }
-    let mut out = io::stdout().lock();
+    let mut rows = String::new();
     for kept in &reply.kept {
         let stored = kept
             .stored
@@ -179,10 +179,7 @@ pub fn kept(reply: &DhtKeptReply, is_json: bool) -> io::Result<()> {
         let port = kept
             .port
             .map_or(String::new(), |port| format!("\tport {port}"));
-        writeln!(
-            out,
-            "{kind}\t{target}\tstored by {stored}\trepublish in {next} s{port}"
-        )?;
+        rows += &format!("{kind}\t{target}\tstored by {stored}\trepublish in {next} s{port}\n");
     }
-    out.flush()
+    Table::new("KIND\tTARGET\tNODES\tNEXT").print(&rows)
 }
