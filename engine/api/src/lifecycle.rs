@@ -14,6 +14,11 @@ pub trait Lifecycle: Send + Sync {
         Box::pin(ready(()))
     }
 
+    /// Estimates the service's memory, apart from its Raft group's state machine and its requests' reservations.
+    fn memory_bytes(&self) -> u64 {
+        0
+    }
+
     /// Returns the encoded writes that this node has accepted and the cluster has not committed yet, for a backup.
     fn pending_writes(&self) -> Option<Vec<u8>> {
         None

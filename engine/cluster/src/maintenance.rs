@@ -4,6 +4,7 @@
 mod alarms;
 mod history;
 mod integrity;
+mod memory;
 mod overview;
 mod space;
 mod split_brain;

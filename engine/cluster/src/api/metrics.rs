@@ -68,11 +68,10 @@ impl State {
         let services: Vec<_> = services.chain([SYSTEM]).collect();
         self.backend.metrics.telemetry().write(page, &services);
 
-        let help = "Memory that a service's requests in flight have reserved.";
-        page.family("holdfast_service_request_memory_bytes", Kind::Gauge, help);
-        for (service, bytes) in Budgets::of(&self.host).memory.reserved_by_service() {
-            let service = if service.is_empty() { SYSTEM } else { service };
-            page.sample(&[("service", service)], bytes as f64);
+        let help = "Estimated memory of a service's state, caches and requests.";
+        page.family("holdfast_service_memory_bytes", Kind::Gauge, help);
+        for (service, bytes) in &self.maintenance.findings().memory_bytes {
+            page.sample(&[("service", service)], *bytes as f64);
         }
         let help = "Size of a service's files and log. `tables` stands for the services that share the tables.";
         page.family("holdfast_service_disk_bytes", Kind::Gauge, help);

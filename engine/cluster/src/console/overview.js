@@ -13,7 +13,7 @@ import { badge, button, card, columns, confirmed, heading, h, loader, notice, pr
  *   replicas: {node: number, is_reachable: boolean | null, behind: number | null}[]}} Group
  * @typedef {{rate: number, errors: number, p99: number}} Load
  * @typedef {{time_ms: number, services: Record<string, Load>, resident_bytes: Record<string, number>,
- *   disk_bytes: Record<string, number>}} Sample
+ *   disk_bytes: Record<string, number>, memory_bytes: Record<string, number>}} Sample
  * @typedef {{cluster: string, node: number, members: Member[], groups: Group[], history: Sample[]}} Overview
  */
 
@@ -101,7 +101,8 @@ function charts({ history, node }) {
     chart("Requests per second", rates, approximate),
     chart("Latency, 99th percentile", alike("p99"), duration),
     chart("Resident memory", memory, bytes, 1024),
-    chart(`Disk space on node ${node}`, lines(history, (sample) => Object.entries(sample.disk_bytes)), bytes, 1024),
+    chart(`Memory by service on node ${node}`, lines(history, (sample) => Object.entries(sample.memory_bytes)), bytes, 1024),
+    chart(`Disk space by service on node ${node}`, lines(history, (sample) => Object.entries(sample.disk_bytes)), bytes, 1024),
     errors.length > 0 && chart("Server errors per second", errors, approximate));
 }
 

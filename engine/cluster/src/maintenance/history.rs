@@ -68,6 +68,7 @@ impl History {
         let resident = summaries
             .iter()
             .filter_map(|(node, summary)| Some((node.to_string(), summary.health.resident_bytes?)));
+        let health = summaries.get(&own).map(|summary| &summary.health);
         if self.samples.len() == MAX_SAMPLES {
             self.samples.pop_front();
         }
@@ -75,9 +76,11 @@ impl History {
             time_ms,
             services: services.collect(),
             resident_bytes: resident.collect(),
-            disk_bytes: summaries
-                .get(&own)
-                .map(|summary| summary.health.disk_bytes.clone())
+            disk_bytes: health
+                .map(|health| health.disk_bytes.clone())
+                .unwrap_or_default(),
+            memory_bytes: health
+                .map(|health| health.memory_bytes.clone())
                 .unwrap_or_default(),
         });
         self.previous = summaries;

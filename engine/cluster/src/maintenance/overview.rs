@@ -43,6 +43,7 @@ pub(crate) struct Findings {
     pub last_backup: Option<UnixTime>,
     pub last_scrub: Option<UnixTime>,
     pub disk_bytes: BTreeMap<String, u64>,
+    pub memory_bytes: BTreeMap<String, u64>,
 }
 
 impl Maintenance {
@@ -78,6 +79,7 @@ impl Maintenance {
                 resident_bytes,
                 free_bytes: reading.free_bytes,
                 disk_bytes: findings.disk_bytes.clone(),
+                memory_bytes: findings.memory_bytes.clone(),
             },
             groups: main.chain(others).collect(),
             requests: requests.collect(),

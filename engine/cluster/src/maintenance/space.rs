@@ -43,6 +43,8 @@ impl Maintenance {
             if poll.is_multiple_of(POLLS_PER_SURVEY) {
                 let sizes = self.measure_services().await;
                 self.findings().disk_bytes = sizes;
+                let sizes = self.measure_memory().await;
+                self.findings().memory_bytes = sizes;
             }
             if budget.is_full() || !self.quota_alarms().is_empty() {
                 self.shrink_databases().await;

@@ -68,6 +68,8 @@ pub struct MemberHealth {
     /// The size of each service's files. `tables` stands for the services that share the tables, and `kv` includes the
     /// log of `main`.
     pub disk_bytes: BTreeMap<String, u64>,
+    /// The estimated memory of each service's state, caches and requests.
+    pub memory_bytes: BTreeMap<String, u64>,
 }
 
 /// A Raft group, as its leader reports it.
@@ -115,6 +117,8 @@ pub struct LoadSample {
     pub resident_bytes: BTreeMap<String, u64>,
     /// The size of each service's files on the responding node.
     pub disk_bytes: BTreeMap<String, u64>,
+    /// The estimated memory of each service on the responding node.
+    pub memory_bytes: BTreeMap<String, u64>,
 }
 
 /// The requests to one service.

@@ -226,6 +226,11 @@ pub trait DiskMachine: Any + Send {
         None
     }
 
+    /// Estimates the memory of its caches, buffers and in-memory state. The default is 0.
+    fn memory_bytes(&self) -> u64 {
+        0
+    }
+
     /// Returns the reason if the state machine has found corruption that a restart can repair. The replica then stops
     /// and [restarts](crate::ReplicaHandle::starts_again).
     fn damage(&self) -> Option<String> {

@@ -35,6 +35,11 @@ pub trait SegmentMachine: Any + Send {
     /// See [`DiskMachine::content_hash`].
     fn digest(&mut self, disk: &mut dyn Disk) -> Result<u64, DiskMachineError>;
 
+    /// See [`DiskMachine::memory_bytes`].
+    fn cached_bytes(&self) -> usize {
+        0
+    }
+
     /// Closes open files, after the last [`save`](Self::save).
     fn close_files(self: Box<Self>, _disk: &mut dyn Disk) {}
 }
@@ -99,6 +104,10 @@ impl<M: SegmentMachine> DiskMachine for M {
 
     fn shared_files(&self) -> Option<Arc<dyn SharedFiles>> {
         Some(Arc::new(self.files().clone()))
+    }
+
+    fn memory_bytes(&self) -> u64 {
+        self.cached_bytes() as u64
     }
 
     fn damage(&self) -> Option<String> {

@@ -251,6 +251,10 @@ impl DiskMachine for Tables {
         self.applied
     }
 
+    fn memory_bytes(&self) -> u64 {
+        self.database.as_ref().map_or(0, Database::cache_bytes)
+    }
+
     fn apply(
         &mut self,
         disk: &mut dyn Disk,

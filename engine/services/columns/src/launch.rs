@@ -184,6 +184,10 @@ impl Lifecycle for Servers {
         GROUP.name
     }
 
+    fn memory_bytes(&self) -> u64 {
+        self.columns.budget.used() as u64
+    }
+
     fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             if check.metrics().is_none() {

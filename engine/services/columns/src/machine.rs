@@ -80,6 +80,10 @@ impl SegmentMachine for Tables {
         (self.store.segments(), &mut self.held)
     }
 
+    fn cached_bytes(&self) -> usize {
+        self.store.buffered_bytes()
+    }
+
     fn last_applied(&self) -> u64 {
         self.store.applied()
     }

@@ -17,7 +17,7 @@ const MAX_BYTES: usize = 256 << 20;
 const MAX_DOCUMENTS: usize = 128;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The memory of a document, per byte of its encoded size.
-const MEMORY_FACTOR: usize = 2;
+pub(crate) const MEMORY_FACTOR: usize = 2;
 
 /// The state of a document that a request needs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,6 +37,13 @@ pub(crate) struct Cache {
 struct Slot {
     copy: Arc<tokio::sync::Mutex<Option<Cached>>>,
     used_at: Moment,
+}
+
+impl Slot {
+    /// Returns `None` if the slot is empty or leased.
+    fn document_size(&self) -> Option<usize> {
+        Some(self.copy.try_lock().ok()?.as_ref()?.replica.document.size())
+    }
 }
 
 pub(crate) struct Cached {
@@ -88,6 +95,16 @@ impl Cache {
         }
     }
 
+    /// Estimates the memory of the documents that no request is using.
+    pub fn bytes(&self) -> usize {
+        let slots = self.slots();
+        slots
+            .values()
+            .filter_map(Slot::document_size)
+            .sum::<usize>()
+            * MEMORY_FACTOR
+    }
+
     /// Drops the documents that are idle, and the least recently used ones beyond the limits.
     pub fn evict(&self) {
         let now = self.host.now();
@@ -102,11 +119,7 @@ impl Cache {
         let mut free_bytes = self.max_bytes.load(Ordering::Relaxed);
         let mut evicted = Vec::new();
         for (rank, (key, slot)) in unused.into_iter().enumerate() {
-            let size = slot
-                .copy
-                .try_lock()
-                .ok()
-                .and_then(|copy| Some(copy.as_ref()?.replica.document.size()));
+            let size = slot.document_size();
             let is_recent = rank < MAX_DOCUMENTS && now.since(slot.used_at) < IDLE_TIMEOUT;
             match size.and_then(|size| free_bytes.checked_sub(size * MEMORY_FACTOR)) {
                 Some(rest) if is_recent => free_bytes = rest,

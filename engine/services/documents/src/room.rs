@@ -78,6 +78,14 @@ pub(crate) struct Room {
     outbox: Vec<(To, Bytes)>,
     /// The reason for which the room closes after the current batch.
     closing: Option<Close>,
+    /// The document's size, as last reported to `rooms`.
+    reported_size: usize,
+}
+
+impl Drop for Room {
+    fn drop(&mut self) {
+        self.rooms.resize(self.reported_size, 0);
+    }
 }
 
 impl Room {
@@ -90,6 +98,7 @@ impl Room {
             awareness: Awareness::default(),
             outbox: Vec::new(),
             closing: None,
+            reported_size: 0,
         }
     }
 
@@ -134,6 +143,9 @@ impl Room {
                     self.handle(event).await;
                 }
             }
+            let size = self.replica.document.size();
+            self.rooms
+                .resize(std::mem::replace(&mut self.reported_size, size), size);
             self.flush().await;
             if let Some(close) = self.closing {
                 return self.members.values().for_each(|member| member.close(close));

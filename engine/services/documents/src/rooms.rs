@@ -3,7 +3,7 @@
 use crate::{
     Mutant, SERVICE_NAME,
     awareness::Told,
-    cache::Cache,
+    cache::{Cache, MEMORY_FACTOR},
     edit::new_author,
     merge::JournalWrites,
     room::{Event, Room},
@@ -25,7 +25,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -51,6 +51,8 @@ struct Shared {
     journal: Journal,
     cache: Cache,
     open: Mutex<Open>,
+    /// The total encoded size of the open documents.
+    open_size: AtomicUsize,
     last_member: AtomicU64,
     unauthenticated: Listeners,
     /// The author id for edits that go through the log. No other writer uses it.
@@ -77,6 +79,7 @@ impl Rooms {
             gossip,
             backend,
             open: Mutex::default(),
+            open_size: AtomicUsize::new(0),
             last_member: AtomicU64::new(0),
             unauthenticated: Listeners::new(MAX_UNAUTHENTICATED),
             secret: OnceLock::new(),
@@ -125,6 +128,13 @@ impl Rooms {
 
     pub(crate) fn new_member_id(&self) -> u64 {
         self.0.last_member.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Notes that the encoded size of an open document has changed.
+    pub(crate) fn resize(&self, from: usize, to: usize) {
+        self.0
+            .open_size
+            .fetch_add(to.wrapping_sub(from), Ordering::Relaxed);
     }
 
     fn open(&self) -> MutexGuard<'_, Open> {
@@ -264,6 +274,11 @@ impl Lifecycle for Rooms {
             );
         }
         Box::pin(std::future::ready(()))
+    }
+
+    fn memory_bytes(&self) -> u64 {
+        let open_bytes = self.0.open_size.load(Ordering::Relaxed) * MEMORY_FACTOR;
+        (open_bytes + self.0.cache.bytes()) as u64
     }
 
     /// Lets the rooms pass their last updates to the journal. Their clients have been disconnected.

@@ -331,6 +331,10 @@ impl SegmentMachine for Books {
         (self.archive.segments(), &mut self.held)
     }
 
+    fn cached_bytes(&self) -> usize {
+        self.in_memory().memory_bytes()
+    }
+
     fn last_applied(&self) -> Index {
         self.applied
     }

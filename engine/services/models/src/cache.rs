@@ -96,6 +96,15 @@ impl ModelCache {
         }
     }
 
+    /// Returns the size of the loaded versions' files.
+    pub fn loaded_bytes(&self) -> u64 {
+        lock(&self.state)
+            .slots
+            .values()
+            .map(|slot| slot.bytes)
+            .sum()
+    }
+
     /// Returns the revision of a model that this node serves.
     pub fn served(&self, name: &str) -> Option<Arc<Served>> {
         lock(&self.state).served.get(name).cloned()

@@ -22,6 +22,10 @@ impl Lifecycle for Server {
         })
     }
 
+    fn memory_bytes(&self) -> u64 {
+        self.cache.loaded_bytes()
+    }
+
     fn shutdown(&self, timeout: Duration) -> BoxFuture<'_, ()> {
         Box::pin(self.flush(timeout.min(LAST_FLUSH)))
     }

@@ -186,6 +186,10 @@ impl SegmentMachine for Indexes {
         (self.store.segments(), &mut self.held)
     }
 
+    fn cached_bytes(&self) -> usize {
+        self.store.memory_bytes()
+    }
+
     fn last_applied(&self) -> u64 {
         self.store.applied()
     }

@@ -85,6 +85,11 @@ impl Cache {
         self.0.lock().expect("no panic under this lock")
     }
 
+    /// Returns the size of the buffer, which never shrinks.
+    pub fn bytes(&self) -> u64 {
+        self.ring().bytes.len() as u64
+    }
+
     /// Returns the first corruption that a read of any file with this cache has found.
     pub fn corruption(&self) -> Option<String> {
         self.ring().corruption.clone()

@@ -10,7 +10,7 @@ use crate::{
 use holdfast_host::{Disk, FileId, OpenMode, UnixTime, is_corruption};
 use holdfast_planted::planted;
 use rand_chacha::ChaCha8Rng;
-use rusqlite::{Connection, ErrorCode, OpenFlags, Transaction, TransactionBehavior};
+use rusqlite::{Connection, ErrorCode, OpenFlags, Transaction, TransactionBehavior, ffi};
 use std::{
     io,
     path::{Path, PathBuf},
@@ -316,6 +316,24 @@ impl Database {
         self.call(disk, now, |connection| {
             Ok(connection.pragma_update(None, "wal_autocheckpoint", CHECKPOINT_PAGES)?)
         })
+    }
+
+    /// Returns the memory that the page cache uses.
+    #[allow(unsafe_code, reason = "rusqlite does not wrap sqlite3_db_status")]
+    pub fn cache_bytes(&self) -> u64 {
+        let (mut current, mut peak) = (0, 0);
+        // SAFETY: the connection is open, and the call only writes to the two integers. It leaves them 0 if it fails.
+        unsafe {
+            let handle = self.connection.handle();
+            ffi::sqlite3_db_status(
+                handle,
+                ffi::SQLITE_DBSTATUS_CACHE_USED,
+                &raw mut current,
+                &raw mut peak,
+                0,
+            );
+        }
+        current.try_into().unwrap_or(0)
     }
 
     /// Returns the length of the write-ahead log file.

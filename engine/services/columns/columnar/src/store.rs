@@ -103,6 +103,11 @@ pub struct Store {
 }
 
 impl Store {
+    /// Returns the size of the rows that are not in files yet.
+    pub fn buffered_bytes(&self) -> usize {
+        self.buffered
+    }
+
     /// Opens the store in its last saved state.
     pub fn open(disk: &mut dyn Disk, options: StoreOptions) -> Result<Store> {
         let segments = Segments::open(

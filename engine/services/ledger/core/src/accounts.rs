@@ -20,6 +20,10 @@ pub(crate) struct Accounts {
 }
 
 impl Accounts {
+    pub(crate) fn heap_bytes(&self) -> usize {
+        size_of_val(&*self.all) + self.ids.heap_bytes()
+    }
+
     pub(crate) fn all(&self) -> &[Account] {
         &self.all
     }

@@ -39,6 +39,11 @@ struct Chunk {
 }
 
 impl Events {
+    pub(crate) fn heap_bytes(&self) -> usize {
+        let size = |chunk: &Chunk| size_of_val(&*chunk.starts) + chunk.bytes.len();
+        self.chunks.iter().map(size).sum()
+    }
+
     pub(crate) fn len(&self) -> usize {
         let last = self.chunks.last().map_or(CHUNK, |chunk| chunk.starts.len());
         self.chunks.len() * CHUNK + last - CHUNK

@@ -1,7 +1,7 @@
 //! An in-memory history.
 
 use crate::{
-    Event, Found, History, Order, Outcome, Query, Side, Transfer,
+    Event, Found, History, Ledger, Order, Outcome, Query, Side, Transfer,
     digest::{Digest, hash},
     events::{Events, Packed, unpack},
     fields::{Fields, Shortest},
@@ -48,6 +48,25 @@ const LISTED_AT_ONCE: usize = 1 << 13;
 /// The number of account groups used while indexing. A group's lists are close together in memory, so appending group
 /// by group is faster than random access to all lists.
 const GROUPS: usize = 64;
+
+impl Ledger<Memory> {
+    /// Estimates the memory of the accounts, the open reservations and the history. Indexes by field are not included.
+    pub fn memory_bytes(&self) -> usize {
+        let history = &self.history;
+        let events = history.transfers.heap_bytes()
+            + history.expiries.heap_bytes()
+            + size_of_val(&*history.burnt);
+        let lists = size_of_val(&*history.of_account) + 2 * history.listed * size_of::<u32>();
+        let indexes = history.ids.heap_bytes()
+            + history.ends.heap_bytes()
+            + size_of_val(&*history.accounts)
+            + lists;
+        self.accounts.heap_bytes()
+            + self.reservations.len() * size_of::<Transfer>()
+            + events
+            + indexes
+    }
+}
 
 impl Memory {
     /// Removes and returns everything but the accounts. Later additions continue the removed part: the digest covers

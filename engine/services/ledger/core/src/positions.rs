@@ -27,6 +27,10 @@ impl Default for Positions {
 }
 
 impl Positions {
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.0.iter().map(|part| size_of_val(&*part.slots)).sum()
+    }
+
     /// Returns the position of a key. `holds` checks whether the record at a position has that key.
     #[inline]
     pub(crate) fn find(&self, key: u128, holds: impl Fn(u32) -> bool) -> Option<u32> {

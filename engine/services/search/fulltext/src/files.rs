@@ -66,6 +66,10 @@ impl Files {
         self.0.lock().expect("no panic under this lock")
     }
 
+    pub fn cached_bytes(&self) -> usize {
+        self.lock().bytes
+    }
+
     /// Takes ownership of an open segment. It stays readable after its file is removed.
     pub fn adopt(&self, reader: SegmentReader, length: usize) -> FileSlice {
         let mut shared = self.lock();

@@ -299,6 +299,15 @@ impl Kv {
         Kv { room, ..self }
     }
 
+    /// Returns the size of the versions in memory, and of the file cache.
+    pub fn memory_bytes(&self) -> u64 {
+        let Some(older) = &self.older else {
+            return self.counts.version_bytes;
+        };
+        let sealed: u64 = older.sealed().map(|sealed| sealed.weight).sum();
+        self.fresh_bytes + sealed + older.layers.latest.room.cache.bytes()
+    }
+
     /// Returns the number of files and their total size in bytes.
     pub fn file_sizes(&self) -> (u64, u64) {
         let runs = self.older.iter().flat_map(|older| older.layers.runs.all());

@@ -11,6 +11,16 @@ use holdfast_segments::{Segment, SegmentsError};
 use std::sync::Arc;
 
 impl Store {
+    /// Returns the size of the block cache, the buffered documents and the parts that are not in files yet.
+    pub fn memory_bytes(&self) -> usize {
+        let buffers = self.indexes.values().map(|index| index.buffer.bytes);
+        let parts = self.indexes.values().flat_map(|index| index.parts.iter());
+        let unsaved = parts
+            .filter(|held| held.file.is_none())
+            .map(|held| held.part.packed.bytes());
+        self.files.cached_bytes() + buffers.chain(unsaved).sum::<usize>()
+    }
+
     pub(super) fn is_buffer_full(&self) -> bool {
         let buffers = self.indexes.values().map(|index| index.buffer.bytes);
         buffers.sum::<usize>() > self.options.buffer_bytes
