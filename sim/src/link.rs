@@ -184,6 +184,7 @@ pub struct Links {
     /// Transmission time per byte, in picoseconds; 0 means unlimited bandwidth.
     byte_ps: u64,
     counts: LinkCounts,
+    bytes_sent: u64,
 }
 
 impl Links {
@@ -213,6 +214,7 @@ impl Links {
                 .bytes_per_second
                 .map_or(0, |rate| 1_000_000_000_000 / rate.max(1)),
             counts: LinkCounts::default(),
+            bytes_sent: 0,
         };
         links.apply();
         links
@@ -230,6 +232,11 @@ impl Links {
         self.transmit_nth(now, from, to, bytes, number)
     }
 
+    /// Returns the total size of the packets and stream chunks sent.
+    pub fn bytes_sent(&self) -> u64 {
+        self.bytes_sent
+    }
+
     /// Like [`transmit`](Links::transmit), with the random draws of packet `number`. A connection numbers its own
     /// packets, so that other traffic on the link does not change their fate.
     #[inline]
@@ -242,6 +249,7 @@ impl Links {
         number: u64,
     ) -> Deliveries {
         self.counts.sent += 1;
+        self.bytes_sent += bytes;
         if from == to {
             return Deliveries::once(now + LOOPBACK_NS);
         }
@@ -288,6 +296,7 @@ impl Links {
     pub fn stream_transmit(&mut self, now: u64, from: u32, to: u32, bytes: u64) -> StreamVerdict {
         if from == to {
             self.counts.sent += 1;
+            self.bytes_sent += bytes;
             return StreamVerdict::Deliver(now + LOOPBACK_NS);
         }
         let index = self.link_index(from, to);
@@ -297,6 +306,7 @@ impl Links {
             return StreamVerdict::Blocked;
         }
         self.counts.sent += 1;
+        self.bytes_sent += bytes;
         let n = link.streams_sent * u64::from(RETRANSMISSIONS + 1);
         link.streams_sent += 1;
         let duration = link.duration(bytes * self.byte_ps);

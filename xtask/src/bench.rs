@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The name and description of each benchmark.
-pub const BENCHES: [(&str, &str); 32] = [
+pub const BENCHES: [(&str, &str); 33] = [
     (
         "together",
         "all services on one cluster: idle memory and CPU; each service under mixed load and alone",
@@ -18,6 +18,10 @@ pub const BENCHES: [(&str, &str); 32] = [
     (
         "isolation",
         "each service flooded with its largest requests on a node with 1 GiB: peak memory, and kv reads vs. the idle node",
+    ),
+    (
+        "cost",
+        "CPU time, system calls, allocations and instructions of one request, vs. a bare server that only syncs and replies",
     ),
     (
         "sim",
@@ -186,7 +190,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let comparison = root.join("engine/services/search/conformance/bench.py");
     let mut arguments = match name.as_str() {
         "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" | "together"
-        | "isolation" | "embeddings" | "site-search" => {
+        | "isolation" | "cost" | "embeddings" | "site-search" => {
             vec![
                 "-B",
                 script.to_str().expect("the workspace's path is UTF-8"),
@@ -280,7 +284,7 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
             Worker::new(home.join("bin/python3")).with_engine(engine),
         ]);
     }
-    if name == "together" || name == "isolation" {
+    if ["together", "isolation", "cost"].contains(&name) {
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![Worker::new("python3".into()).with_engine(engine)]);
     }

@@ -2,6 +2,7 @@
 
 mod catalog;
 mod chaos;
+mod cost;
 mod explore;
 mod lanes;
 mod links;
