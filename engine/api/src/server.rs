@@ -7,7 +7,7 @@ use crate::{
 use bytes::{Bytes, BytesMut};
 use holdfast_host::{
     BoxFuture, Host, Listener, Stream, TaskHandle,
-    race::{First, first},
+    race::{First, batching, first},
 };
 use http::{HeaderValue, Request, Response, header};
 use hyper::{
@@ -359,6 +359,8 @@ impl Connection {
         let served = run(&mut self.phases, connection.as_mut(), |connection| {
             connection.graceful_shutdown();
         });
+        // The responses of concurrent streams then share a write.
+        let served = batching(served, || streams.are_concurrent());
         match first(served, idle_or_stalled(&host, limits, &streams, &phases)).await {
             First::One(ended) => ended,
             // Close without draining: an idle client loses nothing, and one that stopped reading is gone.

@@ -66,6 +66,11 @@ impl Streams {
         self.lock().allowed_idling
     }
 
+    /// Whether more than one stream is open.
+    pub(crate) fn are_concurrent(&self) -> bool {
+        self.lock().open.len() > 1
+    }
+
     /// Whether no stream has been open for this long.
     pub fn are_idle(&self, timeout: Duration) -> bool {
         let shared = self.lock();

@@ -1,4 +1,4 @@
-//! Deterministic select and join of two futures.
+//! Deterministic select and join of two futures, and yielding to other tasks.
 
 use std::{
     future::{Future, poll_fn},
@@ -36,4 +36,23 @@ pub async fn both(one: impl Future, other: impl Future) {
     } else {
         one.await;
     }
+}
+
+/// Lets the other tasks run that are ready, or whose sockets are. A task that serves many others then finds a larger batch.
+pub async fn yield_now() {
+    tokio::task::yield_now().await;
+}
+
+/// Runs `future`, but [yields](yield_now) after each wake-up for which `is_busy` is true.
+pub async fn batching<F: Future>(future: F, is_busy: impl Fn() -> bool) -> F::Output {
+    let mut future = pin!(future);
+    let mut has_yielded = false;
+    poll_fn(|cx| {
+        has_yielded = !has_yielded && is_busy();
+        if has_yielded && pin!(yield_now()).poll(cx).is_pending() {
+            return Poll::Pending;
+        }
+        future.as_mut().poll(cx)
+    })
+    .await
 }

@@ -1,8 +1,8 @@
 //! Connections between replicas, one from each replica to each other replica. Messages flow in one direction. The
-//! receiver sends back one byte before the first batch, one to acknowledge each batch, and more while a large message
-//! is arriving. That byte is its protocol version: 2 if it supports membership changes, otherwise 1. Membership
-//! messages are sent only to version 2. A connection without acknowledgements is closed and reopened, because TCP alone
-//! can take minutes to recover after a partition heals.
+//! receiver sends back one byte before the first batch, one to acknowledge the batches of a short interval, and more
+//! while a large message is arriving. That byte is its protocol version: 2 if it supports membership changes,
+//! otherwise 1. Membership messages are sent only to version 2. A connection without acknowledgements is closed and reopened,
+//! because TCP alone can take minutes to recover after a partition heals.
 
 use crate::{
     Message, RecoveryId, SameClusterCheck, SharedFiles, Standing,

@@ -9,15 +9,18 @@ use crate::{
     wire::{self, Hello},
 };
 use holdfast_host::{
-    Stream,
+    Moment, Sleep, Stream,
     race::{First, first as first_of},
 };
 use holdfast_raft::Body;
-use std::{io, net::SocketAddr, pin::pin};
+use std::{future::pending, io, net::SocketAddr, pin::pin};
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt},
     sync::Notify,
 };
+
+/// The maximum number of acknowledgements within the sender's timeout.
+const ACKS_PER_TIMEOUT: u32 = 32;
 
 pub(super) async fn receive(
     port: &PeerPort,
@@ -201,15 +204,20 @@ async fn take_messages(
     };
     let mut stream = tokio::io::BufReader::with_capacity(ahead, stream);
     let mut is_shut_down = false;
+    let mut acks = DelayedAcks::new(link);
     loop {
-        if !is_shut_down
-            && matches!(
-                first_of(is_over.notified(), stream.fill_buf()).await,
-                First::One(())
-            )
-        {
-            stream.get_mut().shutdown().await?;
-            is_shut_down = true;
+        if !is_shut_down {
+            match first_of(is_over.notified(), first_of(acks.due(), stream.fill_buf())).await {
+                First::One(()) => {
+                    stream.get_mut().shutdown().await?;
+                    is_shut_down = true;
+                }
+                First::Other(First::One(())) => {
+                    link.write(stream.get_mut(), &[ACKNOWLEDGED]).await?;
+                    continue;
+                }
+                First::Other(First::Other(_)) => {}
+            }
         }
         let header = read_header(&mut stream, &mut body, wire::MAX_BODY_BYTES).await?;
         let mut chunks = body.chunks_mut(SILENT_BYTES).peekable();
@@ -229,10 +237,49 @@ async fn take_messages(
         if link.arrivals.send(Arrival::Message(message)).await.is_err() {
             return Ok(());
         }
-        // Acknowledge the batch once it has been read completely.
-        if stream.buffer().is_empty() && !is_shut_down {
-            link.write(stream.get_mut(), &[ACKNOWLEDGED]).await?;
+        acks.note_message();
+    }
+}
+
+/// Limits the acknowledgements of a busy connection. Each would cost both nodes a system call, and the sender a wake-up.
+struct DelayedAcks<'a> {
+    link: &'a Link,
+    /// The earliest time of the next acknowledgement.
+    next_at: Moment,
+    is_owed: bool,
+    timer: Option<Sleep>,
+}
+
+impl DelayedAcks<'_> {
+    fn new(link: &Link) -> DelayedAcks<'_> {
+        DelayedAcks {
+            link,
+            next_at: link.host.now(),
+            is_owed: false,
+            timer: None,
         }
+    }
+
+    fn note_message(&mut self) {
+        self.is_owed = true;
+    }
+
+    /// Completes when an acknowledgement must be sent. Dropping the future loses nothing.
+    async fn due(&mut self) {
+        let host = &self.link.host;
+        if !self.is_owed {
+            return pending().await;
+        }
+        if self.timer.is_some() || host.now() < self.next_at {
+            let timer = self
+                .timer
+                .get_or_insert_with(|| host.clock.sleep_until(self.next_at));
+            timer.as_mut().await;
+        }
+        (self.is_owed, self.timer) = (false, None);
+        self.next_at = host
+            .now()
+            .saturating_add(self.link.ack_timeout / ACKS_PER_TIMEOUT);
     }
 }
 
