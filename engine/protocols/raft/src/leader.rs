@@ -1,8 +1,9 @@
 //! The leader role: log replication, heartbeats, reads and leadership transfer.
 
 use crate::{
-    Body, Event, GroupChange, Index, Message, Mutant, Nanos, NodeId, Output, Progress, Raft,
-    ReadError, Role, SnapshotMeta, log::RaftLog, progress::Mode, quorum, reads::Read,
+    Body, Entry, Event, GroupChange, Index, LogRead, Message, Mutant, Nanos, NodeId, Output,
+    Progress, Raft, ReadError, Role, SnapshotMeta, Term, log::RaftLog, progress::Mode, quorum,
+    reads::Read,
 };
 use holdfast_planted::planted;
 
@@ -139,11 +140,25 @@ impl Raft {
         let prev_index = progress.next - 1;
         // The log does not record the membership before its first entry, so send a snapshot, which does.
         let needs_members = prev_index == 0 && self.has_changed;
-        let prev_term = self.log.term_at(prev_index).filter(|_| !needs_members);
+        let prev_term = self
+            .log
+            .retained_term_at(prev_index)
+            .filter(|_| !needs_members);
         let Some(prev_term) = prev_term else {
             return self.send_snapshot(at);
         };
         let full = progress.mode == Mode::Replicate && progress.is_window_full();
+        if !full && progress.next < self.log.first_index() {
+            if !std::mem::replace(&mut progress.is_reading, true) {
+                self.log_reads.push_back(LogRead {
+                    to: progress.id,
+                    first: progress.next,
+                    last: self.log.first_index() - 1,
+                    max_bytes: self.config.max_append_bytes,
+                });
+            }
+            return false;
+        }
         let entries = if full {
             Vec::new()
         } else {
@@ -154,7 +169,14 @@ impl Raft {
         if entries.is_empty() && empty == Empty::Skip {
             return false;
         }
-        let commit = self.log.commit;
+        self.send_entries(at, prev_term, entries);
+        true
+    }
+
+    /// Sends entries that begin at a follower's next index.
+    fn send_entries(&mut self, at: usize, prev_term: Term, entries: Vec<Entry>) {
+        let progress = &mut self.progress[at];
+        let (prev_index, commit) = (progress.next - 1, self.log.commit);
         let bytes = entries.iter().map(|e| e.payload.len() as u64).sum();
         progress.sent(entries.len(), bytes, self.reads.round());
         progress.sent_commit = commit;
@@ -168,7 +190,31 @@ impl Raft {
                 entries,
             },
         );
-        true
+    }
+
+    /// Sends evicted entries, unless the follower's progress has changed since they were requested.
+    pub(crate) fn send_evicted(&mut self, read: LogRead, entries: Vec<Entry>) {
+        let is_valid = |(entry, index): (&Entry, Index)| {
+            entry.index == index && self.log.evicted.term_at(index) == Some(entry.term)
+        };
+        let is_usable = !entries.is_empty() && entries.iter().zip(read.first..).all(is_valid);
+        // Without this, the follower would wait for entries that cannot be read, instead of receiving a snapshot.
+        if !is_usable && read.first >= self.log.evicted.first_index() {
+            self.log.evicted.release(Index::MAX);
+        }
+
+        let Some(at) = self.at(read.to) else { return };
+        let progress = &mut self.progress[at];
+        progress.is_reading = false;
+        let has_room = !progress.is_paused() && !progress.is_window_full();
+        if is_usable
+            && has_room
+            && progress.next == read.first
+            && let Some(prev_term) = self.log.evicted.term_at(read.first - 1)
+        {
+            self.send_entries(at, prev_term, entries);
+        }
+        while self.send_append(at, Empty::Skip) {}
     }
 
     fn send_snapshot(&mut self, at: usize) -> bool {
@@ -176,8 +222,9 @@ impl Raft {
         if !progress.active {
             return false;
         }
+        let first = self.log.evicted.first_index();
         let meta = match &self.log.to_send {
-            Some(meta) if meta.index + 1 < self.log.first_index() => SnapshotMeta::default(),
+            Some(meta) if meta.index + 1 < first => SnapshotMeta::default(),
             Some(meta) => meta.clone(),
             None => self.log.snapshot.clone(),
         };
@@ -186,7 +233,7 @@ impl Raft {
             return false;
         }
         assert!(
-            meta.index + 1 >= self.log.first_index(),
+            meta.index + 1 >= first,
             "the snapshot must cover all compacted entries"
         );
         progress.become_snapshot(meta.index);
@@ -202,7 +249,7 @@ impl Raft {
         if matched > self.log.last_index() {
             return;
         }
-        let first = self.log.first_index();
+        let first = self.log.evicted.first_index();
         let progress = &mut self.progress[at];
         progress.active = true;
         let advanced = progress.acknowledge(matched);

@@ -77,6 +77,7 @@
 mod config;
 mod configuration;
 mod dedup;
+mod evicted;
 mod leader;
 mod log;
 mod message;
@@ -88,6 +89,7 @@ mod reads;
 
 pub use config::{Config, ConfigError, Mutant};
 pub use configuration::{Change, ChangeError, Configuration, GroupChange, Joint, Transition};
+pub use evicted::LogRead;
 pub use message::{
     Body, Entry, HardState, Index, Membership, Message, Nanos, NodeId, SnapshotMeta, Term,
 };

@@ -1,4 +1,4 @@
-use crate::{Entry, Index, SnapshotMeta, Term};
+use crate::{Entry, Index, SnapshotMeta, Term, evicted::Evicted};
 use std::collections::VecDeque;
 
 /// The in-memory log: all entries since the last compaction, and the durable, commit and applied indexes.
@@ -14,6 +14,7 @@ pub(crate) struct RaftLog {
     entries: VecDeque<Entry>,
     /// Payload bytes of `entries`.
     bytes: u64,
+    pub evicted: Evicted,
     /// The latest durable snapshot.
     pub snapshot: SnapshotMeta,
     /// The snapshot to send to followers, if it differs from `snapshot`. Index 0 means that none is available.
@@ -50,6 +51,7 @@ impl RaftLog {
             base,
             bytes: bytes_of(&entries),
             entries,
+            evicted: Evicted::after(base),
             snapshot,
             to_send: None,
             stable: last,
@@ -100,6 +102,11 @@ impl RaftLog {
         }
         let at = index.checked_sub(self.base.0 + 1)?;
         self.entries.get(at as usize).map(|e| e.term)
+    }
+
+    /// Like [`term_at`](Self::term_at), but also for evicted entries.
+    pub fn retained_term_at(&self, index: Index) -> Option<Term> {
+        self.term_at(index).or_else(|| self.evicted.term_at(index))
     }
 
     pub fn matches(&self, index: Index, term: Term) -> bool {
@@ -171,18 +178,24 @@ impl RaftLog {
     }
 
     pub fn compact(&mut self, to: Index) {
+        self.evict(to);
+        self.evicted.release(to);
+    }
+
+    pub fn evict(&mut self, to: Index) {
         let to = to.min(self.snapshot.index).min(self.applied);
         if to <= self.base.0 {
             return;
         }
         let term = self.term_at(to).expect("the entry is in memory");
         let dropped = self.entries.drain(..(to - self.base.0) as usize);
-        self.bytes -= dropped.map(|entry| entry.payload.len() as u64).sum::<u64>();
+        self.bytes -= self.evicted.extend(dropped);
         self.base = (to, term);
     }
 
     pub fn restore(&mut self, meta: SnapshotMeta) {
         self.base = (meta.index, meta.term);
+        self.evicted = Evicted::after(self.base);
         self.entries.clear();
         self.bytes = 0;
         self.stable = meta.index;

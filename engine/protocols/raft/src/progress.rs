@@ -64,6 +64,8 @@ pub struct Progress {
     pub(crate) checked: (u64, Index),
     /// Whether the replica has already been reported as unresponsive.
     pub(crate) is_silent: bool,
+    /// Whether the host is reading evicted entries for the replica.
+    pub(crate) is_reading: bool,
     /// The commit index last sent.
     pub(crate) sent_commit: Index,
     /// The highest heartbeat round acknowledged.
@@ -100,6 +102,7 @@ impl Progress {
             is_receiving: false,
             checked: (0, 0),
             is_silent: false,
+            is_reading: false,
             sent_commit: 0,
             round: 0,
             probed_in: 0,

@@ -1,3 +1,4 @@
+mod compaction;
 mod election;
 mod follower;
 mod getters;
@@ -11,8 +12,8 @@ mod quiescence;
 pub use joining::Waiting;
 
 use crate::{
-    Body, Config, ConfigError, Configuration, Entry, Event, HardState, Index, Membership, Message,
-    Mutant, Nanos, NodeId, Output, Progress, SnapshotMeta, Term,
+    Body, Config, ConfigError, Configuration, Entry, Event, HardState, Index, LogRead, Membership,
+    Message, Mutant, Nanos, NodeId, Output, Progress, SnapshotMeta, Term,
     dedup::SeenProposals,
     log::RaftLog,
     progress::Mode,
@@ -158,6 +159,7 @@ pub struct Raft {
     uncommitted_bytes: u64,
     pub(crate) reads: Reads,
     outputs: VecDeque<Output>,
+    pub(crate) log_reads: VecDeque<LogRead>,
     /// The term and vote most recently submitted to storage.
     persisted_state: (Term, Option<NodeId>),
     /// The index of the last applied membership change. `persisted_change` is the last one that was submitted to
@@ -262,6 +264,7 @@ impl Raft {
             transfer: None,
             uncommitted_bytes: 0,
             outputs: VecDeque::new(),
+            log_reads: VecDeque::new(),
             persisted_state,
             applied_change: 0,
             persisted_change: 0,
@@ -526,11 +529,6 @@ impl Raft {
             self.leader = None;
         }
         self.finish();
-    }
-
-    /// Removes entries up to `index` from memory, but only those covered by a durable snapshot.
-    pub fn compact(&mut self, index: Index) {
-        self.log.compact(index);
     }
 
     // ---- Outputs ----

@@ -26,7 +26,7 @@ pub use cluster::Cluster;
 use cluster::Followed;
 use files::FileWork;
 pub(crate) use handle::{after_read, propose, try_send};
-use holdfast_host::{Host, Moment, Sleep, TaskHandle};
+use holdfast_host::{Host, Moment, Sleep, TaskHandle, race::yield_now};
 use holdfast_raft::{Configuration, Index, NodeId};
 pub(crate) use integrity::Findings;
 use integrity::VersionCheck;
@@ -245,6 +245,12 @@ impl<S: StateMachine> Driver<S> {
                 break None;
             }
             let input = self.next_input().await;
+            // A task that sends a request wakes this one first. Without a yield, every batch would have one request.
+            if matches!(input, Input::Request(_) | Input::DiskRequest(_))
+                && self.replica.pending() > 0
+            {
+                yield_now().await;
+            }
             if let Err(error) = self.handle_batch(input) {
                 break Some(error);
             }
@@ -385,6 +391,9 @@ impl<S: StateMachine> Driver<S> {
                 for done in done {
                     self.handle_stored(now, done);
                 }
+            }
+            Input::Stored(Done::Read(read, entries)) => {
+                self.replica.handle_log_read(now, read, entries)
             }
             Input::Stored(Done::Beside(done)) => self.replica.handle_stored(now, done),
             Input::Stored(Done::OnDisk(done)) => self.replica.handle_disk_applied(now, done),

@@ -4,8 +4,8 @@ use crate::{
     snapshot::WholeSnapshot,
     stall::Writes,
 };
-use holdfast_host::Host;
-use holdfast_raft::{Index, NodeId};
+use holdfast_host::{Disk, Host};
+use holdfast_raft::{Entry, Index, LogRead, NodeId};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::mpsc;
 
@@ -18,7 +18,8 @@ const LARGE_SNAPSHOT_BYTES: u64 = 4 << 20;
 /// The storage task. It executes the queued store commands in batches, with one fsync per batch.
 pub(crate) struct Storage<S> {
     pub host: Host,
-    pub store: Store<S>,
+    /// Boxed, because each batch moves it to another thread and back.
+    pub store: Box<Store<S>>,
     /// The group's number.
     pub number: u64,
     pub writes: Writes,
@@ -29,6 +30,7 @@ pub(crate) struct Storage<S> {
 /// A request to the storage task.
 pub(crate) enum Stored<S> {
     Command(StoreCommand<S>),
+    Read(LogRead),
     Close { commit: Index },
 }
 
@@ -55,6 +57,8 @@ pub(crate) enum Done<S> {
         commands: u64,
         took: Duration,
     },
+    /// Evicted entries, or none if they cannot be read.
+    Read(LogRead, Vec<Entry>),
     /// Snapshot work that ran outside the log's queue.
     Beside(StoreDone<S>),
     OnDisk(Vec<DiskApplied>),
@@ -91,21 +95,12 @@ impl<S: StateMachine> Storage<S> {
             let count = batch.len() as u64;
             let mut store = self.store;
             let closing = batch.iter().any(|c| matches!(c, Stored::Close { .. }));
-            let (store, result) = self
-                .host
-                .blocking(move |disk| {
-                    let result = (|| {
-                        for command in batch {
-                            match command {
-                                Stored::Command(command) => store.write(disk, command)?,
-                                Stored::Close { commit } => store.close(disk, commit)?,
-                            }
-                        }
-                        store.sync(disk)
-                    })();
-                    (store, result)
-                })
-                .await;
+            let done = self.done.clone();
+            let execute = move |disk: &mut dyn Disk| {
+                let result = execute(&mut store, disk, batch, &done);
+                (store, result)
+            };
+            let (store, result) = self.host.blocking(execute).await;
             self.writes.end(self.number);
             self.store = store;
             self.host.delay_point("log-synced").await;
@@ -126,4 +121,23 @@ impl<S: StateMachine> Storage<S> {
             }
         }
     }
+}
+
+/// Executes a batch with one write to the log and one fsync.
+fn execute<S: StateMachine>(
+    store: &mut Store<S>,
+    disk: &mut dyn Disk,
+    batch: Vec<Stored<S>>,
+    done: &mpsc::UnboundedSender<Done<S>>,
+) -> Result<Vec<StoreDone<S>>, StoreError> {
+    for request in batch {
+        match request {
+            Stored::Command(command) => store.stage(disk, command)?,
+            Stored::Read(read) => {
+                let _ = done.send(Done::Read(read, store.read_entries(disk, read)));
+            }
+            Stored::Close { commit } => store.close(disk, commit)?,
+        }
+    }
+    store.sync(disk)
 }

@@ -6,7 +6,7 @@ use crate::{
 use holdfast_host::Disk;
 use holdfast_log::{Log, LogError, Register, RegisterError, oldest_segment};
 use holdfast_planted::planted;
-use holdfast_raft::{Entry, HardState, Index, NodeId, SnapshotMeta};
+use holdfast_raft::{Entry, HardState, Index, LogRead, NodeId, SnapshotMeta};
 use std::{
     io,
     path::{Path, PathBuf},
@@ -19,6 +19,9 @@ const KIND_ENTRY: u8 = 1;
 pub const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
 /// The number of chunks of an incoming snapshot between fsyncs. A restarted process resumes from the last fsync.
 const CHUNKS_PER_SYNC: u64 = 32;
+
+/// The payload size at which staged entries are written without waiting for the sync.
+const MAX_STAGED_BYTES: usize = 512 << 10;
 
 /// Options for a replica's [`Store`].
 #[derive(Clone, Debug)]
@@ -211,6 +214,8 @@ pub struct Store<S> {
     durable: HardState,
     staged: Option<HardState>,
     log_dirty: bool,
+    /// The payload bytes that are only in the log's buffer.
+    staged_bytes: usize,
     incoming: Option<Incoming>,
     /// The disk state machine's local files, which an incoming snapshot may also contain.
     own_files: Option<Arc<dyn SharedFiles>>,
@@ -272,6 +277,8 @@ impl<S: StateMachine> Store<S> {
                 0
             },
             &mut |record| match decode_entry(record.position, record.kind, record.payload) {
+                // A leader may have retained more of these than fit in memory.
+                Some(entry) if entry.index < base => {}
                 Some(entry) => entries.push(entry),
                 None => strange = strange.or(Some((record.position, record.kind))),
             },
@@ -301,6 +308,7 @@ impl<S: StateMachine> Store<S> {
             durable: hard_state,
             staged: None,
             log_dirty: false,
+            staged_bytes: 0,
             incoming: None,
             own_files: None,
             done: Vec::new(),
@@ -310,6 +318,26 @@ impl<S: StateMachine> Store<S> {
 
     /// Executes a command. Its changes to the log and hard state are durable after the next [`sync`](Store::sync).
     pub fn write(
+        &mut self,
+        disk: &mut dyn Disk,
+        command: StoreCommand<S>,
+    ) -> Result<(), StoreError> {
+        let has_entries =
+            matches!(&command, StoreCommand::Persist { entries, .. } if !entries.is_empty());
+        self.stage(disk, command)?;
+        if has_entries {
+            self.flush(disk)?;
+        }
+        Ok(())
+    }
+
+    fn flush(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
+        self.staged_bytes = 0;
+        self.log.flush(disk)
+    }
+
+    /// Like [`write`](Store::write), but entries may stay in memory until the sync, so that a batch needs one write.
+    pub(crate) fn stage(
         &mut self,
         disk: &mut dyn Disk,
         command: StoreCommand<S>,
@@ -400,6 +428,7 @@ impl<S: StateMachine> Store<S> {
             }
         }
         if let Some(meta) = install {
+            self.flush(disk)?;
             self.log.reset(disk, meta.index + 1)?;
         }
         if let Some(first) = entries.first() {
@@ -415,11 +444,32 @@ impl<S: StateMachine> Store<S> {
                 );
                 self.log
                     .append(KIND_ENTRY, &[&entry.term.to_le_bytes(), &entry.payload])?;
+                self.staged_bytes += entry.payload.len();
             }
-            self.log.flush(disk)?;
+            if self.staged_bytes >= MAX_STAGED_BYTES {
+                self.flush(disk)?;
+            }
             self.log_dirty = true;
         }
         Ok(())
+    }
+
+    /// Reads entries for a lagging follower. Returns none after an error: a snapshot can replace them, and the scrub reports
+    /// corruption.
+    pub(crate) fn read_entries(&self, disk: &mut dyn Disk, read: LogRead) -> Vec<Entry> {
+        let mut entries = Vec::new();
+        let result = self
+            .log
+            .read_from(disk, read.first, read.max_bytes, &mut |record| {
+                if record.position <= read.last {
+                    entries.extend(decode_entry(record.position, record.kind, record.payload));
+                }
+            });
+        if let Err(error) = result {
+            tracing::warn!(%error, member = read.to, "cannot read the log entries that a member needs");
+            entries.clear();
+        }
+        entries
     }
 
     fn receive(
@@ -490,7 +540,7 @@ impl<S: StateMachine> Store<S> {
         }
         if self.log_dirty {
             self.log.sync(disk)?;
-            self.log_dirty = false;
+            (self.log_dirty, self.staged_bytes) = (false, 0);
         }
         Ok(std::mem::take(&mut self.done))
     }

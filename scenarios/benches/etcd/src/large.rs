@@ -1,5 +1,5 @@
-//! A store ten times the size of a member's memory. The benchmark writes it, transfers it to a member, reads it,
-//! reopens it and deletes 60% of it.
+//! A store ten times the size of a member's memory. The benchmark writes it, transfers it to a member under
+//! writes, reads it, reopens it and deletes 60% of it.
 
 use crate::{
     Figure, Options,
@@ -10,8 +10,12 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_etcd::{Call, messages::*};
+use holdfast_host::race::{First, first};
 use holdfast_http::grpc::Channel;
-use std::time::{Duration, Instant};
+use std::{
+    error::Error,
+    time::{Duration, Instant},
+};
 use tokio::task::JoinSet;
 
 /// The memory limit of each member.
@@ -21,6 +25,8 @@ pub const PAIR_BYTES: u64 = 1_000;
 /// The number of puts per transaction, and of keys per deletion.
 const BATCH: u64 = 64;
 const DELETED_AT_ONCE: u64 = 2_000;
+/// The bytes per second that are written while a member catches up.
+const CATCH_UP_RATE: f64 = 5e6;
 const READERS: u64 = 16;
 /// A prime stride that visits all keys in a scattered order.
 const STRIDE: u64 = 2_654_435_761;
@@ -44,17 +50,35 @@ async fn fill(channels: &[Channel], keys: u64) -> Result<()> {
         tasks.spawn(async move {
             for first in (writer * BATCH..keys).step_by(writers * BATCH as usize) {
                 let numbers = (first..keys.min(first + BATCH)).map(|at| at * STRIDE % keys);
-                let put = |number| load::put_request(key(number), value(number)).into();
-                let request = TxnRequest {
-                    success: numbers.map(put).collect(),
-                    ..TxnRequest::default()
-                };
-                write(&channel, request).await?;
+                write(&channel, puts(numbers)).await?;
             }
             Ok(())
         });
     }
     tasks.join_all().await.into_iter().collect()
+}
+
+/// Writes the keys again with the same values, at [`CATCH_UP_RATE`], and counts the bytes. Returns only after an error.
+async fn rewrite(channel: &Channel, keys: u64, bytes: &mut u64) -> Box<dyn Error + Send + Sync> {
+    let interval = (BATCH * PAIR_BYTES) as f64 / CATCH_UP_RATE;
+    let mut ticks = tokio::time::interval(Duration::from_secs_f64(interval));
+    loop {
+        ticks.tick().await;
+        let first = *bytes / PAIR_BYTES;
+        let numbers = (first..first + BATCH).map(|at| at * STRIDE % keys);
+        if let Err(error) = write(channel, puts(numbers)).await {
+            return error;
+        }
+        *bytes += BATCH * PAIR_BYTES;
+    }
+}
+
+fn puts(numbers: impl Iterator<Item = u64>) -> TxnRequest {
+    let put = |number| load::put_request(key(number), value(number)).into();
+    TxnRequest {
+        success: numbers.map(put).collect(),
+        ..TxnRequest::default()
+    }
 }
 
 /// Reads a key, and checks its value.
@@ -157,10 +181,21 @@ pub async fn round(
     }
     let rate = options.store_megabytes as f64 / timed(fill(&channels, keys)).await?;
     note("write throughput with two members", rate, "MB/s");
+    let (began, mut written) = (Instant::now(), 0);
+    let seconds = match first(
+        start_late(cluster),
+        rewrite(&channels[0], keys, &mut written),
+    )
+    .await
+    {
+        First::One(seconds) => seconds?,
+        First::Other(error) => return Err(error),
+    };
+    note("catch-up time of the third member", seconds, "s");
     note(
-        "catch-up time of the third member",
-        start_late(cluster).await?,
-        "s",
+        "writes meanwhile",
+        written as f64 / 1e6 / began.elapsed().as_secs_f64(),
+        "MB/s",
     );
     settle(cluster).await?;
     note(

@@ -3,6 +3,7 @@
 
 mod bytes;
 mod cluster;
+mod eviction;
 mod facts;
 mod group;
 mod interaction;

@@ -1,3 +1,4 @@
+mod compaction;
 mod group;
 mod output;
 mod snapshots;
@@ -70,6 +71,10 @@ pub struct Replica<S> {
     lent: Option<Lent>,
     /// Whether a snapshot of a file-backed state is being prepared for transfer.
     is_lending: bool,
+    /// Whether entries that only lagging followers need are read from the stored log, instead of staying in memory.
+    evicts: bool,
+    /// The size of the last full snapshot that was prepared for a follower.
+    lent_bytes: u64,
     /// Whether a member needs a snapshot and none is available.
     wants_snapshot: bool,
     /// Peers known to support membership changes.
@@ -147,6 +152,8 @@ impl<S: StateMachine> Replica<S> {
             taking_snapshot: false,
             lent: None,
             is_lending: false,
+            evicts: false,
+            lent_bytes: 0,
             wants_snapshot: false,
             met: BTreeSet::new(),
             all_able_term: 0,
@@ -254,6 +261,7 @@ impl<S: StateMachine> Replica<S> {
             self.request_chunk(retry);
         }
         self.take_back_if_unused(now);
+        self.release_evicted_if_unused();
         self.steer(now);
         self.drain_raft(now);
     }

@@ -10,9 +10,6 @@ use holdfast_planted::planted;
 use holdfast_raft::{Body, Configuration, Index, Nanos, NodeId, Role, Term};
 use std::sync::Arc;
 
-/// Payload bytes of log that may be retained after a snapshot, even if the snapshot is smaller.
-const KEPT_BYTES: u64 = 16 << 20;
-
 /// A full snapshot kept for followers, because the replica's local snapshots omit the disk state machine's data.
 #[derive(Clone, Debug)]
 pub(super) struct Lent {
@@ -113,6 +110,7 @@ impl<S: StateMachine> Replica<S> {
     /// Reports that a full snapshot is ready to send. See [`Output::TakeWholeSnapshot`].
     pub fn handle_whole_snapshot(&mut self, now: Nanos, file: SnapshotFile) {
         self.is_lending = false;
+        self.lent_bytes = file.bytes;
         self.lent = Some(Lent {
             file,
             needed_at: now,
@@ -169,30 +167,10 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         self.raft.handle_snapshot_durable(file.meta.clone());
-        // The log is kept in memory and should not be much larger than the in-memory state.
-        let worth = file.bytes.max(KEPT_BYTES);
-        let kept_bytes = self.settings.snapshot_bytes.min(worth);
-        let by_bytes = self.raft.log_within(index, kept_bytes);
-        let mut keep_from = index
-            .saturating_sub(self.settings.keep_entries)
-            .max(by_bytes);
-        // Keep the entries that a lagging replica needs, including one that is receiving a snapshot. Otherwise it would
-        // need another snapshot.
-        if self.raft.log_bytes() <= self.settings.hold_bytes
-            && let Some(needed) = self.raft.needed_from()
-        {
-            keep_from = keep_from.min(needed);
-        }
-        if keep_from > 0 {
-            self.raft.compact(keep_from);
-        }
+        let before = self.compact_log(&file);
         self.snapshot = Some(file);
         self.update_sendable();
-        let sent = self.raft.oldest_snapshot_sent();
-        self.outputs.push_back(Output::Store(StoreCommand::Compact {
-            before: keep_from + 1,
-            snapshots_before: sent.map_or(index, |sent| sent.min(index)),
-        }));
+        self.compact_files(before);
         self.outputs
             .push_back(Output::Event(Event::SnapshotTaken { index }));
     }

@@ -103,6 +103,9 @@ impl<S: StateMachine> Driver<S> {
                 }
             }
         }
+        while let Some(read) = self.replica.poll_log_read() {
+            let _ = self.store.send(Stored::Read(read));
+        }
         self.handle_controls(Index::MAX);
         if let Some(observer) = &self.observer {
             observer.settled(&self.replica);

@@ -51,9 +51,7 @@ impl<S: StateMachine> Driver<S> {
             let _ = done.send(Done::Sealed(own, state.machine().clone()));
             if let Some(held) = held {
                 tracing::info!(
-                    "a member is too far behind to catch up from the log; sending it a full snapshot. If this repeats, \
-                     clients write more during the transfer than the log retains: increase raft.snapshot_bytes or \
-                     reduce the write rate"
+                    "a member is too far behind to catch up from the log; sending it a full snapshot"
                 );
                 let whole = host.blocking(move |disk| {
                     WholeSnapshot::of_files(disk, name, &state, (applied, held), chunk_bytes, &stop)

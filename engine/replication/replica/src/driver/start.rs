@@ -151,6 +151,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let (arrival_send, arrivals) = mpsc::channel(ARRIVALS);
         let durable = (recovered.state.applied(), recovered.state.machine().clone());
         let mut replica = Replica::new(settings, recovered, origin, rng, now.as_nanos())?;
+        replica.enable_eviction();
         let mut others: Vec<_> = config.peers.keys().copied().collect();
         others.retain(|peer| *peer != config.settings.raft.id);
         if let Some(beside) = &beside {
@@ -266,7 +267,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let (done_send, done) = mpsc::unbounded_channel();
         let storage = Storage {
             host: host.clone(),
-            store,
+            store: Box::new(store),
             number,
             writes: writes.clone(),
             queue: store_queue,

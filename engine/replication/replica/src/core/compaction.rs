@@ -1,0 +1,80 @@
+//! Decides which entries are kept after a snapshot, in memory and on disk.
+
+use super::{Output, Replica};
+use crate::{SnapshotFile, StateMachine, StoreCommand};
+use holdfast_raft::{Entry, Index, LogRead, Nanos};
+
+/// Payload bytes of log that may be retained after a snapshot, even if the snapshot is smaller.
+const KEPT_BYTES: u64 = 16 << 20;
+
+impl<S: StateMachine> Replica<S> {
+    /// Makes a leader keep the entries that lagging followers need only on disk. The caller must serve
+    /// [`poll_log_read`](Self::poll_log_read).
+    pub(crate) fn enable_eviction(&mut self) {
+        self.evicts = true;
+    }
+
+    pub(crate) fn poll_log_read(&mut self) -> Option<LogRead> {
+        self.raft.poll_log_read()
+    }
+
+    pub(crate) fn handle_log_read(&mut self, now: Nanos, read: LogRead, entries: Vec<Entry>) {
+        self.raft.handle_log_read(read, entries);
+        self.drain_raft(now);
+    }
+
+    /// Removes entries that `snapshot` covers from Raft's log. Returns the first index that must stay on disk.
+    pub(super) fn compact_log(&mut self, snapshot: &SnapshotFile) -> Index {
+        let index = snapshot.meta.index;
+        // The log in memory should not be much larger than the in-memory state.
+        let worth = snapshot.bytes.max(KEPT_BYTES);
+        let by_bytes = self
+            .raft
+            .log_within(index, self.settings.snapshot_bytes.min(worth));
+        let unneeded = index
+            .saturating_sub(self.settings.keep_entries)
+            .max(by_bytes);
+
+        // Keep the entries that a lagging replica needs, including one that is receiving a snapshot. Otherwise it would
+        // need another snapshot.
+        let needed = self
+            .raft
+            .needed_from()
+            .map_or(unneeded, |needed| needed.min(unneeded));
+        let is_affordable = if self.evicts {
+            self.raft.compact(needed);
+            self.raft.evict(unneeded);
+            // Beyond the size of a snapshot, another one is cheaper. That size is unknown while it is being prepared.
+            self.is_lending
+                || self.raft.evicted_bytes()
+                    <= self.settings.hold_bytes.saturating_add(self.lent_bytes)
+        } else {
+            self.raft.log_bytes() <= self.settings.hold_bytes
+        };
+        let last_removed = if is_affordable { needed } else { unneeded };
+        self.raft.compact(last_removed);
+        self.raft.first_retained().min(last_removed + 1)
+    }
+
+    /// Removes the stored log before an index, and the snapshots that are neither the latest nor being sent.
+    pub(super) fn compact_files(&mut self, before: Index) {
+        let latest = self.raft.snapshot_index();
+        let sent = self.raft.oldest_snapshot_sent();
+        self.outputs.push_back(Output::Store(StoreCommand::Compact {
+            before,
+            snapshots_before: sent.map_or(latest, |sent| sent.min(latest)),
+        }));
+    }
+
+    /// Frees the evicted entries once all followers have them. An idle group takes no further snapshot that would.
+    pub(super) fn release_evicted_if_unused(&mut self) {
+        let first = self.raft.first_index();
+        let mut followers = self.raft.progress().iter();
+        if self.raft.first_retained() < first
+            && followers.all(|follower| follower.matched() + 1 >= first)
+        {
+            self.raft.compact(first - 1);
+            self.compact_files(first);
+        }
+    }
+}
