@@ -155,7 +155,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
     let Some(name) = &arguments.name else {
         match output {
-            Output::Json => println!("{}", crate::json(&BENCHES.map(|(name, _)| name))),
+            Output::Json => println!("{}", crate::json(&BENCHES.map(|(name, _)| name).to_vec())),
             Output::Text => print!("{}", list()),
         }
         return Ok(Verdict::Passed);
