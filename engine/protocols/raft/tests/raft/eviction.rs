@@ -3,6 +3,8 @@
 use crate::{cluster::live, world::World};
 use holdfast_raft::{Entry, Event, LogRead, Raft};
 
+type Reader = fn(&[Entry], LogRead) -> Vec<Entry>;
+
 const MISSED: [&str; 4] = ["a", "b", "c", "d"];
 
 /// Returns a group whose node 3 has missed entries of two terms, which leader 2 has evicted.
@@ -31,7 +33,7 @@ fn lagging() -> World {
 }
 
 /// Runs the group, and answers the leader's reads with what `read` returns. Returns the number of reads.
-fn serve(world: &mut World, read: impl Fn(&[Entry], LogRead) -> Vec<Entry>) -> usize {
+fn serve(world: &mut World, read: Reader) -> usize {
     let mut reads = 0;
     for _ in 0..20 {
         world.tick(2);
@@ -75,7 +77,7 @@ fn a_failed_or_wrong_read_leads_to_a_snapshot() {
         entries[0].term += 7;
         entries
     };
-    let reads: [&dyn Fn(&[Entry], LogRead) -> Vec<Entry>; 2] = [&|_, _| Vec::new(), &of_other_term];
+    let reads: [Reader; 2] = [|_, _| Vec::new(), of_other_term];
     for read in reads {
         let mut world = lagging();
         assert_eq!(serve(&mut world, read), 1);
