@@ -1,6 +1,6 @@
 //! Counts and audits calls, and exports the metrics that etcd's dashboards and alerts use.
 
-use super::{Caller, Etcd, Reply, Requests, locked, maintenance::weight};
+use super::{Caller, Etcd, Reply, Requests, locked_after_panic, maintenance::weight};
 use crate::{Kv, etcd::users::Who};
 use holdfast_api::{
     admin_trail::Outcome,
@@ -190,7 +190,7 @@ impl Etcd {
     /// Writes the metrics that have etcd's names.
     pub fn write_metrics(&self, page: &mut Page, status: &Status, store: &Kv) {
         let (counts, told) = {
-            let watchers = locked(&self.watchers);
+            let watchers = locked_after_panic(&self.watchers);
             (watchers.counts(), watchers.told)
         };
         let ([streams, watchers, behind], calls) = (counts.map(|count| count as u64), &self.calls);

@@ -127,6 +127,13 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no panic under this lock")
 }
 
+/// Locks although a holder has panicked, as it does when it reads a corrupt file. The value may be partly updated.
+fn locked_after_panic<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex
+        .lock()
+        .unwrap_or_else(std::sync::PoisonError::into_inner)
+}
+
 fn unanswered(error: RequestError) -> Error {
     match error {
         RequestError::Stopped | RequestError::Rejected(Rejection::NotMember) => Error::STOPPED,

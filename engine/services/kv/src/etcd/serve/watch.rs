@@ -28,7 +28,8 @@ pub(super) struct Stream {
 
 impl Drop for Stream {
     fn drop(&mut self) {
-        locked(&self.etcd.watchers).close(self.number);
+        // A second panic during unwinding would abort the process.
+        super::locked_after_panic(&self.etcd.watchers).close(self.number);
     }
 }
 
