@@ -1,5 +1,5 @@
 use crate::support::*;
-use holdfast_host::{BoxFuture, Moment, TaskEnd};
+use holdfast_host::{BoxFuture, Moment, race::both};
 use holdfast_http::{ClientConfig, FetchError, Gate, GateError, Origin, Request, Stage};
 use std::{
     sync::{Arc, Mutex},
@@ -42,19 +42,17 @@ fn starts(seen: &Mutex<Seen>) -> Vec<Moment> {
 }
 
 /// Asks so many times at once and waits for all.
-async fn ask_all(env: &TestEnv, client: &holdfast_http::Client, site: &Site, count: usize) {
-    let mut tasks = Vec::new();
+async fn ask_all(client: &holdfast_http::Client, site: &Site, count: usize) {
+    // One task polls them in this order, so they also queue in it.
+    let mut all: BoxFuture<'_, ()> = Box::pin(async {});
     for n in 0..count {
-        let (client, url) = (client.clone(), site.url(&format!("/{n}")));
-        tasks.push(env.host.spawn("client", async move {
-            is_ok(&get(&client, url).await, b"x");
-        }));
-        // They queue in this order.
-        env.host.sleep(2 * MS).await;
+        let url = site.url(&format!("/{n}"));
+        all = Box::pin(both(
+            all,
+            async move { is_ok(&get(client, url).await, b"x") },
+        ));
     }
-    for task in tasks {
-        assert_eq!(task.await, TaskEnd::Returned);
-    }
+    all.await;
 }
 
 /// Checks that each request came no earlier than all gaps before it allow, which are in milliseconds.
@@ -87,7 +85,7 @@ fn requests_of_an_origin_keep_their_distance_and_their_order() {
         let quick = env.host.spawn("quick", async move {
             is_ok(&get(&one, two).await, b"x");
         });
-        ask_all(&env, &client, &site, 6).await;
+        ask_all(&client, &site, 6).await;
         quick.await;
         check_distances(began, &starts(&seen), &[80; 5]);
         let seen = seen.lock().expect("no panic");
@@ -103,7 +101,7 @@ fn requests_of_an_origin_are_few_at_a_time() {
         let mut config = ClientConfig::default();
         config.limits.max_per_origin = 3;
         let client = env.client(config);
-        ask_all(&env, &client, &site, 12).await;
+        ask_all(&client, &site, 12).await;
         let seen = seen.lock().expect("no panic");
         assert_eq!(seen.most, 3);
         assert_eq!(site.connections(), 3);
@@ -155,7 +153,7 @@ fn a_gap_may_be_set_while_others_wait() {
             same.set_gap(&of, 60 * MS).expect("room");
         });
         let began = env.host.now();
-        ask_all(&env, &client, &site, 4).await;
+        ask_all(&client, &site, 4).await;
         check_distances(began, &starts(&seen), &[60; 3]);
         assert!(env.host.now().since(began) < Duration::from_secs(10));
     });
