@@ -476,16 +476,14 @@ impl Given {
     async fn run(mut self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         for member in std::mem::take(&mut self.files) {
             let name = self.members[&member].as_str().unwrap_or_default();
-            let bytes = contents(host, name.as_ref(), MAX_FILE_BYTES)
-                .await
-                .map_err(Failure::Incomplete)?;
-            if bytes.is_empty() {
-                let message =
-                    format!("{name} is empty or is a pipe; use `-` to read standard input");
-                return Err(Failure::Invalid(message));
-            }
-            let text = String::from_utf8(bytes)
-                .map_err(|_| Failure::Invalid(format!("{name}: not valid UTF-8")))?;
+            let read = contents(host, name.as_ref(), MAX_FILE_BYTES).await;
+            let read = read.and_then(|bytes| match bytes.is_empty() {
+                true => Err(format!(
+                    "{name} is empty or is a pipe; use `-` to read standard input"
+                )),
+                false => String::from_utf8(bytes).map_err(|_| format!("{name}: not valid UTF-8")),
+            });
+            let text = read.map_err(Failure::Invalid)?;
             self.members.insert(member, text.into());
         }
         let client = connection.client(host).await?;

@@ -16,7 +16,6 @@ use holdfast_host::Host;
 use serde_json::{Map, Value};
 use std::{
     collections::BTreeSet,
-    fmt::Display,
     io::{self, BufWriter, Write},
     path::PathBuf,
 };
@@ -84,11 +83,14 @@ fn field(name: &str, bytes: &[u8]) -> (String, Value) {
 
 impl Import {
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let describe =
-            |why: &dyn Display| format!("{}: {why}. Nothing was changed", self.file.display());
-        let wrong = |why: String| Failure::Invalid(describe(&why));
-        let bytes = read_input(&self.file, MAX_FILE_BYTES)
-            .map_err(|error| Failure::Incomplete(describe(&error)))?;
+        let wrong = |why: String| {
+            Failure::Invalid(format!(
+                "{}: {why}. Nothing was changed",
+                self.file.display()
+            ))
+        };
+        let bytes =
+            read_input(&self.file, MAX_FILE_BYTES).map_err(|error| wrong(error.to_string()))?;
         let Parsed {
             pairs,
             dropped,

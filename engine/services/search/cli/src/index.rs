@@ -76,10 +76,10 @@ impl Index {
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let mut files = Vec::new();
         for path in &self.paths {
-            files
-                .extend(files_within(path).map_err(|error| {
-                    Failure::Incomplete(format!("{}: {error}", path.display()))
-                })?);
+            files.extend(
+                files_within(path)
+                    .map_err(|error| Failure::Invalid(format!("{}: {error}", path.display())))?,
+            );
         }
         let client = connection.client_for(host, Some(TIMEOUT)).await?;
         let known = Known {
