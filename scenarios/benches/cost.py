@@ -31,7 +31,10 @@ Counter = Callable[[Load], Counts]
 
 def request(line: str, body: object = None) -> bytes:
     data = b"" if body is None else json.dumps(body).encode()
-    return f"{line} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {len(data)}\r\n\r\n".encode() + data
+    return (
+        f"{line} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {len(data)}\r\n\r\n".encode()
+        + data
+    )
 
 
 def put() -> bytes:
@@ -83,7 +86,11 @@ def cpu_time(process: int, load: Load) -> Counts:
 
 
 def kernel_events(process: int, load: Load) -> Counts:
-    events = {"raw_syscalls:sys_enter": "system calls", "context-switches": "context switches", "instructions": "instructions"}
+    events = {
+        "raw_syscalls:sys_enter": "system calls",
+        "context-switches": "context switches",
+        "instructions": "instructions",
+    }
     command = ["perf", "stat", "-x,", "-e", ",".join(events), "-p", str(process)]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as perf:
         time.sleep(0.5)
@@ -108,8 +115,16 @@ def per_request(port: int, build: Build, total: int, clients: int, count: Counte
 def measure_node(wrapper: list[str], counters: Callable[[int], list[Counter]]) -> dict[tuple[str, int], Counts]:
     """Runs every operation on a new node, once for each of its counters."""
     results: dict[tuple[str, int], Counts] = {}
-    with tempfile.TemporaryDirectory() as directory, Node(Path(directory), "--set", "ledger.enabled=true", wrapper=wrapper) as node:
-        for words in [("status", "--ready"), ("ledger", "open", 1), ("ledger", "open", 2), ("kv", "put", "read", "x" * 100)]:
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        Node(Path(directory), "--set", "ledger.enabled=true", wrapper=wrapper) as node,
+    ):
+        for words in [
+            ("status", "--ready"),
+            ("ledger", "open", 1),
+            ("ledger", "open", 2),
+            ("kv", "put", "read", "x" * 100),
+        ]:
             node.command(*words, "--timeout", "5m")
         port = int(node.address.rsplit(":", 1)[1])
         for (name, (build, total)), clients in itertools.product(OPERATIONS.items(), CLIENTS):

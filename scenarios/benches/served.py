@@ -29,7 +29,17 @@ def minilm() -> Path:
 class Node:
     def __init__(self, directory: Path, *flags: str, wrapper: Sequence[str] = ()) -> None:
         log = directory / "log"
-        command = [*wrapper, ENGINE, "serve", "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0", "--log-format", "json"]
+        command = [
+            *wrapper,
+            ENGINE,
+            "serve",
+            "--listen",
+            "127.0.0.1:0",
+            "--peer-listen",
+            "127.0.0.1:0",
+            "--log-format",
+            "json",
+        ]
         with log.open("w") as file:
             self.process = subprocess.Popen([*command, *flags, "--data", "data"], cwd=directory, stderr=file)
         while '"clients":"' not in log.read_text():
