@@ -164,7 +164,8 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let mut arguments = arguments.clone();
     if arguments.fresh {
         // Below 2^48, so that JSON readers keep all digits.
-        arguments.from = RandomState::new().hash_one(()) >> 16;
+        // Seeds from 10^12 on would make each run of `together` simulate a whole day.
+        arguments.from = RandomState::new().hash_one(()) >> 25;
         output.note(&format!(
             "using fresh seeds; repeat this run with --from {}",
             arguments.from
