@@ -1,7 +1,7 @@
 """Counts what one request costs a single node, beside a bare server that only receives, syncs and replies.
 
-Each kind of count has a run of its own, so that counting does not inflate the CPU time. System calls, context switches and
-instructions need `perf` and the permission to trace; instructions also need hardware counters.
+Each kind of count has a run of its own, so that counting does not inflate the CPU time. System calls, context
+switches and instructions need `perf` and the permission to trace; instructions also need hardware counters.
 """
 
 import itertools
@@ -31,10 +31,8 @@ Counter = Callable[[Load], Counts]
 
 def request(line: str, body: object = None) -> bytes:
     data = b"" if body is None else json.dumps(body).encode()
-    return (
-        f"{line} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {len(data)}\r\n\r\n".encode()
-        + data
-    )
+    headers = f"Host: localhost\r\nContent-Type: application/json\r\nContent-Length: {len(data)}"
+    return f"{line} HTTP/1.1\r\n{headers}\r\n\r\n".encode() + data
 
 
 def put() -> bytes:
