@@ -163,8 +163,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
     let mut arguments = arguments.clone();
     if arguments.fresh {
-        // Below 2^48, so that JSON readers keep all digits.
-        // Seeds from 10^12 on would make each run of `together` simulate a whole day.
+        // Below 10^12, from which `together` simulates a whole day. JSON readers also keep all these digits.
         arguments.from = RandomState::new().hash_one(()) >> 25;
         output.note(&format!(
             "using fresh seeds; repeat this run with --from {}",
