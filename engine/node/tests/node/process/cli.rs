@@ -1,4 +1,4 @@
-//! What the commands of all services have in common.
+//! Tests of shell completions and exit codes across services.
 
 use crate::process::{
     engine::{ENGINE, run, succeed},
