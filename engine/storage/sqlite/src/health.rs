@@ -3,7 +3,7 @@
 use crate::{
     Error, Mutant,
     checksums::{ChecksumFile, PAGE_BYTES, companion, corrupt},
-    wal::Frames,
+    wal::{Frames, WriteBuffer},
 };
 use holdfast_host::{Disk, FileId, write_all_at};
 use holdfast_planted::planted;
@@ -37,6 +37,7 @@ pub(crate) struct Health {
     pub mutant: Option<Mutant>,
     pub file: ChecksumFile,
     pub frames: Frames,
+    pub buffer: WriteBuffer,
 }
 
 /// Returns the number of the page, if the range is exactly one page.
@@ -91,7 +92,7 @@ impl Health {
                 if !Frames::is_header(offset) && self.frames.salt == self.file.checkpointed {
                     return Err(io::Error::other("a checkpointed log must be restarted"));
                 }
-                write_all_at(disk, file, offset, bytes)?;
+                self.buffer.write(disk, file, offset, bytes)?;
                 self.frames.written(offset, bytes);
             }
             Role::Other => write_all_at(disk, file, offset, bytes)?,
@@ -99,8 +100,17 @@ impl Health {
         Ok(())
     }
 
+    /// Completes the buffered writes of a file, before any other operation on it.
+    pub fn flush(&mut self, disk: &mut dyn Disk, file: FileId, role: Role) -> io::Result<()> {
+        match role {
+            Role::Wal => self.buffer.flush(disk, file),
+            Role::Database | Role::Other => Ok(()),
+        }
+    }
+
     /// Syncs a file. SQLite syncs the database only at the end of a complete checkpoint, or outside WAL mode.
     pub fn sync(&mut self, disk: &mut dyn Disk, file: FileId, role: Role) -> io::Result<()> {
+        self.flush(disk, file, role)?;
         self.sync_failed = true;
         if !planted!(self.mutant, NoSync) {
             disk.sync(file)?;

@@ -78,6 +78,7 @@ pub(crate) fn enter<T>(world: &mut World<'_>, call: impl FnOnce() -> T) -> T {
         }
     }
     register();
+    world.health.buffer.discard();
     let world: *mut World<'_> = world;
     let _leave = Leave(WORLD.replace(world.cast()));
     call()
@@ -409,6 +410,7 @@ unsafe extern "C" fn read(
         (opened(file), buffer)
     };
     on_disk(ffi::SQLITE_IOERR_READ, |disk, health| {
+        health.flush(disk, id, role)?;
         let has_failed = std::mem::replace(&mut health.read_failed, true);
         let code = match read_exact_at(disk, id, offset as u64, buffer) {
             Ok(()) => ffi::SQLITE_OK,
@@ -448,6 +450,7 @@ unsafe extern "C" fn truncate(file: *mut sqlite3_file, size: sqlite3_int64) -> c
     // SAFETY: SQLite passes an open file.
     let (id, role) = unsafe { opened(file) };
     on_disk(ffi::SQLITE_IOERR_TRUNCATE, |disk, health| {
+        health.flush(disk, id, role)?;
         disk.set_len(id, size as u64)?;
         if role == Role::Database {
             let pages = size as u64 / PAGE_BYTES as u64;
@@ -468,8 +471,9 @@ unsafe extern "C" fn sync(file: *mut sqlite3_file, _: c_int) -> c_int {
 
 unsafe extern "C" fn file_size(file: *mut sqlite3_file, size: *mut sqlite3_int64) -> c_int {
     // SAFETY: SQLite passes an open file.
-    let (id, _) = unsafe { opened(file) };
-    on_disk(ffi::SQLITE_IOERR_FSTAT, |disk, _| {
+    let (id, role) = unsafe { opened(file) };
+    on_disk(ffi::SQLITE_IOERR_FSTAT, |disk, health| {
+        health.flush(disk, id, role)?;
         let len = disk.len(id)?;
         // SAFETY: SQLite passes a valid output pointer.
         unsafe { *size = len as i64 };

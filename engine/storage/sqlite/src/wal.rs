@@ -12,6 +12,8 @@ const FRAME_HEADER_BYTES: usize = 24;
 const FRAME_BYTES: usize = FRAME_HEADER_BYTES + PAGE_BYTES;
 /// The chunk size for copying, in bytes.
 const COPY_BYTES: usize = 1 << 20;
+/// The size from which buffered frames are written without waiting for the commit.
+const BUFFER_BYTES: usize = 256 << 10;
 
 /// The salt of the current log, and the checksum of the page in each of its frames.
 #[derive(Debug, Default)]
@@ -76,6 +78,51 @@ impl Frames {
             true => Ok(()),
             false => Err(frame + 1),
         }
+    }
+}
+
+/// Combines the frames of a transaction into one write. SQLite writes each frame's header and page separately.
+///
+/// A commit syncs the log, which flushes this buffer. What remains at the end of a call was therefore rolled back.
+#[derive(Debug, Default)]
+pub(crate) struct WriteBuffer {
+    offset: u64,
+    bytes: Vec<u8>,
+}
+
+impl WriteBuffer {
+    pub fn write(
+        &mut self,
+        disk: &mut dyn Disk,
+        file: FileId,
+        offset: u64,
+        bytes: &[u8],
+    ) -> io::Result<()> {
+        if offset != self.offset + self.bytes.len() as u64 || self.bytes.len() >= BUFFER_BYTES {
+            self.flush(disk, file)?;
+        }
+        if self.bytes.is_empty() {
+            // After its sync, a commit completes the frame that pads the last sector. No flush would follow.
+            if locate(offset).is_none_or(|(_, position)| position > 0) {
+                return write_all_at(disk, file, offset, bytes);
+            }
+            self.offset = offset;
+        }
+        self.bytes.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    /// Writes the buffered frames. After an error they stay buffered, so that their transaction cannot commit without them.
+    pub fn flush(&mut self, disk: &mut dyn Disk, file: FileId) -> io::Result<()> {
+        if !self.bytes.is_empty() {
+            write_all_at(disk, file, self.offset, &self.bytes)?;
+            self.bytes.clear();
+        }
+        Ok(())
+    }
+
+    pub fn discard(&mut self) {
+        self.bytes.clear();
     }
 }
 
