@@ -207,6 +207,27 @@ class Life(Case):
             for one in metric["variants"]:
                 self.assertAlmostEqual(found[one["variant"]], one["value"], msg=metric["sql"])
 
+        # The sums give the same report, if that has one look.
+        metrics = [BUY, ratio, of("count", cap=2)]
+        for name, plan in ("su", {"metrics": metrics + [of("mean", cuped="1d")]}), ("sc", {"metrics": metrics + [of("mean")], "cluster": "company"}):
+            plan |= {"method": "fixed", "duration": "8d"}
+            self.history(name, **plan)
+            for table in "experiment_exposures", "experiment_events":
+                self.engine("columns", "publish", table, table)
+                duck.register(table, DeltaTable(self.folder / table).to_pyarrow_table())
+            self.write(f"{name}/plan.json", {"id": name, "variants": ["old", "new"], "window": "2d", **plan})
+            ours = self.report(name)
+            (self.folder / name / "sums").mkdir()
+            for metric in ours["metrics"]:
+                duck.sql(metric["sql"]).write_csv(str(self.folder / name / "sums" / f"{metric['name']}.csv"))
+            theirs = json.loads(self.say("analyse", name, "--json"))
+            self.assertEqual(theirs["decision"], ours["decision"])
+            for found, given in zip(theirs["metrics"], ours["metrics"], strict=True):
+                for field in "effect", "stderr", "p_value":
+                    self.assertAlmostEqual(found["comparisons"][0]["absolute"][field], given["comparisons"][0]["absolute"][field])
+        self.write("sc/sums/buyers.csv", "variant,n,sum_y,sum_yy,sum_x,sum_xx,sum_xy\nold,2,9,1,2,2,9")
+        self.refuses("line 2: no values have these sums", "analyse", "sc")
+
 
 class Browser(Case):
     def test_the_split_comes_first_and_the_effect_is_plotted(self):

@@ -8,11 +8,12 @@ use holdfast_cli::{
     upload::about,
 };
 use holdfast_experiment::{
-    Admission, Aliases, Design, Exposed, Horizon, Report, TableOptions, analyse_table,
+    Admission, Aliases, Design, Exposed, Horizon, Report, TableOptions, analyse_sums,
+    analyse_table,
     events::{self, Each, Kind, Options},
 };
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io::{Cursor, Read},
     path::{Path, PathBuf},
     sync::Arc,
@@ -27,7 +28,7 @@ pub type ParquetToCsv = fn(Vec<u8>) -> Result<Vec<u8>, String>;
 #[derive(Debug, Args)]
 pub struct Analyse {
     /// A CSV, xlsx or Parquet file with one row per user; or a directory containing plan.json or plan.yaml, and files or
-    /// directories whose names start with `exposures` and `events`
+    /// directories whose names start with `exposures` and `events`, or the results of `report --sql` as sums/METRIC.csv
     #[arg(value_name = "FILE|DIR")]
     path: PathBuf,
     /// Plan file, if it is not in the directory
@@ -198,17 +199,53 @@ impl Analyse {
             .map(|time| events::parse_time(time, &design.plan.files))
             .transpose();
         let as_of = as_of.map_err(|why| Failure::Invalid(format!("--as-of: {why}")))?;
+        let horizon = as_of.map_or(Horizon::Whole, Horizon::Running);
+        if let Ok(sums) = named("sums/", "sums") {
+            if named("exposure", "exposures").is_ok() {
+                return Err(about(
+                    folder,
+                    "has both sums and exposures: remove one of them",
+                ));
+            }
+            return self.of_sums(design, horizon, &sums, parquet);
+        }
+
         let directory = Directory {
             exposures: named("exposure", "exposures.csv")?,
             events: named("event", "events.csv")?,
             design: Arc::new(design),
-            horizon: as_of.map_or(Horizon::Whole, Horizon::Running),
+            horizon,
             table: &self.choices.table,
             parquet,
             skipped: BTreeSet::new(),
             described: BTreeSet::new(),
         };
         directory.analyse()
+    }
+
+    fn of_sums(
+        &self,
+        design: Design,
+        horizon: Horizon,
+        files: &[&PathBuf],
+        parquet: Option<ParquetToCsv>,
+    ) -> Result<Report, Failure> {
+        let mut results = BTreeMap::new();
+        for file in files {
+            let bytes = read_whole(open(file, parquet)?, file)?;
+            let text = holdfast_tabular::read(bytes, &self.choices.table);
+            let text = text.map_err(|error| about(file, error))?.to_string();
+            let metric = file.file_stem().unwrap_or_default().to_string_lossy();
+            let is_planned = design.plan.metrics.iter().any(|it| it.name == metric);
+            if !is_planned || results.insert(metric, text).is_some() {
+                return Err(about(
+                    file,
+                    "each file in sums/ must be named after another metric of the plan",
+                ));
+            }
+        }
+        let result_of = |metric: &str| results.get(metric).cloned();
+        analyse_sums(Arc::new(design), horizon, result_of).map_err(|error| about(&self.path, error))
     }
 }
 

@@ -296,6 +296,7 @@ impl Exposed {
             currencies: Vec::new(),
             users,
             has_joined_ids,
+            aggregates: None,
             horizon: self.horizon,
             origin,
             clusters: ranks.len(),
@@ -366,6 +367,8 @@ pub struct Join {
     pub(crate) profiles: Profiles,
     /// Whether some exposure or event was attributed through an anonymous id.
     pub(crate) has_joined_ids: bool,
+    /// The results of the metrics' queries in another engine, which then stand for the units.
+    pub(crate) aggregates: Option<crate::sums::Aggregates>,
     /// The user of each anonymous id.
     users: BTreeMap<Key, Key>,
     midnights: [i64; 3],

@@ -18,6 +18,16 @@ pub(crate) struct Sums {
 }
 
 impl Sums {
+    /// The number of contributors is unknown, so its lower bound is used.
+    pub fn of_moments(moments: Comoments) -> Sums {
+        let mut sums = Sums {
+            moments,
+            contributors: 0,
+        };
+        sums.contributors = sums.effective_size();
+        sums
+    }
+
     pub fn push(&mut self, numerator: f64, denominator: f64) {
         self.moments.push(numerator, denominator);
         self.contributors += u64::from(denominator != 0.0);

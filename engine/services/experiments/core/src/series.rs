@@ -7,6 +7,7 @@ use crate::{
     ratio::Sums,
     segments::Segment,
     strata::{Strata, Weighted},
+    sums::Aggregate,
 };
 use holdfast_planted::planted;
 use holdfast_statistics::{Comoments, Estimate, clustered_quantile, quantile, quantile_interval};
@@ -36,6 +37,7 @@ impl Schedule {
             .duration
             .map(|span| origin + span.0 + window);
         let reach = match join.horizon {
+            Horizon::Whole if join.aggregates.is_some() => end.unwrap_or(origin + window),
             Horizon::Whole => join
                 .units
                 .iter()
@@ -161,6 +163,9 @@ impl Series {
             open: schedule.looks(),
         };
         let mut looks = match metric.quantile {
+            _ if let Some(aggregates) = &join.aggregates => {
+                vec![reading.of_aggregates(&aggregates.0[place]); 2]
+            }
             Some(share) => reading.of_quantile(share.0),
             None if join.design.plan.cluster.is_some() => reading.of_clusters(),
             None => reading.of_units(),
@@ -264,6 +269,30 @@ impl Reading<'_> {
                 .map_or(0.0, |estimate| estimate.variance),
             effective_size: Some(weighted.effective_size().round() as u64),
             ..plain
+        }
+    }
+
+    /// Computes the single look for which another engine has summed each arm.
+    fn of_aggregates(&self, arms: &[Aggregate]) -> Look {
+        let (mut strata, mut pooled) = (Strata::new(1, arms.len()), Comoments::default());
+        for (arm, aggregate) in arms.iter().enumerate() {
+            *strata.at(0, arm) = Sums::of_moments(aggregate.moments);
+            pooled.merge(&aggregate.moments);
+        }
+        let is_ratio = self.metric.kind == Kind::Ratio || self.join.design.plan.cluster.is_some();
+        let theta = self.metric.cuped.map(|_| pooled.theta());
+        let cell = |(arm, aggregate): (usize, &Aggregate)| {
+            if is_ratio {
+                self.ratio(&strata, arm, aggregate.units)
+            } else {
+                Self::mean(&strata, arm, theta)
+            }
+        };
+        Look {
+            time: self.schedule.last,
+            cells: arms.iter().enumerate().map(cell).collect(),
+            theta,
+            is_stratified: false,
         }
     }
 

@@ -189,6 +189,7 @@ pub(crate) fn of_metric(join: &Join, place: usize, look: i64) -> String {
     };
     let obstacles = [
         (!design.omissions.is_empty(), "it is a column of a file"),
+        (join.aggregates.is_some(), "it was computed from sums"),
         (measures.iter().any(is_derived), "it uses a derived event"),
         (join.phases.count() > 1, "it is stratified by phase"),
         (join.has_joined_ids, "anonymous ids are joined to user ids"),

@@ -73,6 +73,9 @@ impl Join {
                 clusters[usize::from(unit.arm)] += 1;
             }
         }
+        if let Some(aggregates) = &self.aggregates {
+            (units, clusters) = aggregates.counts();
+        }
         let (drawn, noun) = if is_clustered {
             (&clusters, "clusters")
         } else {
@@ -170,7 +173,10 @@ impl Join {
     }
 
     fn size_warnings(&self, metrics: &[MetricResult], sizing: &Sizing) -> Vec<String> {
-        let has = self.units.len() as u64;
+        let has = match &self.aggregates {
+            Some(aggregates) => aggregates.counts().0.iter().sum(),
+            None => self.units.len() as u64,
+        };
         let planned = sizing
             .units
             .filter(|planned| has < planned / 10 * 9 && self.is_over(metrics));
