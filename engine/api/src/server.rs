@@ -1,3 +1,4 @@
+mod authority;
 mod overflow;
 
 use crate::{
@@ -353,7 +354,7 @@ impl Connection {
             .max_header_list_size(limits.max_head_bytes as u32)
             .keep_alive_interval(limits.head_timeout)
             .keep_alive_timeout(limits.write_timeout)
-            .serve_connection(io, service);
+            .serve_connection(authority::Tolerant::new(io), service);
         let (host, phases) = (self.host.clone(), self.phases.clone());
         let mut connection = pin!(connection);
         let served = run(&mut self.phases, connection.as_mut(), |connection| {

@@ -521,10 +521,18 @@ fn response_error(response: &Answer) -> ClientError {
         }
         Some(problem) => ClientError::Refused(problem),
         // The response is not from a node. It may be from a proxy that did forward the request.
-        None => ClientError::Unknown(format!(
-            "unexpected response with status {}",
-            response.status
-        )),
+        None => {
+            let body: serde_json::Value =
+                serde_json::from_slice(&response.body).unwrap_or_default();
+            let message = body["message"]
+                .as_str()
+                .map(|text| format!(": {text:.200}"));
+            ClientError::Unknown(format!(
+                "unexpected response with status {}{}",
+                response.status,
+                message.unwrap_or_default()
+            ))
+        }
     }
 }
 

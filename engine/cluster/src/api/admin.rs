@@ -13,6 +13,16 @@ use std::collections::BTreeMap;
 /// The name of the first group's tables among the digests.
 const TABLES: &str = "tables";
 
+/// The names that etcd's probes exclude. `/readyz` runs only the first of these checks.
+const ETCD_CHECKS: [&str; 6] = [
+    "linearizable_read",
+    "serializable_read",
+    "data_corruption",
+    "non_learner",
+    "NOSPACE",
+    "CORRUPT",
+];
+
 impl State {
     pub(super) async fn status(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let mut query = Query::parse(call.head.uri.query())?;
@@ -202,8 +212,8 @@ impl State {
     /// down.
     pub(super) async fn ready(&self, query: Option<&str>) -> Result<Response<ReplyBody>, Problem> {
         // Probes send parameters of their own, such as `verbose`.
-        let mut parameters = query.into_iter().flat_map(|query| query.split('&'));
-        let service = parameters.find_map(|parameter| parameter.strip_prefix("service="));
+        let parameters = || query.into_iter().flat_map(|query| query.split('&'));
+        let service = parameters().find_map(|parameter| parameter.strip_prefix("service="));
         let service = service.unwrap_or_default();
         if !self.readiness.is_known(service) {
             return Err(Problem::bad_request(format!(
@@ -211,7 +221,17 @@ impl State {
             )));
         }
 
-        self.readiness.check(service).await?;
+        let mut excluded = parameters().filter_map(|parameter| parameter.strip_prefix("exclude="));
+        if let Some(name) = excluded.clone().find(|name| !ETCD_CHECKS.contains(name)) {
+            let names = ETCD_CHECKS.join(", ");
+            let detail = format!("unknown check `{name:.64}` (available: {names})");
+            return Err(Problem::bad_request(detail));
+        }
+        if excluded.any(|name| name == "linearizable_read") {
+            self.readiness.check_locally(service)?;
+        } else {
+            self.readiness.check(service).await?;
+        }
         Ok(text_reply("ok\n", "text/plain; charset=utf-8"))
     }
 

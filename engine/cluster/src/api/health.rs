@@ -74,9 +74,8 @@ impl Readiness {
         self.is_draining.load(Ordering::Relaxed)
     }
 
-    /// Checks that a linearizable read can be served now, that the node participates in all groups, and that it is not
-    /// shutting down. A `service` that accepts writes without a quorum only needs to be running.
-    pub async fn check(&self, service: &str) -> Result<(), Problem> {
+    /// Checks that the node and `service` are running, and not shutting down.
+    pub fn check_locally(&self, service: &str) -> Result<(), Problem> {
         if let Some(failure) = self.backend.failure() {
             return Err(Problem::new(ProblemKind::Unavailable, failure));
         }
@@ -88,6 +87,13 @@ impl Readiness {
             let detail = format!("service `{service}` is stopped on this node");
             return Err(Problem::new(ProblemKind::Unavailable, detail));
         }
+        Ok(())
+    }
+
+    /// Also checks that a linearizable read can be served now, and that the node participates in all groups. A `service`
+    /// that accepts writes without a quorum only needs to be running.
+    pub async fn check(&self, service: &str) -> Result<(), Problem> {
+        self.check_locally(service)?;
         if self.catalog.has_journal(service) {
             return Ok(());
         }

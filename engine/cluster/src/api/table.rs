@@ -285,11 +285,18 @@ const READY: Operation = Operation {
     access: Access::Probe,
     effect: Effect::Read,
     types: None,
-    parameters: &[Parameter::query(
-        "service",
-        Kind::Text,
-        "Checks only this service. `clocks` and `documents` stay ready without a quorum.",
-    )],
+    parameters: &[
+        Parameter::query(
+            "service",
+            Kind::Text,
+            "Checks only this service. `clocks` and `documents` stay ready without a quorum.",
+        ),
+        Parameter::query(
+            "exclude",
+            Kind::Text,
+            "As in etcd, `linearizable_read` skips the checks that need a quorum.",
+        ),
+    ],
     request: None,
     reply: Reply::text("text/plain", "The node is ready."),
     refusals: &[REPLICA_ERRORS],

@@ -163,8 +163,8 @@ fn reject_native_etcd_data(data_dir: &Path) -> Result<(), String> {
         false => Ok(()),
         true => Err(format!(
             "{} is a native etcd data directory, which Holdfast cannot read. Nothing was changed. To migrate the keys, \
-             run `etcdctl get \"\" --prefix -w json > keys.json` against etcd, start this member with another \
-             --data-dir, and run `engine kv import keys.json --endpoint HOST:PORT`",
+             start this member with another --data-dir and other ports while etcd runs, and run \
+             `engine kv migrate ETCD_URL --endpoint HOST:PORT`",
             data_dir.display()
         )),
     }

@@ -166,6 +166,8 @@ impl Settings {
             return Err(flags.fault("election-timeout", "it must be at most 50000 milliseconds"));
         }
         set(&mut raft.pre_vote, flags.switch("pre-vote"));
+        let kept = flags.count("experimental-snapshot-catchup-entries")?;
+        set(&mut raft.keep_entries, kept);
         if flags.number("snapshot-count") != Some(0) {
             set(&mut raft.snapshot_entries, flags.count("snapshot-count")?);
         }

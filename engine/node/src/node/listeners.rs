@@ -105,7 +105,8 @@ impl Handler for Probes {
         request: Request<Incoming>,
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>> {
-        if PROBES.contains(&request.uri().path()) {
+        let path = request.uri().path();
+        if PROBES.contains(&path) || path.starts_with("/livez/") || path.starts_with("/readyz/") {
             return self.0.handle(request, remote);
         }
         let detail = format!("this address serves only {}", PROBES.join(", "));

@@ -1,6 +1,6 @@
 //! The state that all replicas of one node share.
 
-use crate::{ReplicaHandle, epochs::Epochs};
+use crate::{DiskHandle, ReplicaHandle, epochs::Epochs};
 use holdfast_host::{Host, Moment};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use tokio::sync::watch;
@@ -16,6 +16,11 @@ pub(crate) struct NodeState {
     pub build: AtomicU64,
     /// See [`ReplicaHandle::set_report`].
     pub report: watch::Sender<Vec<u8>>,
+    /// The id of the data's last recovery.
+    pub recovery: AtomicU64,
+    /// See [`ReplicaHandle::peer_bytes`].
+    pub sent_bytes: AtomicU64,
+    pub received_bytes: AtomicU64,
 }
 
 impl NodeState {
@@ -35,6 +40,15 @@ impl NodeState {
     }
 }
 
+impl DiskHandle {
+    /// Returns an id that changes when a restore or a recovery may have discarded writes. It is `None` until all members
+    /// have met, and in a single-member cluster until that has an additional group.
+    pub fn history_id(&self) -> Option<u64> {
+        let data_id = self.standing.borrow().birth;
+        (data_id != 0).then(|| data_id ^ self.node.recovery.load(Ordering::Relaxed))
+    }
+}
+
 impl<S> ReplicaHandle<S> {
     /// Declares the data version that the cluster's data needs. As leader, this node then admits no older program that
     /// has an empty data directory.
@@ -47,6 +61,13 @@ impl<S> ReplicaHandle<S> {
     /// another may have other tables.
     pub fn set_build(&self, build: u64) {
         self.port.link().node.build.store(build, Ordering::Relaxed);
+    }
+
+    /// Returns the bytes that this node has sent to other members, and the bytes of the Raft messages that it has received.
+    pub fn peer_bytes(&self) -> (u64, u64) {
+        let node = &self.port.link().node;
+        let sent = node.sent_bytes.load(Ordering::Relaxed);
+        (sent, node.received_bytes.load(Ordering::Relaxed))
     }
 
     /// Sets the bytes that [`query_report`](crate::query_report) returns for this node.

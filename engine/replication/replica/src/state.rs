@@ -202,6 +202,12 @@ impl<S: StateMachine> State<S> {
         &self.members
     }
 
+    /// Returns whether `group` differs from the desired membership, apart from learners that must stay learners.
+    pub(crate) fn is_changing(&self, group: &Configuration) -> bool {
+        let may_promote = |node| self.machine.may_promote(node);
+        group.is_joint() || self.members.next_step(group, 0, may_promote).is_some()
+    }
+
     /// Returns the voters and learners.
     pub fn group(&self) -> &Arc<Configuration> {
         &self.group

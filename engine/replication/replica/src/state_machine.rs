@@ -65,6 +65,12 @@ pub trait StateMachine: Clone + Send + Sync + 'static {
     fn files_mut(&mut self) -> Option<&mut dyn StateFiles> {
         None
     }
+
+    /// Returns whether a learner may become a voter once it has caught up.
+    fn may_promote(&self, node: holdfast_raft::NodeId) -> bool {
+        let _ = node;
+        true
+    }
 }
 
 /// Returns true if local snapshots of this state reference files.

@@ -655,6 +655,8 @@ impl Link {
         stream: &mut (impl AsyncWrite + Unpin),
         mut bytes: &[u8],
     ) -> io::Result<()> {
+        let sent = &self.node.sent_bytes;
+        sent.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         while !bytes.is_empty() {
             let written = async {
                 let taken = stream.write(bytes).await?;

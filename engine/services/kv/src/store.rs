@@ -1,6 +1,7 @@
 mod events;
 mod files;
 mod history;
+mod import;
 mod leases;
 mod lookup;
 mod memory;
@@ -569,6 +570,11 @@ impl Batch {
 }
 
 impl StateMachine for Kv {
+    fn may_promote(&self, node: u64) -> bool {
+        let card = self.metadata.cards.get(&node);
+        card.is_none_or(|card| !card.was_learner)
+    }
+
     fn apply(&mut self, command: Command<'_>) -> Bytes {
         if let Some(order) = Order::decode(command.payload) {
             return self.obey(order);

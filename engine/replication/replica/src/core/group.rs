@@ -230,16 +230,22 @@ impl<S: StateMachine> Replica<S> {
         let (group, own) = (self.state.group().clone(), self.raft.id());
         if !self.state.members().is_able() {
             self.propose_all_able(now);
+            // A single member's log stays readable by version 1 until it has additional groups.
+            if group.is_alone(own) && !self.state.members().groups().is_empty() {
+                self.mark_data(now);
+            }
             return;
         }
         self.mark_data(now);
         self.propose_missing_directory_ids(now);
         self.request_learner_directory_ids(now);
-        if self.state.members().has_work(&group) {
+        if self.state.is_changing(&group) {
             self.raft.wake(now);
         }
         let members = self.state.members();
-        let is_ready = |node| self.is_known(node) && self.is_caught_up(node);
+        let is_ready = |node| {
+            self.state.machine().may_promote(node) && self.is_known(node) && self.is_caught_up(node)
+        };
         match members.next_step(&group, own, is_ready) {
             None => {}
             // Wait if too few of the remaining voters are responsive to form a quorum after the change.

@@ -397,11 +397,7 @@ impl<S: StateMachine> Driver<S> {
             storage: self.stats,
             counters: self.counters.clone(),
             members: self.members(),
-            is_changing: self
-                .replica
-                .state()
-                .members()
-                .has_work(raft.configuration()),
+            is_changing: self.replica.state().is_changing(raft.configuration()),
             waiting: self.waiting(),
             is_outside: self.is_outside(),
             is_resting: raft.is_resting(),

@@ -24,7 +24,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -222,6 +222,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 ..link
             },
         };
+        node.recovery.store(link.recovery.0, Ordering::Relaxed);
         let (number, hints, writes) = match &beside {
             None => (0, PeerHints::default(), Writes::default()),
             Some(beside) => (beside.number, beside.hints.clone(), beside.writes.clone()),

@@ -228,6 +228,11 @@ async fn take_messages(
                 let _ = link.arrivals.send(Arrival::Partial(hello.from)).await;
             }
         }
+        let received = &link.node.received_bytes;
+        received.fetch_add(
+            (header.len() + body.len()) as u64,
+            std::sync::atomic::Ordering::Relaxed,
+        );
         let message: Message = wire::decode(&header, &body).map_err(io::Error::other)?;
         if message.from() != hello.from {
             return Err(io::Error::other(

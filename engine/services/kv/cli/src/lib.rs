@@ -3,6 +3,7 @@
 
 mod lines;
 mod lock;
+mod migrate;
 pub mod records;
 
 use bytes::Bytes;
@@ -47,6 +48,7 @@ pub enum Kv {
     Lock(lock::Lock),
     Export(lines::Export),
     Import(lines::Import),
+    Migrate(migrate::Migrate),
 }
 
 /// Set the value of a key.
@@ -136,6 +138,7 @@ pub async fn run(host: Host, kv: Kv, connection: Connection) -> ExitCode {
         },
         Kv::Export(export) => export.run(host, connection).await,
         Kv::Import(import) => import.run(host, connection).await,
+        Kv::Migrate(migrate) => migrate.run(host, connection).await,
     })
 }
 

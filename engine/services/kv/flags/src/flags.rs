@@ -2,7 +2,7 @@
 
 use super::{
     file,
-    table::{Class, Flag, Kind},
+    table::{Class, FEATURE_GATES, Flag, Kind},
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -84,7 +84,7 @@ impl Flags {
     /// Returns the effective flags: those of the configuration file if there is one, otherwise these. `read` returns a
     /// file's text. Fails if a flag is unsupported.
     pub fn effective(&self, read: fn(&str) -> Result<String, String>) -> Result<Flags, String> {
-        let flags = match self.text("config-file") {
+        let mut flags = match self.text("config-file") {
             None => self.clone(),
             Some(path) => {
                 let text = read(path).map_err(|why| format!("{path}: {why}"))?;
@@ -102,6 +102,7 @@ impl Flags {
                 flags
             }
         };
+        flags.expand_feature_gates()?;
         let errors: Vec<String> = flags
             .given()
             .filter_map(|(flag, value)| match flag.class {
@@ -115,6 +116,23 @@ impl Flags {
             true => Ok(flags),
             false => Err(errors.join("\n")),
         }
+    }
+
+    fn expand_feature_gates(&mut self) -> Result<(), String> {
+        let gates = Vec::from_iter(self.list("feature-gates").into_iter().map(str::to_owned));
+        for gate in gates {
+            let (name, value) = gate.split_once('=').unwrap_or((&gate, ""));
+            let known = FEATURE_GATES
+                .iter()
+                .find(|(known, _)| *known == name.trim());
+            let Some(flag) = known.and_then(|(_, flag)| Flag::named(flag)) else {
+                let names = FEATURE_GATES.map(|(name, _)| name).join(", ");
+                let why = format!("unknown feature gate `{name}` (available: {names})");
+                return Err(self.fault("feature-gates", &why));
+            };
+            self.set(flag, value.trim(), format!("feature gate {name}"))?;
+        }
+        Ok(())
     }
 
     /// Returns the names of the given flags that are ignored.
@@ -207,7 +225,9 @@ impl Flags {
         };
         let name = key.to_ascii_lowercase().replace('_', "-");
         let (flag, distance) = Flag::closest(&name);
-        if flag.variable() == variable {
+        if let Some(flag) =
+            Flag::named(&name).filter(|_| key == key.to_ascii_uppercase() && !key.contains('-'))
+        {
             if self.has(flag) {
                 return Err(format!(
                     "conflicting environment variable {variable} is shadowed by the flag --{name}: remove one of the two"

@@ -35,7 +35,10 @@ pub struct Flag {
 
 impl Flag {
     pub fn named(name: &str) -> Option<&'static Flag> {
-        FLAGS.iter().find(|flag| flag.name == name)
+        let is_renamed = RENAMED.contains(&name);
+        FLAGS.iter().find(|flag| {
+            flag.name == name || is_renamed && flag.name.strip_prefix("experimental-") == Some(name)
+        })
     }
 
     /// Returns the flag whose name is closest to `name`, and the edit distance.
@@ -93,9 +96,54 @@ const FIXED_TLS: &str =
     "TLS is fixed: versions 1.2 and 1.3, with forward secrecy and AEAD ciphers only";
 const COMPARISON: &str = "members do not compare their data automatically: run `engine status --digest` or `etcdctl endpoint hashkv`";
 
+/// The flags that etcd 3.6 also accepts without the prefix `experimental-`.
+pub(crate) const RENAMED: [&str; 18] = [
+    "bootstrap-defrag-threshold-megabytes",
+    "compact-hash-check-time",
+    "compaction-batch-limit",
+    "compaction-sleep-interval",
+    "corrupt-check-time",
+    "distributed-tracing-address",
+    "distributed-tracing-instance-id",
+    "distributed-tracing-sampling-rate",
+    "distributed-tracing-service-name",
+    "downgrade-check-time",
+    "enable-distributed-tracing",
+    "max-learners",
+    "memory-mlock",
+    "peer-skip-client-san-verification",
+    "snapshot-catchup-entries",
+    "warning-apply-duration",
+    "warning-unary-request-duration",
+    "watch-progress-notify-interval",
+];
+
+/// The feature gates of etcd 3.6. Each is handled like the flag of 3.5 that it replaces.
+pub(crate) const FEATURE_GATES: [(&str, &str); 7] = [
+    (
+        "CompactHashCheck",
+        "experimental-compact-hash-check-enabled",
+    ),
+    ("InitialCorruptCheck", "experimental-initial-corrupt-check"),
+    ("LeaseCheckpoint", "experimental-enable-lease-checkpoint"),
+    (
+        "LeaseCheckpointPersist",
+        "experimental-enable-lease-checkpoint-persist",
+    ),
+    ("SetMemberLocalAddr", "experimental-set-member-localaddr"),
+    (
+        "StopGRPCServiceOnDefrag",
+        "experimental-stop-grpc-service-on-defrag",
+    ),
+    (
+        "TxnModeWriteWithSharedBuffer",
+        "experimental-txn-mode-write-with-shared-buffer",
+    ),
+];
+
 use Kind::{Number, Switch, Text, Time};
 
-/// The flags of etcd 3.5, and the log flags of 3.4 and 3.6.
+/// The flags of etcd 3.5 and 3.6, and the log flags of 3.4.
 #[rustfmt::skip]
 pub const FLAGS: &[Flag] = &[
     taken("name", Text, "This member's name [default]"),
@@ -113,6 +161,8 @@ pub const FLAGS: &[Flag] = &[
     taken("election-timeout", Number, "Election timeout in milliseconds [1000]"),
     taken("pre-vote", Switch, "Run a pre-vote phase before starting an election [true]"),
     taken("snapshot-count", Number, "Number of log entries between snapshots [100000]"),
+    taken("experimental-snapshot-catchup-entries", Number, "Number of log entries kept after a snapshot, for slow followers"),
+    taken("feature-gates", Text, "NAME=true,NAME=false: each is handled like the experimental flag that it replaces"),
     taken("quota-backend-bytes", Number, "Size limit in bytes for current keys, and for history; negative for no limit [2 GiB]"),
     taken("auto-compaction-mode", Text, "`periodic` or `revision` [periodic]"),
     taken("auto-compaction-retention", Text, "History to keep: hours, a duration, or a number of revisions [0: all]"),
@@ -211,6 +261,7 @@ pub const FLAGS: &[Flag] = &[
     refused("discovery", Text, "", DISCOVERY),
     refused("discovery-srv", Text, "", DISCOVERY),
     refused("proxy", Text, "off", "there is no proxy mode: connect clients directly to the members"),
+    refused("experimental-set-member-localaddr", Switch, "false", "the operating system chooses the source address of peer connections"),
     refused("wal-dir", Text, "", "the log is stored in the data directory: put --data-dir on the fast disk"),
     refused("force-new-cluster", Switch, "false", "stop the member and run `engine cluster recover --data FOLDER`, which reports what would be lost"),
     refused("enable-log-rotation", Switch, "false", "logs are not rotated: log to stderr, or use logrotate with copytruncate"),

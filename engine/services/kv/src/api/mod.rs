@@ -1,6 +1,7 @@
 //! Client operations: keys, ranges, transactions, watches, leases and locks.
 
 mod convert;
+pub mod import;
 mod keeper;
 mod keys;
 mod leased;

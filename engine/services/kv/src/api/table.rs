@@ -4,9 +4,9 @@ use super::types::{
     CompactReply, CompactRequest, DeleteReply, GetReply, PutReply, RangeReply, TxnReply,
     TxnRequest, WatchLine,
 };
-use super::{kv, leases};
+use super::{import, kv, leases};
 use holdfast_api::{
-    ProblemKind as P, Scope,
+    ProblemKind as P, Scope, Typed,
     launch::Manifest,
     table::{
         Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
@@ -37,6 +37,7 @@ pub const MANIFEST: Manifest = Manifest {
         "watch",
     ],
     admin_operations: &[
+        "kvImport",
         "/etcdserverpb.Auth/AuthEnable",
         "/etcdserverpb.Auth/AuthDisable",
         "/etcdserverpb.Auth/UserAdd",
@@ -64,6 +65,7 @@ const DEFINITION: Service = Service {
      JSON; values are arbitrary bytes, base64-encoded in JSON.",
     paths: &joined::<{ PATHS.len() + leases::PATHS.len() }>(PATHS, leases::PATHS),
     foreign: crate::etcd::serve::gateway::PATHS,
+    tables: Some(|services, _| services.with(import::Imports)),
     page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
@@ -97,6 +99,12 @@ const PATHS: &[Path] = &[
         label: "compact",
         parameters: &[],
         operations: &[COMPACT],
+    },
+    Path {
+        template: import::Import::PATH,
+        label: "import",
+        parameters: &[],
+        operations: &[import::Import::OPERATION],
     },
     Path {
         template: "/v1/kv/watch",

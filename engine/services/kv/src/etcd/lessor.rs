@@ -41,6 +41,11 @@ impl Lessor {
         }
     }
 
+    /// Makes the next [`look`](Self::look) start every lease again, as after a restart of the node.
+    pub fn restart(&mut self) {
+        self.seen = 0;
+    }
+
     /// Skips all grants and renewals so far.
     pub fn overlook(&mut self, leases: &Leases) {
         self.seen = self.seen.max(leases.last_stamp());

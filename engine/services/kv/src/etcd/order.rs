@@ -56,6 +56,13 @@ pub enum Action {
         kind: i32,
         is_raised: bool,
     },
+    /// Adds keys of another store with their revisions; see [`Kv::import`]. The request is a `RangeResponse`. Since data
+    /// version 26.
+    Import {
+        after: u64,
+        revision: u64,
+        leases: Vec<(i64, u64)>,
+    },
 }
 
 #[derive(Debug)]
@@ -172,6 +179,15 @@ impl Kv {
             } => {
                 self.metadata.users.check_root(who)?;
                 write(&self.set_alarm((node, kind), is_raised), out);
+            }
+            Action::Import {
+                after,
+                revision,
+                leases,
+            } => {
+                self.check_space()?;
+                let RangeResponse { kvs, .. } = read(request)?;
+                self.import(after, revision, &leases, &kvs)?;
             }
             action => self.act_on_leases(who, action, out)?,
         }

@@ -68,6 +68,16 @@ impl Leases {
         Ok(())
     }
 
+    /// Grants a lease, or changes its TTL and renews it.
+    pub(super) fn set(&mut self, id: i64, ttl: u64) {
+        if let Some(lease) = self.all.get_mut(&id) {
+            lease.ttl = ttl;
+            self.renew(id);
+        } else {
+            self.grant(id, ttl).expect("it does not exist");
+        }
+    }
+
     /// Renews a lease. Returns its TTL, or 0 if it does not exist.
     pub fn renew(&mut self, id: i64) -> u64 {
         let Some(lease) = self.all.get_mut(&id) else {

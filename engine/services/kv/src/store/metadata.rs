@@ -29,7 +29,7 @@ pub(crate) struct Card {
     pub name: String,
     pub client_urls: Vec<String>,
     pub has_peer_tls: bool,
-    /// Whether the member was added as a learner, so a promotion request is expected.
+    /// Whether the member was added as a learner and its promotion has not been requested.
     pub was_learner: bool,
 }
 

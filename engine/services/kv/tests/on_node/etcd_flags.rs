@@ -87,6 +87,24 @@ fn gos_spellings_and_variables_say_the_same() {
 }
 
 #[test]
+fn the_names_and_feature_gates_of_etcd_3_6_are_those_of_3_5() {
+    assert_eq!(
+        config("--watch-progress-notify-interval=7s --feature-gates=InitialCorruptCheck=true"),
+        config("--experimental-watch-progress-notify-interval=7s"),
+    );
+    let kept = config("ETCD_SNAPSHOT_CATCHUP_ENTRIES=9").raft.keep_entries;
+    assert_eq!(kept, 9);
+    for (gates, message) in [
+        ("CompactHashCheck=true", "is not supported"),
+        ("Other=true", "unknown feature gate `Other`"),
+        ("LeaseCheckpoint=maybe", "feature gate LeaseCheckpoint"),
+    ] {
+        let error = flags(&format!("--feature-gates={gates}")).unwrap_err();
+        assert!(error.contains(message), "{error}");
+    }
+}
+
+#[test]
 fn durations_are_gos() {
     for (text, millis) in [
         ("0", 0),
@@ -175,7 +193,7 @@ fn an_error_names_its_cause() {
     #[rustfmt::skip]
     let cases = [
         ("--data-dri x", "not defined: --data-dri. Did you mean --data-dir?"),
-        ("--watch-progress-notify-interval 1s", "--experimental-watch-progress-notify-interval?"),
+        ("--experimental-watch-progress-interval 1s", "--experimental-watch-progress-notify-interval?"),
         ("--name", "needs an argument: --name"),
         ("--pre-vote false", "--flag=false"),
         ("grpc-proxy start", "`etcd grpc-proxy` is not supported"),

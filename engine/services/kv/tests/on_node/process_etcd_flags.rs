@@ -11,6 +11,8 @@ use std::{
     net::TcpStream,
     path::PathBuf,
     process::{Child, Command, Stdio},
+    thread::sleep,
+    time::Duration,
 };
 use tempfile::TempDir;
 
@@ -158,7 +160,14 @@ fn one_member_starts_by_flags_by_variables_and_by_a_file() {
             .1
             .contains("etcd_server_has_leader 1")
     );
-    assert_eq!(ask(ports[2], "GET /health", "").0, 200);
+    for probe in [
+        "health",
+        "livez/serializable_read",
+        "readyz/data_corruption",
+    ] {
+        assert_eq!(ask(ports[2], &format!("GET /{probe}"), "").0, 200);
+    }
+    assert_eq!(ask(ports[2], "GET /livez/linearizable_read", "").0, 404);
     assert_eq!(
         ask(ports[2], "POST /v3/kv/range", r#"{"key":"YQ=="}"#).0,
         404
@@ -218,7 +227,7 @@ fn three_members_gain_a_fourth_lose_one_and_start_again() {
     let added = call(
         clients[1],
         "cluster/member/add",
-        &json!({"peerURLs": [url(peers[3])]}),
+        &json!({"peerURLs": [url(peers[3])], "isLearner": true}),
     );
     let joining = "--initial-cluster-state existing";
     let refused = command(3, 4, joining)
@@ -234,6 +243,9 @@ fn three_members_gain_a_fourth_lose_one_and_start_again() {
     running.push(start(3, 4, &format!("{joining} {token}")));
     running[3].await_line(READY);
     assert_has(clients[3], "three");
+    assert_eq!(members(clients[3])[3]["isLearner"], true);
+    let learner = json!({"ID": added["member"]["ID"]});
+    call(clients[1], "cluster/member/promote", &learner);
     wait_for("its vote", || members(clients[3])[3]["isLearner"] != true);
     let four = members(clients[3]);
     assert_eq!(
@@ -259,6 +271,41 @@ fn three_members_gain_a_fourth_lose_one_and_start_again() {
 }
 
 #[test]
+fn a_lease_outlives_the_loss_of_the_quorum() {
+    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(4));
+    let (clients, peers) = ports.split_at(2);
+    let start = |at: usize| {
+        let (client, peer) = (url(clients[at]), url(peers[at]));
+        let (first, second) = (url(peers[0]), url(peers[1]));
+        let flags = format!(
+            "--name m{at} --listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls {peer} \
+             --initial-advertise-peer-urls {peer} --initial-cluster m0={first},m1={second} --election-timeout 250 \
+             --heartbeat-interval 50"
+        );
+        Member::start(&folder, &mut etcd(&flags))
+    };
+    let (_first, second) = (start(0), start(1));
+    let port = clients[0];
+    let lease = json!({"ID": call(port, "lease/grant", &json!({"TTL": 10}))["ID"]});
+    drop(second);
+
+    wait_for("the outage", || ask(port, "GET /readyz", "").0 == 503);
+    assert_eq!(
+        ask(port, "GET /readyz?exclude=linearizable_read", "").0,
+        200
+    );
+    let renewal = ask(port, "POST /v3/lease/keepalive", &lease.to_string());
+    assert_eq!(renewal.0, 503, "{}", renewal.1);
+    sleep(Duration::from_secs(10));
+
+    let _second = start(1);
+    put(port, "the quorum is back");
+    // The leader expires nothing for two election timeouts.
+    sleep(Duration::from_millis(1500));
+    assert_eq!(call(port, "lease/keepalive", &lease)["result"]["TTL"], "10");
+}
+
+#[test]
 fn errors_name_their_cause_and_write_nothing() {
     let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(2));
     let (data, client, peer) = (within(&folder, "data"), url(ports[0]), url(ports[1]));
@@ -281,7 +328,7 @@ fn errors_name_their_cause_and_write_nothing() {
     assert!(error(&["--heartbeat-interval=900"]).contains("half of --election-timeout"));
     assert!(!fs::exists(&data).expect("known"));
     fs::create_dir_all(format!("{data}/member/wal")).expect("made");
-    assert!(error(&[]).contains("engine kv import"));
+    assert!(error(&[]).contains("engine kv migrate"));
     assert_eq!(fs::read_dir(&data).expect("a folder").count(), 1);
 }
 

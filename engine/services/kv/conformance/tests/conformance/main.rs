@@ -1,6 +1,6 @@
 //! The built engine, held against the real etcd and its clients.
 //!
-//! With `HOLDFAST_CHECK_ETCD=1` the real etcd takes the place of the engine. Every test but those of `interfaces` passes then, too, which shows that the tests
+//! With `HOLDFAST_CHECK_ETCD=1` the real etcd takes the place of the engine. Every test but those of `interfaces` and `migration` passes then, too, which shows that the tests
 //! expect what etcd does.
 #![allow(
     clippy::disallowed_methods,
@@ -13,4 +13,5 @@ mod differential;
 mod etcdctl;
 mod interfaces;
 mod libraries;
+mod migration;
 mod server;

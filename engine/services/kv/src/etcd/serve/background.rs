@@ -55,6 +55,7 @@ impl Etcd {
                     etcd: self,
                     leading_since: None,
                     checkpointed: self.host.now(),
+                    leader_seen_at: Some(self.host.now()),
                 };
                 let mut sweep = Sweep {
                     etcd: self,
@@ -131,13 +132,43 @@ struct LeaseExpiry<'a> {
     /// The term in which this node is the leader, and the time it first observed that.
     leading_since: Option<(u64, Moment)>,
     checkpointed: Moment,
+    /// The last time at which this node knew a leader, or `None` if it has since failed to reach a quorum.
+    leader_seen_at: Option<Moment>,
+}
+
+impl LeaseExpiry<'_> {
+    /// Starts all leases again when an outage ends, because their holders could not renew them.
+    fn restart_after_outage(&mut self, max_gap: Duration) {
+        let (etcd, now) = (self.etcd, self.etcd.host.now());
+        if !etcd.has_leader() {
+            return;
+        }
+        let last = self.leader_seen_at.replace(now);
+        if last.is_none_or(|last| now.since(last) > max_gap) {
+            locked(&etcd.lessor).restart();
+        }
+    }
+
+    /// Checks that this leader has a quorum. Otherwise its proposal could commit after the outage.
+    async fn has_quorum(&mut self) -> bool {
+        let etcd = self.etcd;
+        let read = etcd
+            .host
+            .timeout(etcd.parts.election_timeout, etcd.current());
+        let has_quorum = matches!(read.await, Ok(Ok(_)));
+        self.leader_seen_at = self.leader_seen_at.filter(|_| has_quorum);
+        has_quorum
+    }
 }
 
 impl Task for LeaseExpiry<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let (etcd, host) = (self.etcd, &self.etcd.host);
+            // Leases cannot be renewed without a leader, so clients get a grace period to find the new one.
+            let grace = 2 * etcd.parts.election_timeout;
             let store = etcd.local().await?;
+            self.restart_after_outage(grace.max(2 * QUIET_PAUSE));
             let (now, leases) = (etcd.note_leases(&store), store.metadata.leases.clone());
             drop(store);
 
@@ -148,15 +179,15 @@ impl Task for LeaseExpiry<'_> {
                     known.filter(|_| planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal))
                 }
             };
-            // Leases cannot be renewed without a leader, so clients get a grace period to find the new one.
-            let grace = 2 * etcd.parts.election_timeout;
             let may_expire = self
                 .leading_since
                 .is_some_and(|(_, since)| host.now().since(since) >= grace);
 
             let due = locked(&etcd.lessor).due(&leases, now, EXPIRIES);
             if may_expire && !due.is_empty() {
-                etcd.order(&Who::Node, Action::Expire(due), &[]).await?;
+                if self.has_quorum().await {
+                    etcd.order(&Who::Node, Action::Expire(due), &[]).await?;
+                }
                 return Ok(Next::Now);
             }
             if may_expire && host.now().since(self.checkpointed) >= CHECKPOINT {

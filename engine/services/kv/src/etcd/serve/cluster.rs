@@ -182,17 +182,41 @@ impl Etcd {
         }
     }
 
-    /// New members are promoted automatically once they have caught up, so this only reports whether that has happened.
-    async fn promote(&self, MemberId { id }: MemberId) -> Result<(), Error> {
-        let (members, cards) = (self.members().await?, self.local().await?.metadata.cards);
-        let member = members.iter().find(|member| member.id == id);
-        match member.ok_or(Error::MEMBER_NOT_FOUND)?.role {
-            _ if !cards.get(&id).is_some_and(|card| card.was_learner) => {
-                Err(Error::MEMBER_NOT_LEARNER)
-            }
-            MemberRole::Voter => Ok(()),
-            _ => Err(Error::LEARNER_NOT_READY),
+    /// Allows the leader to promote a learner, which it does only if that has caught up.
+    async fn promote(&self, MemberId { id: node }: MemberId) -> Result<(), Error> {
+        let is_voter = async || {
+            let members = self.members().await?;
+            let member = members.iter().find(|member| member.id == node);
+            Ok(member.ok_or(Error::MEMBER_NOT_FOUND)?.role == MemberRole::Voter)
+        };
+        is_voter().await?;
+        let card = self.local().await?.metadata.cards.get(&node).cloned();
+        let card = card.filter(|card| card.was_learner);
+        let card = card.ok_or(Error::MEMBER_NOT_LEARNER)?;
+        // A member publishes its name when it has joined.
+        if card.name.is_empty() {
+            return Err(Error::LEARNER_NOT_READY);
         }
+
+        let set_learner = |was_learner| {
+            let card = Card {
+                was_learner,
+                ..card.clone()
+            };
+            self.order(&Who::Node, Action::Card { node, card }, &[])
+        };
+        set_learner(false).await?;
+        for _ in 0..LOOKS {
+            if is_voter().await? {
+                return Ok(());
+            }
+            self.host.sleep(2 * RETRY).await;
+        }
+        set_learner(true).await?;
+        is_voter()
+            .await?
+            .then_some(())
+            .ok_or(Error::LEARNER_NOT_READY)
     }
 
     async fn regroup(&self, command: GroupCommand) -> Result<(), Error> {

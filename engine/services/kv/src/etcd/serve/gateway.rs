@@ -37,6 +37,8 @@ pub const PATHS: &[Path] = &[
     path("/v3beta/{+method}", &[GATEWAY]),
     path("/health", &[HEALTH]),
     path("/livez", &[LIVE]),
+    path("/livez/{check}", &[LIVE_CHECK]),
+    path("/readyz/{check}", &[READY_CHECK]),
     path("/version", &[ABOUT]),
 ];
 
@@ -66,12 +68,47 @@ const HEALTH: Operation = Operation {
 
 const LIVE: Operation = Operation {
     id: "etcdLive",
-    run: |call| {
-        let alone = Some("serializable=true&exclude=NOSPACE&exclude=CORRUPT");
-        Box::pin(async move { Ok(etcd(&call).health(alone).await) })
-    },
+    run: |call| Box::pin(async move { Ok(etcd(&call).health(Some(CHECKS[0].1)).await) }),
     ..ABOUT
 };
+
+const LIVE_CHECK: Operation = Operation {
+    id: "etcdLiveCheck",
+    refusals: &[&[ProblemKind::UnknownRoute]],
+    run: |call| Box::pin(run_check(call, &CHECKS[..1])),
+    ..ABOUT
+};
+
+const READY_CHECK: Operation = Operation {
+    id: "etcdReadyCheck",
+    run: |call| Box::pin(run_check(call, &CHECKS)),
+    ..LIVE_CHECK
+};
+
+/// etcd's individual checks, each with the equivalent query of `/health`. Only the first is a liveness check.
+const CHECKS: [(&str, &str); 3] = [
+    (
+        "serializable_read",
+        "serializable=true&exclude=NOSPACE&exclude=CORRUPT",
+    ),
+    ("data_corruption", "serializable=true&exclude=NOSPACE"),
+    ("linearizable_read", "exclude=NOSPACE&exclude=CORRUPT"),
+];
+
+async fn run_check(
+    call: Call<'_>,
+    checks: &[(&str, &str)],
+) -> Result<Response<ReplyBody>, Problem> {
+    let name = call.path.get("check");
+    match checks.iter().find(|(known, _)| *known.as_bytes() == *name) {
+        Some((_, query)) => Ok(etcd(&call).health(Some(query)).await),
+        None => {
+            let names = Vec::from_iter(checks.iter().map(|(name, _)| *name)).join(", ");
+            let detail = format!("unknown check (available: {names})");
+            Err(Problem::new(ProblemKind::UnknownRoute, detail))
+        }
+    }
+}
 
 const GATEWAY: Operation = Operation {
     method: http::Method::POST,
@@ -143,14 +180,22 @@ fn requests(method: Method, body: &[u8]) -> Result<Requests, Error> {
     Ok(Requests::Read(all))
 }
 
-/// Writes each response of a stream as a line of JSON.
+/// Writes each response of a stream as a line of JSON. `head` is its first chunk, if that has been taken.
 async fn transcribe(
     method: Method,
+    mut head: Option<Bytes>,
     mut pieces: mpsc::Receiver<Result<Bytes, Error>>,
     lines: mpsc::Sender<Bytes>,
 ) {
     let mut messages = Deframer::new(usize::MAX);
-    while let First::One(Some(piece)) = first(pieces.recv(), lines.closed()).await {
+    loop {
+        let piece = match head.take() {
+            Some(head) => Ok(head),
+            None => match first(pieces.recv(), lines.closed()).await {
+                First::One(Some(piece)) => piece,
+                _ => return,
+            },
+        };
         let mut told = Vec::new();
         match piece {
             Ok(piece) => messages.push(piece),
@@ -187,10 +232,19 @@ impl Etcd {
             Ok(Reply::One(frame)) => {
                 json_reply(&method.answer_to_json(frame.slice(PREFIX_BYTES..)))
             }
-            Ok(Reply::Many(pieces)) => {
+            Ok(Reply::Many(mut pieces)) => {
+                // With status 200, clients would take a failed renewal for a success or for an expired lease.
+                let head = match method {
+                    Method::LeaseKeepAlive => pieces.recv().await.transpose(),
+                    _ => Ok(None),
+                };
+                let head = match head {
+                    Ok(head) => head,
+                    Err(error) => return Ok(refused(&error)),
+                };
                 let (lines, body) = mpsc::channel(1);
                 self.host
-                    .spawn("etcd-gateway", transcribe(method, pieces, lines));
+                    .spawn("etcd-gateway", transcribe(method, head, pieces, lines));
                 let mut response = Response::new(ReplyBody::Stream(body));
                 let json = HeaderValue::from_static("application/json");
                 response.headers_mut().insert(header::CONTENT_TYPE, json);

@@ -17,7 +17,7 @@ use std::{
     future::poll_fn,
     net::SocketAddr,
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     task::{Context, Poll, ready},
 };
 
@@ -30,16 +30,16 @@ const MEMORY_FACTOR: u64 = 4;
 
 /// The request messages of one call.
 pub(super) enum Requests {
-    Coming(MeteredBody, Deframer),
+    Coming(MeteredBody, Deframer, Etcd),
     Read(VecDeque<Bytes>),
 }
 
 impl Requests {
     /// Polls for the next message. Returns `None` at the end of the client's stream.
     pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Error>> {
-        let (body, messages) = match self {
+        let (body, messages, etcd) = match self {
             Requests::Read(all) => return Poll::Ready(Ok(all.pop_front())),
-            Requests::Coming(body, messages) => (body, messages),
+            Requests::Coming(body, messages, etcd) => (body, messages, etcd),
         };
         loop {
             let refused = |status: Status| Error::new(Code::of(status.code), status.message);
@@ -47,7 +47,12 @@ impl Requests {
                 return Poll::Ready(Ok(Some(message)));
             }
             match ready!(Pin::new(&mut *body).poll_frame(cx)) {
-                Some(Ok(frame)) => messages.push(frame.into_data().unwrap_or_default()),
+                Some(Ok(frame)) => {
+                    let data = frame.into_data().unwrap_or_default();
+                    let received = &etcd.calls.received_bytes;
+                    received.fetch_add(data.len() as u64, Ordering::Relaxed);
+                    messages.push(data);
+                }
                 None if messages.is_empty() => return Poll::Ready(Ok(None)),
                 None => return Poll::Ready(Err(Error::new(Code::Internal, "unexpected EOF"))),
                 Some(Err(status)) if status.code() == tonic::Code::ResourceExhausted => {
@@ -96,6 +101,7 @@ fn write_end(end: Result<(), Error>, trailers: &mut HeaderMap) {
 struct Answer {
     left: Bytes,
     rest: Option<Reply>,
+    etcd: Etcd,
 }
 
 impl Body for Answer {
@@ -126,6 +132,8 @@ impl Body for Answer {
             true => self.left.split_to(PIECE_BYTES),
             false => std::mem::take(&mut self.left),
         };
+        let sent = &self.etcd.calls.sent_bytes;
+        sent.fetch_add(piece.len() as u64, Ordering::Relaxed);
         Poll::Ready(Some(Ok(Frame::data(piece))))
     }
 
@@ -176,7 +184,7 @@ impl Etcd {
         let call = self.call(
             method,
             (&head.headers, remote),
-            Requests::Coming(body, messages),
+            Requests::Coming(body, messages, self.clone()),
         );
         let call = std::pin::pin!(call);
         match timeout(&head.headers) {
@@ -202,8 +210,11 @@ impl Handler for Etcd {
             headers.insert(header::CONTENT_TYPE, MEDIA_TYPE);
             match self.take(request, remote).await {
                 Ok(reply) => {
-                    let (left, rest) = (Bytes::new(), Some(reply));
-                    answer = tonic::body::Body::new(Answer { left, rest });
+                    answer = tonic::body::Body::new(Answer {
+                        left: Bytes::new(),
+                        rest: Some(reply),
+                        etcd: self.clone(),
+                    });
                 }
                 Err(error) => write_end(Err(error), &mut headers),
             }

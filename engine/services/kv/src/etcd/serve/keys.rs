@@ -156,6 +156,36 @@ impl Etcd {
         self.order(&caller.who, action, request).await
     }
 
+    /// Replicates an [`Action::Import`] of these keys, subject to the quotas. Returns the store's revision.
+    pub(crate) async fn import(
+        &self,
+        caller: &Caller,
+        action: Action,
+        kvs: Vec<KeyValue>,
+    ) -> Result<u64, Error> {
+        let put = |kv: &KeyValue| {
+            RequestOp::from(PutRequest {
+                key: kv.key.clone(),
+                value: kv.value.clone(),
+                ..PutRequest::default()
+            })
+        };
+        let puts = TxnRequest {
+            success: kvs.iter().map(put).collect(),
+            ..TxnRequest::default()
+        };
+        self.admit(caller, Op::Txn(&puts)).await?;
+
+        let keys = RangeResponse {
+            kvs,
+            ..RangeResponse::default()
+        };
+        let keys = holdfast_etcd::Message::encode_to_vec(&keys);
+        let admitted = self.parts.keeper.admit_to_disk(keys.len()).await;
+        admitted.map_err(|_| Error::NO_SPACE)?;
+        Ok(self.order(&Who::Node, action, &keys).await?.revision)
+    }
+
     /// Checks a change against the scopes of an API key, and against the quota.
     pub(crate) async fn admit(&self, caller: &Caller, op: Op<'_>) -> Result<(), Error> {
         let (mut puts, mut has_lease) = (Vec::new(), false);

@@ -16,7 +16,7 @@ use rand_chacha::rand_core::RngCore;
 use std::time::Duration;
 
 /// The maximum TTL in seconds, as in etcd.
-const MAX_TTL: i64 = 9_000_000_000;
+pub(crate) const MAX_TTL: i64 = 9_000_000_000;
 /// The maximum number of a stream's renewals batched into one command.
 const RENEWALS: usize = 1024;
 

@@ -1,7 +1,10 @@
 //! Counts and audits calls, and exports the metrics that etcd's dashboards and alerts use.
 
 use super::{Caller, Etcd, Reply, Requests, locked_after_panic, maintenance::weight};
-use crate::{Kv, etcd::users::Who};
+use crate::{
+    Kv,
+    etcd::{VERSION, users::Who},
+};
 use holdfast_api::{
     admin_trail::Outcome,
     audit::{Audit, Record},
@@ -23,14 +26,21 @@ const CODES: usize = 17;
 pub(super) struct Calls {
     /// Completed calls, by method and status code.
     ended: Vec<[AtomicU64; CODES]>,
+    started: Vec<AtomicU64>,
     failed_proposals: AtomicU64,
+    /// The bytes of gRPC bodies.
+    pub received_bytes: AtomicU64,
+    pub sent_bytes: AtomicU64,
 }
 
 impl Default for Calls {
     fn default() -> Calls {
         Calls {
             ended: Method::ALL.iter().map(|_| Default::default()).collect(),
+            started: Method::ALL.iter().map(|_| AtomicU64::new(0)).collect(),
             failed_proposals: AtomicU64::new(0),
+            received_bytes: AtomicU64::new(0),
+            sent_bytes: AtomicU64::new(0),
         }
     }
 }
@@ -41,15 +51,18 @@ impl Calls {
     }
 
     fn write(&self, page: &mut Page) {
+        page.family(
+            "grpc_server_started_total",
+            Kind::Counter,
+            "Started etcd API calls.",
+        );
+        for (method, started) in Method::ALL.iter().zip(&self.started) {
+            page.sample(&labels_of(*method), started.load(Ordering::Relaxed) as f64);
+        }
+
         let help = "Completed etcd API calls. A stream is counted when it starts.";
         page.family("grpc_server_handled_total", Kind::Counter, help);
         for (method, ended) in Method::ALL.iter().zip(&self.ended) {
-            let (service, name) = method.path()[1..].split_once('/').expect("a path");
-            let flow = match method.flow() {
-                Flow::Unary => "unary",
-                Flow::Answers => "server_stream",
-                Flow::Duplex => "bidi_stream",
-            };
             let counts = ended.iter().map(|count| count.load(Ordering::Relaxed));
             for (code, count) in counts.enumerate().filter(|(_, count)| *count > 0) {
                 let code = match Code::of(code as u16) {
@@ -57,12 +70,7 @@ impl Calls {
                     Code::Cancelled => "Canceled".to_owned(),
                     other => format!("{other:?}"),
                 };
-                let labels = [
-                    ("grpc_code", &code[..]),
-                    ("grpc_method", name),
-                    ("grpc_service", service),
-                    ("grpc_type", flow),
-                ];
+                let labels = [&[("grpc_code", &code[..])], &labels_of(*method)[..]].concat();
                 page.sample(&labels, count as f64);
             }
         }
@@ -71,6 +79,20 @@ impl Calls {
     fn succeeded(&self, method: Method) -> u64 {
         self.ended[method as usize][0].load(Ordering::Relaxed)
     }
+}
+
+fn labels_of(method: Method) -> [(&'static str, &'static str); 3] {
+    let (service, name) = method.path()[1..].split_once('/').expect("a path");
+    let flow = match method.flow() {
+        Flow::Unary => "unary",
+        Flow::Answers => "server_stream",
+        Flow::Duplex => "bidi_stream",
+    };
+    [
+        ("grpc_method", name),
+        ("grpc_service", service),
+        ("grpc_type", flow),
+    ]
 }
 
 fn asks_for_change(method: Method) -> bool {
@@ -176,6 +198,7 @@ impl Drop for Witness<'_> {
 
 impl Etcd {
     pub(super) fn witness(&self, method: Method, remote: SocketAddr) -> Witness<'_> {
+        self.calls.started[method as usize].fetch_add(1, Ordering::Relaxed);
         Witness {
             etcd: self,
             method,
@@ -217,8 +240,13 @@ impl Etcd {
         }
         let changes = status.counters.get("leader_changes").copied().unwrap_or(0);
         let failed = calls.failed_proposals.load(Ordering::Relaxed);
+        let (peer_sent, peer_received) = self.parts.replica.peer_bytes();
         #[rustfmt::skip]
         let counters = [
+            ("etcd_network_client_grpc_received_bytes_total", "Bytes received from gRPC clients.", calls.received_bytes.load(Ordering::Relaxed)),
+            ("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to gRPC clients.", calls.sent_bytes.load(Ordering::Relaxed)),
+            ("etcd_network_peer_received_bytes_total", "Bytes of Raft messages received from all other members.", peer_received),
+            ("etcd_network_peer_sent_bytes_total", "Bytes sent to all other members.", peer_sent),
             ("etcd_server_leader_changes_seen_total", "Leader changes seen by this member.", changes),
             ("etcd_server_proposals_failed_total", "etcd API proposals that ended without a result.", failed),
             ("etcd_mvcc_put_total", "Successful Put calls on this member.", calls.succeeded(Method::Put)),
@@ -230,13 +258,21 @@ impl Etcd {
         for (name, help, value) in counters {
             page.counter(name, help, value as f64);
         }
-        let help = "The duration of one log write and fsync.";
+        #[rustfmt::skip]
+        let syncs = [
+            ("etcd_disk_wal_fsync_duration_seconds", "The duration of one log write and fsync."),
+            ("etcd_disk_backend_commit_duration_seconds", "The duration of one log write and fsync, because there is no separate backend."),
+        ];
+        for (name, help) in syncs {
+            page.family(name, Kind::Histogram, help);
+            page.histogram_with(&[], &status.timings.sync);
+        }
         page.family(
-            "etcd_disk_wal_fsync_duration_seconds",
-            Kind::Histogram,
-            help,
+            "etcd_server_version",
+            Kind::Gauge,
+            "The version of etcd that this member reports.",
         );
-        page.histogram_with(&[], &status.timings.sync);
+        page.sample(&[("server_version", VERSION)], 1.0);
         calls.write(page);
     }
 }

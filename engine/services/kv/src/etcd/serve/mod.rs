@@ -15,6 +15,7 @@ mod pulse;
 mod watch;
 
 pub(crate) use caller::Caller;
+pub(crate) use lease::MAX_TTL;
 pub use maintenance::Backups;
 pub use pulse::Pulse;
 
