@@ -2,6 +2,7 @@ use super::{Connection, Failure, finish, print_json, progress::Progress};
 use crate::os::{
     Output, Place,
     files::{Draft, may_replace},
+    s3::{self, ObjectDraft},
     stop_signal,
 };
 use clap::Args;
@@ -13,7 +14,7 @@ use holdfast_host::{
     race::{First, first},
 };
 use std::{
-    io::{self, IsTerminal},
+    io::{self, IsTerminal, Write},
     path::PathBuf,
     process::ExitCode,
     time::Duration,
@@ -31,7 +32,7 @@ const TELL: Duration = Duration::from_secs(5);
 place only when complete. Requires the `admin` scope. Restore it with `engine restore`."
 )]
 pub struct Backup {
-    /// Output file, or `-` for standard output. If it is a directory, the file is named after the current time
+    /// Output file, s3://BUCKET/KEY, or `-` for standard output. If it is a directory or a URL that ends with /, the file is named after the current time
     file: PathBuf,
     /// Include the blobs of the node that serves the backup
     #[arg(long)]
@@ -57,6 +58,7 @@ struct Sink {
 
 enum To {
     File(Draft),
+    Object(ObjectDraft),
     Stream(Output),
 }
 
@@ -64,6 +66,7 @@ impl To {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         match self {
             To::File(draft) => draft.write(bytes),
+            To::Object(draft) => draft.write_all(bytes),
             To::Stream(output) => output.write_all(bytes),
         }
     }
@@ -74,6 +77,7 @@ impl Sink {
         self.to.write(&self.encryption.finish()?)?;
         match self.to {
             To::File(draft) => draft.finish(),
+            To::Object(draft) => draft.finish(),
             To::Stream(mut output) => output.finish(),
         }
     }
@@ -87,13 +91,15 @@ impl BackupSink for Sink {
     }
 
     fn begin_again(&mut self, why: &str) -> io::Result<bool> {
-        let To::File(draft) = &mut self.to else {
-            return Ok(false);
-        };
+        match &mut self.to {
+            To::File(draft) => draft.clear()?,
+            To::Object(draft) => draft.clear(),
+            To::Stream(_) => return Ok(false),
+        }
         eprintln!("restarting the backup: {why}");
         self.bytes = 0;
         self.encryption = self.recipients.encrypt()?;
-        draft.clear().map(|()| true)
+        Ok(true)
     }
 }
 
@@ -116,7 +122,7 @@ impl Backup {
             recipients.map_err(|error| Failure::Invalid(format!("--encrypt-to: {error}")))?;
         let client = connection.client_for(host, Some(TIMEOUT)).await?;
         let to = self.open(host, recipients.extension())?;
-        let is_file = matches!(to, To::File(_));
+        let is_file = !matches!(to, To::Stream(_));
         let query = BackupQuery {
             blobs: self.blobs,
             consistency: match self.stale {
@@ -173,15 +179,22 @@ impl Backup {
             AGE_MAGIC
         };
         let time = holdfast_api::rfc3339(host.unix_time()).replace(':', "");
-        let opened = Place::find(&mut self.file, &format!("holdfast-{time}.{extension}")).and_then(
-            |place| match place {
-                Place::File(path) if !may_replace(&path, magic) => {
-                    Err(io::Error::other("it already exists and is not a backup"))
-                }
+        let name = format!("holdfast-{time}.{extension}");
+        let not_a_backup = || io::Error::other("it already exists and is not a backup");
+        if s3::is_directory(&self.file) {
+            self.file.push(&name);
+        }
+        let opened = if !s3::is_url(&self.file) {
+            Place::find(&mut self.file, &name).and_then(|place| match place {
+                Place::File(path) if !may_replace(&path, magic) => Err(not_a_backup()),
                 Place::File(path) => Draft::begin(&path).map(To::File),
                 Place::Stream => Output::open(Some(&self.file)).map(To::Stream),
-            },
-        );
+            })
+        } else if may_replace(&self.file, magic) {
+            ObjectDraft::begin(&self.file).map(To::Object)
+        } else {
+            Err(not_a_backup())
+        };
         opened.map_err(|error| self.unwritten(error))
     }
 

@@ -3,6 +3,7 @@
 
 pub mod child;
 pub mod files;
+pub mod s3;
 pub mod service;
 
 use crate::LogFormat;

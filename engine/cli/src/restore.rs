@@ -6,6 +6,7 @@ use super::{
 use crate::os::{
     exists,
     files::real_path,
+    s3,
     service::{give_to_owner, keep_private},
     without_parents,
 };
@@ -16,9 +17,9 @@ use holdfast_cluster::{
     backup::{BackupError, Head, Identities, Target, check_with, restore},
     config::ClusterSection,
 };
-use holdfast_host::{Host, read_file, tokio_host::make_files_private};
+use holdfast_host::{FrozenFile, Host, read_file, tokio_host::make_files_private};
 use rand_chacha::rand_core::RngCore;
-use std::{path::PathBuf, process::ExitCode};
+use std::{path::PathBuf, process::ExitCode, sync::Arc};
 
 /// Maximum size of a file with private keys.
 const MAX_IDENTITY_BYTES: u64 = 1 << 20;
@@ -30,7 +31,7 @@ const MAX_IDENTITY_BYTES: u64 = 1 << 20;
 Restore only once: two restored directories are two clusters. The whole backup is verified before anything is written."
 )]
 pub struct Restore {
-    /// A file saved by `engine backup`, or by `etcdctl snapshot save` from a Holdfast node
+    /// A file or s3:// object saved by `engine backup`, or by `etcdctl snapshot save` from a Holdfast node
     file: PathBuf,
     /// The target directory; it must be empty or not exist
     #[arg(long, value_name = "DIR", required_unless_present = "check")]
@@ -82,16 +83,7 @@ impl Restore {
         catalog: &'static Catalog,
     ) -> Result<(), Failure> {
         let name = self.file.display();
-        let Some(file) = real_path(&self.file) else {
-            return Err(Failure::Invalid(
-                match exists(&self.file) || self.file.as_os_str() == "-" {
-                    true => format!(
-                        "{name}: a backup is read twice, so it must be a regular file, not a pipe or a directory"
-                    ),
-                    false => format!("{name}: no such file"),
-                },
-            ));
-        };
+        let file = self.open(host).await?;
         let target = self.target(host)?;
         let keys = self.keys(host).await?;
         make_files_private();
@@ -119,6 +111,26 @@ impl Restore {
             false => self.tell(&head),
         }
         Ok(())
+    }
+
+    async fn open(&self, host: &Host) -> Result<Arc<dyn FrozenFile>, Failure> {
+        let name = self.file.display();
+        let unreadable = |error| Failure::Incomplete(format!("{name}: {error}"));
+        if s3::is_url(&self.file) {
+            return Ok(Arc::new(s3::Object::open(&self.file).map_err(unreadable)?));
+        }
+        match real_path(&self.file) {
+            Some(path) => {
+                let opened = host.blocking(move |disk| disk.freeze(&path));
+                opened.await.map_err(unreadable)
+            }
+            None if exists(&self.file) || self.file.as_os_str() == "-" => {
+                Err(Failure::Invalid(format!(
+                    "{name}: a backup is read twice, so it must be a regular file, not a pipe or a directory"
+                )))
+            }
+            None => Err(Failure::Invalid(format!("{name}: no such file"))),
+        }
     }
 
     async fn keys(&self, host: &Host) -> Result<Identities, Failure> {

@@ -12,6 +12,7 @@ mod tls;
 
 pub use backup::BackupSection;
 pub use explain::explain;
+pub use holdfast_objects::S3Section;
 pub use http::HttpSection;
 pub use peer_tls::PeerTlsSection;
 pub use quotas::QuotasSection;
@@ -47,6 +48,7 @@ pub struct Config {
     pub peer_tls: PeerTlsSection,
     pub scrub: ScrubSection,
     pub backup: BackupSection,
+    pub s3: S3Section,
     pub telemetry: TelemetrySection,
     pub kv: KvSection,
     pub etcd: EtcdSection,

@@ -118,6 +118,16 @@ pub trait Disk: Send {
     /// Fails with `WouldBlock` if the lock is held, even by this process.
     fn lock(&mut self, path: &Path) -> io::Result<FileId>;
 
+    /// Like [`rename`](Disk::rename), but fails with `AlreadyExists` instead of replacing `to`. The default
+    /// implementation is atomic only if no other process uses the directory.
+    fn rename_new(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        match self.describe(to) {
+            Ok(_) => Err(io::ErrorKind::AlreadyExists.into()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => self.rename(from, to),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Returns the space available to the process on the device that holds `path`, or `None` if it is unknown.
     fn free_bytes(&mut self, path: &Path) -> Option<u64> {
         let _ = path;

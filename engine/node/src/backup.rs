@@ -14,5 +14,6 @@ use std::path::Path;
 /// # Errors
 /// [`BackupError`]. An unusable backup changes nothing. After a disk failure, the restore must be repeated.
 pub fn restore(disk: &mut dyn Disk, backup: &Path, target: &Target) -> Result<Head, BackupError> {
-    holdfast_cluster::backup::restore(disk, (backup, &Default::default()), target, &CATALOG)
+    let backup = disk.freeze(backup).map_err(BackupError::Read)?;
+    holdfast_cluster::backup::restore(disk, (&backup, &Default::default()), target, &CATALOG)
 }

@@ -16,13 +16,15 @@ pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, parse_grant};
 pub use holdfast_cluster::config::explain;
 pub use holdfast_cluster::config::{
     BackupSection, ClusterSection, ConfigError, HttpSection, LimitsSection, NodeSection,
-    PeerTlsSection, QuotasSection, RaftSection, ScrubSection, TelemetrySection, TlsSection,
+    PeerTlsSection, QuotasSection, RaftSection, S3Section, ScrubSection, TelemetrySection,
+    TlsSection,
 };
 pub use jwt::JwtSection;
 pub use services::*;
 pub use set::Setting;
 
 use holdfast_cluster::config::Config;
+use holdfast_objects::is_url;
 use std::{collections::BTreeMap, path::Path};
 
 impl NodeConfig {
@@ -62,12 +64,24 @@ impl NodeConfig {
             peer_tls: self.peer_tls.clone(),
             scrub: self.scrub.clone(),
             backup: self.backup.clone(),
+            s3: self.s3.clone(),
             telemetry: self.telemetry.clone(),
             kv: self.kv,
             etcd: self.etcd.clone(),
             has_auth: self.auth.is_on(),
             logs_audit: self.logs_audit(),
         }
+    }
+
+    /// Whether a setting names an `s3://` URL.
+    #[doc(hidden)]
+    pub fn uses_s3(&self) -> bool {
+        let locations = [
+            &self.backup.directory,
+            #[cfg(feature = "columns")]
+            &self.publish.directory,
+        ];
+        locations.into_iter().flatten().any(|path| is_url(path))
     }
 
     /// Whether changes are written to the audit log.
@@ -110,6 +124,7 @@ impl NodeConfig {
         })
         .or_else(|| self.scrub.validation_error())
         .or_else(|| self.backup.validation_error())
+        .or_else(|| self.s3.validation_error())
         .or_else(|| self.telemetry.validation_error())
         .or_else(|| self.tls.validation_error())
         .or_else(|| self.peer_tls.validation_error())

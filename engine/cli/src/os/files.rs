@@ -1,5 +1,6 @@
-//! The files that commands import and export. They may be pipes, which a `Disk` cannot use.
+//! The files that commands import and export. They may be pipes or `s3://` objects, which a `Disk` cannot use.
 
+use super::s3;
 use std::{
     fs::{self, File},
     io::{self, Read, Seek, Write},
@@ -9,7 +10,10 @@ use std::{
 /// Lists the files in a directory recursively, skipping hidden files and symlinks to directories. Any other path is
 /// returned as is.
 pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
-    if path == "-" || !path.metadata()?.is_dir() {
+    if s3::is_directory(path) {
+        return s3::list(path);
+    }
+    if path == "-" || s3::is_url(path) || !path.metadata()?.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
     let mut files = Vec::new();
@@ -41,11 +45,14 @@ pub fn read_input(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Opens a file, or standard input for `-`.
+/// Opens a file, an `s3://` object, or standard input for `-`.
 pub fn open_input(path: &Path) -> io::Result<Box<dyn Read + Send>> {
-    Ok(match path == "-" {
-        true => Box::new(io::stdin()),
-        false => Box::new(File::open(path)?),
+    Ok(if path == "-" {
+        Box::new(io::stdin())
+    } else if s3::is_url(path) {
+        Box::new(s3::Object::open(path)?)
+    } else {
+        Box::new(File::open(path)?)
     })
 }
 
@@ -59,9 +66,9 @@ pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     written.inspect_err(|_| drop(fs::remove_file(&unfinished)))
 }
 
-/// Returns whether a path is a directory.
+/// Returns whether a path is a directory, or an `s3://` URL that ends with `/`.
 pub fn is_folder(path: &Path) -> bool {
-    path.is_dir()
+    path.is_dir() || s3::is_directory(path)
 }
 
 /// Returns whether anything exists at this path, including a broken symlink.
@@ -113,38 +120,15 @@ pub fn create_folder(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)
 }
 
-/// Returns whether a directory contains files that are not hidden.
-pub fn has_files(folder: &Path) -> bool {
-    files_within(folder).is_ok_and(|files| !files.is_empty())
-}
-
-/// A file whose `flush` performs an fsync.
-pub struct Durable(File);
-
-impl Write for Durable {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.write(bytes)
+/// Returns whether a path is a regular file or an existing `s3://` object.
+pub fn is_file(path: &Path) -> io::Result<bool> {
+    if !s3::is_url(path) {
+        return Ok(path.is_file());
     }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.0.sync_all()
+    match s3::Object::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        opened => opened.map(|_| true),
     }
-}
-
-/// Creates a file, failing if it already exists.
-pub fn create_durably(path: &Path) -> io::Result<Durable> {
-    File::create_new(path).map(Durable)
-}
-
-/// Creates a file atomically, failing if it already exists. `unique` must differ between writers.
-pub fn link_new(path: &Path, unique: u128, content: &[u8]) -> io::Result<()> {
-    let unfinished = path.with_file_name(format!(".{unique:032x}.tmp"));
-    let mut file = create_durably(&unfinished)?;
-    let linked = file
-        .write_all(content)
-        .and_then(|()| file.flush())
-        .and_then(|()| fs::hard_link(&unfinished, path));
-    fs::remove_file(&unfinished).and(linked)
 }
 
 /// A file that appears under its name only when complete, and that only its owner can read.
@@ -204,7 +188,7 @@ impl Draft {
 pub fn may_replace(path: &Path, magic: &[u8]) -> bool {
     let mut begin = Vec::new();
     let read =
-        File::open(path).and_then(|file| file.take(magic.len() as u64).read_to_end(&mut begin));
+        open_input(path).and_then(|file| file.take(magic.len() as u64).read_to_end(&mut begin));
     read.is_err() || magic.starts_with(&begin)
 }
 

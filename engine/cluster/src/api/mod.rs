@@ -14,7 +14,7 @@ pub use backup::blobs_disabled;
 pub use table::{MANIFEST, SERVICE};
 
 use crate::{
-    config::{BackupSection, Config},
+    config::{BackupSection, Config, S3Section},
     folder::PENDING_AUDIT,
     groups::Groups,
     maintenance::Maintenance,
@@ -61,6 +61,7 @@ struct State {
     maintenance: Maintenance,
     backups: Backups,
     schedule: BackupSection,
+    s3: S3Section,
     etcd: Etcd,
 }
 
@@ -155,6 +156,7 @@ pub fn start(
         maintenance: maintenance.clone(),
         backups,
         schedule: config.backup.clone(),
+        s3: config.s3.clone(),
         etcd,
     });
     Dispatcher {
@@ -197,10 +199,10 @@ impl State {
 pub fn background_work(parts: &Parts) -> BoxFuture<'static, ()> {
     let state: &State = parts.get().expect("`start` inserts the node's state");
     let (backups, section) = (state.backups.clone(), state.schedule.clone());
-    let backend = state.backend.clone();
+    let (backend, s3) = (state.backend.clone(), state.s3.clone());
     Box::pin(async move {
         let report = |error| drop(backups.node.backup_error.send_replace(error));
-        let backups = crate::backup::schedule::run(&backups, &section, report);
+        let backups = crate::backup::schedule::run(&backups, &section, &s3, report);
         let trail = backend
             .audit_log
             .admin_trail()

@@ -13,9 +13,7 @@ use crate::{
 use bytes::Bytes;
 use holdfast_api::launch::{JOURNALS, RESTORED_WRITES};
 use holdfast_blobs::BlobId;
-use holdfast_host::{
-    Disk, FileId, FrozenFile, OpenMode, UnixTime, read_exact_at, write_all_at, write_durably,
-};
+use holdfast_host::{Disk, FrozenFile, OpenMode, UnixTime, write_all_at, write_durably};
 use holdfast_kv::{DEFAULT_MEMORY_BYTES, Kv};
 use holdfast_planted::planted;
 use holdfast_replica::{
@@ -59,14 +57,15 @@ pub struct Target {
 /// # Errors
 /// [`BackupError`]
 pub fn check(disk: &mut dyn Disk, backup: &Path) -> Result<Head, BackupError> {
-    check_with(disk, backup, &Identities::default())
+    let backup = disk.freeze(backup).map_err(BackupError::Read)?;
+    check_with(disk, &backup, &Identities::default())
 }
 
-/// Like [`check`], for a backup that may be encrypted.
+/// Like [`check`], for a backup that may be encrypted, and need not be on the disk.
 #[doc(hidden)]
 pub fn check_with(
     disk: &mut dyn Disk,
-    backup: &Path,
+    backup: &Arc<dyn FrozenFile>,
     keys: &Identities,
 ) -> Result<Head, BackupError> {
     Reader::with(disk, backup, keys, |reader, head| {
@@ -79,7 +78,7 @@ pub fn check_with(
 #[doc(hidden)]
 pub fn restore(
     disk: &mut dyn Disk,
-    (backup, keys): (&Path, &Identities),
+    (backup, keys): (&Arc<dyn FrozenFile>, &Identities),
     target: &Target,
     catalog: &Catalog,
 ) -> Result<Head, BackupError> {
@@ -303,12 +302,12 @@ fn copy_parts(
 
 /// Returns a reader of the plaintext if the file is encrypted.
 fn decrypt(
-    disk: &mut dyn Disk,
-    (file, path): (FileId, &Path),
+    file: &Arc<dyn FrozenFile>,
     keys: &Identities,
 ) -> Result<Option<Box<dyn Read>>, BackupError> {
     let mut magic = [0; AGE_MAGIC.len()];
-    let is_encrypted = read_exact_at(disk, file, 0, &mut magic).is_ok() && magic == AGE_MAGIC;
+    let length = read_at(&**file, 0, &mut magic).map_err(BackupError::Read)?;
+    let is_encrypted = magic[..length] == *AGE_MAGIC;
     let failed = |message| Err(BackupError::Read(io::Error::other(message)));
     match (is_encrypted, keys.is_empty()) {
         (false, true) => Ok(None),
@@ -317,13 +316,20 @@ fn decrypt(
         }
         (false, false) => failed("the backup is not encrypted: omit --identity"),
         (true, false) => {
-            let file = disk.freeze(path).map_err(BackupError::Read)?;
+            let file = file.clone();
             let plaintext = keys
                 .decrypt(Ciphertext { file, at: 0 })
                 .map_err(BackupError::Read)?;
             Ok(Some(Box::new(plaintext)))
         }
     }
+}
+
+/// Fills as much of `buffer` as the file allows, and returns that length.
+fn read_at(file: &dyn FrozenFile, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
+    let length = (file.bytes() - offset).min(buffer.len() as u64) as usize;
+    file.read_exact_at(offset, &mut buffer[..length])?;
+    Ok(length)
 }
 
 struct Ciphertext {
@@ -333,8 +339,7 @@ struct Ciphertext {
 
 impl Read for Ciphertext {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let length = (self.file.bytes() - self.at).min(buffer.len() as u64) as usize;
-        self.file.read_exact_at(self.at, &mut buffer[..length])?;
+        let length = read_at(&*self.file, self.at, buffer)?;
         self.at += length as u64;
         Ok(length)
     }
@@ -343,7 +348,7 @@ impl Read for Ciphertext {
 /// A frame reader for a backup file. Its [`Read`] implementation yields the bytes of the current part.
 struct Reader<'a> {
     disk: &'a mut dyn Disk,
-    file: FileId,
+    file: Arc<dyn FrozenFile>,
     /// The plaintext, if the file is encrypted.
     decrypted: Option<Box<dyn Read>>,
     at: u64,
@@ -354,19 +359,17 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Opens a backup, reads its head and passes both to `read`, then closes the file.
+    /// Reads the head of a backup, and passes both to `read`.
     fn with<T>(
         disk: &mut dyn Disk,
-        path: &Path,
+        file: &Arc<dyn FrozenFile>,
         keys: &Identities,
         read: impl FnOnce(&mut Reader<'_>, Head) -> Result<T, BackupError>,
     ) -> Result<T, BackupError> {
-        let file = disk.open(path, OpenMode::Read).map_err(BackupError::Read)?;
-        let decrypted = decrypt(disk, (file, path), keys).inspect_err(|_| disk.close(file))?;
         let mut reader = Reader {
             disk,
-            decrypted,
-            file,
+            decrypted: decrypt(file, keys)?,
+            file: file.clone(),
             at: 0,
             buffer: vec![0; FRAME_BYTES],
             decoder: Decoder::default(),
@@ -379,12 +382,10 @@ impl Reader<'_> {
                     .bytes()
                     .all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b))
         };
-        let result = reader.frame().and_then(|frame| match frame {
+        match reader.frame()? {
             Frame::Head(head) if head.groups.keys().all(is_plain) => read(&mut reader, *head),
             _ => Err(reader.decoder.corrupt("invalid header")),
-        });
-        disk.close(file);
-        result
+        }
     }
 
     /// Reads more input. Returns false at end of file.
@@ -393,10 +394,7 @@ impl Reader<'_> {
             Some(plaintext) => plaintext
                 .read(&mut self.buffer)
                 .map_err(|error| self.decoder.corrupt(error))?,
-            None => self
-                .disk
-                .read_at(self.file, self.at, &mut self.buffer)
-                .map_err(BackupError::Read)?,
+            None => read_at(&*self.file, self.at, &mut self.buffer).map_err(BackupError::Read)?,
         };
         self.at += read as u64;
         self.decoder.feed(&self.buffer[..read]);
@@ -426,7 +424,7 @@ impl Reader<'_> {
             return self.decoder.frame().map(drop);
         }
         let end = self.decoder.position();
-        let size = self.disk.len(self.file).map_err(BackupError::Read)?;
+        let size = self.file.bytes();
         if size == end {
             return Ok(());
         }
@@ -436,11 +434,7 @@ impl Reader<'_> {
         }
         let (mut hash, mut written, mut at) = (Sha256::new(), Vec::new(), 0);
         while at < size {
-            let read = self.disk.read_at(self.file, at, &mut self.buffer);
-            let read = match read.map_err(BackupError::Read)? {
-                0 => return Err(BackupError::CutShort(at)),
-                read => read,
-            };
+            let read = read_at(&*self.file, at, &mut self.buffer).map_err(BackupError::Read)?;
             let before = hashed.saturating_sub(at).min(read as u64) as usize;
             hash.update(&self.buffer[..before]);
             written.extend_from_slice(&self.buffer[before..read]);

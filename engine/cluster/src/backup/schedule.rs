@@ -3,17 +3,11 @@
 use super::Recipients;
 use crate::{api::Backups, config::BackupSection};
 use holdfast_api::{auth::Actor, parse_rfc3339, rfc3339};
-use holdfast_host::{Disk, Host, OpenMode, UnixTime, write_all_at};
+use holdfast_host::UnixTime;
+use holdfast_objects::{S3Section, Store, Upload};
 use holdfast_replica::Consistency;
-use std::{
-    error::Error,
-    io,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{error::Error, time::Duration};
 
-/// The name of the backup that is being written.
-const PARTIAL: &str = "scheduled.partial";
 const PREFIX: &str = "scheduled-";
 /// The maximum delay after a failed backup, and between two looks at the wall clock.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
@@ -24,6 +18,7 @@ type AnyError = Box<dyn Error + Send + Sync>;
 pub(crate) async fn run(
     backups: &Backups,
     section: &BackupSection,
+    s3: &S3Section,
     report: impl Fn(Option<String>),
 ) {
     let Some(directory) = &section.directory else {
@@ -39,9 +34,14 @@ pub(crate) async fn run(
     {
         return;
     }
+    let store = match Store::open(host, directory, s3).await {
+        Ok(store) => store,
+        Err(error) => return report(Some(format!("{}: {error}", directory.display()))),
+    };
+
     let mut failures = 0;
     loop {
-        let delay = match take_if_due(backups, section, directory).await {
+        let delay = match take_if_due(backups, section, &store).await {
             Ok(delay) => {
                 failures = 0;
                 report(None);
@@ -64,11 +64,15 @@ pub(crate) async fn run(
 async fn take_if_due(
     backups: &Backups,
     section: &BackupSection,
-    directory: &Path,
+    store: &Store,
 ) -> Result<Duration, AnyError> {
-    let (host, own) = (&backups.node.host, directory.to_owned());
-    let existing = host.blocking(move |disk| list(disk, &own)).await?;
-    let now = host.unix_time();
+    let names = store.list("", "").await?;
+    // Oldest first. Other files are never removed.
+    let existing: Vec<_> = names
+        .iter()
+        .filter_map(|name| Some((time_of(name)?, name)))
+        .collect();
+    let now = backups.node.host.unix_time();
     // A name from the future, left by a wrong clock, must not suppress backups.
     let ages = existing
         .iter()
@@ -83,37 +87,43 @@ async fn take_if_due(
         return Ok(section.interval - age);
     }
 
+    for name in names.iter().filter(|name| is_left_by_crash(name)) {
+        store.delete(name).await?;
+    }
     let recipients = Recipients::parse(&section.encrypt_to)?;
-    let path = directory.join(file_name(now, &recipients));
-    let partial = directory.join(PARTIAL);
-    if let Err(error) = write(backups, &recipients, &partial).await {
-        // The next attempt overwrites the file.
-        let _ = host.blocking(move |disk| disk.remove(&partial)).await;
+    let name = file_name(now, &recipients);
+    let mut upload = store.upload(&name);
+    if let Err(error) = write(backups, &recipients, &mut upload).await {
+        upload.abort().await;
         return Err(error);
     }
+    upload.finish().await?;
 
     let excess = (existing.len() + 1).saturating_sub(section.keep as usize);
-    let (directory, published) = (directory.to_owned(), path.clone());
-    host.blocking(move |disk| {
-        disk.rename(&partial, &published)?;
-        disk.sync_dir(&directory)?;
-        existing[..excess]
-            .iter()
-            .try_for_each(|(_, old)| disk.remove(old))
-    })
-    .await?;
-    tracing::info!(file = %path.display(), "scheduled backup saved");
+    for (_, old) in &existing[..excess] {
+        store.delete(old).await?;
+    }
+    tracing::info!(file = %format_args!("{store}/{name}"), "scheduled backup saved");
     Ok(Duration::ZERO)
 }
 
-async fn write(backups: &Backups, recipients: &Recipients, path: &Path) -> Result<(), AnyError> {
-    let host = &backups.node.host;
+fn is_left_by_crash(name: &str) -> bool {
+    let is_hidden_backup = name
+        .strip_prefix('.')
+        .is_some_and(|name| name.starts_with(PREFIX));
+    name == "scheduled.partial" || is_hidden_backup && name.ends_with(".partial")
+}
+
+async fn write(
+    backups: &Backups,
+    recipients: &Recipients,
+    upload: &mut Upload,
+) -> Result<(), AnyError> {
     let started = backups
         .start(Actor::Anonymous, Consistency::Linearizable, None)
         .await;
     let mut chunks = started.map_err(|problem| problem.detail)?;
     let (mut encryption, mut decoder) = (recipients.encrypt()?, super::Decoder::default());
-    let mut length = 0;
     while let Some(chunk) = chunks.recv().await {
         let chunk = chunk.map_err(|_| "the backup was interrupted; see the node's log")?;
         decoder.feed(&chunk);
@@ -127,33 +137,10 @@ async fn write(backups: &Backups, recipients: &Recipients, path: &Path) -> Resul
                 .into());
             }
         }
-        length = append(host, path, length, encryption.update(&chunk)?).await?;
+        upload.write(&encryption.update(&chunk)?).await?;
     }
     decoder.finish()?;
-    append(host, path, length, encryption.finish()?).await?;
-
-    let path = path.to_owned();
-    let synced = host.blocking(move |disk| {
-        let file = disk.open(&path, OpenMode::Write)?;
-        let synced = disk.sync(file);
-        disk.close(file);
-        synced
-    });
-    Ok(synced.await?)
-}
-
-/// Writes `bytes` at `offset`, as the end of the file. Returns the file's new length.
-async fn append(host: &Host, path: &Path, offset: u64, bytes: Vec<u8>) -> io::Result<u64> {
-    let path = path.to_owned();
-    host.blocking(move |disk| {
-        let file = disk.open(&path, OpenMode::Create)?;
-        let written = disk
-            .set_len(file, offset)
-            .and_then(|()| write_all_at(disk, file, offset, &bytes));
-        disk.close(file);
-        written.map(|()| offset + bytes.len() as u64)
-    })
-    .await
+    Ok(upload.write(&encryption.finish()?).await?)
 }
 
 /// Returns a name such as `scheduled-2027-01-31T020000Z.backup`.
@@ -177,16 +164,6 @@ fn time_of(name: &str) -> Option<UnixTime> {
     parse_rfc3339(&format!("{hour}:{minute}:{second}"))
 }
 
-/// Lists the scheduled backups, oldest first. Other files are never removed.
-fn list(disk: &mut dyn Disk, directory: &Path) -> io::Result<Vec<(UnixTime, PathBuf)>> {
-    disk.create_dir(directory)?;
-    let names = disk.list_any(directory)?;
-    let backups = names
-        .iter()
-        .filter_map(|name| Some((time_of(name.to_str()?)?, directory.join(name))));
-    Ok(backups.collect())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -201,7 +178,7 @@ mod tests {
             (Some(time), Some(time))
         );
         for other in [
-            PARTIAL,
+            &format!(".{name}.0123.partial"),
             "holdfast-2027-01-31T020304Z.backup",
             "scheduled-ä.backup",
             &format!("{name}.old"),

@@ -1,5 +1,6 @@
 use crate::backup::Recipients;
 use holdfast_api::units;
+use holdfast_objects::S3Url;
 use serde::Deserialize;
 use std::{path::PathBuf, time::Duration};
 
@@ -8,7 +9,7 @@ use std::{path::PathBuf, time::Duration};
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct BackupSection {
-    /// The directory for the backups, preferably on another disk. If unset, none are taken. Give each node its own.
+    /// The directory for the backups, preferably on another disk, or `s3://BUCKET/PREFIX`. If unset, none are taken. Give each node its own.
     pub directory: Option<PathBuf>,
     /// The time between two backups.
     #[serde(deserialize_with = "units::duration")]
@@ -42,6 +43,9 @@ impl BackupSection {
                 "backup.interval must be at least 1s"
             }
             Some(_) if self.keep == 0 => "backup.keep must be at least 1",
+            Some(directory) if let Err(error) = S3Url::parse(directory) => {
+                return Some(format!("backup.directory: {error}"));
+            }
             Some(_) => {
                 let error = Recipients::parse(&self.encrypt_to).err()?;
                 return Some(format!("backup.encrypt_to: {error}"));

@@ -219,6 +219,11 @@ impl Disk for OsDisk {
         fs::rename(self.files.locate(from)?, self.files.locate(to)?)
     }
 
+    fn rename_new(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::hard_link(self.files.locate(from)?, self.files.locate(to)?)?;
+        self.remove(from)
+    }
+
     fn remove(&mut self, path: &Path) -> io::Result<()> {
         fs::remove_file(self.files.locate(path)?)
     }

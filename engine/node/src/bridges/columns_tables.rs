@@ -275,7 +275,7 @@ pub(crate) fn connect(context: &mut StartContext) {
     context.setup.resources.insert(tables);
 }
 
-fn tables(context: &StartContext) -> Vec<OwnTable> {
+pub(super) fn tables(context: &StartContext) -> Vec<OwnTable> {
     let ([of_audit, of_links, of_ledger], ledger) = (
         [(); 3].map(|()| context.backend()),
         context.part::<LedgerHandle>().cloned(),

@@ -4,6 +4,8 @@
 #[cfg(feature = "bank")]
 pub(crate) mod bank;
 #[cfg(feature = "columns")]
+pub(crate) mod columns_feeds;
+#[cfg(feature = "columns")]
 pub(crate) mod columns_tables;
 #[cfg(feature = "crawl")]
 pub(crate) mod crawl;

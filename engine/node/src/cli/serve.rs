@@ -169,15 +169,24 @@ impl Launch for Serve {
     }
 }
 
-/// Converts the paths in a configuration to a form that the host's disk accepts.
+/// Converts the paths in a configuration to a form that the host's disk accepts, and completes `[s3]` from the environment.
 pub fn resolve_paths(config: &mut NodeConfig) -> Result<(), ConfigError> {
     config.node.data = resolved(&config.node.data)?;
-    config.backup.directory = config
-        .backup
-        .directory
-        .as_deref()
-        .map(resolved)
-        .transpose()?;
+    // The variables may be meant for other programs, so they are not validated unless they are used.
+    if config.uses_s3() {
+        config.s3.fill_from(environment);
+        if let Some(message) = config.s3.validation_error() {
+            return Err(config_error(None, message));
+        }
+    }
+    let directories = [
+        &mut config.backup.directory,
+        #[cfg(feature = "columns")]
+        &mut config.publish.directory,
+    ];
+    for directory in directories {
+        *directory = directory.as_deref().map(resolved).transpose()?;
+    }
     for file in config.credential_paths() {
         *file = file.as_deref().map(resolved).transpose()?;
     }

@@ -3,7 +3,7 @@
 #[cfg(feature = "blobs")]
 pub use holdfast_blobs::BlobsSection;
 #[cfg(feature = "columns")]
-pub use holdfast_columns::ColumnsSection;
+pub use holdfast_columns::{ColumnsSection, PublishSection};
 #[cfg(feature = "crawl")]
 pub use holdfast_crawl::{ChromiumSection, CrawlSection};
 #[cfg(feature = "dht")]
@@ -39,7 +39,7 @@ use crate::bridges::*;
 use holdfast_api::launch::Launcher;
 use holdfast_cluster::config::{
     BackupSection, ClusterSection, HttpSection, LimitsSection, NodeSection, PeerTlsSection,
-    QuotasSection, RaftSection, ScrubSection, TelemetrySection, TlsSection,
+    QuotasSection, RaftSection, S3Section, ScrubSection, TelemetrySection, TlsSection,
 };
 use serde::Deserialize;
 use std::path::PathBuf;
@@ -93,6 +93,8 @@ sections! {
     scrub: ScrubSection,
     /// `[backup]`: scheduled backups.
     backup: BackupSection,
+    /// `[s3]`: the object store for backups and published tables.
+    s3: S3Section,
     /// `[kv]`: quota and history of the key-value store.
     kv: KvSection,
     /// `[etcd]`: the etcd-compatible API.
@@ -127,6 +129,8 @@ sections! {
     "search" => elasticsearch: ElasticsearchSection,
     /// `[columns]`: the column store.
     "columns" => columns: ColumnsSection,
+    /// `[publish]`: continuous publishing to Delta Lake.
+    "columns" => publish: PublishSection,
     /// `[crawl]`: the crawler and its frontier.
     "crawl" => crawl: CrawlSection,
     /// `[chromium]`: the browser with which the crawler renders pages.
@@ -213,6 +217,15 @@ impl NodeConfig {
             Box::new(self.models.clone()),
             #[cfg(all(feature = "models", feature = "search"))]
             Box::new(Bridge(search_models::connect)),
+            #[cfg(feature = "columns")]
+            Box::new(Bridge(columns_feeds::connect)),
+            #[cfg(feature = "columns")]
+            Box::new(holdfast_columns::PublishLauncher {
+                section: &self.publish,
+                columns: &self.columns,
+                s3: &self.s3,
+                feeds: columns_feeds::NAMES,
+            }),
         ]
     }
 
@@ -244,6 +257,7 @@ impl NodeConfig {
             &mut self.jwt.jwks_ca,
             &mut self.jwt.key_file,
             &mut self.jwt.secret_file,
+            &mut self.s3.roots,
             #[cfg(feature = "dht")]
             &mut self.discovery.key_file,
             #[cfg(feature = "links")]

@@ -29,6 +29,9 @@ impl NodeConfig {
             "models" => models.enabled,
             "search" => search.enabled,
             "columns" => columns.enabled,
+            "columns" => publish.directory,
+            "columns" => publish.tables,
+            "columns" => publish.keep_local,
             "crawl" => crawl.enabled,
         );
         let mut add = |key: &str, value: &str| settings.insert(key.to_owned(), value.to_owned());

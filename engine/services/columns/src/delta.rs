@@ -2,8 +2,7 @@
 //!
 //! This module parses and generates the log, and builds the queries that produce the files. The caller does the I/O.
 
-use crate::api::TableReply;
-use holdfast_columnar::sql::{Type, parse_type, quote};
+use crate::{api::TableReply, publish::schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, ops::Range};
@@ -40,40 +39,10 @@ pub struct Published {
     /// The latest `metaData` action.
     metadata: Value,
     mark: Option<Mark>,
-    /// The column ids of the last entry, and those of the table.
-    column_ids: (Value, Value),
-}
-
-/// Returns the Delta Lake type of a column, and the SQL expression that converts to it. A timestamp without a zone is
-/// published as UTC, because it would need a newer protocol than many readers support.
-fn published_as(name: &str, ty: &str) -> (String, String) {
-    let name = quote(name);
-    let (published, cast) = match parse_type(ty).unwrap_or(Type::Text) {
-        Type::Bool => ("boolean".into(), None),
-        Type::Int16 => ("short".into(), None),
-        Type::Int32 => ("integer".into(), None),
-        Type::Int64 => ("long".into(), None),
-        Type::Float32 => ("float".into(), None),
-        Type::Float64 => ("double".into(), None),
-        Type::Decimal(precision, scale) => (format!("decimal({precision},{scale})"), None),
-        Type::Bytes => ("binary".into(), None),
-        Type::Date => ("date".into(), None),
-        Type::Timestamp | Type::TimestampTz => ("timestamp".into(), Some("timestamptz")),
-        Type::Text | Type::Uuid | Type::Json | Type::Time | Type::Interval => {
-            ("string".into(), Some("text"))
-        }
-    };
-    (
-        published,
-        cast.map_or(name.clone(), |cast| {
-            format!("CAST({name} AS {cast}) AS {name}")
-        }),
-    )
 }
 
 fn schema_string(table: &TableReply) -> String {
-    let fields = table.columns.iter().map(|column| json!({"name": column.name, "type": published_as(&column.name, &column.ty).0, "nullable": true, "metadata": {}}));
-    json!({"type": "struct", "fields": fields.collect::<Vec<_>>()}).to_string()
+    schema::schema_string(&schema::fields_of(table))
 }
 
 fn from(table: &TableReply) -> String {
@@ -85,15 +54,10 @@ fn from(table: &TableReply) -> String {
 
 /// Returns one query per data file, for the rows from `first_row` onwards.
 pub fn file_queries(table: &TableReply, first_row: u64) -> Vec<String> {
-    let columns: Vec<String> = table
-        .columns
-        .iter()
-        .map(|column| published_as(&column.name, &column.ty).1)
-        .collect();
+    let columns = schema::select_list(table);
     let query = |rows: Range<u64>| {
         format!(
-            "SELECT {} {} WHERE _row >= {} AND _row < {}",
-            columns.join(", "),
+            "SELECT {columns} {} WHERE _row >= {} AND _row < {}",
             from(table),
             rows.start,
             rows.end
@@ -119,9 +83,6 @@ impl Published {
                 .as_str()
                 .map(|path| self.files.remove(path));
             mark = mark.or_else(|| Mark::deserialize(&action["commitInfo"]["holdfast"]).ok());
-            if let Some(ids) = action["commitInfo"].get("holdfastColumnIds") {
-                self.column_ids.0 = ids.clone();
-            }
             changes_table |= !action["commitInfo"].is_object();
             if action["metaData"].is_object() {
                 self.metadata = action["metaData"].clone();
@@ -136,26 +97,12 @@ impl Published {
         })
     }
 
-    /// Returns a query for the ids of a table's columns. They reveal a column that was replaced by one of the same name.
-    pub fn column_ids_query(table: &TableReply) -> String {
-        format!(
-            "SELECT _column_ids FROM holdfast.versions WHERE _table_id = {} AND version = {}",
-            table.id, table.summary.version
-        )
-    }
-
-    /// Sets the result of [`column_ids_query`](Self::column_ids_query).
-    pub fn set_column_ids(&mut self, ids: Value) {
-        self.column_ids.1 = ids;
-    }
-
     /// Returns the last published state, if it belongs to this table and has the same columns.
     pub fn mark_of(&self, table: &TableReply) -> Option<&Mark> {
         self.mark.as_ref().filter(|mark| {
             mark.id == table.id
                 && mark.version <= table.summary.version
                 && self.metadata["schemaString"] == schema_string(table)
-                && (mark.version == table.summary.version || self.column_ids.0 == self.column_ids.1)
         })
     }
 
@@ -187,7 +134,7 @@ impl Published {
         };
         let mode = if first_row > 0 { "Append" } else { "Overwrite" };
         let mut actions = vec![
-            json!({"commitInfo": {"timestamp": now, "operation": "WRITE", "operationParameters": {"mode": mode}, "engineInfo": "Holdfast", "holdfast": mark, "holdfastColumnIds": self.column_ids.1}}),
+            json!({"commitInfo": {"timestamp": now, "operation": "WRITE", "operationParameters": {"mode": mode}, "engineInfo": "Holdfast", "holdfast": mark}}),
         ];
         actions.extend(
             (self.entries == 0)

@@ -193,6 +193,12 @@ impl Columns {
         (self.host().unix_time().as_nanos() / 1000) as i64
     }
 
+    /// Returns the id of the cluster's history. A restore or a recovery changes it, and may then reuse versions and row ids.
+    pub(crate) fn data_id(&self) -> String {
+        let id = self.backend.tables.replica().history_id();
+        format!("{:016x}", id.unwrap_or(0))
+    }
+
     pub(crate) fn draw(&self) -> u128 {
         self.rng.lock().expect("no panic under this lock").random()
     }

@@ -15,14 +15,14 @@ use holdfast_columnar::sql::{
 use std::sync::Arc;
 
 impl Session {
-    async fn run(&mut self, statement: &str) -> Result<Reply> {
+    pub(crate) async fn run(&mut self, statement: &str) -> Result<Reply> {
         let request = self.parse(statement.to_owned()).await?.remove(0);
         self.execute_last(&request).await
     }
 }
 
 impl Columns {
-    fn own_session(&self) -> Session {
+    pub(crate) fn own_session(&self) -> Session {
         Session::new(self, Identity::of_the_node(), Dialect::Postgres)
     }
 

@@ -22,6 +22,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 #[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
+    has_alarm: true,
     aliases: &["postgres"],
     request_tasks: &["columns-answer", "columns-worker", "postgres-connection"],
     ..Manifest::new(&SERVICE)

@@ -4,8 +4,8 @@
 //!   large inserts.
 //! - [`Columns`] is the handle that all front ends on a node share. Each connection or request has a session, which
 //!   runs statements on a snapshot and commits their changes as one command.
-//! - The front ends are [`api`], [`postgres`] and [`clickhouse`]. [`delta`] writes a Delta Lake log, so that other
-//!   engines can read a table.
+//! - The front ends are [`api`], [`postgres`] and [`clickhouse`]. [`publish`] copies tables to Delta Lake, so that
+//!   other engines can read them.
 //!
 //! The SQL engine is in the `holdfast-sql` crate, and table storage is in `holdfast-columnar`.
 
@@ -17,6 +17,7 @@ mod catalog;
 pub mod clickhouse;
 mod compat;
 mod config;
+#[deprecated(note = "it rewrites a whole table after a deletion; use `publish`")]
 pub mod delta;
 mod handle;
 mod input;
@@ -27,6 +28,7 @@ mod machine;
 mod maintenance;
 mod output;
 pub mod postgres;
+pub mod publish;
 mod query_files;
 mod session;
 mod spool;
@@ -39,3 +41,6 @@ pub use input::file;
 pub use launch::MANIFEST;
 pub use machine::{Due, Tables};
 pub use output::FileEncoder;
+#[doc(hidden)]
+pub use publish::PublishLauncher;
+pub use publish::PublishSection;

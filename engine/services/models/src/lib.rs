@@ -28,6 +28,7 @@ mod runner;
 mod runtimes;
 mod server;
 mod store;
+mod tail;
 mod tally;
 mod trial;
 mod watch;

@@ -208,7 +208,7 @@ impl Server {
         self.cache.find(name, |_| false).await
     }
 
-    async fn view(
+    pub(crate) async fn view(
         &self,
         name: &str,
         id: Id,

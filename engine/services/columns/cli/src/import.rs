@@ -8,6 +8,7 @@ use holdfast_api::{
 };
 use holdfast_cli::os::files::{read_input, regular_file};
 use holdfast_cli::progress::with_spinner;
+use holdfast_cli::{os::s3::Download, upload::about};
 use holdfast_columns::{
     api::{IMPORT_PATH, ImportReply, Show, TableRequest},
     sql::{Type, parse_type},
@@ -190,12 +191,17 @@ impl Import {
             Vec::new(),
         );
         let mut files = Vec::new();
+        let mut downloads = Vec::new();
         for file in &self.files {
-            let content = match regular_file(file) {
+            // A request may be sent twice, and an object may exceed the memory.
+            let download = Download::of(file).map_err(|error| about(file, error))?;
+            let local = download.as_ref().map(|it| (it.path.clone(), it.bytes));
+            downloads.push(download);
+            let content = match local.or_else(|| regular_file(file)) {
                 Some((path, bytes)) => Content::File(FileContent { path, bytes }),
-                None => bytes::Bytes::from(read_input(file, MAX_PIPED_BYTES).map_err(|error| {
-                    Failure::Incomplete(format!("{}: {error}", file.display()))
-                })?)
+                None => bytes::Bytes::from(
+                    read_input(file, MAX_PIPED_BYTES).map_err(|error| about(file, error))?,
+                )
                 .into(),
             };
             files.push((

@@ -1,124 +1,130 @@
 //! `engine columns publish`.
 
-use super::{Connection, Failure, TIMEOUT, decoded, query, random, rows, stream};
+use super::{Connection, Failure, TIMEOUT, decoded, query, rows, stream};
 use clap::Args;
-use holdfast_cli::os::files::{create_durably, create_folder, has_files, link_new, read_input};
+use holdfast_api::{ProblemKind, client::Client, units::format_bytes};
+use holdfast_cli::{os::s3::open_store, print_json, progress::with_spinner, upload::about};
 use holdfast_columns::{
     api::{Show, TableRequest},
-    delta::{LOG, Published, entry_name, file_queries},
+    publish::{Publisher, Snapshot, TableSource},
+    sql::{self, ErrorKind},
 };
-use holdfast_host::Host;
+use holdfast_host::{BoxFuture, Host};
+use serde_json::{Value, json};
 use std::{
     io::{self, Write},
-    path::{Path, PathBuf},
+    path::PathBuf,
 };
-
-/// The maximum size of a Delta log entry.
-const MAX_ENTRY_BYTES: u64 = 256 << 20;
 
 /// Publish a table in Delta Lake format, for Spark, Trino, DuckDB and others
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Run it again to publish the latest version. If rows were only appended, only the new rows are written. Each version \
- becomes visible to readers atomically."
+    after_help = "Run it again to publish the latest version. Only new rows, and the files with changed rows, are written. Each version \
+ becomes visible to readers atomically. To publish continuously, configure [publish] on the nodes."
 )]
 pub struct Publish {
     /// Table to publish
     table: String,
-    /// Target directory: empty, or one that this table was previously published to
+    /// Target directory or s3://BUCKET/PREFIX: empty, or one that this table was previously published to
     folder: PathBuf,
 }
 
-fn read_log(folder: &Path) -> Result<Published, String> {
-    let mut published = Published::default();
-    loop {
-        match read_input(
-            &folder.join(LOG).join(entry_name(published.entries)),
-            MAX_ENTRY_BYTES,
-        ) {
-            Ok(entry) => published.read(&String::from_utf8_lossy(&entry))?,
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.to_string()),
-            Err(_) if published.entries == 0 && has_files(&folder.join(LOG)) => {
-                return Err(
-                    "the first entry of the Delta log is missing; publish to an empty directory"
-                        .into(),
-                );
-            }
-            Err(_) => return Ok(published),
+/// A buffer that fails once it exceeds its limit.
+struct Limited {
+    bytes: Vec<u8>,
+    max_bytes: usize,
+}
+
+impl Write for Limited {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.bytes.len() + bytes.len() > self.max_bytes {
+            return Err(io::ErrorKind::FileTooLarge.into());
         }
+        self.bytes.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+struct Remote<'a> {
+    client: &'a Client,
+    /// The error of the last query, which determines the exit code.
+    failure: Option<Failure>,
+}
+
+impl TableSource for Remote<'_> {
+    fn query<'a>(
+        &'a mut self,
+        sql: &'a str,
+        max_bytes: usize,
+    ) -> BoxFuture<'a, sql::Result<Option<Vec<u8>>>> {
+        Box::pin(async move {
+            let bytes = Vec::new();
+            let mut output = Limited { bytes, max_bytes };
+            match stream(self.client, &query(sql, "parquet"), &mut output).await {
+                Ok(_) => Ok(Some(output.bytes)),
+                Err(Failure::Io(error)) if error.kind() == io::ErrorKind::FileTooLarge => Ok(None),
+                Err(failure) => {
+                    self.failure = Some(failure);
+                    Err(ErrorKind::Unavailable.because("the query failed"))
+                }
+            }
+        })
     }
 }
 
 impl Publish {
+    /// Returns the table's latest version, and its number.
+    async fn snapshot(&self, client: &Client) -> Result<(Snapshot, u64), Failure> {
+        let table = self.table.clone();
+        let table = client.ask::<Show>(&TableRequest { table }).await?;
+        let version = table.summary.version;
+        let sql = format!(
+            "SELECT _data_id, _column_ids FROM holdfast.versions WHERE _table_id = {} AND version = {version}",
+            table.id
+        );
+        let ids = match client.send(&query(&sql, "json")).await {
+            // An earlier version of the server has no such columns.
+            Err(error) if error.problem_kind() == Some(ProblemKind::BadRequest) => Value::Null,
+            reply => decoded::<Value>(&reply?.body)?["rows"][0].take(),
+        };
+        let [data_id, column_ids] = [0, 1].map(|at| ids[at].as_str().unwrap_or(""));
+        Ok((Snapshot::new(table, data_id, column_ids), version))
+    }
+
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let at_folder =
-            |fault: String| Failure::Incomplete(format!("{}: {fault}", self.folder.display()));
-        let (client, mut published) = (
-            connection.client_for(host, Some(TIMEOUT)).await?,
-            read_log(&self.folder).map_err(at_folder)?,
-        );
-        let table = client
-            .ask::<Show>(&TableRequest {
-                table: self.table.clone(),
-            })
-            .await?;
-        // An earlier version of the server has no column ids.
-        if let Ok(reply) = client
-            .send(&query(&Published::column_ids_query(&table), "json"))
-            .await
-        {
-            published
-                .set_column_ids(decoded::<serde_json::Value>(&reply.body)?["rows"][0][0].take());
+        let store = open_store(host, &self.folder).await;
+        let store = store.map_err(|error| about(&self.folder, error))?;
+        let client = connection.client_for(host, Some(TIMEOUT)).await?;
+        let (snapshot, version) = self.snapshot(&client).await?;
+
+        let mut source = Remote {
+            client: &client,
+            failure: None,
+        };
+        let mut publisher = Publisher::new(host, store);
+        let published = publisher.publish_table(&mut source, &snapshot);
+        let published = with_spinner(format!("publishing {}", self.table), published).await;
+        let published = published
+            .map_err(|error| source.failure.unwrap_or_else(|| about(&self.folder, error)))?;
+
+        if connection.json {
+            return Ok(print_json(&json!({
+                "version": version, "delta_version": published.version, "rows": published.rows, "bytes": published.bytes,
+            }))?);
         }
-        let (version, mut first_row, mut kept) = (table.summary.version, 0, 0);
-        if let Some(mark) = published.mark_of(&table) {
-            if mark.version == version {
-                return Ok(writeln!(
-                    io::stdout(),
-                    "version {version} of {} is already published",
-                    self.table
-                )?);
-            }
-            let count: serde_json::Value = decoded(
-                &client
-                    .send(&query(&Published::kept_query(&table, mark), "json"))
-                    .await?
-                    .body,
-            )?;
-            if count["rows"][0][0] == mark.rows {
-                (first_row, kept) = (mark.next_row, mark.rows);
-            }
-        }
-        create_folder(&self.folder.join(LOG)).map_err(|error| at_folder(error.to_string()))?;
-        let (id, mut files) = (random(host), Vec::new());
-        for (number, sql) in file_queries(&table, first_row).iter().enumerate() {
-            let name = format!("part-{number:05}-{id:032x}.snappy.parquet");
-            let mut file = create_durably(&self.folder.join(&name))?;
-            files.push((
-                name,
-                stream(&client, &query(sql, "parquet"), &mut file).await?,
-            ));
-        }
-        let entry = published.entry(
-            &table,
-            first_row,
-            &files,
-            id,
-            host.unix_time().as_nanos() / 1_000_000,
-        );
-        link_new(
-            &self.folder.join(LOG).join(entry_name(published.entries)),
-            id,
-            entry.as_bytes(),
-        )
-        .map_err(|error| at_folder(format!("cannot write the Delta log: {error}")))?;
-        let written = rows(table.summary.rows - kept);
-        Ok(writeln!(
-            io::stdout(),
-            "published version {version} of {} as Delta version {} in {}: {written} written",
-            self.table,
-            published.entries,
-            self.folder.display()
-        )?)
+        let line = match published.version {
+            None => format!("version {version} of {} is already published", self.table),
+            Some(delta_version) => format!(
+                "published version {version} of {} as Delta version {delta_version} in {}: {} written ({})",
+                self.table,
+                self.folder.display(),
+                rows(published.rows),
+                format_bytes(published.bytes)
+            ),
+        };
+        Ok(writeln!(io::stdout(), "{line}")?)
     }
 }

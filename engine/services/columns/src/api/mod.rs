@@ -18,6 +18,7 @@ use holdfast_columnar::{
 };
 pub use import::{IMPORT_PATH, ImportReply};
 pub use sql::{ChangeReply, QUERY_PATH, SQL_PATH, SqlRequest};
+pub(crate) use tables::describe;
 pub use tables::{
     ColumnReply, List, ListReply, ListRequest, Show, TableReply, TableRequest, TableSummary,
 };

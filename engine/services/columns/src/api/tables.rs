@@ -149,24 +149,24 @@ async fn handle_show(
     let (name, table) = catalog
         .find(&table_name(&request.table).within(Name::PUBLIC))
         .map_err(problem)?;
-    let (schema, oldest_version) = (
-        table.schema(),
-        table.versions().next().map_or(0, |oldest| oldest.number),
-    );
+    Ok(describe(name, table).into())
+}
+
+pub(crate) fn describe(name: &Name, table: &Table) -> TableReply {
+    let schema = table.schema();
     let columns = schema
         .columns
         .iter()
         .map(|column| ColumnReply::of(&column.field, column.default.clone()))
         .collect();
-    Ok(TableReply {
+    TableReply {
         summary: summary(name, table),
         id: table.id,
-        oldest_version,
+        oldest_version: table.versions().next().map_or(0, |oldest| oldest.number),
         next_row: table.version().next_row,
         columns,
         order_by: schema.sorting_key(),
     }
-    .into())
 }
 
 fn show_show(reply: &TableReply) -> String {

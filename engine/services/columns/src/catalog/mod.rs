@@ -29,7 +29,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex},
 };
-pub(crate) use system::{MAX_CHECKS, MAX_KEYS};
+pub(crate) use system::{MAX_CHECKS, MAX_KEYS, column_ids};
 pub(crate) use views::{Fixed, Recorder, Sources, plan, stored_order};
 
 /// The schema that exposes the data of other services.

@@ -198,6 +198,12 @@ impl Scene {
     }
 }
 
+/// Lists the ids of a table's columns. They reveal a column that was replaced by one of the same name.
+pub(crate) fn column_ids(schema: &holdfast_columnar::Schema) -> String {
+    let ids = schema.columns.iter().map(|column| column.id.to_string());
+    Vec::from_iter(ids).join(",")
+}
+
 fn rows(scene: &Scene, schema: &str, table: &str) -> Vec<Row> {
     let (mut rows, tables) = (Vec::new(), user_tables(&scene.client.catalog));
     let relations = scene
@@ -213,12 +219,13 @@ fn rows(scene: &Scene, schema: &str, table: &str) -> Vec<Row> {
             ]
         })),
         ("holdfast", "versions") => {
+            let data_id = scene.columns.data_id();
             for (name, table) in tables {
                 rows.extend(table.versions().map(|version| {
-                    let ids = table.schema_at(version.number).columns.iter().map(|column| column.id.to_string());
                     row![
                         schema: &*name.schema, name: &*name.table, version: version.number as i64, time: version.time,
-                        rows: version.rows as i64, _table_id: table.id as i64, _column_ids: Vec::from_iter(ids).join(","),
+                        rows: version.rows as i64, _table_id: table.id as i64, _data_id: &*data_id,
+                        _column_ids: column_ids(table.schema_at(version.number)),
                     ]
                 }));
             }

@@ -485,6 +485,13 @@ impl Session {
         Ok(())
     }
 
+    /// Starts a repeatable-read transaction, and returns its snapshot.
+    pub async fn begin_snapshot(&mut self) -> Result<holdfast_columnar::Catalog> {
+        self.run("BEGIN ISOLATION LEVEL REPEATABLE READ").await?;
+        self.run("SELECT 1").await?;
+        Ok(self.transaction().draft.catalog().clone())
+    }
+
     /// Returns the settings in effect, including those that the open transaction has changed.
     pub fn current_settings(&self) -> &Settings {
         self.transaction

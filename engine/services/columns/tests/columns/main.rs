@@ -9,6 +9,7 @@ mod importers;
 mod odd_input;
 mod postgres;
 mod precedence;
+mod publish;
 mod round_trip;
 
 use holdfast_fixtures::{Engine, free_ports};

@@ -30,7 +30,7 @@ for query in queries:
         assert math.isclose(found, expected, rel_tol=1e-12) if isinstance(expected, float) else str(found) == str(expected), (query["query"], found, expected)
 
 TOTALS = "select count(*), sum(o_totalprice), min(o_orderdate), max(o_comment) from orders"
-# After an insert only the new rows are written, after other changes all.
+# Only new rows and changed files are written, unless the columns have changed.
 for change, written in [
     ("select 1", 15000),
     ("insert into orders select * from orders limit 10", 10),
@@ -51,6 +51,22 @@ same(DeltaTable(folder / "delta", version=1).to_pyarrow_table().num_rows, 15010)
 published.vacuum(0, dry_run=False, enforce_retention_duration=False)
 db.execute("insert into orders select * from orders limit 1")
 assert ": 1 row written" in engine("columns", "publish", "orders", folder / "delta")
+
+# A change to the newest 1 % of the rows writes at most 5 % of the table. Readers need only the last checkpoint.
+lake = folder / "lineitem"
+whole = json.loads(engine("columns", "publish", "lineitem", lake, "--json"))
+db.execute("update lineitem set l_comment = 'changed' where l_orderkey > 59400")
+assert 0 < json.loads(engine("columns", "publish", "lineitem", lake, "--json"))["bytes"] <= 0.05 * whole["bytes"]
+for _ in range(12):
+    db.execute("insert into lineitem select * from lineitem limit 1")
+    engine("columns", "publish", "lineitem", lake)
+for version in range(10):
+    (lake / f"_delta_log/{version:020}.json").unlink()
+db.execute("delete from lineitem where l_orderkey = 1")
+engine("columns", "publish", "lineitem", lake)
+changed = DeltaTable(lake).to_pyarrow_table(filters=[("l_comment", "=", "changed")])
+same([(changed.num_rows,)], db.execute("select count(*) from lineitem where l_comment = 'changed'").fetchall())
+same([(DeltaTable(lake).to_pyarrow_table().num_rows,)], db.execute("select count(*) from lineitem").fetchall())
 
 # Spark's timestamps keep their range, and nested columns become JSON.
 FAR = dt.datetime(9999, 12, 31, 23, 59, 59)

@@ -4,6 +4,7 @@
 mod local;
 mod remote;
 pub mod sitemap;
+mod staged;
 pub mod warc;
 
 pub use local::{Local, LocalCrawler, StartCrawler, Stopped};
@@ -12,7 +13,7 @@ use clap::Args;
 use holdfast_api::Typed;
 use holdfast_cli::{
     Connection,
-    os::{absolute, files},
+    os::{absolute, files, s3},
     print_json,
 };
 use holdfast_crawl::{
@@ -23,6 +24,7 @@ use holdfast_crawl::{
 use holdfast_host::Host;
 use holdfast_replica::Consistency;
 use holdfast_web::sitemap::read_list;
+use staged::StagedArchive;
 use std::{
     io::{self, Read, Write},
     path::{Path, PathBuf},
@@ -62,7 +64,7 @@ pub struct Crawl {
     /// Read additional start URLs from a file (one per line, CSV or JSON); `-` reads standard input
     #[arg(long, value_name = "FILE")]
     list: Option<PathBuf>,
-    /// Write all requests and responses to this WARC file; it is compressed unless its name ends in .warc
+    /// Write all requests and responses to this WARC file or s3:// object; it is compressed unless its name ends in .warc
     #[arg(long, value_name = "FILE")]
     warc: Option<PathBuf>,
     /// List the URLs even when --warc is set
@@ -107,7 +109,11 @@ impl Crawl {
         start: StartCrawler,
     ) -> Result<(), Stopped> {
         let urls = self.start_urls().map_err(Stopped::Usage)?;
-        let warc = self.warc.as_deref().map(absolute).transpose()?;
+        let url = self.warc.as_deref().filter(|warc| s3::is_url(warc));
+        let mut warc = match url {
+            Some(url) => Some(url.to_owned()),
+            None => self.warc.as_deref().map(absolute).transpose()?,
+        };
         if let Some(warc) = &warc
             && (warc.ends_with("-") || files::is_folder(warc) || !is_archive_or_new(warc))
         {
@@ -123,9 +129,15 @@ impl Crawl {
             false if connection.json => Ok(print_json(job)?),
             false => Ok(()),
         };
-        self.local
-            .crawl(host, connection, start, urls, warc, tell)
-            .await
+        let staged = url.map(|url| StagedArchive::new(url, self.local.state.as_deref()));
+        let staged = staged.transpose()?;
+        if let Some(staged) = &staged {
+            warc = Some(staged.file.clone());
+        }
+
+        let crawled = self.local.crawl(host, connection, start, urls, warc, tell);
+        let crawled = crawled.await;
+        staged.map_or(Ok(()), StagedArchive::upload).and(crawled)
     }
 }
 

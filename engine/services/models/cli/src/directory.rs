@@ -2,7 +2,7 @@
 
 use crate::{read, read_model};
 use clap::Args;
-use holdfast_cli::{Failure, os::files::real_path, upload::about};
+use holdfast_cli::{Failure, os::files::is_file, upload::about};
 use holdfast_onnx::append_metadata;
 use holdfast_tensor::text::{Pooling, SETTINGS_KEY, TOKENIZER_KEY, TextSettings};
 use serde_json::Value;
@@ -31,11 +31,11 @@ pub(crate) struct EmbeddingFlags {
 
 /// Reads a configuration file. A missing one is `null`.
 fn config(directory: &Path, name: &str) -> Result<Value, Failure> {
-    match real_path(&directory.join(name)) {
-        Some(file) => serde_json::from_slice(&read(&file)?)
-            .map_err(|error| about(&directory.join(name), error)),
-        None => Ok(Value::Null),
+    let file = directory.join(name);
+    if !is_file(&file).map_err(|error| about(&file, error))? {
+        return Ok(Value::Null);
     }
+    serde_json::from_slice(&read(&file)?).map_err(|error| about(&file, error))
 }
 
 /// Returns the pooling that the directory declares. Fails if it declares a step that cannot be reproduced.
@@ -92,7 +92,7 @@ impl EmbeddingFlags {
                 NETWORKS
                     .map(|name| directory.join(name))
                     .into_iter()
-                    .find(|file| real_path(file).is_some())
+                    .find(|file| is_file(file).unwrap_or(true))
             });
         let Some(network) = network.filter(|_| !tokenizer.is_null()) else {
             return Err(about(

@@ -9,7 +9,10 @@ use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use clap::{Args, Subcommand};
 use holdfast_cli::{
     Connection, Failure, finish,
-    os::files::{is_folder, read_input, real_path},
+    os::{
+        files::{is_folder, read_input, real_path},
+        s3::is_url,
+    },
     print_json,
     upload::{about, post},
 };
@@ -96,16 +99,17 @@ fn read_model(file: &Path) -> Result<Vec<u8>, Failure> {
     let mut external = |location: &str| {
         let (location, folder) = (
             Path::new(location),
-            file.parent().filter(|_| real_path(file).is_some()),
+            file.parent()
+                .filter(|_| real_path(file).is_some() || is_url(file)),
         );
         let is_inside = location
             .components()
             .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
         let path = folder
             .filter(|_| is_inside)
-            .map(|folder| folder.join(location));
+            .map(|folder| folder.join(location.strip_prefix(".").unwrap_or(location)));
         let path = path
-            .and_then(|path| real_path(&path))
+            .filter(|path| real_path(path).is_some() || is_url(path))
             .ok_or("it must be a file in the model's directory")?;
         read_input(&path, MAX_FILE_BYTES).map_err(|error| error.to_string())
     };
@@ -186,6 +190,9 @@ impl Add {
         {
             *columns = serde_json::from_str(names).unwrap_or_default();
         }
+        let download = holdfast_cli::os::s3::Download::of(file);
+        let download = download.map_err(|error| about(file, error))?;
+        let file = download.as_ref().map_or(file, |copy| &copy.path);
         let read = holdfast_predict::read_sample(file, &described.signature, columns, SAMPLE_ROWS);
         let tensors;
         (tensors, *columns) = read.map_err(|error| Failure::Incomplete(error.0))?;

@@ -5,7 +5,10 @@ use clap::Args;
 use holdfast_api::{ProblemKind, Typed, percent_encode};
 use holdfast_cli::{
     Connection, Failure,
-    os::files::{files_within, read_input, real_path},
+    os::{
+        files::{files_within, read_input, real_path},
+        s3::is_url,
+    },
     print_json,
 };
 use holdfast_client::{Call, Client, Effect};
@@ -196,7 +199,8 @@ impl Import<'_> {
             .for_each(|doubt| self.progress.suspend(|| eprintln!("{name}: {doubt}")));
         // A file gets the same ids through any path, and two files with the same name get different ones. A pipe is
         // identified by its content.
-        let origin = match real_path(name.as_ref()) {
+        let url = Some(PathBuf::from(name)).filter(|path| is_url(path));
+        let origin = match url.or_else(|| real_path(name.as_ref())) {
             Some(path) => format!(
                 "{}-{:08x}",
                 path.file_name().unwrap_or_default().display(),

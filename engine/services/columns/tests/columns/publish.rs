@@ -1,0 +1,196 @@
+//! Continuous publishing to a directory. The simulator's scenario `publish` adds faults.
+#![allow(clippy::disallowed_methods)]
+
+use crate::{rows, settings};
+use holdfast_fixtures::{ENGINE, Engine};
+use serde_json::Value;
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    thread,
+    time::Duration,
+};
+use tempfile::TempDir;
+
+#[track_caller]
+fn wait_for(what: &str, mut is_true: impl FnMut() -> bool) {
+    for _ in 0..600 {
+        if is_true() {
+            return;
+        }
+        thread::sleep(Duration::from_millis(100));
+    }
+    panic!("timed out waiting for {what}");
+}
+
+fn start(test: &str, lake: &TempDir, further: &[&str]) -> Option<Engine> {
+    let mut pairs = vec![
+        format!("publish.directory={}", lake.path().display()),
+        "publish.interval=1s".to_owned(),
+    ];
+    pairs.extend(further.iter().map(|pair| (*pair).to_owned()));
+    Engine::cluster_with(test, 1, |_| settings(&pairs))?.pop()
+}
+
+/// Returns the statistics of the files in the latest version, in the order of their rows.
+fn statistics(table: &Path) -> Vec<Value> {
+    let entry = |version: u64| fs::read(table.join(format!("_delta_log/{version:020}.json"))).ok();
+    let mut files = BTreeMap::<PathBuf, Value>::new();
+    for entry in (0..).map_while(entry) {
+        for action in serde_json::Deserializer::from_slice(&entry).into_iter::<Value>() {
+            let action = action.unwrap();
+            if let Some(path) = action["add"]["path"].as_str() {
+                files.insert(path.into(), action["add"].clone());
+            } else if let Some(path) = action["remove"]["path"].as_str() {
+                files.remove(Path::new(path));
+            }
+        }
+    }
+    let mut files = Vec::from_iter(files.into_values());
+    files.sort_by_key(|add| add["tags"]["holdfast.start"].as_str()?.parse::<u64>().ok());
+    let parse = |add: &Value| serde_json::from_str(add["stats"].as_str().unwrap()).unwrap();
+    files.iter().map(parse).collect()
+}
+
+#[track_caller]
+fn wait_for_rows(table: &Path, count: u64) {
+    let rows = |file: &Value| file["numRecords"].as_u64().unwrap();
+    wait_for(&format!("{count} published rows"), || {
+        statistics(table).iter().map(rows).sum::<u64>() == count
+    });
+}
+
+#[track_caller]
+fn wait_for_alarm(node: &Engine, text: &str) {
+    wait_for(text, || {
+        let status = node.run(&["status", "--json"]).stdout;
+        let status = String::from_utf8_lossy(&status);
+        status.contains("columns-stuck") && status.contains(text)
+    });
+}
+
+#[test]
+fn rows_that_exist_only_in_the_delta_table_are_never_replaced() {
+    let lake = TempDir::new().unwrap();
+    let options = [r#"publish.tables=["t"]"#, "publish.keep_local.t=0s"];
+    let Some(mut node) = start("publish-retention", &lake, &options) else {
+        return;
+    };
+    let table = lake.path().join("public/t");
+    node.out(&[
+        "sql",
+        "create table t (n int); insert into t values (1), (2)",
+    ]);
+    wait_for_rows(&table, 2);
+    wait_for("retention", || rows(&node, "select count(*) from t") == "0");
+
+    node.out(&[
+        "sql",
+        "alter table t add m text; insert into t values (3, 'c')",
+    ]);
+    wait_for_rows(&table, 3);
+    let by_hand = ["columns", "publish", "t", table.to_str().unwrap()];
+    assert!(node.refused(&by_hand).1.contains("exist nowhere else"));
+    node.out(&["sql", "alter table t drop m; insert into t values (4)"]);
+    wait_for_alarm(&node, "a column was dropped");
+
+    // A recovery may lose writes, and then reuses their row ids.
+    node.kill();
+    let mut recover = Command::new(std::env::var_os(ENGINE).unwrap());
+    recover.args(["cluster", "recover", "--accept-loss", "--data"]);
+    assert!(
+        recover
+            .arg(node.folder())
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+    node.restart();
+    wait_for_alarm(&node, "restored or recovered");
+    wait_for_rows(&table, 3);
+    assert_eq!(rows(&node, "select n from t where n = 4"), "4");
+
+    fs::rename(&table, lake.path().join("moved")).unwrap();
+    wait_for("a new Delta table", || {
+        let files = statistics(&table);
+        files.last().is_some_and(|it| it["maxValues"]["n"] == 4)
+    });
+}
+
+#[test]
+fn the_transfers_of_the_ledger_are_appended() {
+    let lake = TempDir::new().unwrap();
+    let options = [
+        r#"publish.tables=["holdfast.ledger_transfers", "holdfast.invoices"]"#,
+        "ledger.enabled=true",
+    ];
+    let Some(node) = start("publish-feeds", &lake, &options) else {
+        return;
+    };
+    node.out(&["ledger", "open", "1"]);
+    node.out(&["ledger", "open", "2"]);
+    let table = lake.path().join("holdfast/ledger_transfers");
+    for count in 1..=2 {
+        let id = count.to_string();
+        let accounts = ["--debit=1", "--credit=2"];
+        node.out(&[&["ledger", "transfer", &id, "--amount=5"], &accounts[..]].concat());
+        wait_for_rows(&table, count);
+    }
+    assert_eq!(statistics(&table).len(), 2);
+    assert!(lake.path().join("holdfast/invoices/_delta_log").exists());
+}
+
+#[test]
+fn statistics_bound_all_values_or_are_omitted() {
+    let Some(node) = Engine::start("publish-statistics") else {
+        return;
+    };
+    let long = "y".repeat(32);
+    let sql = format!(
+        "create table t (i bigint, d numeric(38,2), f float8, s text, day date, at timestamptz, none int); insert into t values \
+         (-9007199254740993, 0.1, 1, 'a', '1500-01-01', '2026-01-02 03:04:05.0019Z', null), \
+         (7, 1e20, 'NaN', '{long}z', '2026-01-01', '2026-01-02 03:04:05.0021Z', null)"
+    );
+    node.out(&["sql", &sql]);
+    let lake = TempDir::new().unwrap();
+    node.out(&["columns", "publish", "t", lake.path().to_str().unwrap()]);
+
+    let [file] = &statistics(lake.path())[..] else {
+        panic!("one file");
+    };
+    let min = serde_json::json!({"i": -9_007_199_254_740_993_i64, "s": "a", "at": "2026-01-02T03:04:05.001Z"});
+    let max = serde_json::json!({"i": 7, "s": format!("{long}{}", char::MAX), "at": "2026-01-02T03:04:05.003Z"});
+    assert_eq!((&file["minValues"], &file["maxValues"]), (&min, &max));
+    assert_eq!(file["nullCount"]["none"], 2);
+}
+
+#[test]
+fn settings_without_an_effect_are_rejected() {
+    let Some(engine) = std::env::var_os(ENGINE) else {
+        return holdfast_fixtures::skip("publish: HOLDFAST_ENGINE does not name the engine");
+    };
+    let directory = TempDir::new().unwrap();
+    let valid = r#"publish.directory=lake publish.tables=["t"]"#;
+    for (pairs, message) in [
+        (r#"publish.tables=["t"]"#, "publish.directory must be set"),
+        ("publish.directory=lake", "must not be empty"),
+        ("+ publish.directory=s3:/lake", "publish.directory:"),
+        (r#"+ publish.tables=["t","public.t"]"#, "listed twice"),
+        (r#"+ publish.tables=['"../t"']"#, "not a valid name"),
+        (r#"+ publish.tables=["holdfast.audit"]"#, "available in"),
+        ("+ publish.keep_local.u=1d", "is not in publish.tables"),
+        ("+ columns.enabled=false", "columns.enabled is false"),
+        ("+ s3.access_key_id=a", "must be set together"),
+    ] {
+        let pairs = Vec::from_iter(pairs.replace('+', valid).split(' ').map(str::to_owned));
+        let mut check = Command::new(&engine);
+        check.current_dir(&directory).args(["serve", "--check"]);
+        let output = check.args(settings(&pairs)).output().unwrap();
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{pairs:?}");
+        assert!(errors.contains(message), "{pairs:?}: {errors}");
+    }
+}
