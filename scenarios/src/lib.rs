@@ -32,6 +32,8 @@ pub mod models;
 pub mod operations;
 pub mod payouts;
 mod person;
+#[cfg(feature = "columns")]
+mod publish;
 pub mod raft_kv;
 mod record;
 #[cfg(feature = "search")]
@@ -132,6 +134,8 @@ const ALL: &[&dyn Scenario] = &[
     &search::FullText,
     #[cfg(feature = "columns")]
     &columns::ColumnStore,
+    #[cfg(feature = "columns")]
+    &publish::Publishing,
     #[cfg(feature = "columns")]
     &experiments::Experiments,
     &models::Models,

@@ -105,7 +105,7 @@ struct Model {
 }
 
 /// Sends statements to `node`, or to random nodes, until one responds. Returns `None` if the run has failed.
-async fn execute<T: DeserializeOwned>(
+pub(crate) async fn execute<T: DeserializeOwned>(
     client: &mut Person,
     node: Option<usize>,
     sql: &str,

@@ -12,7 +12,14 @@ const CORE: [[&str; 2]; 2] = [["kademlia", "documents"], ["raft-kv", "ledger"]];
 /// The share of a default run's time that each core scenario gets.
 const CORE_SHARE: f64 = 0.04;
 /// The scenarios that need tantivy or polars, which take minutes to compile.
-const HEAVY: [&str; 5] = ["search", "columns", "experiments", "together", "api"];
+const HEAVY: [&str; 6] = [
+    "search",
+    "columns",
+    "publish",
+    "experiments",
+    "together",
+    "api",
+];
 
 /// One invocation of cargo.
 #[derive(Debug, PartialEq, Eq)]

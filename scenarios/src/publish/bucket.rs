@@ -1,0 +1,389 @@
+//! An S3 server with one bucket. It fails before and after executing requests, and has outages and times without space.
+
+use bytes::Bytes;
+use data_encoding::BASE64;
+use holdfast_host::BoxFuture;
+use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server};
+use holdfast_objects::S3Section;
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+};
+use http::{Request, Response, request::Parts};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use md5::{Digest, Md5};
+use std::{
+    collections::BTreeMap,
+    net::{Ipv4Addr, SocketAddr},
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+/// The [`Domain::Workload`] RNG stream of the server's failures.
+const FAILURES: u64 = 1 << 51;
+/// Far below AWS's 1,000, so that most listings have several pages.
+const PAGE_KEYS: usize = 7;
+const MIN_PART_BYTES: usize = 5 << 20;
+const METADATA: &str = "x-amz-meta-holdfast-upload";
+const NAMESPACE: &str = "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"";
+
+type Query = BTreeMap<String, String>;
+/// A status and an error code.
+type Error = (u16, &'static str);
+
+#[derive(Clone, Default)]
+pub(super) struct Object {
+    pub bytes: Bytes,
+    etag: String,
+    metadata: String,
+}
+
+pub(super) struct State {
+    draws: Draws,
+    /// The probability that a request fails before it is executed, and again after.
+    failure_chance: f64,
+    /// The error of the current outage, and its end.
+    outage: Option<(Error, Duration)>,
+    pub objects: BTreeMap<String, Object>,
+    /// The metadata and the parts of each multipart upload.
+    pub uploads: BTreeMap<String, (String, BTreeMap<u32, Bytes>)>,
+    last_id: u64,
+}
+
+#[derive(Clone)]
+pub(super) struct Bucket {
+    world: World,
+    state: Arc<Mutex<State>>,
+}
+
+pub(super) fn section() -> S3Section {
+    let mut section = S3Section::default();
+    section.endpoint = Some("http://bucket:80".to_owned());
+    section.access_key_id = Some("key".to_owned());
+    section.secret_access_key = Some("secret".to_owned());
+    section
+}
+
+fn header<'a>(head: &'a Parts, name: &str) -> Option<&'a str> {
+    head.headers.get(name)?.to_str().ok()
+}
+
+fn reply(status: u16, headers: &[(&str, &str)], body: impl Into<Bytes>) -> Response<ReplyBody> {
+    let response = headers
+        .iter()
+        .fold(Response::builder(), |response, (name, value)| {
+            response.header(*name, *value)
+        });
+    let response = response.status(status).body(ReplyBody::full(body.into()));
+    response.expect("a valid response")
+}
+
+impl Bucket {
+    /// Serves until the simulation ends. Failures end with the plan's faults.
+    pub fn start(world: &World, failure_chance: f64) -> Bucket {
+        let state = State {
+            draws: Draws::new(world.plan().seed, Domain::Workload, FAILURES),
+            failure_chance,
+            outage: None,
+            objects: BTreeMap::new(),
+            uploads: BTreeMap::new(),
+            last_id: 0,
+        };
+        let bucket = Bucket {
+            world: world.clone(),
+            state: Arc::new(Mutex::new(state)),
+        };
+
+        let handler = Arc::new(bucket.clone());
+        drop(world.client("bucket", move |host| async move {
+            let listener = host.network.listen((Ipv4Addr::UNSPECIFIED, 80).into());
+            let listener = listener.await.expect("a free port");
+            let timeout = Duration::from_secs(60);
+            let limits = HttpLimits {
+                max_connections: 1_000,
+                max_head_bytes: 16 << 10,
+                head_timeout: timeout,
+                write_timeout: timeout,
+            };
+            let _server = Server::start(&host, listener, None, limits, Arc::default(), handler);
+            std::future::pending::<()>().await;
+        }));
+        bucket
+    }
+
+    pub fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no panic under this lock")
+    }
+
+    /// Rejects all requests, or with status 507 all writes, for some time.
+    pub fn start_outage(&self, error: Error, duration: Duration) {
+        self.lock().outage = Some((error, self.world.now() + duration));
+    }
+
+    fn respond(&self, head: &Parts, body: Bytes) -> Result<Response<ReplyBody>, Error> {
+        let now = self.world.now();
+        let state = &mut *self.lock();
+        let is_write = head.method == "PUT" || head.method == "POST";
+        let chance = if now < self.world.horizon() {
+            state.failure_chance
+        } else {
+            0.0
+        };
+        // Timed outages rarely begin between a data file and its commit.
+        if is_write && head.uri.path().ends_with(".json") && state.draws.chance(2.0 * chance) {
+            return Err((403, "QuotaExceeded"));
+        }
+        if let Some((error, until)) = state.outage
+            && now < until
+            && (is_write || error.0 != 507)
+        {
+            return Err(error);
+        }
+        if state.draws.chance(chance) {
+            return Err(match head.method.as_str() {
+                "POST" if header(head, METADATA).is_none() => (200, "InternalError"),
+                _ if head.headers.contains_key("if-none-match") => {
+                    (409, "ConditionalRequestConflict")
+                }
+                _ => (503, "SlowDown"),
+            });
+        }
+
+        let response = state.execute(head, body)?;
+        if state.draws.chance(chance) {
+            return Err((500, "InternalError"));
+        }
+        Ok(response)
+    }
+}
+
+impl State {
+    fn execute(&mut self, head: &Parts, body: Bytes) -> Result<Response<ReplyBody>, Error> {
+        let query = url::form_urlencoded::parse(head.uri.query().unwrap_or("").as_bytes());
+        let query: Query = query.into_owned().collect();
+        let key = head
+            .uri
+            .path()
+            .strip_prefix("/lake/")
+            .ok_or((404, "NoSuchBucket"))?;
+        if !query.contains_key("X-Amz-Signature") {
+            return Err((403, "AccessDenied"));
+        }
+        if head.method == "PUT"
+            && header(head, "content-md5") != Some(&BASE64.encode(&Md5::digest(&body)))
+        {
+            return Err((400, "InvalidDigest"));
+        }
+        if query.contains_key("uploads") || query.contains_key("uploadId") {
+            return self.multipart(head, key, &query, body);
+        }
+
+        match head.method.as_str() {
+            "GET" if key.is_empty() => return Ok(self.list(&query)),
+            "GET" | "HEAD" => return self.read(head, key),
+            "PUT"
+                if header(head, "if-none-match") == Some("*") && self.objects.contains_key(key) =>
+            {
+                return Err((412, "PreconditionFailed"));
+            }
+            "PUT" => self.store(key, body, String::new()),
+            "DELETE" => drop(self.objects.remove(key)),
+            _ => return Err((405, "MethodNotAllowed")),
+        }
+        Ok(reply(200, &[], ""))
+    }
+
+    fn store(&mut self, key: &str, bytes: Bytes, metadata: String) {
+        self.last_id += 1;
+        let etag = format!("\"{}\"", self.last_id);
+        self.objects.insert(
+            key.to_owned(),
+            Object {
+                bytes,
+                etag,
+                metadata,
+            },
+        );
+    }
+
+    fn read(&self, head: &Parts, key: &str) -> Result<Response<ReplyBody>, Error> {
+        let object = self.objects.get(key).ok_or((404, "NoSuchKey"))?;
+        if header(head, "if-match").is_some_and(|etag| etag != object.etag) {
+            return Err((412, "PreconditionFailed"));
+        }
+        let Some(range) = header(head, "range") else {
+            return Ok(reply(200, &[(METADATA, &object.metadata)], ""));
+        };
+        let bounds = range
+            .strip_prefix("bytes=")
+            .and_then(|range| range.split_once('-'));
+        let bounds = bounds.and_then(|(first, last)| first.parse().ok().zip(last.parse().ok()));
+        let length = object.bytes.len();
+        let (first, last): (usize, usize) = bounds
+            .filter(|(first, _)| *first < length)
+            .ok_or((416, "InvalidRange"))?;
+        let last = last.min(length - 1);
+        let range = format!("bytes {first}-{last}/{length}");
+        let headers = [("content-range", &*range), ("etag", &object.etag)];
+        Ok(reply(206, &headers, object.bytes.slice(first..=last)))
+    }
+
+    fn list(&self, query: &Query) -> Response<ReplyBody> {
+        let parameter = |name: &str| query.get(name).map_or("", String::as_str);
+        let after = parameter("continuation-token").max(parameter("start-after"));
+        let keys = self.objects.keys();
+        let keys = keys.filter(|key| key.starts_with(parameter("prefix")) && key.as_str() > after);
+        let keys = Vec::from_iter(keys.take(PAGE_KEYS + 1));
+
+        let mut xml = format!("<ListBucketResult {NAMESPACE}><EncodingType>url</EncodingType>");
+        for key in keys.iter().take(PAGE_KEYS) {
+            xml += &format!(
+                "<Contents><Key>{key}</Key><LastModified>2027-01-01T00:00:00.000Z</LastModified><Size>{}</Size></Contents>",
+                self.objects[*key].bytes.len()
+            );
+        }
+        if keys.len() > PAGE_KEYS {
+            let last = keys[PAGE_KEYS - 1];
+            xml += &format!(
+                "<IsTruncated>true</IsTruncated><NextContinuationToken>{last}</NextContinuationToken>"
+            );
+        }
+        reply(200, &[], xml + "</ListBucketResult>")
+    }
+
+    fn multipart(
+        &mut self,
+        head: &Parts,
+        key: &str,
+        query: &Query,
+        body: Bytes,
+    ) -> Result<Response<ReplyBody>, Error> {
+        let Some(id) = query.get("uploadId") else {
+            self.last_id += 1;
+            let id = self.last_id.to_string();
+            let xml = format!(
+                "<InitiateMultipartUploadResult {NAMESPACE}><UploadId>{id}</UploadId></InitiateMultipartUploadResult>"
+            );
+            let metadata = header(head, METADATA).unwrap_or("").to_owned();
+            self.uploads.insert(id, (metadata, BTreeMap::new()));
+            return Ok(reply(200, &[], xml));
+        };
+        let (metadata, parts) = self.uploads.get_mut(id).ok_or((404, "NoSuchUpload"))?;
+        if head.method == "PUT" {
+            let number = query
+                .get("partNumber")
+                .and_then(|number| number.parse().ok());
+            let number = number.ok_or((400, "InvalidArgument"))?;
+            parts.insert(number, body);
+            return Ok(reply(200, &[("etag", &format!("part{number}"))], ""));
+        }
+
+        if head.method == "POST" {
+            let listed = String::from_utf8_lossy(&body);
+            if !parts
+                .keys()
+                .all(|number| listed.contains(&format!("part{number}<")))
+            {
+                return Err((400, "InvalidPart"));
+            }
+            if parts
+                .values()
+                .rev()
+                .skip(1)
+                .any(|part| part.len() < MIN_PART_BYTES)
+            {
+                return Err((400, "EntityTooSmall"));
+            }
+            let (bytes, metadata) = (
+                Vec::from_iter(parts.values().cloned()).concat(),
+                metadata.clone(),
+            );
+            self.store(key, bytes.into(), metadata);
+        }
+        self.uploads.remove(id);
+        Ok(reply(200, &[], ""))
+    }
+}
+
+impl Handler for Bucket {
+    fn handle(
+        &self,
+        request: Request<Incoming>,
+        _: SocketAddr,
+    ) -> BoxFuture<'_, Response<ReplyBody>> {
+        Box::pin(async move {
+            let (head, body) = request.into_parts();
+            let response = match body.collect().await {
+                Ok(body) => self.respond(&head, body.to_bytes()),
+                Err(_) => Err((400, "IncompleteBody")),
+            };
+            response.unwrap_or_else(|(status, code)| {
+                let xml = format!("<Error><Code>{code}</Code><Message>simulated</Message></Error>");
+                reply(status, &[], xml)
+            })
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use holdfast_objects::Store;
+    use holdfast_sim::{
+        full::{Settings, run},
+        plan::FaultPlan,
+    };
+    use std::io::ErrorKind;
+
+    async fn exercise(bucket: Bucket, store: Store) {
+        let large = Vec::from_iter((0..9 << 20).map(|index: u32| (index % 251) as u8));
+        store.write("large", &large).await.unwrap();
+        let read = store.read("large", u64::MAX).await.unwrap();
+        assert!(read.unwrap() == large);
+
+        let first = store.read_chunk("large", 0, None).await.unwrap();
+        store.write("large", b"").await.unwrap();
+        let replaced = store.read_chunk("large", 1, first.version.as_deref()).await;
+        assert!(replaced.unwrap_err().to_string().contains("replaced"));
+        assert_eq!(store.read("large", 0).await.unwrap(), Some(Bytes::new()));
+        assert_eq!(store.read("missing", 0).await.unwrap(), None);
+
+        let names = Vec::from_iter((10..30).map(|number| number.to_string()));
+        let log = store.within("log");
+        for name in &names {
+            log.create(name, "mine".into()).await.unwrap();
+            let second = log.create(name, "other".into()).await;
+            assert_eq!(second.unwrap_err().kind(), ErrorKind::AlreadyExists);
+        }
+        assert_eq!(store.list("log", "11").await.unwrap(), names[2..]);
+
+        bucket.lock().uploads.clear();
+        bucket.lock().failure_chance = 0.0;
+        let mut upload = store.upload("unfinished");
+        upload.write(&large).await.unwrap();
+        bucket.start_outage((507, "QuotaExceeded"), Duration::from_secs(60));
+        assert_eq!(
+            upload.finish().await.unwrap_err().kind(),
+            ErrorKind::StorageFull
+        );
+        assert!(bucket.lock().uploads.is_empty(), "the upload is aborted");
+    }
+
+    #[test]
+    fn objects_are_written_once_and_whole_despite_failures() {
+        for seed in 0..4 {
+            let plan = FaultPlan::quiet("objects", seed, 1, 600_000_000_000);
+            let ended = run(Settings::new(plan, 2), |world| async move {
+                world.machine("idle", |_| std::future::pending());
+                let bucket = Bucket::start(&world, 0.1);
+                let client = world.client("client", move |host| async move {
+                    let store = Store::open(&host, "s3://lake/test".as_ref(), &section()).await;
+                    exercise(bucket, store.unwrap()).await;
+                });
+                client.await
+            });
+            assert_eq!(ended.output, Some(Some(())), "{:?}", ended.failures);
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! An independent reader of the Delta tables in the bucket.
+
+use super::{Batches, bucket::State};
+use holdfast_columns::{
+    columnar::{Nested, import_parquet},
+    sql::Budget,
+};
+use serde_json::Value;
+use std::{collections::BTreeMap, io::Cursor};
+
+/// Counts the rows of a data file by their first column.
+fn count(parquet: &[u8]) -> Batches {
+    let file = import_parquet(Cursor::new(parquet), &Budget::new(1 << 30), Nested::Refuse);
+    let mut batches = Batches::new();
+    for rows in file.expect("it is Parquet").1 {
+        for batch in rows.expect("it is intact").columns[0].values() {
+            *batches.entry(batch.int() as u32).or_default() += 1;
+        }
+    }
+    batches
+}
+
+/// Returns the content of each version of a table, or the name of a missing file.
+pub(super) fn versions(bucket: &State, table: &str) -> Result<Vec<Batches>, String> {
+    let read = |name: &str| {
+        let key = format!("tables/public/{table}/{name}");
+        bucket.objects.get(&key).map(|it| &it.bytes).ok_or(key)
+    };
+    let prefix = format!("tables/public/{table}/_delta_log/");
+    let is_entry = |key: &&String| key.starts_with(&prefix) && key.ends_with(".json");
+
+    let (mut files, mut versions) = (BTreeMap::new(), Vec::new());
+    for version in 0..bucket.objects.keys().filter(is_entry).count() {
+        let entry = read(&format!("_delta_log/{version:020}.json"))?;
+        for action in serde_json::Deserializer::from_slice(entry).into_iter::<Value>() {
+            let action = action.expect("it is JSON");
+            if let Some(path) = action["add"]["path"].as_str() {
+                files.insert(path.to_owned(), count(read(path)?));
+            } else if let Some(path) = action["remove"]["path"].as_str() {
+                files.remove(path);
+            }
+        }
+        let mut all = Batches::new();
+        for (batch, rows) in files.values().flatten() {
+            *all.entry(*batch).or_default() += rows;
+        }
+        versions.push(all);
+    }
+    Ok(versions)
+}
