@@ -31,7 +31,7 @@ pub struct Client {
     pub package: &'static str,
     /// The pinned version.
     pub version: &'static str,
-    /// Additional packages to install, each with its version.
+    /// Additional packages to install, each with its version. In a conda environment, `pip:` marks those from PyPI.
     pub with: &'static [&'static str],
     /// The environment variable that passes the client's location to tests.
     pub variable: &'static str,
@@ -250,14 +250,14 @@ fn installers(home: &Path, client: &Client) -> Vec<Command> {
         with,
         ..
     } = *client;
+    let mut pip = Command::new(home.join("bin/python3"));
+    pip.args(["-m", "pip", "install", "--disable-pip-version-check"]);
+    // Skip precompilation: Python compiles the few modules that a test imports on demand.
+    pip.args(["--no-compile", "--retries", "1", "--timeout", "20"]);
     match client.source {
         Source::PythonProgram | Source::PythonLibrary => {
             let mut venv = Command::new("python3");
             venv.args(["-m", "venv"]).arg(home);
-            let mut pip = Command::new(home.join("bin/python3"));
-            pip.args(["-m", "pip", "install", "--disable-pip-version-check"]);
-            // Skip precompilation: Python compiles the few modules that a test imports on demand.
-            pip.args(["--no-compile", "--retries", "1", "--timeout", "20"]);
             pip.arg(format!("{package}=={version}")).args(with);
             vec![venv, pip]
         }
@@ -275,8 +275,17 @@ fn installers(home: &Path, client: &Client) -> Vec<Command> {
             micromamba
                 .args(["--channel", "conda-forge", "--prefix"])
                 .arg(home);
-            micromamba.arg(format!("{package}={version}")).args(with);
-            vec![micromamba]
+            let from_conda = with.iter().filter(|name| !name.starts_with("pip:"));
+            micromamba
+                .arg(format!("{package}={version}"))
+                .args(from_conda);
+
+            let from_pypi = Vec::from_iter(with.iter().filter_map(|it| it.strip_prefix("pip:")));
+            if from_pypi.is_empty() {
+                return vec![micromamba];
+            }
+            pip.args(from_pypi);
+            vec![micromamba, pip]
         }
     }
 }

@@ -1,5 +1,6 @@
 //! `cargo xtask conformance`: test suites that install a large third-party program and start it on loopback.
 
+mod scripts;
 mod search;
 mod upgrade;
 
@@ -23,6 +24,8 @@ enum Suite {
     Etcd,
     Search(search::Arguments),
     Upgrade(upgrade::Arguments),
+    #[command(flatten)]
+    Script(scripts::Suite),
 }
 
 /// Runs the command.
@@ -38,5 +41,6 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         }
         Suite::Search(arguments) => search::run(root, arguments),
         Suite::Upgrade(arguments) => upgrade::run(root, arguments),
+        Suite::Script(suite) => scripts::run(root, suite),
     }
 }

@@ -1,10 +1,10 @@
-//! Records OpenSearch's responses to generated requests, and replays the requests against the engine.
+//! Records OpenSearch's responses to generated requests, replays the requests against the engine, and tests the export.
 
 use crate::{Output, Verdict, XtaskError, cargo, clients, stdout_of, succeeds};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Compare search with a real OpenSearch on generated mappings, documents, queries and aggregations
+/// Compare search with a real OpenSearch on generated mappings, documents, queries and aggregations, and export to it
 ///
 /// Needs python3 and micromamba.
 #[derive(Debug, clap::Args)]
@@ -35,7 +35,16 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         .arg("-B")
         .arg(root.join("engine/services/search/conformance/record.py"))
         .args([&opensearch, &recording]);
-    stdout_of(record.args([arguments.from, arguments.seeds].map(|number| number.to_string())))?;
+    let seeds = [arguments.from, arguments.seeds].map(|number| number.to_string());
+    stdout_of(record.args(&seeds))?;
+
+    Output::Text.note("exporting to OpenSearch");
+    let mut export = Command::new("python3");
+    export
+        .arg("-B")
+        .arg(root.join("engine/services/search/conformance/export.py"))
+        .args([cargo::build_one(root, "engine", Output::Text)?, opensearch]);
+    let exports = succeeds(export.args(&seeds))?;
 
     let mut replay = Command::new(std::env::current_exe().map_err(XtaskError::io("find xtask"))?);
     replay.args([
@@ -45,5 +54,5 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         "opensearch",
     ]);
     replay.env("HOLDFAST_SEARCH_RECORDING", recording);
-    Ok(Verdict::of(succeeds(&mut replay)?))
+    Ok(Verdict::of(succeeds(&mut replay)? && exports))
 }

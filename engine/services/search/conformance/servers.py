@@ -75,10 +75,10 @@ def is_ready(server: Server) -> bool:
 
 
 @contextlib.contextmanager
-def engine(program: str) -> Iterator[Server]:
+def engine(program: str, listen: str = "127.0.0.1:0") -> Iterator[Server]:
     port = free_port()
     with tempfile.TemporaryDirectory() as data:
-        addresses = ["--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"]
+        addresses = ["--listen", listen, "--peer-listen", "127.0.0.1:0"]
         command = [program, "serve", "--data", data, *addresses, "--set", f"elasticsearch.listen=127.0.0.1:{port}"]
         with running(command, port) as server:
             yield server
