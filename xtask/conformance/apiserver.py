@@ -6,7 +6,7 @@ from pathlib import Path
 
 from cluster import HOST, Failure, Json, Retry
 from sandbox import Sandbox, request, until
-from servers import Etcd
+from services import Etcd
 
 TOKEN = "conformance"
 # What kubeadm passes besides addresses and certificates.

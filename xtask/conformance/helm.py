@@ -17,7 +17,7 @@ from pathlib import Path
 from apiserver import ApiServer
 from cluster import Json
 from sandbox import ROOT, Sandbox, check_equal, passed, request, suite, until
-from servers import Seaweed
+from services import Seaweed
 
 CHART = ROOT / "engine/deploy/helm/holdfast"
 NAMESPACE = "/api/v1/namespaces/prod"

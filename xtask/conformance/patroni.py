@@ -13,7 +13,7 @@ from pathlib import Path
 
 from cluster import HOST, Failure, Retry
 from sandbox import Sandbox, check_equal, passed, request, suite, until
-from servers import Etcd
+from services import Etcd
 
 TTL_SECONDS = 20
 PASSWORD = "conformance"

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from cluster import HOST, Failure, Json, Retry
 from sandbox import ROOT, Command, Sandbox, check_equal, passed, request, suite, until
-from servers import Cluster, Seaweed
+from services import Cluster, Seaweed
 from workloads import SETUP, Site
 
 CHURN = ROOT / "fixtures/churn"

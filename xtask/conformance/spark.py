@@ -11,7 +11,7 @@ from pathlib import Path
 
 from cluster import HOST, Failure, Json
 from sandbox import ROOT, Sandbox, check_equal, passed, suite
-from servers import Cluster
+from services import Cluster
 
 CHURN = ROOT / "fixtures/churn"
 JOB = ROOT / "engine/services/models/examples/spark_predict.py"

@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 
 from cluster import HOST, Failure, Json, Retry
 from sandbox import ROOT, Sandbox, check_equal, passed, request, suite, until
-from servers import Cluster, Seaweed
+from services import Cluster, Seaweed
 
 TPCH = ["customer", "lineitem", "nation", "orders", "part", "partsupp", "region", "supplier"]
 EXPERIMENT = ["experiment_exposures", "experiment_events"]
