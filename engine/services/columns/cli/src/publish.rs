@@ -88,7 +88,11 @@ impl Publish {
         let ids = match client.send(&query(&sql, "json")).await {
             // An earlier version of the server has no such columns.
             Err(error) if error.problem_kind() == Some(ProblemKind::BadRequest) => Value::Null,
-            reply => decoded::<Value>(&reply?.body)?["rows"][0].take(),
+            reply => {
+                let row = decoded::<Value>(&reply?.body)?["rows"].get(0).cloned();
+                let message = format!("{} is not a table, or has just been replaced", self.table);
+                row.ok_or(Failure::Incomplete(message))?
+            }
         };
         let [data_id, column_ids] = [0, 1].map(|at| ids[at].as_str().unwrap_or(""));
         Ok((Snapshot::new(table, data_id, column_ids), version))

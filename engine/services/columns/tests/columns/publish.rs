@@ -158,6 +158,10 @@ fn statistics_bound_all_values_or_are_omitted() {
     let lake = TempDir::new().unwrap();
     node.out(&["columns", "publish", "t", lake.path().to_str().unwrap()]);
 
+    node.out(&["sql", "create view v as select * from t"]);
+    let view = ["columns", "publish", "v", lake.path().to_str().unwrap()];
+    assert!(node.refused(&view).1.contains("v is not a table"));
+
     let [file] = &statistics(lake.path())[..] else {
         panic!("one file");
     };
