@@ -1,6 +1,7 @@
 //! `cargo xtask bench`: performance measurements, compared with a baseline where one exists.
 
 mod links;
+mod record;
 
 use crate::worker::Worker;
 use crate::{Output, Verdict, XtaskError, cargo, clients, tools};
@@ -148,6 +149,9 @@ pub struct Arguments {
     /// Print one JSON document instead of a table
     #[arg(long)]
     pub json: bool,
+    /// Also replace the benchmark's rows in reports/README.md
+    #[arg(long, requires = "name")]
+    pub record: bool,
 }
 
 /// Runs the command.
@@ -167,6 +171,13 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         );
         return Err(XtaskError::Usage(problem.trim_end().to_string()));
     }
+    if name == "links" && arguments.record {
+        return Err(XtaskError::Usage(
+            "--record cannot update `links`, whose table has a row per checker".to_owned(),
+        ));
+    }
+    let recorded = arguments.record.then(|| record::Rows::find(root, name));
+    let recorded = recorded.transpose()?;
     if name == "links" {
         return links::run(root, output);
     }
@@ -226,6 +237,9 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     match output {
         Output::Json => println!("{}", crate::json(&rows)),
         Output::Text => print!("{}", table(&rows)),
+    }
+    if let Some(recorded) = recorded {
+        recorded.replace(&rows)?;
     }
     Ok(Verdict::Passed)
 }

@@ -9,7 +9,7 @@ use crate::{
 use bytes::Bytes;
 use holdfast_ledger::{Account, BalanceLimits, History, Ledger, Transfer};
 use holdfast_planted::planted;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 /// An entry in the Raft group's log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -20,9 +20,9 @@ pub(crate) enum Entry<'a> {
     /// Expires the reservations that are due.
     Expire,
     /// Creates the encoded accounts, without a session.
-    CreateAccounts(&'a [u8]),
+    CreateAccounts(#[serde(serialize_with = "as_bytes")] &'a [u8]),
     /// Creates the encoded transfers, without a session.
-    CreateTransfers(&'a [u8]),
+    CreateTransfers(#[serde(serialize_with = "as_bytes")] &'a [u8]),
     /// Sets an account's encoded limits. Ignored by nodes before data version 4.
     Limit(&'a [u8]),
 }
@@ -45,7 +45,13 @@ pub(crate) struct Request<'a> {
     /// The operation code.
     pub operation: u8,
     /// The operation's argument, as the client sent it.
+    #[serde(serialize_with = "as_bytes")]
     pub body: &'a [u8],
+}
+
+/// Copies a batch at once. The encoding is that of a sequence, which serde would write byte by byte.
+fn as_bytes<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_bytes(bytes)
 }
 
 /// The response to a request.
