@@ -34,7 +34,7 @@ TOTALS = "select count(*), sum(o_totalprice), min(o_orderdate), max(o_comment) f
 for change, written in [
     ("select 1", 15000),
     ("insert into orders select * from orders limit 10", 10),
-    ("delete from orders where o_orderkey > 40", None),
+    ("delete from orders where o_orderkey > 40", 15),
     ("alter table orders add column seen timestamp default '2026-01-02 03:04:05'", None),
 ]:
     db.execute(change)
