@@ -250,16 +250,14 @@ fn installers(home: &Path, client: &Client) -> Vec<Command> {
         with,
         ..
     } = *client;
-    let mut pip = Command::new(home.join("bin/python3"));
-    pip.args(["-m", "pip", "install", "--disable-pip-version-check"]);
-    // Skip precompilation: Python compiles the few modules that a test imports on demand.
-    pip.args(["--no-compile", "--retries", "1", "--timeout", "20"]);
     match client.source {
         Source::PythonProgram | Source::PythonLibrary => {
             let mut venv = Command::new("python3");
-            venv.args(["-m", "venv"]).arg(home);
-            pip.arg(format!("{package}=={version}")).args(with);
-            vec![venv, pip]
+            venv.args(["-m", "venv", "--without-pip"]).arg(home);
+            let pinned = format!("{package}=={version}");
+            let mut commands = vec![venv];
+            commands.extend(pip_install(home, &[&[&*pinned], with].concat()));
+            commands
         }
         Source::NodeLibrary => {
             let mut npm = Command::new("npm");
@@ -281,13 +279,35 @@ fn installers(home: &Path, client: &Client) -> Vec<Command> {
                 .args(from_conda);
 
             let from_pypi = Vec::from_iter(with.iter().filter_map(|it| it.strip_prefix("pip:")));
-            if from_pypi.is_empty() {
-                return vec![micromamba];
+            let mut commands = vec![micromamba];
+            if !from_pypi.is_empty() {
+                commands.extend(pip_install(home, &from_pypi));
             }
-            pip.args(from_pypi);
-            vec![micromamba, pip]
+            commands
         }
     }
+}
+
+/// Returns the commands that install `packages` for the Python in `home`. All environments share one pip, which takes
+/// longer to install than most clients.
+fn pip_install(home: &Path, packages: &[&str]) -> Vec<Command> {
+    let shared = home.with_file_name("pip");
+    let program = shared.join("bin/pip");
+    let mut commands = Vec::new();
+    if !program.exists() {
+        let mut venv = Command::new("python3");
+        venv.args(["-m", "venv", "--clear"]).arg(shared);
+        commands.push(venv);
+    }
+
+    let mut pip = Command::new(program);
+    pip.arg("--python").arg(home.join("bin/python3"));
+    pip.args(["install", "--disable-pip-version-check"]);
+    // Skip precompilation: Python compiles the few modules that a test imports on demand.
+    pip.args(["--no-compile", "--retries", "1", "--timeout", "20"]);
+    pip.args(packages);
+    commands.push(pip);
+    commands
 }
 
 #[cfg(test)]

@@ -54,7 +54,7 @@ pub struct Arguments {
 /// The third-party programs that tests start.
 #[derive(Default)]
 struct Prerequisites {
-    /// The environment variables that locate clients.
+    /// The environment variables that locate and configure clients.
     variables: Vec<(&'static str, OsString)>,
     /// Instructions for installing the missing ones.
     hints: Vec<String>,
@@ -75,6 +75,13 @@ fn install(root: &Path, arguments: &Arguments) -> Result<Prerequisites, XtaskErr
             packages.join(" ")
         ));
     }
+
+    // Clients are installed without bytecode. Without this cache, each test would compile every module that it imports.
+    let bytecode = cargo::target_directory(root).join("clients/pycache");
+    found.variables.extend([
+        ("PYTHONPYCACHEPREFIX", bytecode.into()),
+        ("PYTHONDONTWRITEBYTECODE", "".into()),
+    ]);
 
     let mut unavailable = 0;
     for client in CLIENTS.into_iter().chain(clients::declared(root)?) {

@@ -27,7 +27,7 @@ fn run(cases: &str, nodes: &[Engine], data: Option<PathBuf>) {
     };
     let output = Command::new(PathBuf::from(home).join("bin/python3"))
         .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests"))
-        .args(["-B", "-m", "unittest", cases])
+        .args(["-m", "unittest", cases])
         .env(
             "NODES",
             nodes.iter().map(describe).collect::<Vec<_>>().join("\n"),

@@ -38,7 +38,7 @@ fn python(name: &str, settings: &[&str], data: Option<PathBuf>) {
     };
     let mut python = Command::new(home.join("bin/python3"));
     python
-        .args(["-B", &script(name)])
+        .arg(script(name))
         .args([node.engine.port, node.postgres, node.clickhouse].map(|port| port.to_string()));
     python.env("NODE_PROCESS", node.engine.process().to_string());
     output(python.args(std::env::var_os(ENGINE)).args(data));

@@ -140,10 +140,7 @@ fn damaged_examples_break_the_same_rules_as_under_saxon() {
     let folder = tempfile::tempdir().unwrap();
     let sample = env::var("HOLDFAST_DAMAGE").unwrap_or("16931 300".to_owned());
     let output = Command::new(Path::new(&python).join("bin/python3"))
-        .args([
-            "-B",
-            concat!(env!("CARGO_MANIFEST_DIR"), "/tests/damage.py"),
-        ])
+        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/damage.py"))
         .args([&data, folder.path()])
         .args(sample.split(' '))
         .output()
