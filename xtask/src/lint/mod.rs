@@ -129,12 +129,6 @@ struct Report {
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
-    let spinner = output.spinner("layers, source and conventions");
-    let findings = findings(root)?;
-    spinner.finish_and_clear();
-    if output == Output::Text {
-        findings.iter().for_each(|finding| println!("{finding}"));
-    }
     let mut checks = Vec::new();
     let cargo_checks = match (arguments.quick, arguments.build) {
         (true, _) => vec![FORMAT],
@@ -159,10 +153,19 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         }
     }
 
+    // Most of these checks use one processor, so the built-in ones run beside them.
     let mut results = Vec::new();
-    for (name, mut command) in checks {
-        output.note(&format!("running {name}"));
-        results.push((name, crate::succeeds(command.stdout(std::io::stderr()))?));
+    let findings = std::thread::scope(|scope| {
+        output.note("checking layers, source and conventions");
+        let built_in = scope.spawn(|| findings(root));
+        for (name, mut command) in checks {
+            output.note(&format!("running {name}"));
+            results.push((name, crate::succeeds(command.stdout(std::io::stderr()))?));
+        }
+        built_in.join().expect("the built-in checks do not panic")
+    })?;
+    if output == Output::Text {
+        findings.iter().for_each(|finding| println!("{finding}"));
     }
     let report = Report {
         passed: findings.is_empty()
