@@ -4,6 +4,12 @@ use crate::{Output, Verdict, XtaskError, cargo, stdout_of, succeeds};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The release only has to work, and compiles much faster without optimisation.
+const UNOPTIMISED: [&str; 2] = [
+    "--config=profile.dev.opt-level=0",
+    "--config=profile.dev.package.\"*\".opt-level=0",
+];
+
 /// Upgrade three nodes from an earlier release under writes, and report removed or changed public Rust items
 ///
 /// The release is built once, in holdfast/releases under $XDG_CACHE_HOME or ~/.cache. Needs git history and python3.
@@ -31,13 +37,14 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         .env("CARGO_TARGET_DIR", &release_target)
         .env("CARGO_INCREMENTAL", "0");
     build.args(["build", "--locked", "--workspace", "--bin=engine"]);
+    build.args(UNOPTIMISED);
     build.args(["--exclude=xtask", "--exclude=holdfast-reports"]);
     let old_engine = &cargo::built(&mut build, &["engine"], Output::Text)?["engine"];
     let new_engine = cargo::build_one(root, "engine", Output::Text)?;
     let upgrades = script("upgrade.py", old_engine, &new_engine)?;
 
-    let old_api = document(&release, &release_target)?;
-    let new_api = document(root, &cargo::target_directory(root))?;
+    let old_api = document(&release, &release_target, &UNOPTIMISED)?;
+    let new_api = document(root, &cargo::target_directory(root), &[])?;
     let is_compatible = script("public_api.py", old_api.path(), new_api.path())?;
 
     let word = |passed| if passed { "PASSED" } else { "FAILED" };
@@ -93,7 +100,11 @@ fn check_out(root: &Path, revision: &str) -> Result<PathBuf, XtaskError> {
 }
 
 /// Returns a directory with rustdoc's JSON for each library of a workspace, except for xtask's own.
-fn document(workspace: &Path, target: &Path) -> Result<tempfile::TempDir, XtaskError> {
+fn document(
+    workspace: &Path,
+    target: &Path,
+    options: &[&str],
+) -> Result<tempfile::TempDir, XtaskError> {
     let packages = cargo::members(workspace)?;
     let targets = packages.iter().flat_map(|package| &package.targets);
     let libraries: Vec<&str> = targets
@@ -103,6 +114,7 @@ fn document(workspace: &Path, target: &Path) -> Result<tempfile::TempDir, XtaskE
 
     let mut doc = cargo::command(workspace);
     doc.args(["doc", "--locked", "--workspace", "--lib", "--no-deps"])
+        .args(options)
         .env("CARGO_TARGET_DIR", target);
     doc.env(
         "RUSTDOC",
