@@ -4,7 +4,7 @@ use crate::{
     clocks, cluster, crawler, documents, etcd, events::EventMenu, flags, invoices, ledger, models,
 };
 use futures_util::future::LocalBoxFuture;
-use holdfast_node::{TestHooks, config::NodeConfig};
+use holdfast_node::{TestHooks, config::EngineConfig};
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
@@ -22,7 +22,7 @@ pub struct Workload {
     /// The scenario's name.
     pub name: &'static str,
     /// Sets what the workload needs in the configuration of a node, given its number.
-    pub configure: fn(u32, &mut NodeConfig),
+    pub configure: fn(u32, &mut EngineConfig),
     /// Runs the clients, and returns the number of their requests.
     pub run: fn(World) -> LocalBoxFuture<'static, u64>,
     /// The time that it may need after the last fault.
@@ -32,7 +32,7 @@ pub struct Workload {
 const fn workload(
     name: &'static str,
     recovery_seconds: u64,
-    configure: fn(u32, &mut NodeConfig),
+    configure: fn(u32, &mut EngineConfig),
     run: fn(World) -> LocalBoxFuture<'static, u64>,
 ) -> Workload {
     Workload {
@@ -87,8 +87,8 @@ pub const WORKLOADS: &[Workload] = &[
 ];
 
 /// Starts a node with each configuration.
-pub fn start(world: &World, configs: Vec<NodeConfig>) {
-    let configure = move |node: u32, config: &mut NodeConfig, hooks: &mut TestHooks| {
+pub fn start(world: &World, configs: Vec<EngineConfig>) {
+    let configure = move |node: u32, config: &mut EngineConfig, hooks: &mut TestHooks| {
         config.clone_from(&configs[node as usize]);
         *hooks = TestHooks {
             observer: hooks.observer.take(),

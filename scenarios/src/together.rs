@@ -18,7 +18,7 @@ use futures_util::{
 };
 use holdfast_demo::{Fault, Shop, serve_site};
 use holdfast_host::Host;
-use holdfast_node::config::NodeConfig;
+use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
     draw::{Domain, Draws},
@@ -113,7 +113,7 @@ fn plan(seed: u64) -> FaultPlan {
 }
 
 /// Enables all services, with the settings that the workloads need. Raft uses its production timing.
-fn configure(seed: u64, node: u32, config: &mut NodeConfig) {
+fn configure(seed: u64, node: u32, config: &mut EngineConfig) {
     let mut draws = Draws::new(seed, Domain::Workload, SETTINGS + (u64::from(node) << 8));
     for adapt in [
         ledger::full::adapt,
@@ -126,7 +126,7 @@ fn configure(seed: u64, node: u32, config: &mut NodeConfig) {
         adapt(node, config);
     }
     etcd::adapt(config, &mut draws);
-    let usual = NodeConfig::default();
+    let usual = EngineConfig::default();
     (config.raft, config.limits) = (usual.raft, usual.limits);
     config.raft.snapshot_entries = draws.magnitude(300, 3_000);
     config.raft.keep_entries = draws.magnitude(10, 300);

@@ -7,6 +7,7 @@ and type aliases, so moving or renaming an item is compatible as long as its old
 
 Not compared: lifetime parameters, values of constants and discriminants, macro rules, auto traits of opaque return
 types, and items that have no importable path. Hidden items count, because renamed items keep hidden aliases.
+rustdoc lists no auto traits for a hidden type, so do not hide a released one.
 
 Exit code: 0 if compatible, 1 if not, 2 for unusable input.
 """

@@ -13,12 +13,12 @@ mod tls;
 pub use backup::BackupSection;
 pub use explain::explain;
 pub use holdfast_objects::S3Section;
-pub use http::HttpSection;
+pub use http::HttpConfig;
 pub use peer_tls::PeerTlsSection;
 pub use quotas::QuotasSection;
 pub use scrub::ScrubSection;
 pub use telemetry::TelemetrySection;
-pub use tls::TlsSection;
+pub use tls::TlsConfig;
 
 use fnv::FnvHasher;
 use holdfast_api::{AllowedHosts, HttpLimits, launch::NodeSettings, units};
@@ -41,10 +41,10 @@ pub struct Config {
     pub node: NodeSection,
     pub cluster: ClusterSection,
     pub raft: RaftSection,
-    pub limits: LimitsSection,
+    pub limits: LimitsConfig,
     pub quotas: QuotasSection,
-    pub http: HttpSection,
-    pub tls: TlsSection,
+    pub http: HttpConfig,
+    pub tls: TlsConfig,
     pub peer_tls: PeerTlsSection,
     pub scrub: ScrubSection,
     pub backup: BackupSection,
@@ -265,7 +265,8 @@ impl Default for RaftSection {
 /// `[limits]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct LimitsSection {
+#[non_exhaustive]
+pub struct LimitsConfig {
     /// The memory that the node may use. Defaults to the limit of its cgroup, or else the machine's memory. Default sizes
     /// of caches, buffers and uploads are lowered to fit it, and one request may use up to half.
     #[serde(deserialize_with = "optional_bytes")]
@@ -330,9 +331,9 @@ fn optional_bytes<'de, D: Deserializer<'de>>(de: D) -> Result<Option<u64>, D::Er
     units::bytes(de).map(Some)
 }
 
-impl Default for LimitsSection {
+impl Default for LimitsConfig {
     fn default() -> Self {
-        LimitsSection {
+        LimitsConfig {
             memory_bytes: None,
             request_memory_bytes: None,
             disk_reserve_bytes: None,

@@ -1,7 +1,10 @@
-//! Deprecated aliases for released names, and released methods of [`Node`] and [`Api`] that refer to individual services.
+//! Deprecated aliases for released names, the released functions that take a [`NodeConfig`], and released methods of
+//! [`Node`] and [`Api`] that refer to individual services.
+#![allow(deprecated, missing_docs)]
 
-use crate::{api::Api, node::Node};
+use crate::{NodeError, TestHooks, api::Api, config::NodeConfig, node::Node};
 use holdfast_api::{audit::Audit, grpc::GrpcServices};
+use holdfast_host::{BoxFuture, Host};
 use std::{any::Any, sync::Arc};
 
 #[cfg(feature = "dht")]
@@ -115,5 +118,151 @@ impl Api {
         let Some(service) = service else { return self };
         self.maintenance.register(Arc::new(service.clone()));
         self.with_part(service)
+    }
+}
+
+impl Node {
+    #[doc(hidden)]
+    #[deprecated(note = "use `Node::launch`")]
+    pub fn start(host: Host, config: NodeConfig) -> BoxFuture<'static, Result<Node, NodeError>> {
+        Node::launch(host, config.into())
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `Node::launch_with`")]
+    pub fn start_with(
+        host: Host,
+        config: NodeConfig,
+        hooks: TestHooks,
+    ) -> BoxFuture<'static, Result<Node, NodeError>> {
+        Node::launch_with(host, config.into(), hooks)
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `Node::reconfigure`")]
+    pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
+        Box::pin(async move { self.reconfigure(&config.current()).await })
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `Node::preflight`")]
+    pub fn check<'a>(
+        host: &'a Host,
+        config: &'a NodeConfig,
+    ) -> BoxFuture<'a, Result<Vec<String>, NodeError>> {
+        Box::pin(async move { Node::preflight(host, &config.current()).await })
+    }
+}
+
+#[cfg(feature = "links")]
+impl crate::Embedded {
+    #[doc(hidden)]
+    #[deprecated(note = "use `Embedded::launch`")]
+    pub fn start(host: Host, config: NodeConfig) -> BoxFuture<'static, Result<Self, NodeError>> {
+        Self::launch(host, config.into())
+    }
+}
+
+#[cfg(feature = "crawl")]
+impl crate::LoneCrawler {
+    #[doc(hidden)]
+    #[deprecated(note = "use `LoneCrawler::launch`")]
+    pub fn start(
+        host: Host,
+        config: NodeConfig,
+        archives: holdfast_crawl::Archives,
+    ) -> BoxFuture<'static, Result<Self, NodeError>> {
+        Self::launch(host, config.into(), archives)
+    }
+}
+
+#[doc(hidden)]
+#[deprecated(note = "use `first_group_settings`")]
+pub fn replica_settings(
+    config: &NodeConfig,
+    initial_members: &[u64],
+    hooks: &TestHooks,
+) -> holdfast_replica::Settings {
+    crate::first_group_settings(&config.current(), initial_members, hooks)
+}
+
+#[cfg(feature = "dht")]
+pub(crate) mod discovery {
+    use super::{Host, NodeConfig};
+    use crate::discovery::{DiscoveryError, with_members};
+
+    #[doc(hidden)]
+    #[deprecated(note = "`Node::launch` discovers the members itself")]
+    pub async fn completed(host: &Host, config: NodeConfig) -> Result<NodeConfig, DiscoveryError> {
+        Ok(with_members(host, config.into(), None).await?.into())
+    }
+}
+
+pub(crate) mod joining {
+    use super::{Host, NodeConfig, NodeError};
+    use crate::joining::{Welcome, probe_members};
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `probe_members`")]
+    pub async fn knock(host: &Host, config: &NodeConfig) -> Result<Welcome, NodeError> {
+        probe_members(host, &config.current()).await
+    }
+}
+
+pub(crate) mod etcd_members {
+    use super::{Host, NodeConfig};
+    use crate::{
+        etcd_flags::{Flags, members},
+        joining::Remembered,
+    };
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `configure_first_start`")]
+    pub fn begin(flags: &Flags, config: &mut NodeConfig) -> Result<(), String> {
+        config.update(|config| members::configure_first_start(flags, config))
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `configure_restart`")]
+    pub fn resume(
+        flags: &Flags,
+        config: &mut NodeConfig,
+        remembered: Remembered,
+    ) -> Result<(), String> {
+        config.update(|config| members::configure_restart(flags, config, remembered))
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `wait_for_cluster`")]
+    pub async fn find_cluster(host: &Host, config: &NodeConfig) -> Result<(), String> {
+        members::wait_for_cluster(host, &config.current()).await
+    }
+}
+
+pub(crate) mod etcd_settings {
+    use super::NodeConfig;
+    use crate::{
+        config::Setting,
+        etcd_flags::{EtcdSettings, Flags},
+    };
+
+    #[deprecated(note = "use `EtcdSettings`")]
+    #[derive(Debug)]
+    pub struct Settings {
+        pub config: NodeConfig,
+        pub warnings: Vec<String>,
+    }
+
+    impl Settings {
+        pub fn of(flags: &Flags, variables: &[Setting]) -> Result<Settings, String> {
+            let EtcdSettings {
+                mut config,
+                warnings,
+            } = EtcdSettings::of(flags, variables)?;
+            // The release accepted etcd's default for `--host-whitelist`.
+            config.http.hosts.retain(|host| host != "*");
+            let config = NodeConfig::of(config)?;
+            Ok(Settings { config, warnings })
+        }
     }
 }

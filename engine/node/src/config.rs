@@ -1,6 +1,7 @@
 //! The configuration of a node. Command-line flags override environment variables, which override the TOML file.
 
 mod auth;
+mod compat;
 mod fit;
 mod jwt;
 mod reload;
@@ -12,12 +13,13 @@ mod tests;
 
 pub use crate::http::units::{format_duration, parse_bytes, parse_duration};
 pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, parse_grant};
+pub use compat::*;
 #[doc(hidden)]
 pub use holdfast_cluster::config::explain;
 pub use holdfast_cluster::config::{
-    BackupSection, ClusterSection, ConfigError, HttpSection, LimitsSection, NodeSection,
+    BackupSection, ClusterSection, ConfigError, HttpConfig, LimitsConfig, NodeSection,
     PeerTlsSection, QuotasSection, RaftSection, S3Section, ScrubSection, TelemetrySection,
-    TlsSection,
+    TlsConfig,
 };
 pub use jwt::JwtSection;
 pub use services::*;
@@ -27,9 +29,9 @@ use holdfast_cluster::config::Config;
 use holdfast_objects::is_url;
 use std::{collections::BTreeMap, path::Path};
 
-impl NodeConfig {
+impl EngineConfig {
     /// Parses the text of a configuration file. `file` is used in error messages.
-    pub fn parse(text: &str, file: &Path) -> Result<NodeConfig, ConfigError> {
+    pub fn parse(text: &str, file: &Path) -> Result<EngineConfig, ConfigError> {
         toml::from_str(text).map_err(|error| explain(text, file, &error))
     }
 

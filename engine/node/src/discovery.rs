@@ -1,12 +1,13 @@
 //! Discovers the members of a cluster through the DHT; see [`holdfast_discovery`].
 
+pub use crate::compat::discovery::*;
 pub use holdfast_discovery::{
     Addresses, ClusterKey, ClusterSecret, DiscoveryError, DiscoveryHandle, DiscoveryState,
     ItemName, LookError, MAX_MEMBERS, MalformedClusterKey, Roster, RosterError, RoundError,
     SignError, SignedRoster, Unusable, api, is_address, seed_digits,
 };
 
-use crate::config::NodeConfig;
+use crate::config::EngineConfig;
 use holdfast_cluster::Mutant;
 use holdfast_discovery::find_members;
 use holdfast_host::Host;
@@ -16,16 +17,11 @@ use holdfast_host::Host;
 ///
 /// # Errors
 /// If nothing usable was found within `discovery.timeout`. Nothing is written in that case.
-pub async fn completed(host: &Host, config: NodeConfig) -> Result<NodeConfig, DiscoveryError> {
-    completed_with_mutant(host, config, None).await
-}
-
-/// Like `completed`, with a planted bug.
-pub(crate) async fn completed_with_mutant(
+pub(crate) async fn with_members(
     host: &Host,
-    mut config: NodeConfig,
+    mut config: EngineConfig,
     mutant: Option<Mutant>,
-) -> Result<NodeConfig, DiscoveryError> {
+) -> Result<EngineConfig, DiscoveryError> {
     let found = find_members(host, &config.discovery_config(), mutant).await?;
     if let Some(peers) = found {
         config.cluster.peers = peers;

@@ -1,8 +1,10 @@
 //! Checks that a launcher needs before it starts a node: whose data a directory holds, and whether the cluster to join
 //! is reachable.
 
+pub use crate::compat::joining::*;
+
 use crate::{
-    config::{ClusterSection, NodeConfig},
+    config::{ClusterSection, EngineConfig},
     error::NodeError,
 };
 use holdfast_cluster::{
@@ -46,7 +48,7 @@ impl Remembered {
     }
 }
 
-/// The result of a [`knock`].
+/// The result of [`probe_members`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Welcome {
     /// A member of the configured cluster responded.
@@ -61,7 +63,7 @@ pub enum Welcome {
 ///
 /// # Errors
 /// If the certificates or keys cannot be used.
-pub async fn knock(host: &Host, config: &NodeConfig) -> Result<Welcome, NodeError> {
+pub async fn probe_members(host: &Host, config: &EngineConfig) -> Result<Welcome, NodeError> {
     let host = Credentials::load(host, &config.base(), None)
         .await?
         .among_peers();

@@ -110,6 +110,6 @@ pub use holdfast_host::race;
 pub use holdfast_ledger_service::LedgerTestHooks;
 pub use node::Node;
 pub use services::{CATALOG, OFFERED};
-pub use setup::replica_settings;
+pub use setup::first_group_settings;
 pub use supervision::supervised;
 pub use test_hooks::TestHooks;

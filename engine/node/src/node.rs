@@ -1,7 +1,7 @@
 mod listeners;
 mod start;
 
-use crate::{config::NodeConfig, error::NodeError, test_hooks::TestHooks};
+use crate::{config::EngineConfig, error::NodeError, test_hooks::TestHooks};
 use holdfast_api::budget::Capacity;
 use holdfast_cluster::{
     bootstrap, budgets,
@@ -36,8 +36,8 @@ impl Node {
     /// Locks the data directory, recovers its state, joins the cluster and serves clients. Serving starts before there
     /// is a leader; `/readyz` reports whether there is one. A node configured with `[discovery]` instead of a member
     /// list first discovers the members, and acquires no resources until then.
-    pub fn start(host: Host, config: NodeConfig) -> BoxFuture<'static, Result<Node, NodeError>> {
-        Node::start_with(host, config, TestHooks::default())
+    pub fn launch(host: Host, config: EngineConfig) -> BoxFuture<'static, Result<Node, NodeError>> {
+        Node::launch_with(host, config, TestHooks::default())
     }
 
     /// Returns this node's replica of the store.
@@ -50,10 +50,10 @@ impl Node {
         &self.parts.tables
     }
 
-    /// Like `start`, with test hooks for a simulator.
-    pub fn start_with(
+    /// Like `launch`, with test hooks for a simulator.
+    pub fn launch_with(
         host: Host,
-        config: NodeConfig,
+        config: EngineConfig,
         hooks: TestHooks,
     ) -> BoxFuture<'static, Result<Node, NodeError>> {
         Box::pin(Node::start_here(host, config, hooks))
@@ -61,7 +61,7 @@ impl Node {
 
     async fn start_here(
         host: Host,
-        config: NodeConfig,
+        config: EngineConfig,
         hooks: TestHooks,
     ) -> Result<Node, NodeError> {
         config.validate()?;
@@ -74,7 +74,7 @@ impl Node {
         let among_peers = credentials.among_peers();
         let configured_members: Vec<u64> = config.cluster.peers.keys().copied().collect();
         #[cfg(feature = "dht")]
-        let mut config = crate::discovery::completed_with_mutant(&host, config, hooks.node_mutant)
+        let mut config = crate::discovery::with_members(&host, config, hooks.node_mutant)
             .await
             .map_err(Box::new)?;
         if config.cluster.peers.is_empty() && !config.discovers_members() {
@@ -99,7 +99,7 @@ impl Node {
 
     async fn open(
         host: Host,
-        config: &NodeConfig,
+        config: &EngineConfig,
         capacity: Capacity,
         (configured_members, credentials, hooks): (Vec<u64>, Credentials, TestHooks),
     ) -> Result<Node, NodeError> {
@@ -173,7 +173,7 @@ impl Node {
 
     /// Applies the reloadable parts of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
     /// read again.
-    pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
+    pub fn reconfigure<'a>(&'a self, config: &'a EngineConfig) -> BoxFuture<'a, ()> {
         self.parts.api.maintenance.keeper.set_bounds(config.kv);
         self.parts
             .api
@@ -195,10 +195,10 @@ impl Node {
     /// warnings.
     ///
     /// # Errors
-    /// The error that `start` would return.
-    pub fn check<'a>(
+    /// The error that `launch` would return.
+    pub fn preflight<'a>(
         host: &'a Host,
-        config: &'a NodeConfig,
+        config: &'a EngineConfig,
     ) -> BoxFuture<'a, Result<Vec<String>, NodeError>> {
         Box::pin(async move {
             config.validate()?;

@@ -1,4 +1,4 @@
-//! The list of the node's services. [`NodeConfig`](crate::config::NodeConfig) lists their configuration and start order.
+//! The list of the node's services. [`EngineConfig`](crate::config::EngineConfig) lists their configuration and start order.
 
 use crate::http::{Planted, launch::Manifest, records, table::Service};
 use holdfast_cluster::Catalog;

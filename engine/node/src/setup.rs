@@ -1,6 +1,6 @@
 //! Converts the configuration to the settings of the first group and its tables.
 
-use crate::{config::NodeConfig, error::NodeError, test_hooks::TestHooks};
+use crate::{config::EngineConfig, error::NodeError, test_hooks::TestHooks};
 use holdfast_cluster::{folder::DataFolder, replica::MAX_COMMAND_BYTES};
 use holdfast_host::Host;
 use holdfast_raft::{Config, Membership};
@@ -38,7 +38,7 @@ pub(crate) async fn open_tables(
 }
 
 pub(crate) fn replica_config(
-    config: &NodeConfig,
+    config: &EngineConfig,
     data_dir: &DataFolder,
     hooks: &TestHooks,
 ) -> ReplicaConfig {
@@ -49,13 +49,13 @@ pub(crate) fn replica_config(
         directory: data_dir.replica(),
         segment_bytes: config.raft.segment_bytes,
         snapshot_chunk_bytes: hooks.snapshot_chunk_bytes,
-        settings: replica_settings(config, data_dir.members(), hooks),
+        settings: first_group_settings(config, data_dir.members(), hooks),
     }
 }
 
 /// Returns the timeouts and limits of a node's replica, for a cluster with these initial members.
-pub fn replica_settings(
-    config: &NodeConfig,
+pub fn first_group_settings(
+    config: &EngineConfig,
     initial_members: &[u64],
     hooks: &TestHooks,
 ) -> Settings {

@@ -7,7 +7,7 @@ use crate::{
 };
 use holdfast_host::{Disk, tokio_host};
 use holdfast_kv::{Kv, KvCommand, Put, Retention};
-use holdfast_node::{TestHooks, config::NodeConfig};
+use holdfast_node::{TestHooks, config::EngineConfig};
 use holdfast_record::worker::BenchRow;
 use holdfast_replica::{Output, Replica, SNAPSHOT_CHUNK_BYTES, Session, Store, StoreOptions};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
@@ -46,8 +46,8 @@ pub fn rows() -> Result<Vec<BenchRow>> {
 
 /// Runs the workload and returns the peak size of the directory in bytes.
 fn live(disk: &mut dyn Disk, folder: &Path) -> Result<u64> {
-    let config = NodeConfig::default();
-    let settings = holdfast_node::replica_settings(&config, &[1], &TestHooks::default());
+    let config = EngineConfig::default();
+    let settings = holdfast_node::first_group_settings(&config, &[1], &TestHooks::default());
     let options = StoreOptions {
         segment_bytes: config.raft.segment_bytes,
         max_entry_bytes: Replica::<Kv>::max_entry_bytes(&settings) as u32,

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use holdfast_flags::FlagSet;
 use holdfast_host::{Host, tokio_host};
 use holdfast_http::Plain;
-use holdfast_node::{Node, config::NodeConfig};
+use holdfast_node::{Node, config::EngineConfig};
 use holdfast_record::worker::BenchRow;
 use http::Request;
 use http_body_util::Full;
@@ -140,12 +140,12 @@ fn requests() -> Result<Vec<BenchRow>> {
 }
 
 async fn rates(host: &Host, data: PathBuf) -> Result<[f64; 3]> {
-    let mut config = NodeConfig::default();
+    let mut config = EngineConfig::default();
     config.node.data = data;
     config.node.listen.set_port(0);
     config.node.peer_listen.set_port(0);
     config.node.lame_duck = Duration::ZERO;
-    let node = Node::start(host.clone(), config).await?;
+    let node = Node::launch(host.clone(), config).await?;
     let address = node.address();
     let mut connections = Bare::many(host, address, Plain::Http1, REQUESTERS).await?;
     let send = |method: &str, path: &str, body: String| -> Result<Request<Full<Bytes>>> {

@@ -3,7 +3,7 @@
 use crate::measure::{Result, alone, cpu_seconds};
 use holdfast_host::{Host, tokio_host};
 use holdfast_kv::{Kv, KvCommand, Put};
-use holdfast_node::{Node, config::NodeConfig};
+use holdfast_node::{Node, config::EngineConfig};
 use holdfast_record::worker::BenchRow;
 use holdfast_replica::ReplicaHandle;
 use std::{net::TcpListener, path::Path, sync::Arc, time::Duration};
@@ -26,7 +26,7 @@ pub fn groups() -> Result<Vec<BenchRow>> {
 async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
     let mut nodes = Vec::new();
     for config in configs(folder)? {
-        nodes.push(Arc::new(Node::start(host.clone(), config).await?));
+        nodes.push(Arc::new(Node::launch(host.clone(), config).await?));
     }
     nodes[0]
         .replica()
@@ -100,13 +100,13 @@ async fn put(replica: &ReplicaHandle<Kv>) -> Result<()> {
 }
 
 /// Returns the configurations of a three-node cluster on loopback.
-pub(crate) fn configs(folder: &Path) -> Result<Vec<NodeConfig>> {
+pub(crate) fn configs(folder: &Path) -> Result<Vec<EngineConfig>> {
     // Keep all listeners open while choosing, so that the ports differ.
     let listeners = (0..NODES).map(|_| TcpListener::bind("127.0.0.1:0"));
     let listeners = listeners.collect::<std::io::Result<Vec<_>>>()?;
     let mut configs = Vec::new();
     for (id, listener) in (1..).zip(&listeners) {
-        let mut config = NodeConfig::default();
+        let mut config = EngineConfig::default();
         config.node.id = id;
         config.node.data = folder.join(format!("node-{id}"));
         config.node.listen.set_port(0);

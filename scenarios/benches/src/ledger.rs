@@ -117,7 +117,7 @@ async fn durable(host: &Host, folder: &Path, nodes: usize) -> Result<f64> {
         let listener: SocketAddr = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
         config.ledger.listen = Some(listener);
         listeners.push((listener.ip().to_string(), listener.port()));
-        running.push(Node::start(host.clone(), config).await?);
+        running.push(Node::launch(host.clone(), config).await?);
     }
     let client = |id: u64| Client::register(host, listeners.clone(), 0, TIMEOUT, id.into());
     let turned_away = |told| format!("a client was evicted: {told:?}");

@@ -9,7 +9,7 @@ use crate::{
 use bytes::Bytes;
 use holdfast_host::{Host, tokio_host};
 use holdfast_http::Plain;
-use holdfast_node::{Node, config::NodeConfig};
+use holdfast_node::{Node, config::EngineConfig};
 use holdfast_record::worker::BenchRow;
 use http::Request;
 use http_body_util::Full;
@@ -63,12 +63,12 @@ pub fn rows() -> Result<Vec<BenchRow>> {
 }
 
 async fn rates(host: &Host, data: std::path::PathBuf) -> Result<[f64; 5]> {
-    let mut config = NodeConfig::default();
+    let mut config = EngineConfig::default();
     config.node.data = data;
     config.node.listen.set_port(0);
     config.node.peer_listen.set_port(0);
     config.node.lame_duck = Duration::ZERO;
-    let node = Node::start(host.clone(), config).await?;
+    let node = Node::launch(host.clone(), config).await?;
     let mut ways = Vec::new();
     for (plain, is_bare) in [
         (Plain::Http1, false),

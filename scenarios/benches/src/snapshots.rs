@@ -6,7 +6,7 @@ use crate::{
 };
 use holdfast_host::{Host, tokio_host};
 use holdfast_kv::{Kv, KvCommand, Put};
-use holdfast_node::{Node, config::NodeConfig};
+use holdfast_node::{Node, config::EngineConfig};
 use holdfast_record::worker::BenchRow;
 use holdfast_replica::ReplicaHandle;
 use rusqlite::{Connection, OpenFlags};
@@ -67,7 +67,7 @@ async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
 
     let busy = Load::start(nodes[0].replica());
     let began = Instant::now();
-    let member = Node::start(host.clone(), new.clone()).await?;
+    let member = Node::launch(host.clone(), new.clone()).await?;
     let tables = new.node.data.join("tables.db");
     while std::fs::metadata(&tables).map_or(0, |file| file.len()) < BYTES {
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -110,10 +110,10 @@ async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
     ])
 }
 
-async fn start(host: &Host, configs: &[NodeConfig]) -> Result<Vec<Node>> {
+async fn start(host: &Host, configs: &[EngineConfig]) -> Result<Vec<Node>> {
     let mut nodes = Vec::new();
     for config in configs {
-        nodes.push(Node::start(host.clone(), config.clone()).await?);
+        nodes.push(Node::launch(host.clone(), config.clone()).await?);
     }
     while put(nodes[0].replica(), 0).await.is_err() {
         tokio::time::sleep(Duration::from_millis(50)).await;

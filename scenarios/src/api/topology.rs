@@ -6,7 +6,7 @@ use holdfast_demo::serve_site;
 use holdfast_host::{Host, Stream, write_durably};
 use holdfast_invoices::{Secret, render::Format};
 use holdfast_node::{
-    config::{AuthKey, AuthMode, NodeConfig},
+    config::{AuthKey, AuthMode, EngineConfig},
     http::{ApiKey, Planted},
 };
 use holdfast_sim::{disk::SimDisk, draw::Draws, full::World};
@@ -53,7 +53,7 @@ pub(super) fn start(world: &World, catalog: &Catalog, draws: &mut Draws) -> Vec<
     api_keys
 }
 
-fn require_keys(keys: &[ApiKey], config: &mut NodeConfig) {
+fn require_keys(keys: &[ApiKey], config: &mut EngineConfig) {
     for key in keys {
         config.auth.mode = AuthMode::Keys;
         config.auth.keys.push(AuthKey {
@@ -67,7 +67,7 @@ fn require_keys(keys: &[ApiKey], config: &mut NodeConfig) {
 }
 
 /// Enables a service, unless it is always on.
-fn enable(service: &str, node: u32, config: &mut NodeConfig) {
+fn enable(service: &str, node: u32, config: &mut EngineConfig) {
     let nodes = config.cluster.peers.len() as u32;
     let others = |port: u16| {
         let others = (0..nodes).filter(|other| *other != node);

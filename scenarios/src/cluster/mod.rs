@@ -18,7 +18,7 @@ use crate::raft_kv::settings::Chosen;
 use holdfast_kv::Kv;
 use holdfast_node::{
     Node, TestHooks,
-    config::NodeConfig,
+    config::EngineConfig,
     http::{ApiKey, Planted},
 };
 use holdfast_replica::ReplicaHandle;
@@ -62,7 +62,7 @@ pub fn endpoints(nodes: u32) -> Vec<String> {
 }
 
 /// Disables search and the column store, so that a seed gives the same run in builds with and without them.
-pub(crate) fn disable_heavy_services(_config: &mut NodeConfig) {
+pub(crate) fn disable_heavy_services(_config: &mut EngineConfig) {
     #[cfg(feature = "search")]
     {
         _config.search.enabled = false;
@@ -74,7 +74,7 @@ pub(crate) fn disable_heavy_services(_config: &mut NodeConfig) {
 }
 
 /// Sets a node's id, directory and addresses, and its peers in a cluster of `members`.
-pub fn place(config: &mut NodeConfig, node: u32, members: u32) {
+pub fn place(config: &mut EngineConfig, node: u32, members: u32) {
     config.node.id = u64::from(node) + 1;
     config.node.data = DATA_DIR.into();
     config.node.listen = SocketAddr::new(World::ip(node), CLIENT_PORT);
@@ -86,8 +86,8 @@ pub fn place(config: &mut NodeConfig, node: u32, members: u32) {
 }
 
 /// Returns the configuration for one of `nodes` nodes, with the replica settings from `chosen`.
-pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
-    let mut config = NodeConfig::default();
+pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> EngineConfig {
+    let mut config = EngineConfig::default();
     place(&mut config, node, nodes);
     // A repair would hide a bug that corrupts data.
     config.scrub.repair = false;
@@ -152,9 +152,9 @@ pub(crate) fn spare_clients(plan: &mut FaultPlan) {
 pub(crate) fn start(
     world: &World,
     planted: Planted,
-    adapt: impl Fn(u32, &mut NodeConfig) + Send + Sync + 'static,
+    adapt: impl Fn(u32, &mut EngineConfig) + Send + Sync + 'static,
 ) {
-    let configure = move |node, config: &mut NodeConfig, hooks: &mut TestHooks| {
+    let configure = move |node, config: &mut EngineConfig, hooks: &mut TestHooks| {
         hooks.planted = planted.clone();
         adapt(node, config);
     };

@@ -6,7 +6,7 @@ use futures_util::future::{BoxFuture, pending};
 use holdfast_host::Host;
 use holdfast_node::{
     Node, NodeError, TestHooks,
-    config::{AuthKey, AuthMode, NodeConfig},
+    config::{AuthKey, AuthMode, EngineConfig},
     race::{First, first},
 };
 use holdfast_sim::{
@@ -30,7 +30,7 @@ const TRANSFERS: u64 = u64::MAX - 16;
 /// The parts of a node's process that differ between scenarios.
 pub(crate) trait Process: Send + Sync + 'static {
     /// Adjusts the configuration and hooks before each start.
-    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut TestHooks);
+    fn configure(&self, node: u32, config: &mut EngineConfig, hooks: &mut TestHooks);
 
     /// Runs before each start. If it returns `None`, the process exits.
     fn prepare<'a>(&'a self, _host: &'a Host) -> BoxFuture<'a, Option<()>> {
@@ -58,8 +58,8 @@ pub(crate) trait Process: Send + Sync + 'static {
     }
 }
 
-impl<F: Fn(u32, &mut NodeConfig, &mut TestHooks) + Send + Sync + 'static> Process for F {
-    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut TestHooks) {
+impl<F: Fn(u32, &mut EngineConfig, &mut TestHooks) + Send + Sync + 'static> Process for F {
+    fn configure(&self, node: u32, config: &mut EngineConfig, hooks: &mut TestHooks) {
         self(node, config, hooks);
     }
 }
@@ -99,7 +99,7 @@ pub(crate) fn start_processes(world: &World, process: impl Process) {
     }
 }
 
-fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, TestHooks) {
+fn configure(world: &World, node: u32, process: &dyn Process) -> (EngineConfig, TestHooks) {
     let plan = world.plan();
     let mut config = config(node, plan.nodes, &choose(&plan, None));
     let mut hooks = TestHooks {
@@ -151,13 +151,13 @@ async fn run(world: World, host: Host, node: u32, process: Arc<dyn Process>) {
     while process.prepare(&host).await.is_some() {
         let (config, hooks) = configure(&world, node, &*process);
         // The store reports a corrupt file with a panic. Elsewhere, every panic is a violation.
-        let has_store_files = config.kv.memory_bytes < NodeConfig::default().kv.memory_bytes;
+        let has_store_files = config.kv.memory_bytes < EngineConfig::default().kv.memory_bytes;
         let node_host = if has_store_files && config.scrub.repair {
             holdfast_node::supervised(&host)
         } else {
             host.clone()
         };
-        let running = match Node::start_with(node_host, config, hooks).await {
+        let running = match Node::launch_with(node_host, config, hooks).await {
             Ok(running) => running,
             Err(error) if process.expects_start_error(&error) => return,
             Err(error) => return life.cannot_start(&error),

@@ -11,7 +11,7 @@ use holdfast_columns::{
     columnar::Mutant,
 };
 use holdfast_node::{
-    config::NodeConfig,
+    config::EngineConfig,
     http::{
         client::{Call, Effect},
         idempotency::IDEMPOTENCY_KEY_HEADER,
@@ -54,7 +54,7 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Adjusts a node's configuration for this workload.
-pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
+pub(crate) fn adapt(node: u32, config: &mut EngineConfig) {
     // Each node splits its data into files of a different size.
     (config.columns.enabled, config.columns.part_bytes) = (true, 8192 << node);
 }

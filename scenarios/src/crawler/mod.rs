@@ -25,7 +25,7 @@ use crate::{
     record::own_bug, zoo::zoo,
 };
 use holdfast_crawl::Mutant;
-use holdfast_node::config::NodeConfig;
+use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
     draw::{Domain, Draws},
@@ -148,7 +148,7 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Adjusts a node's configuration for this workload.
-pub(crate) fn adapt(_: u32, config: &mut NodeConfig) {
+pub(crate) fn adapt(_: u32, config: &mut EngineConfig) {
     config.crawl.enabled = true;
     config.links.product = robots::PRODUCT.to_owned();
 }

@@ -2,7 +2,7 @@
 
 use holdfast_blobs::{BlobId, FetchSettings, StoreLimits};
 use holdfast_node::{
-    config::NodeConfig,
+    config::EngineConfig,
     discovery::{ClusterSecret, ItemName},
 };
 use holdfast_peers::{LocalNode, Settings};
@@ -202,7 +202,7 @@ pub(super) const CLUSTER_SEED: [u8; 32] = [0x7a; 32];
 /// Returns the name of the cluster's item.
 pub(super) fn item_name() -> ItemName {
     let key = ClusterSecret::from_seed(&CLUSTER_SEED).public();
-    ItemName::new(key, NodeConfig::default().cluster.identity())
+    ItemName::new(key, EngineConfig::default().cluster.identity())
 }
 
 /// Returns a member's blob directory.
@@ -266,9 +266,9 @@ impl Chosen {
     }
 
     /// Returns a member's configuration for the given start.
-    pub(super) fn config(&self, member: u32, start: u32) -> NodeConfig {
+    pub(super) fn config(&self, member: u32, start: u32) -> EngineConfig {
         let kind = self.members[member as usize];
-        let mut config = NodeConfig::default();
+        let mut config = EngineConfig::default();
         crate::cluster::disable_heavy_services(&mut config);
         config.crawl.enabled = false;
         config.node.id = u64::from(member) + 1;

@@ -43,7 +43,7 @@ pub(super) async fn live(
         host.sleep(chosen.late).await;
     }
     let drafts = Taken::by(&stage, node).drafts;
-    let started = match Node::start_with(host.clone(), chosen.config(node, start), hooks).await {
+    let started = match Node::launch_with(host.clone(), chosen.config(node, start), hooks).await {
         Ok(started) => started,
         Err(NodeError::Discovery(error))
             if !kind.is_told && matches!(*error, DiscoveryError::NotFound { .. }) =>

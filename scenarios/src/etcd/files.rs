@@ -7,7 +7,7 @@ use crate::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, record::own_bug, zoo::zoo,
 };
 use holdfast_kv::{EtcdMutant as E, Kv};
-use holdfast_node::{TestHooks, config::NodeConfig};
+use holdfast_node::{TestHooks, config::EngineConfig};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::{Event, Observer, Output, Replica, StateFiles};
 use holdfast_sim::{draw::Draws, full::World};
@@ -111,7 +111,7 @@ impl Scenario for EtcdFiles {
     }
 }
 
-fn configure(config: &mut NodeConfig, draws: &mut Draws) {
+fn configure(config: &mut EngineConfig, draws: &mut Draws) {
     config.kv.memory_bytes = match draws.chance(0.1) {
         true => 0,
         false => draws.magnitude(4 << 10, 64 << 10),

@@ -25,7 +25,7 @@ use crate::{
 use book::Shared;
 use client::Client;
 use holdfast_kv::EtcdMutant as E;
-use holdfast_node::{TestHooks, config::NodeConfig};
+use holdfast_node::{TestHooks, config::EngineConfig};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::Event;
 use holdfast_sim::{
@@ -192,7 +192,7 @@ const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
 #[derive(Clone, Copy)]
 struct Setup {
     mutant: Option<E>,
-    configure: fn(&mut NodeConfig, &mut Draws),
+    configure: fn(&mut EngineConfig, &mut Draws),
     equip: fn(&World, &mut TestHooks),
 }
 
@@ -229,7 +229,7 @@ impl Onlooker for Snapshots {
 }
 
 /// Adjusts a node's configuration for this workload.
-pub(crate) fn adapt(config: &mut NodeConfig, draws: &mut Draws) {
+pub(crate) fn adapt(config: &mut EngineConfig, draws: &mut Draws) {
     config.etcd.stream_bytes = draws.magnitude(64, 8 << 10);
     config.etcd.request_bytes = 2 << 10;
     config.etcd.progress_interval = Duration::from_millis(draws.range(200, 1_000));
@@ -239,7 +239,7 @@ pub(crate) fn adapt(config: &mut NodeConfig, draws: &mut Draws) {
 
 fn start_nodes(world: &World, setup: Setup) {
     let outside = world.clone();
-    let configure = move |node, config: &mut NodeConfig, hooks: &mut TestHooks| {
+    let configure = move |node, config: &mut EngineConfig, hooks: &mut TestHooks| {
         let entity = SETTINGS + 1 + u64::from(node);
         let mut draws = Draws::new(outside.plan().seed, Domain::Workload, entity);
         config.raft.snapshot_entries = draws.magnitude(30, 200);

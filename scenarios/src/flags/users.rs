@@ -1,7 +1,7 @@
 //! The API keys of the clients. Some seeds run without authentication.
 
 use holdfast_node::{
-    config::{AuthKey, AuthMode, NodeConfig},
+    config::{AuthKey, AuthMode, EngineConfig},
     http::ApiKey,
 };
 use holdfast_sim::{
@@ -25,7 +25,7 @@ pub(super) fn has_keys(world: &World) -> bool {
     !world.is_shared_by_workloads() && draws.chance(0.75)
 }
 
-pub(super) fn require_keys(config: &mut NodeConfig) {
+pub(super) fn require_keys(config: &mut EngineConfig) {
     config.auth.mode = AuthMode::Keys;
     for user in User::ALL {
         let scopes: &[&str] = match user {

@@ -15,7 +15,7 @@ use crate::{
 };
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::{KeyRange, Kv, KvCommand, Put, RangeLimits};
-use holdfast_node::{Node, NodeError, TestHooks, config::NodeConfig};
+use holdfast_node::{Node, NodeError, TestHooks, config::EngineConfig};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::{Consistency, Mutant, Outcome as Applied, ReplicaHandle};
 use holdfast_sim::{
@@ -168,7 +168,7 @@ struct WithGroups {
 }
 
 impl Process for WithGroups {
-    fn configure(&self, _node: u32, _config: &mut NodeConfig, hooks: &mut TestHooks) {
+    fn configure(&self, _node: u32, _config: &mut EngineConfig, hooks: &mut TestHooks) {
         hooks.mutant = self.mutant;
     }
 

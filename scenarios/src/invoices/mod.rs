@@ -21,7 +21,7 @@ use crate::{
 };
 use check::Violation;
 use holdfast_invoices::{CheckMutant, Mutant, Secret, render::Format};
-use holdfast_node::config::NodeConfig;
+use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{full::World, plan::FaultPlan};
 use outside::{Outside, provider};
@@ -154,7 +154,7 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Adjusts a node's configuration for this workload.
-pub(crate) fn adapt(_: u32, config: &mut NodeConfig) {
+pub(crate) fn adapt(_: u32, config: &mut EngineConfig) {
     config.ledger.enabled = true;
     let invoices = &mut config.invoices;
     invoices.enabled = true;

@@ -7,7 +7,7 @@ use super::{NAME, banker::Banker, rest::RestClient, session::PORT};
 use crate::{FullLane, Run, cluster, events::EventMenu, record::own_bug};
 use holdfast_ledger_scenario::model::SECOND;
 use holdfast_ledger_service::Mutant;
-use holdfast_node::{LedgerTestHooks, TestHooks, config::NodeConfig};
+use holdfast_node::{LedgerTestHooks, TestHooks, config::EngineConfig};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, Draws},
@@ -71,7 +71,7 @@ async fn simulate(world: World, run: Run) -> u64 {
         // Small parts of the history cause many files and merges.
         part: Some(*settings(world.plan().seed, 0).pick(&[8, 32, 64, 1_000])),
     };
-    let configure = move |node, config: &mut NodeConfig, hooks: &mut TestHooks| {
+    let configure = move |node, config: &mut EngineConfig, hooks: &mut TestHooks| {
         hooks.ledger = ledger;
         adapt(node, config);
     };
@@ -80,7 +80,7 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Adjusts a node's configuration for this workload.
-pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
+pub(crate) fn adapt(node: u32, config: &mut EngineConfig) {
     config.ledger.listen = Some(SocketAddr::new(World::ip(node), PORT));
 }
 

@@ -25,7 +25,7 @@ use crate::{
 };
 use errand::{Chosen, LEFT_OUT, MOST_JOBS};
 use holdfast_host::{BoxFuture, Host};
-use holdfast_node::{Node, NodeError, TestHooks, config::NodeConfig};
+use holdfast_node::{Node, NodeError, TestHooks, config::EngineConfig};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{
     draw::{Domain, Draws},
@@ -244,7 +244,7 @@ struct Checker {
 }
 
 impl Process for Checker {
-    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut TestHooks) {
+    fn configure(&self, node: u32, config: &mut EngineConfig, hooks: &mut TestHooks) {
         // Discard the previous process's in-flight requests.
         self.sites.observed.client_ended(World::ip(node));
         self.stage.process_began(node);

@@ -11,7 +11,7 @@ use crate::{
 };
 use history::{History, Routes};
 use holdfast_models::Mutant;
-use holdfast_node::config::NodeConfig;
+use holdfast_node::config::EngineConfig;
 use holdfast_onnx::Mutant as Evaluator;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::full::World;
@@ -154,7 +154,7 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Adjusts a node's configuration for this workload.
-pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
+pub(crate) fn adapt(node: u32, config: &mut EngineConfig) {
     // Files are stored in about ten parts, between which a node can fail. Nodes load them at different speeds.
     (config.models.enabled, config.models.part_bytes) = (true, 100);
     config.models.load_time = Duration::from_millis([40, 0, 700][node as usize % 3]);

@@ -7,7 +7,7 @@ use holdfast_node::{
     Mutant, Node,
     backup::{Target, restore},
     client::{BackupQuery, Client, ClientConfig, ClientError, Condition},
-    config::NodeConfig,
+    config::EngineConfig,
     wire::Consistency,
 };
 use holdfast_sim::{
@@ -135,7 +135,7 @@ pub(super) async fn judge(
         .collect();
     order.sort_by_key(|(is_calm, drawn, _)| (*is_calm, *drawn));
     for (number, (.., backup)) in order.into_iter().take(RESTORED).enumerate() {
-        let mut config = NodeConfig::default();
+        let mut config = EngineConfig::default();
         config.node.data = format!("/restored-{number}").into();
         config.node.listen = SocketAddr::new(World::ip(machine), CLIENT_PORT + 2 * number as u16);
         config.node.peer_listen =
@@ -187,7 +187,7 @@ async fn restore_through_cuts(
     host: &Host,
     machine: u32,
     backup: &Taken,
-    (config, target): (&NodeConfig, &Target),
+    (config, target): (&EngineConfig, &Target),
     cut: u64,
 ) -> Result<(), String> {
     let attempt = |disk: &mut SimDisk| {
@@ -207,7 +207,7 @@ async fn restore_through_cuts(
         return Ok(());
     }
     world.mark("restore-interrupted");
-    if has("replica") && Node::check(host, config).await.is_ok() {
+    if has("replica") && Node::preflight(host, config).await.is_ok() {
         return Err("a node would start from a partial restore".to_owned());
     }
     world.disk(machine, attempt)
@@ -217,7 +217,7 @@ async fn restore_through_cuts(
 /// contain every write acknowledged before the start of the backup or of any write that it contains.
 async fn check(
     host: &Host,
-    config: NodeConfig,
+    config: EngineConfig,
     backup: &Taken,
     writes: &[Write],
 ) -> Result<(), String> {
@@ -225,7 +225,7 @@ async fn check(
         host,
         ClientConfig::new(vec![config.node.listen.to_string()]),
     );
-    let node = Node::start(host.clone(), config)
+    let node = Node::launch(host.clone(), config)
         .await
         .map_err(|error| error.to_string())?;
     let (mut latest, mut missing) = (backup.called, Vec::new());

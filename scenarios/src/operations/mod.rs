@@ -20,7 +20,7 @@ use holdfast_http::tls::Mutual;
 use holdfast_node::{
     Mutant, Node, NodeError, TestHooks,
     client::{Call, Client, ClientConfig, Condition, Effect},
-    config::NodeConfig,
+    config::EngineConfig,
     http::{PeerNetwork, PlainPeers},
 };
 use holdfast_record::worker::ScenarioInfo;
@@ -191,7 +191,7 @@ struct WithKeyFile {
 }
 
 impl Process for WithKeyFile {
-    fn configure(&self, _node: u32, config: &mut NodeConfig, hooks: &mut TestHooks) {
+    fn configure(&self, _node: u32, config: &mut EngineConfig, hooks: &mut TestHooks) {
         config.kv.history_versions = HISTORY_VERSIONS;
         config.peer_tls.cluster_key = Some("/etc/cluster.key".into());
         hooks.node_mutant = self.mutant;

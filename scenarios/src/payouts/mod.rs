@@ -21,7 +21,7 @@ use crate::{
     record::own_bug, zoo::zoo,
 };
 use api::{Api, LIMITED_USER};
-use holdfast_node::config::{AuthKey, AuthMode, NodeConfig};
+use holdfast_node::config::{AuthKey, AuthMode, EngineConfig};
 use holdfast_payouts::{CheckMutant, Mutant};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{full::World, plan::FaultPlan};
@@ -147,7 +147,7 @@ fn plan(seed: u64) -> FaultPlan {
     plan
 }
 
-fn configure(config: &mut NodeConfig) {
+fn configure(config: &mut EngineConfig) {
     let auth_key = |user| {
         let key = api::key(user);
         let scopes: &[&str] = match user {

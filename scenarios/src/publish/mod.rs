@@ -10,7 +10,7 @@ use crate::{
 };
 use bucket::Bucket;
 use holdfast_columns::{api::ChangeReply, publish::Mutant};
-use holdfast_node::config::NodeConfig;
+use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::full::World;
 use std::{collections::BTreeMap, time::Duration};
@@ -76,7 +76,7 @@ impl Scenario for Publishing {
 
 async fn simulate(world: World, run: Run) -> u64 {
     let keep_local = Duration::from_secs([0, 3, 12][world.plan().seed as usize % 3]);
-    let configure = move |_, config: &mut NodeConfig| {
+    let configure = move |_, config: &mut EngineConfig| {
         config.columns.enabled = true;
         config.s3 = bucket::section();
         config.publish.directory = Some("s3://lake/tables".into());

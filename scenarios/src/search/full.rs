@@ -15,7 +15,7 @@ use crate::{
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Call, Client, ClientConfig, ClientError, Effect},
-    config::NodeConfig,
+    config::EngineConfig,
     http::ProblemKind,
 };
 use holdfast_search::{
@@ -93,7 +93,7 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 /// Adjusts a node's configuration for this workload.
-pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
+pub(crate) fn adapt(node: u32, config: &mut EngineConfig) {
     // Different buffer sizes give each node different segments.
     (config.search.enabled, config.search.buffer_bytes) = (true, 512 << (2 * node));
 }

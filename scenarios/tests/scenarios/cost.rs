@@ -6,7 +6,7 @@ use holdfast_host::Host;
 use holdfast_node::{
     Node,
     client::{Call, Client, ClientConfig, Effect},
-    config::NodeConfig,
+    config::EngineConfig,
 };
 use holdfast_scenarios::custom::{endpoints, name, place};
 use holdfast_sim::{
@@ -45,8 +45,8 @@ fn change(method: Method, target: &str) -> Call {
     Call::new(method, target, Effect::Command)
 }
 
-fn config(node: u32) -> NodeConfig {
-    let mut config = NodeConfig::default();
+fn config(node: u32) -> EngineConfig {
+    let mut config = EngineConfig::default();
     place(&mut config, node, NODES);
     config.ledger.enabled = true;
     #[cfg(feature = "search")]
@@ -125,7 +125,7 @@ fn the_cost_of_a_request_is_known() {
     let ended = run(Settings::new(plan, 1), |world| async move {
         for node in 0..NODES {
             world.machine(&name(node), move |host| async move {
-                let node = Node::start(host, config(node)).await.expect("it starts");
+                let node = Node::launch(host, config(node)).await.expect("it starts");
                 panic!("{}", node.failed().await);
             });
         }

@@ -7,7 +7,7 @@ use holdfast_crdt::{Document, Reader, StateVector, put_buffer};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_node::{
     Node, TestHooks,
-    config::{AuthKey, AuthMode, NodeConfig},
+    config::{AuthKey, AuthMode, EngineConfig},
     http::{
         ApiKey, HostExecutor, HostIo, HostTimer, Scope,
         client::{Call, Client, ClientConfig, Effect},
@@ -62,8 +62,8 @@ const WRITER: u64 = 2;
 const OUTSIDER: u64 = 3;
 const AUTHOR: u64 = 4;
 
-fn config() -> NodeConfig {
-    let mut config = NodeConfig::default();
+fn config() -> EngineConfig {
+    let mut config = EngineConfig::default();
     config.node.data = "/data".into();
     config.node.listen = address();
     config.node.peer_listen = SocketAddr::new(World::ip(0), PORT + 1);
@@ -133,7 +133,7 @@ fn visit<F>(
                 grpc,
                 ..TestHooks::default()
             };
-            let node = Node::start_with(host, config(), hooks).await;
+            let node = Node::launch_with(host, config(), hooks).await;
             let node = node.expect("it starts");
             let why = node.failed().await;
             panic!("{why}");

@@ -6,7 +6,7 @@ use holdfast_host::{
 };
 use holdfast_node::{
     Node, TestHooks,
-    config::{ConfigError, NodeConfig},
+    config::{ConfigError, EngineConfig},
 };
 use holdfast_sim::{
     full::World,
@@ -26,10 +26,10 @@ pub(crate) fn endpoint(node: u32) -> String {
 }
 
 /// Returns the configuration of each node, given the text of a configuration file.
-pub(crate) fn configs(text: &str, nodes: u32) -> Result<Vec<NodeConfig>, ConfigError> {
-    let common = NodeConfig::parse(text, Path::new("config"))?;
-    let default = NodeConfig::default();
-    let identity = |it: &NodeConfig| {
+pub(crate) fn configs(text: &str, nodes: u32) -> Result<Vec<EngineConfig>, ConfigError> {
+    let common = EngineConfig::parse(text, Path::new("config"))?;
+    let default = EngineConfig::default();
+    let identity = |it: &EngineConfig| {
         let node = &it.node;
         (
             node.id,
@@ -63,7 +63,7 @@ pub(crate) fn configs(text: &str, nodes: u32) -> Result<Vec<NodeConfig>, ConfigE
 }
 
 /// Creates a machine for each node.
-pub(crate) fn start(world: &World, configs: Vec<NodeConfig>) {
+pub(crate) fn start(world: &World, configs: Vec<EngineConfig>) {
     for (node, config) in (0..).zip(configs) {
         let outside = world.clone();
         world.machine(&name(node), move |host| {
@@ -78,13 +78,13 @@ struct LeaderTracker;
 impl Onlooker for LeaderTracker {}
 
 /// Runs a node as `engine serve` does.
-async fn serve(world: World, host: Host, node: u32, config: NodeConfig) {
+async fn serve(world: World, host: Host, node: u32, config: EngineConfig) {
     let hooks = TestHooks {
         observer: Some(observer(&world, node, LeaderTracker)),
         ..TestHooks::default()
     };
     let failure = loop {
-        let running = match Node::start_with(host.clone(), config.clone(), hooks.clone()).await {
+        let running = match Node::launch_with(host.clone(), config.clone(), hooks.clone()).await {
             Ok(running) => running,
             Err(error) => break format!("the node cannot start: {error}"),
         };

@@ -13,7 +13,7 @@ use holdfast_hunt::{
     child::{self, Request},
     search::{Detail, Run, RunError, Runner},
 };
-use holdfast_node::config::NodeConfig;
+use holdfast_node::config::EngineConfig;
 use holdfast_record::{Failure, Lane};
 use holdfast_sim::{
     first::first,
@@ -250,7 +250,7 @@ fn seed_range(count: u64) -> Range<u64> {
 }
 
 /// Runs a plan in this process.
-fn simulate(request: &Request, configs: Vec<NodeConfig>, sim: Sim) -> Run {
+fn simulate(request: &Request, configs: Vec<EngineConfig>, sim: Sim) -> Run {
     runtime::record_panics();
     let mut settings = Settings::new(request.plan.base.clone(), MAX_CLIENTS);
     settings.timeline = request.detail == Detail::Timeline;

@@ -3,7 +3,8 @@ use serde::Deserialize;
 /// `[http]`
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct HttpSection {
+#[non_exhaustive]
+pub struct HttpConfig {
     /// The origins whose web pages may call this node, such as `https://app.example.com`. If browsers open the console
     /// by a DNS name, list that origin too. `*` allows all origins and requires `auth.mode = "keys"`.
     pub origins: Vec<String>,
@@ -13,7 +14,7 @@ pub struct HttpSection {
     pub hosts: Vec<String>,
 }
 
-impl HttpSection {
+impl HttpConfig {
     /// Returns the first error, naming its key.
     #[doc(hidden)]
     pub fn validation_error(&self, has_keys: bool) -> Option<String> {

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 /// `[tls]`
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct TlsSection {
+#[non_exhaustive]
+pub struct TlsConfig {
     /// A PEM file with the node's certificate, followed by its intermediate certificates. If this and `key` are set,
     /// clients must connect with TLS. Reloaded when it changes.
     pub cert: Option<PathBuf>,
@@ -15,7 +16,7 @@ pub struct TlsSection {
     pub client_ca: Option<PathBuf>,
 }
 
-impl TlsSection {
+impl TlsConfig {
     /// Whether clients connect with TLS.
     pub fn is_on(&self) -> bool {
         self.cert.is_some()

@@ -2,11 +2,11 @@
 
 use crate::error::NodeError;
 use holdfast_api::launch::{LaunchError, Launcher, Setup, Step};
-use holdfast_models::ModelsSection;
+use holdfast_models::ModelsConfig;
 use holdfast_tensor::Runtime;
 use std::sync::Arc;
 
-pub(crate) struct Runtimes<'a>(pub &'a ModelsSection);
+pub(crate) struct Runtimes<'a>(pub &'a ModelsConfig);
 
 impl Launcher for Runtimes<'_> {
     fn load<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
@@ -16,7 +16,7 @@ impl Launcher for Runtimes<'_> {
 }
 
 #[cfg(feature = "neural")]
-fn runtimes(section: &ModelsSection) -> Result<Vec<Arc<dyn Runtime>>, NodeError> {
+fn runtimes(section: &ModelsConfig) -> Result<Vec<Arc<dyn Runtime>>, NodeError> {
     use holdfast_runtimes::{OnnxRuntime, Rten, TextRuntime};
 
     let mut runtimes: Vec<Arc<dyn Runtime>> = Vec::new();
@@ -32,7 +32,7 @@ fn runtimes(section: &ModelsSection) -> Result<Vec<Arc<dyn Runtime>>, NodeError>
 }
 
 #[cfg(not(feature = "neural"))]
-fn runtimes(section: &ModelsSection) -> Result<Vec<Arc<dyn Runtime>>, NodeError> {
+fn runtimes(section: &ModelsConfig) -> Result<Vec<Arc<dyn Runtime>>, NodeError> {
     match section.onnxruntime {
         Some(_) => Err(NodeError::Models(
             "this program was built without the feature `neural`".to_owned(),

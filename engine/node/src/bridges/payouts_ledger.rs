@@ -8,7 +8,7 @@ use holdfast_api::{
 use holdfast_host::BoxFuture;
 use holdfast_ledger::{CreateResult, Transfer, TransferStatus};
 use holdfast_ledger_service::{
-    Change, LedgerHandle, LedgerSection,
+    Change, LedgerConfig, LedgerHandle,
     api::{
         AccountName, AccountRequest, BalanceRule, GetAccount, Number, Open, OpenRequest,
         account_ids, describe_transfers,
@@ -21,7 +21,7 @@ use std::{collections::BTreeMap, sync::Arc};
 /// The ledger code of this service's accounts and transfers: the UNTDID 1001 code for a payment order.
 const CODE: u16 = 450;
 
-pub(crate) struct PayoutsLedger<'a>(pub &'a PayoutsSection, pub &'a LedgerSection);
+pub(crate) struct PayoutsLedger<'a>(pub &'a PayoutsSection, pub &'a LedgerConfig);
 
 impl Launcher for PayoutsLedger<'_> {
     fn validate(&self, _node: &NodeSettings) -> Option<String> {

@@ -4,24 +4,22 @@ use holdfast_host::BoxFuture;
 use holdfast_links_cli::{LocalChecker, StartChecker};
 use holdfast_node::{
     Embedded,
-    config::{LinksSection, NodeConfig},
+    config::{EngineConfig, LinksSection},
 };
 use holdfast_tables::TablesHandle;
 use std::path::PathBuf;
 
 pub const START_CHECKER: StartChecker = |host, data, links| {
     Box::pin(async move {
-        let node = Embedded::start(host, config(data, links)).await?;
+        let node = Embedded::launch(host, config(data, links)).await?;
         Ok(Box::new(Checker(node)) as Box<dyn LocalChecker>)
     })
 };
 
 /// Configures a single-member cluster on free loopback ports.
-fn config(data: PathBuf, links: LinksSection) -> NodeConfig {
-    let mut config = NodeConfig {
-        links,
-        ..NodeConfig::default()
-    };
+fn config(data: PathBuf, links: LinksSection) -> EngineConfig {
+    let mut config = EngineConfig::default();
+    config.links = links;
     config.node.data = data;
     config.node.listen.set_port(0);
     config.node.peer_listen.set_port(0);
@@ -56,7 +54,7 @@ pub mod crawl {
         // A distinct cluster name prevents a crawl from opening a node's data directory.
         config.cluster.name = "crawl".to_owned();
         Box::pin(async move {
-            let crawler = LoneCrawler::start(host, config, archives).await?;
+            let crawler = LoneCrawler::launch(host, config, archives).await?;
             Ok(Box::new(Crawler(crawler)) as Box<dyn LocalCrawler>)
         })
     };

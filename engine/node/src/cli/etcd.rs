@@ -10,8 +10,8 @@ use holdfast_host::Host;
 use holdfast_kv_cli::records::text_of;
 use holdfast_node::{
     Node,
-    config::NodeConfig,
-    etcd_flags::{Asked, Flags, Settings, help, members, version},
+    config::EngineConfig,
+    etcd_flags::{Asked, EtcdSettings, Flags, help, members, version},
     joining::Remembered,
 };
 use std::{
@@ -170,7 +170,7 @@ fn reject_native_etcd_data(data_dir: &Path) -> Result<(), String> {
     }
 }
 
-async fn remembered(host: &Host, config: &NodeConfig) -> Result<Option<Remembered>, String> {
+async fn remembered(host: &Host, config: &EngineConfig) -> Result<Option<Remembered>, String> {
     let found = Remembered::find(host, &config.node.data).await;
     found.map_err(|error| match error.advice() {
         Some(advice) => format!("{error}. {advice}"),
@@ -179,19 +179,19 @@ async fn remembered(host: &Host, config: &NodeConfig) -> Result<Option<Remembere
 }
 
 impl Launch for Launcher {
-    async fn load(&self, host: &Host) -> Result<NodeConfig, String> {
+    async fn load(&self, host: &Host) -> Result<EngineConfig, String> {
         let flags = &self.flags;
         let variables = crate::cli::process::settings(|warning| self.warn(warning));
-        let Settings {
+        let EtcdSettings {
             mut config,
             warnings,
-        } = Settings::of(flags, &variables)?;
+        } = EtcdSettings::of(flags, &variables)?;
         resolve_paths(&mut config).map_err(|error| error.to_string())?;
         match remembered(host, &config).await? {
-            Some(existing) => members::resume(flags, &mut config, existing)?,
+            Some(existing) => members::configure_restart(flags, &mut config, existing)?,
             None => {
                 reject_native_etcd_data(&config.node.data)?;
-                members::begin(flags, &mut config)?;
+                members::configure_first_start(flags, &mut config)?;
             }
         }
         config.validate().map_err(|error| error.to_string())?;
@@ -199,15 +199,15 @@ impl Launch for Launcher {
         Ok(config)
     }
 
-    async fn prepare(&self, host: &Host, config: &NodeConfig) -> Result<(), String> {
+    async fn prepare(&self, host: &Host, config: &EngineConfig) -> Result<(), String> {
         match self.is_joining && remembered(host, config).await?.is_none() {
-            true => members::find_cluster(host, config).await,
+            true => members::wait_for_cluster(host, config).await,
             false => Ok(()),
         }
     }
 
     /// Logs the lines of etcd 3.3 to 3.5 that wrappers wait for.
-    async fn announce(&self, node: &Node, config: &NodeConfig) {
+    async fn announce(&self, node: &Node, config: &EngineConfig) {
         let addresses = node.addresses();
         // Log this before there is a leader: pifpaf starts the second member only after the first has logged it.
         for address in &addresses {

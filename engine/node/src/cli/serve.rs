@@ -10,7 +10,7 @@ use holdfast_cli::{
     os::{environment, exists, parse_log_filter, without_parents},
 };
 use holdfast_host::{Host, read_file};
-use holdfast_node::config::{ConfigError, NodeConfig, Setting};
+use holdfast_node::config::{ConfigError, EngineConfig, Setting};
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
@@ -100,20 +100,20 @@ fn parse_peer(text: &str) -> Result<(u64, String), String> {
 }
 
 impl Serve {
-    async fn config(&self, host: &Host) -> Result<NodeConfig, ConfigError> {
+    async fn config(&self, host: &Host) -> Result<EngineConfig, ConfigError> {
         let (text, file) = match &self.config {
             Some(file) => (read_config(host, file).await?, file.as_path()),
             None => (String::new(), Path::new("")),
         };
         let settings = [settings(|warning| self.warn(warning)), self.set.clone()].concat();
-        let mut config = NodeConfig::parse_with(&text, file, &settings)?;
+        let mut config = EngineConfig::parse_with(&text, file, &settings)?;
         self.apply_to(&mut config)?;
         config.validate()?;
         resolve_paths(&mut config)?;
         Ok(config)
     }
 
-    fn apply_to(&self, config: &mut NodeConfig) -> Result<(), ConfigError> {
+    fn apply_to(&self, config: &mut EngineConfig) -> Result<(), ConfigError> {
         fn set<T: Clone>(target: &mut T, given: &Option<T>) {
             if let Some(given) = given {
                 target.clone_from(given);
@@ -156,7 +156,7 @@ impl Serve {
 }
 
 impl Launch for Serve {
-    async fn load(&self, host: &Host) -> Result<NodeConfig, String> {
+    async fn load(&self, host: &Host) -> Result<EngineConfig, String> {
         self.config(host).await.map_err(|error| error.to_string())
     }
 
@@ -170,7 +170,7 @@ impl Launch for Serve {
 }
 
 /// Converts the paths in a configuration to a form that the host's disk accepts, and completes `[s3]` from the environment.
-pub fn resolve_paths(config: &mut NodeConfig) -> Result<(), ConfigError> {
+pub fn resolve_paths(config: &mut EngineConfig) -> Result<(), ConfigError> {
     config.node.data = resolved(&config.node.data)?;
     // The variables may be meant for other programs, so they are not validated unless they are used.
     if config.uses_s3() {

@@ -1,12 +1,12 @@
 //! Lowers default sizes on a small machine. The fractions are chosen so that caches and buffers together stay within a
 //! quarter of the memory, and the Raft logs and one merge within the disk reserve.
 
-use super::NodeConfig;
+use super::EngineConfig;
 use holdfast_api::budget::Capacity;
 
-impl NodeConfig {
+impl EngineConfig {
     pub(crate) fn fit(&mut self, capacity: Capacity) {
-        let defaults = NodeConfig::default();
+        let defaults = EngineConfig::default();
         macro_rules! fit {
             ($($($feature:literal =>)? $section:ident.$key:ident: $of_memory:literal, $of_disk:literal;)+) => {$(
                 $(#[cfg(feature = $feature)])?

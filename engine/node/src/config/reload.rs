@@ -1,11 +1,11 @@
 //! The settings that a running node can reload.
 
-use super::{KvSection, NodeConfig};
+use super::{EngineConfig, KvSection};
 
-impl NodeConfig {
-    /// Copies from `newer` the settings that [`Node::reload`](crate::Node::reload) can change: the key-value store's
+impl EngineConfig {
+    /// Copies from `newer` the settings that [`reconfigure`](crate::Node::reconfigure) can change: the key-value store's
     /// limits, except its memory limit, and the files of ports that use TLS.
-    pub fn take_over(&mut self, newer: NodeConfig) {
+    pub fn take_over(&mut self, newer: EngineConfig) {
         self.kv = KvSection {
             memory_bytes: self.kv.memory_bytes,
             ..newer.kv
@@ -25,7 +25,7 @@ impl NodeConfig {
     }
 
     /// Returns the sections in which `newer` has changes that require a restart.
-    pub fn needs_restart(&self, newer: &NodeConfig) -> Vec<&'static str> {
+    pub fn needs_restart(&self, newer: &EngineConfig) -> Vec<&'static str> {
         let mut own = self.clone();
         own.take_over(newer.clone());
         own.differing_sections(newer)

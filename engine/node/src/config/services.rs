@@ -18,11 +18,11 @@ pub use holdfast_gnutella_service::GnutellaSection;
 pub use holdfast_invoices::{InvoicesSection, PdfSection};
 pub use holdfast_kv::{EtcdSection, KvSection};
 #[cfg(feature = "ledger")]
-pub use holdfast_ledger_service::LedgerSection;
+pub use holdfast_ledger_service::LedgerConfig;
 #[cfg(feature = "links")]
 pub use holdfast_links::{LinksSection, SiteSection};
 #[cfg(feature = "models")]
-pub use holdfast_models::ModelsSection;
+pub use holdfast_models::ModelsConfig;
 #[cfg(feature = "payouts")]
 pub use holdfast_payouts::PayoutsSection;
 #[cfg(feature = "dht")]
@@ -38,8 +38,8 @@ use super::{
 use crate::bridges::*;
 use holdfast_api::launch::Launcher;
 use holdfast_cluster::config::{
-    BackupSection, ClusterSection, HttpSection, LimitsSection, NodeSection, PeerTlsSection,
-    QuotasSection, RaftSection, S3Section, ScrubSection, TelemetrySection, TlsSection,
+    BackupSection, ClusterSection, HttpConfig, LimitsConfig, NodeSection, PeerTlsSection,
+    QuotasSection, RaftSection, S3Section, ScrubSection, TelemetrySection, TlsConfig,
 };
 use serde::Deserialize;
 use std::path::PathBuf;
@@ -51,13 +51,14 @@ macro_rules! sections {
         /// A build without a service's Cargo feature rejects that service's section.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
         #[serde(default, deny_unknown_fields)]
-        pub struct NodeConfig {
+        #[non_exhaustive]
+        pub struct EngineConfig {
             $($(#[doc = $doc])+ $(#[cfg(feature = $feature)])? pub $name: $section,)+
         }
 
-        impl NodeConfig {
+        impl EngineConfig {
             /// Returns the names of the sections that differ.
-            pub(super) fn differing_sections(&self, other: &NodeConfig) -> Vec<&'static str> {
+            pub(super) fn differing_sections(&self, other: &EngineConfig) -> Vec<&'static str> {
                 let names = [$(
                     $(#[cfg(feature = $feature)])?
                     { (self.$name != other.$name).then_some(stringify!($name)) }
@@ -76,11 +77,11 @@ sections! {
     /// `[raft]`: timeouts and sizes of replication; the same on all nodes.
     raft: RaftSection,
     /// `[limits]`: limits on client requests.
-    limits: LimitsSection,
+    limits: LimitsConfig,
     /// `[quotas]`: limits on the disk space of services.
     quotas: QuotasSection,
     /// `[http]`: cross-origin requests and host names.
-    http: HttpSection,
+    http: HttpConfig,
     /// `[auth]`: client authentication.
     auth: AuthSection,
     /// `[jwt]`: JSON Web Tokens.
@@ -112,7 +113,7 @@ sections! {
     /// `[documents]`: automatic versions, the webhook and the search index of documents.
     "documents" => documents: DocumentsSection,
     /// `[ledger]`: the double-entry ledger.
-    "ledger" => ledger: LedgerSection,
+    "ledger" => ledger: LedgerConfig,
     /// `[invoices]`: the mail server and the payment provider.
     "invoices" => invoices: InvoicesSection,
     /// `[pdf]`: fonts for invoices.
@@ -122,7 +123,7 @@ sections! {
     /// `[experiments]`: guardrail checks, and the size of uploads.
     "experiments" => experiments: ExperimentsSection,
     /// `[models]`: model serving.
-    "models" => models: ModelsSection,
+    "models" => models: ModelsConfig,
     /// `[search]`: full-text search.
     "search" => search: SearchSection,
     /// `[elasticsearch]`: a port for Elasticsearch clients.
@@ -136,12 +137,12 @@ sections! {
     /// `[chromium]`: the browser with which the crawler renders pages.
     "crawl" => chromium: ChromiumSection,
     /// `[tls]`: TLS for clients.
-    tls: TlsSection,
+    tls: TlsConfig,
     /// `[peer_tls]`: authentication and encryption between members.
     peer_tls: PeerTlsSection,
 }
 
-impl NodeConfig {
+impl EngineConfig {
     /// Returns the services and bridges in start order, each after its dependencies.
     pub(crate) fn launchers(&self) -> Vec<Box<dyn Launcher + '_>> {
         vec![

@@ -1,6 +1,6 @@
 //! Individual configuration keys, set on the command line or in the environment.
 
-use super::{ConfigError, NodeConfig};
+use super::{ConfigError, EngineConfig};
 use holdfast_cluster::config::explain;
 use std::path::Path;
 use toml::{Table, Value};
@@ -89,7 +89,7 @@ impl Setting {
     }
 
     /// Inserts the value into `table` and returns the resulting configuration.
-    fn apply(&self, table: &mut Table) -> Result<NodeConfig, ConfigError> {
+    fn apply(&self, table: &mut Table) -> Result<EngineConfig, ConfigError> {
         let typed = self.value.parse::<Value>().ok();
         let text = Value::from(self.value.as_str());
         let mut first_error = None;
@@ -156,12 +156,12 @@ fn put(table: &mut Table, path: &[String], value: Value) {
 fn is_known(path: &[String]) -> bool {
     let mut table = Table::new();
     put(&mut table, path, Value::from(false));
-    let read: Result<NodeConfig, _> = table.try_into();
+    let read: Result<EngineConfig, _> = table.try_into();
     // A value of the wrong type produces a different error.
     read.map_or_else(|error| !error.message().contains("unknown field"), |_| true)
 }
 
-impl NodeConfig {
+impl EngineConfig {
     /// Parses the text of a configuration file and applies `settings`. For duplicate keys, the last setting wins.
     /// `file` is used in error messages.
     ///
@@ -171,8 +171,8 @@ impl NodeConfig {
         text: &str,
         file: &Path,
         settings: &[Setting],
-    ) -> Result<NodeConfig, ConfigError> {
-        let mut config = NodeConfig::parse(text, file)?;
+    ) -> Result<EngineConfig, ConfigError> {
+        let mut config = EngineConfig::parse(text, file)?;
         let mut table = toml::from_str(text).map_err(|error| explain(text, file, &error))?;
         for setting in settings {
             config = setting.apply(&mut table)?;
@@ -185,12 +185,12 @@ impl NodeConfig {
 mod tests {
     use super::*;
 
-    fn with(text: &str, settings: &[&str]) -> Result<NodeConfig, String> {
+    fn with(text: &str, settings: &[&str]) -> Result<EngineConfig, String> {
         let settings: Vec<Setting> = settings
             .iter()
             .map(|text| Setting::parse(text))
             .collect::<Result<_, _>>()?;
-        NodeConfig::parse_with(text, Path::new("a.toml"), &settings)
+        EngineConfig::parse_with(text, Path::new("a.toml"), &settings)
             .map_err(|error| error.to_string())
     }
 
@@ -258,14 +258,14 @@ mod tests {
             of("HOLDFAST_CLUSTER__PEERS__1", "a:1"),
         ];
         let settings = settings.map(|setting| setting.expect("a setting"));
-        let config = NodeConfig::parse_with("", Path::new(""), &settings).expect("read");
+        let config = EngineConfig::parse_with("", Path::new(""), &settings).expect("read");
         assert_eq!(config.limits.value_bytes, 2 << 20);
         assert_eq!(config.cluster.peers[&1], "a:1");
         assert_eq!(of("HOLDFAST_API_KEY", "hf_1"), None);
         assert_eq!(of("HOLDFAST_NODE__ID", ""), None);
         assert_eq!(of("OTHER_NODE__ID", "1"), None);
         let wrong = [of("HOLDFAST_NODE__IDD", "1").expect("a setting")];
-        let error = NodeConfig::parse_with("", Path::new(""), &wrong).expect_err("refused");
+        let error = EngineConfig::parse_with("", Path::new(""), &wrong).expect_err("refused");
         assert!(
             error
                 .to_string()

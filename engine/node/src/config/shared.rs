@@ -1,6 +1,6 @@
 //! The settings that the members compare.
 
-use super::NodeConfig;
+use super::EngineConfig;
 use holdfast_cluster::agreement::{AUTH_MODE, Settings};
 
 macro_rules! settings {
@@ -12,7 +12,7 @@ macro_rules! settings {
     };
 }
 
-impl NodeConfig {
+impl EngineConfig {
     /// Returns the settings that must be equal on all members.
     pub(crate) fn shared_settings(&self) -> Settings {
         let mut settings = settings!(self:

@@ -1,8 +1,8 @@
 use super::*;
 use std::time::Duration;
 
-fn parse(text: &str) -> Result<NodeConfig, ConfigError> {
-    NodeConfig::parse(text, Path::new("holdfast.toml"))
+fn parse(text: &str) -> Result<EngineConfig, ConfigError> {
+    EngineConfig::parse(text, Path::new("holdfast.toml"))
 }
 
 #[track_caller]
@@ -26,7 +26,7 @@ fn check_invalid(text: &str, expected: &str) {
 #[test]
 fn nothing_said_is_a_cluster_of_one_on_loopback() {
     let config = parse("").expect("empty is fine");
-    assert_eq!(config, NodeConfig::default());
+    assert_eq!(config, EngineConfig::default());
     config.validate().expect("defaults work");
     assert_eq!(
         config.members(),
@@ -72,7 +72,7 @@ fn a_file_says_all_of_it() {
     assert_eq!(config.limits.value_bytes, 65536);
     assert_ne!(
         config.cluster.identity(),
-        NodeConfig::default().cluster.identity()
+        EngineConfig::default().cluster.identity()
     );
 }
 

@@ -2,7 +2,7 @@
 
 use super::open_data_dir;
 use crate::{
-    bridges::crawl::worker_settings, config::NodeConfig, error::NodeError, setup::replica_config,
+    bridges::crawl::worker_settings, config::EngineConfig, error::NodeError, setup::replica_config,
     test_hooks::TestHooks,
 };
 use holdfast_api::launch::tables_opener;
@@ -28,9 +28,9 @@ impl LoneCrawler {
     ///
     /// # Errors
     /// [`NodeError`].
-    pub fn start(
+    pub fn launch(
         host: Host,
-        config: NodeConfig,
+        config: EngineConfig,
         archives: Archives,
     ) -> BoxFuture<'static, Result<LoneCrawler, NodeError>> {
         Box::pin(async move {

@@ -3,7 +3,7 @@
 use super::open_data_dir;
 use crate::{
     TestHooks,
-    config::NodeConfig,
+    config::EngineConfig,
     error::NodeError,
     setup::{open_tables, replica_config},
 };
@@ -30,14 +30,14 @@ impl Embedded {
     ///
     /// # Errors
     /// [`NodeError`]; the directory is left unchanged.
-    pub fn start(
+    pub fn launch(
         host: Host,
-        config: NodeConfig,
+        config: EngineConfig,
     ) -> BoxFuture<'static, Result<Embedded, NodeError>> {
         Box::pin(Embedded::start_here(host, config))
     }
 
-    async fn start_here(host: Host, config: NodeConfig) -> Result<Embedded, NodeError> {
+    async fn start_here(host: Host, config: EngineConfig) -> Result<Embedded, NodeError> {
         let data_dir = open_data_dir(&host, &config).await?;
         match serve(&host, &config, &data_dir).await {
             Ok((replica, tables, links)) => Ok(Embedded {
@@ -83,7 +83,7 @@ impl Embedded {
 
 async fn serve(
     host: &Host,
-    config: &NodeConfig,
+    config: &EngineConfig,
     data_dir: &DataFolder,
 ) -> Result<(ReplicaHandle<Kv>, TablesHandle, LinksWorker), NodeError> {
     let settings = config.links.load_settings(host).await?;

@@ -1,8 +1,10 @@
 //! Determines this member's ID and the other members, from the data directory or else from the `--initial-*` flags.
 
+pub use crate::compat::etcd_members::*;
+
 use crate::{
-    config::NodeConfig,
-    joining::{Remembered, Welcome, knock},
+    config::EngineConfig,
+    joining::{Remembered, Welcome, probe_members},
 };
 use holdfast_etcd_flags::{flags::Flags, urls::Url};
 use holdfast_host::Host;
@@ -16,9 +18,9 @@ const CONTACT_ATTEMPTS: u32 = 10;
 const CONTACT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Sets the node ID, cluster and members in the configuration from an existing data directory.
-pub fn resume(
+pub fn configure_restart(
     flags: &Flags,
-    config: &mut NodeConfig,
+    config: &mut EngineConfig,
     remembered: Remembered,
 ) -> Result<(), String> {
     let Remembered { node, mut cluster } = remembered;
@@ -39,7 +41,7 @@ pub fn resume(
 }
 
 /// Sets the node ID and members in the configuration for a first start. Members already listed keep their IDs.
-pub fn begin(flags: &Flags, config: &mut NodeConfig) -> Result<(), String> {
+pub fn configure_first_start(flags: &Flags, config: &mut EngineConfig) -> Result<(), String> {
     let (name, advertised) = (&config.etcd.name, advertised(flags)?);
     let mut members = listed(flags, config)?;
     // As in etcd, the default follows --name even if a file specifies the default explicitly.
@@ -80,9 +82,9 @@ pub fn is_joining(flags: &Flags) -> Result<bool, String> {
 }
 
 /// Verifies that the cluster to join is reachable, before anything is written.
-pub async fn find_cluster(host: &Host, config: &NodeConfig) -> Result<(), String> {
+pub async fn wait_for_cluster(host: &Host, config: &EngineConfig) -> Result<(), String> {
     for _ in 0..CONTACT_ATTEMPTS {
-        match knock(host, config)
+        match probe_members(host, config)
             .await
             .map_err(|error| error.to_string())?
         {
@@ -112,7 +114,7 @@ fn advertised(flags: &Flags) -> Result<Option<Url>, String> {
 }
 
 /// Returns the address of a member that advertises none.
-fn listened(config: &NodeConfig) -> String {
+fn listened(config: &EngineConfig) -> String {
     let socket = config.node.peer_listen;
     match socket.ip().is_unspecified() || socket.ip() == std::net::Ipv4Addr::LOCALHOST {
         true => format!("localhost:{}", socket.port()),
@@ -121,7 +123,10 @@ fn listened(config: &NodeConfig) -> String {
 }
 
 /// Returns the addresses in `--initial-cluster`, by name.
-fn listed<'a>(flags: &'a Flags, config: &NodeConfig) -> Result<BTreeMap<&'a str, String>, String> {
+fn listed<'a>(
+    flags: &'a Flags,
+    config: &EngineConfig,
+) -> Result<BTreeMap<&'a str, String>, String> {
     let invalid = |why: String| flags.fault(CLUSTER, &why);
     let mut members = BTreeMap::new();
     for member in flags.list(CLUSTER) {

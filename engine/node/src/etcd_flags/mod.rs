@@ -4,5 +4,6 @@
 pub mod members;
 mod settings;
 
+pub use crate::compat::etcd_settings::*;
 pub use holdfast_etcd_flags::{Asked, Flags, help, version};
-pub use settings::Settings;
+pub use settings::EtcdSettings;

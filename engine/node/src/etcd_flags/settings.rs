@@ -1,6 +1,6 @@
 //! Converts etcd's flags to a node's configuration.
 
-use crate::config::{NodeConfig, Setting};
+use crate::config::{EngineConfig, Setting};
 use holdfast_etcd_flags::{
     flags::{Flags, duration},
     urls::{Listening, Url},
@@ -18,25 +18,25 @@ const DEFAULT_COST: i64 = 10;
 
 /// A configuration that is complete except for its members.
 #[derive(Debug)]
-pub struct Settings {
+pub struct EtcdSettings {
     /// The configuration.
-    pub config: NodeConfig,
+    pub config: EngineConfig,
     /// Warnings for the operator.
     pub warnings: Vec<String>,
 }
 
-impl Settings {
+impl EtcdSettings {
     /// Builds the settings. Flags override Holdfast's own `variables`, which override etcd's defaults.
-    pub fn of(flags: &Flags, variables: &[Setting]) -> Result<Settings, String> {
+    pub fn of(flags: &Flags, variables: &[Setting]) -> Result<EtcdSettings, String> {
         let parse = |text: &str| {
-            NodeConfig::parse_with(text, Path::new(""), variables).map_err(|error| error.message)
+            EngineConfig::parse_with(text, Path::new(""), variables).map_err(|error| error.message)
         };
         let quota = match flags.number("quota-backend-bytes") {
             None | Some(0) => parse("")?.kv.quota_bytes,
             Some(bytes) => bytes.max(0).unsigned_abs(),
         };
         let name = flags.text("name").unwrap_or("default");
-        let mut settings = Settings {
+        let mut settings = EtcdSettings {
             config: parse(&defaults(name, quota))?,
             warnings: flags.warnings.clone(),
         };
@@ -225,7 +225,7 @@ impl Settings {
         match flags.number("bcrypt-cost") {
             None => {}
             Some(cost @ 4..=31) => {
-                let default = NodeConfig::default().etcd.password_rounds;
+                let default = EngineConfig::default().etcd.password_rounds;
                 let rounds = (u64::from(default) << cost) >> DEFAULT_COST;
                 etcd.password_rounds = rounds.try_into().unwrap_or(u32::MAX);
             }
@@ -261,7 +261,7 @@ fn defaults(name: &str, quota: u64) -> String {
 }
 
 /// As in etcd, a trusted CA alone makes client certificates mandatory.
-fn verify_clients(flags: &Flags, config: &mut NodeConfig) -> Result<(), String> {
+fn verify_clients(flags: &Flags, config: &mut EngineConfig) -> Result<(), String> {
     let tls = &mut config.tls;
     set(
         &mut tls.client_ca,

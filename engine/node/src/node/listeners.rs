@@ -2,7 +2,7 @@
 
 use crate::{
     api::Api,
-    config::NodeConfig,
+    config::EngineConfig,
     error::NodeError,
     http::{Acceptor, Handler, Problem, ProblemKind, ReplyBody, Server, ServerStats},
 };
@@ -29,7 +29,7 @@ pub(super) struct Servers {
 }
 
 impl Listeners {
-    pub async fn new(host: &Host, config: &NodeConfig) -> Result<Listeners, NodeError> {
+    pub async fn new(host: &Host, config: &EngineConfig) -> Result<Listeners, NodeError> {
         let etcd = &config.etcd;
         Ok(Listeners {
             clients: listen(host, "etcd.listen", &etcd.listen).await?,
@@ -41,7 +41,7 @@ impl Listeners {
     pub fn serve(
         self,
         host: &Host,
-        config: &NodeConfig,
+        config: &EngineConfig,
         acceptor: Option<&Arc<dyn Acceptor>>,
         stats: &Arc<ServerStats>,
         api: &Arc<Api>,

@@ -3,7 +3,7 @@
 use super::listeners::{Listeners, Servers};
 use crate::{
     api::Api,
-    config::NodeConfig,
+    config::EngineConfig,
     error::NodeError,
     services::CATALOG,
     setup::{open_tables, replica_config},
@@ -59,7 +59,7 @@ pub(super) struct Parts {
 /// Reads the files named in the services' configuration.
 pub(super) async fn load(
     host: &Host,
-    config: &NodeConfig,
+    config: &EngineConfig,
     launchers: &[Box<dyn Launcher + '_>],
     hooks: &TestHooks,
 ) -> Result<Setup, NodeError> {
@@ -88,7 +88,7 @@ pub(super) async fn load(
 /// reach must not join.
 pub(super) async fn serve(
     host: &Host,
-    config: &NodeConfig,
+    config: &EngineConfig,
     data_dir: &DataFolder,
     join_info: JoinInfo,
     credentials: Credentials,
@@ -200,7 +200,7 @@ pub(super) async fn serve(
 /// Starts the replica of the first group, which holds the key-value store and the tables.
 async fn join(
     host: &Host,
-    config: &NodeConfig,
+    config: &EngineConfig,
     data_dir: &DataFolder,
     join_info: JoinInfo,
     credentials: &Credentials,
@@ -273,7 +273,7 @@ async fn join(
     Ok((starter, tables, agreement))
 }
 
-fn announce(config: &NodeConfig, server: &Server, replica: &ReplicaHandle<Kv>) {
+fn announce(config: &EngineConfig, server: &Server, replica: &ReplicaHandle<Kv>) {
     if config.auth.is_on() && !config.tls.is_on() && !config.node.listen.ip().is_loopback() {
         tracing::warn!(
             "API keys are sent in plaintext, unless a proxy in front of this node terminates TLS"

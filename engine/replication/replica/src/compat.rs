@@ -1,4 +1,4 @@
-//! Deprecated aliases for released names.
+//! Deprecated aliases for released names, and traits that released types must keep.
 
 use crate::Members;
 
@@ -21,3 +21,6 @@ impl Members {
         self.data_id()
     }
 }
+
+impl std::panic::UnwindSafe for crate::DiskHandle {}
+impl std::panic::RefUnwindSafe for crate::DiskHandle {}

@@ -14,6 +14,7 @@
 pub mod api;
 mod apply;
 mod command;
+mod compat;
 mod course;
 mod launch;
 mod lifecycle;

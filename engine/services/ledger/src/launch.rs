@@ -1,7 +1,7 @@
 //! Starts the ledger's Raft group and the listener for TigerBeetle clients.
 
 use crate::{
-    Books, BooksOptions, LedgerHandle, LedgerSection, Mutant, TigerBeetleServer, api::SERVICE,
+    Books, BooksOptions, LedgerConfig, LedgerHandle, Mutant, TigerBeetleServer, api::SERVICE,
 };
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, Setup, StartContext, StateKind, Step,
@@ -66,7 +66,7 @@ impl ListenerSocket for TigerBeetleListener {
     }
 }
 
-impl Launcher for LedgerSection {
+impl Launcher for LedgerConfig {
     fn validate(&self, node: &NodeSettings) -> Option<String> {
         self.fault(node.is_insecure)
     }
@@ -104,7 +104,7 @@ impl Launcher for LedgerSection {
     }
 }
 
-fn start(section: &LedgerSection, context: &mut StartContext) {
+fn start(section: &LedgerConfig, context: &mut StartContext) {
     let hooks: LedgerTestHooks = context.setup.planted.get().unwrap_or_default();
     let directory = context.state_directory(&GROUP);
     let mut options = BooksOptions::new(directory, context.setup.node.cluster_id);

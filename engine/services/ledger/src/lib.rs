@@ -5,7 +5,7 @@
 //! - [`api`] has the HTTP operations, which access the ledger through a [`LedgerHandle`].
 //! - [`TigerBeetleServer`] implements TigerBeetle's client protocol. Clients see the same ledger on every node.
 //! - [`Client`] is a client for that protocol.
-//! - [`LedgerSection`] is the ledger's section of the node configuration.
+//! - [`LedgerConfig`] is the ledger's section of the node configuration.
 //!
 //! The accounting rules are in the `holdfast-ledger` crate.
 
@@ -35,5 +35,5 @@ pub use handle::LedgerHandle;
 pub use journal::Journal;
 pub use launch::{LedgerTestHooks, MANIFEST};
 pub use mutant::Mutant;
-pub use section::LedgerSection;
+pub use section::LedgerConfig;
 pub use server::TigerBeetleServer;

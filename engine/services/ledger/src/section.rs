@@ -6,7 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 /// its own address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct LedgerSection {
+#[non_exhaustive]
+pub struct LedgerConfig {
     /// Enables the ledger. Must be the same on all cluster members. Setting `listen` also enables it.
     pub enabled: bool,
     /// The listen address for TigerBeetle clients. If unset, the ledger is reachable only over HTTP. Their protocol has
@@ -33,7 +34,7 @@ fn networks<'de, D: Deserializer<'de>>(de: D) -> Result<Vec<IpNet>, D::Error> {
     Vec::<String>::deserialize(de)?.iter().map(parse).collect()
 }
 
-impl LedgerSection {
+impl LedgerConfig {
     /// Returns whether the ledger is enabled.
     pub fn is_on(&self) -> bool {
         self.enabled || self.listen.is_some()

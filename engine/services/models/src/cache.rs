@@ -1,7 +1,7 @@
 //! A node's in-memory models, kept in sync with the tables.
 
 use crate::{
-    Model, ModelsSection, Mutant, Version, VersionStats, lock, record::no_model, runner::Runner,
+    Model, ModelsConfig, Mutant, Version, VersionStats, lock, record::no_model, runner::Runner,
     runtimes::Runtimes, store::Store, tally::Tally,
 };
 use holdfast_api::{Consistency, Problem, ProblemKind};
@@ -83,7 +83,7 @@ impl ModelCache {
     pub fn new(
         store: Store,
         runtimes: Runtimes,
-        section: &ModelsSection,
+        section: &ModelsConfig,
         mutant: Option<Mutant>,
     ) -> ModelCache {
         ModelCache {

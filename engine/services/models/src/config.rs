@@ -5,7 +5,8 @@ use std::{path::PathBuf, time::Duration};
 /// `[models]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct ModelsSection {
+#[non_exhaustive]
+pub struct ModelsConfig {
     /// Whether this node stores and serves models. Must be the same on all members.
     pub enabled: bool,
     /// The maximum size of an ONNX file that a client may add.
@@ -32,9 +33,9 @@ pub struct ModelsSection {
     pub load_time: Duration,
 }
 
-impl Default for ModelsSection {
+impl Default for ModelsConfig {
     fn default() -> Self {
-        ModelsSection {
+        ModelsConfig {
             enabled: true,
             file_bytes: 512 << 20,
             loaded_bytes: 256 << 30,
@@ -48,7 +49,7 @@ impl Default for ModelsSection {
     }
 }
 
-impl ModelsSection {
+impl ModelsConfig {
     /// Returns an error message if the configuration is invalid.
     pub fn fault(&self) -> Option<String> {
         let sizes = [self.file_bytes, self.request_bytes];

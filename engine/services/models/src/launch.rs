@@ -1,6 +1,6 @@
 //! Starts model serving and its Raft group.
 
-use crate::{Models, ModelsSection, Server, Settings, api::SERVICE, with_grpc};
+use crate::{Models, ModelsConfig, Server, api::SERVICE, server::ServerOptions, with_grpc};
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step,
 };
@@ -40,7 +40,7 @@ const GROUP: GroupSpec = GroupSpec {
 
 const CACHE_BYTES: u64 = 8 << 20;
 
-impl Launcher for ModelsSection {
+impl Launcher for ModelsConfig {
     fn validate(&self, _node: &NodeSettings) -> Option<String> {
         self.fault()
     }
@@ -55,12 +55,12 @@ impl Launcher for ModelsSection {
     }
 }
 
-fn start(section: &ModelsSection, context: &mut StartContext) {
+fn start(section: &ModelsConfig, context: &mut StartContext) {
     let mutant = context.setup.planted.get();
     let services = move || Services::new().with(Models { mutant });
     let (group, mut local) = context.add_table_group(&GROUP, CACHE_BYTES, services);
 
-    let settings = Settings {
+    let options = ServerOptions {
         section: section.clone(),
         runtimes: context.setup.resources.remove().unwrap_or_default(),
         exact: Exact {
@@ -68,7 +68,7 @@ fn start(section: &ModelsSection, context: &mut StartContext) {
         },
         mutant,
     };
-    let server = Server::new(group, context.backend(), settings);
+    let server = Server::with_options(group, context.backend(), options);
     context.services.push(server.clone());
     context.add_grpc(|grpc| with_grpc(grpc, &server));
     context.add_part(server.clone());

@@ -34,12 +34,13 @@ mod trial;
 mod watch;
 
 pub use apply::Models;
-pub use config::ModelsSection;
+pub use compat::*;
+pub use config::ModelsConfig;
 pub use launch::MANIFEST;
 pub use mutant::Mutant;
 pub use oip::with_grpc;
 pub use record::{Blob, Changed, Model, Role, Share, Tuning, Version};
-pub use server::{Server, Settings};
+pub use server::Server;
 pub use tally::VersionStats;
 pub use watch::{Drift, Prediction, Repeated, Shadowing};
 

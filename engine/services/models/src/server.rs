@@ -1,7 +1,7 @@
 //! A node's model server: predictions, changes and background tasks.
 
 use crate::{
-    Changed, Model, ModelsSection, Mutant, Share, Version,
+    Changed, Model, ModelsConfig, Mutant, Share, Version,
     admit::{Admitted, Heritage, Upload},
     apply::{Order, Placing},
     cache::{ModelCache, Served},
@@ -52,10 +52,10 @@ fn is_without_effect(name: &str, value: &Parameter) -> bool {
     }
 }
 
-/// The settings for a [`Server`].
-pub struct Settings {
+/// The options of a [`Server`].
+pub(crate) struct ServerOptions {
     /// The `[models]` configuration.
-    pub section: ModelsSection,
+    pub section: ModelsConfig,
     /// The fallback runtimes for files that the exact runtime cannot run, in the order in which they are tried.
     pub runtimes: Vec<Arc<dyn Runtime>>,
     /// The exact runtime.
@@ -67,7 +67,7 @@ pub struct Settings {
 /// The model server of one node.
 pub struct Server {
     pub(crate) host: Host,
-    pub(crate) section: ModelsSection,
+    pub(crate) section: ModelsConfig,
     pub(crate) cache: Arc<ModelCache>,
     pub(crate) journal: Journal,
     chance: Mutex<ChaCha8Rng>,
@@ -183,13 +183,17 @@ pub(crate) fn resolve(model: &Model, version: &str) -> Result<u64, Problem> {
 
 impl Server {
     /// Creates a node's server. It serves no models until [`run`](Server::run) is called with the replica.
-    pub fn new(group: LateGroup, backend: Arc<Backend>, settings: Settings) -> Arc<Server> {
-        let Settings {
+    pub(crate) fn with_options(
+        group: LateGroup,
+        backend: Arc<Backend>,
+        options: ServerOptions,
+    ) -> Arc<Server> {
+        let ServerOptions {
             section,
             mut runtimes,
             exact,
             mutant,
-        } = settings;
+        } = options;
         runtimes.insert(0, Arc::new(exact));
         let (host, part_bytes) = (backend.host.clone(), section.part_bytes);
         let (store, mut chance) = (

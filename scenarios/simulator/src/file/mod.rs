@@ -18,7 +18,7 @@ pub(crate) use sweep::Variants;
 pub(crate) use syntax::{Expect, Time};
 
 use error::{Checked, invalid, require};
-use holdfast_node::config::{NodeConfig, explain};
+use holdfast_node::config::{EngineConfig, explain};
 use holdfast_record::Lane;
 use holdfast_sim::plan::{Action, FaultPlan, MAX_RUN_NS, Plan};
 use std::{collections::BTreeSet, path::Path, time::Duration};
@@ -39,7 +39,7 @@ pub struct Scenario {
     pub(crate) file: File,
     pub(crate) loads: Vec<Load>,
     pub(crate) script: Vec<Step>,
-    pub(crate) configs: Vec<NodeConfig>,
+    pub(crate) configs: Vec<EngineConfig>,
     /// The plan without random faults.
     pub(crate) base: Plan,
 }

@@ -6,7 +6,7 @@ use super::{
     fields::node_index,
     syntax::File,
 };
-use holdfast_node::config::NodeConfig;
+use holdfast_node::config::EngineConfig;
 use holdfast_scenarios::custom::{self, SCRUB_INTERVAL};
 use std::path::Path;
 use toml::{Table, Value};
@@ -34,7 +34,7 @@ pub(super) struct Needs<'a> {
 
 impl Needs<'_> {
     /// Returns the configuration of each node.
-    pub fn configs(&self) -> Checked<Vec<NodeConfig>> {
+    pub fn configs(&self) -> Checked<Vec<EngineConfig>> {
         let mut all = vec![settings("config", &[], &self.file.config); self.file.nodes as usize];
         for (number, table) in &self.file.node {
             let key = format!("node.{number}");
@@ -49,8 +49,8 @@ impl Needs<'_> {
             .collect()
     }
 
-    fn config(&self, node: u32, settings: &[Setting]) -> Checked<NodeConfig> {
-        let mut config = NodeConfig::default();
+    fn config(&self, node: u32, settings: &[Setting]) -> Checked<EngineConfig> {
+        let mut config = EngineConfig::default();
         for (index, setting) in settings.iter().enumerate() {
             let key = format!("{}.{}", setting.table, setting.path.join("."));
             let message = format!("[{}] is not supported in a scenario file", setting.path[0]);
@@ -83,7 +83,7 @@ impl Needs<'_> {
     }
 
     /// Adds the addresses, and what the workloads and faults need.
-    fn completed(&self, node: u32, config: &NodeConfig) -> NodeConfig {
+    fn completed(&self, node: u32, config: &EngineConfig) -> EngineConfig {
         let mut config = config.clone();
         let nodes = self.file.nodes;
         custom::place(&mut config, node, if self.file.cluster { nodes } else { 0 });
@@ -129,7 +129,7 @@ fn settings(table: &str, prefix: &[String], values: &Table) -> Vec<Setting> {
 }
 
 /// Parses settings, of which later ones replace earlier ones.
-fn parse(settings: &[Setting]) -> Result<NodeConfig, String> {
+fn parse(settings: &[Setting]) -> Result<EngineConfig, String> {
     let mut root = Table::new();
     for Setting { path, value, .. } in settings {
         let (key, sections) = path.split_last().expect("a path is not empty");
@@ -142,5 +142,5 @@ fn parse(settings: &[Setting]) -> Result<NodeConfig, String> {
         }
         table.insert(key.clone(), value.clone());
     }
-    NodeConfig::parse(&root.to_string(), Path::new("")).map_err(|error| error.message)
+    EngineConfig::parse(&root.to_string(), Path::new("")).map_err(|error| error.message)
 }

@@ -23,7 +23,7 @@ use crate::{
     events::EventMenu,
     full_lane::UnknownOutcomes,
 };
-use holdfast_node::{NodeError, TestHooks, config::NodeConfig};
+use holdfast_node::{NodeError, TestHooks, config::EngineConfig};
 use holdfast_record::Lane;
 use holdfast_replica::{StartError, StoreError};
 use holdfast_sim::{
@@ -279,7 +279,7 @@ struct Observed {
 }
 
 impl Process for Observed {
-    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut TestHooks) {
+    fn configure(&self, node: u32, config: &mut EngineConfig, hooks: &mut TestHooks) {
         let peers = &mut config.cluster.peers;
         peers.retain(|peer, _| self.stage.is_told(node, *peer as u32 - 1));
         config.limits.watch_progress = WATCH_PROGRESS;

@@ -11,7 +11,7 @@ use super::{
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Client, ClientConfig, ClientError, Retry, Watch, WatchItem},
-    config::NodeConfig,
+    config::EngineConfig,
     http::ProblemKind,
 };
 use holdfast_record::{PlannedCall, TimelineEvent};
@@ -104,7 +104,7 @@ fn lengths(chosen: Lengths) -> Lengths {
             true => LONG_VALUES,
             false => chosen.share,
         },
-        longest: NodeConfig::default().limits.value_bytes,
+        longest: EngineConfig::default().limits.value_bytes,
         ..chosen
     }
 }

@@ -9,7 +9,7 @@ use holdfast_host::{Host, tokio_host};
 use holdfast_links::{
     CheckJob, Command, JobId, JobOptions, LinkResult, Links, NewJob, Outcome, Verdict, query,
 };
-use holdfast_node::{Node, config::NodeConfig};
+use holdfast_node::{Node, config::EngineConfig};
 use holdfast_replica::Consistency;
 use holdfast_scenarios::web::{self, StaticShape, serve::Loopback};
 use holdfast_tables::TablesHandle;
@@ -25,8 +25,8 @@ const PAGES: usize = 300;
 /// Faults of the site.
 const FAULTS: usize = 100;
 
-fn config(folder: &Path, roots: PathBuf) -> NodeConfig {
-    let mut config = NodeConfig::default();
+fn config(folder: &Path, roots: PathBuf) -> EngineConfig {
+    let mut config = EngineConfig::default();
     config.node.data = folder.join("data");
     config.node.listen = ([127, 0, 0, 1], 0).into();
     config.node.peer_listen = ([127, 0, 0, 1], 0).into();
@@ -134,7 +134,7 @@ fn every_fault_of_the_model_site_is_found_and_nothing_else() {
             .expect("it serves");
         let roots = folder.path().join("roots.pem");
         std::fs::write(&roots, &site.authority_pem).expect("it is written");
-        let node = Node::start(host.clone(), config(folder.path(), roots)).await;
+        let node = Node::launch(host.clone(), config(folder.path(), roots)).await;
         let node = node.expect("it starts");
         let mut standing = node.tables().standing();
         let leads = standing.wait_for(|standing| standing.leads).await;

@@ -14,7 +14,7 @@ use holdfast_host::{
 };
 use holdfast_node::{
     Node, advice_on_storage,
-    config::NodeConfig,
+    config::EngineConfig,
     race::{First, first},
 };
 use std::{convert::Infallible, process::ExitCode, time::Duration};
@@ -31,15 +31,15 @@ const MIN_MEMORY_BYTES: u64 = 64 << 20;
 /// A command that runs a node.
 pub trait Launch {
     /// Loads the configuration, at startup and on each SIGHUP.
-    async fn load(&self, host: &Host) -> Result<NodeConfig, String>;
+    async fn load(&self, host: &Host) -> Result<EngineConfig, String>;
 
     /// Runs before the node starts. An error ends the process.
-    async fn prepare(&self, _host: &Host, _config: &NodeConfig) -> Result<(), String> {
+    async fn prepare(&self, _host: &Host, _config: &EngineConfig) -> Result<(), String> {
         Ok(())
     }
 
     /// Runs concurrently with a started node.
-    async fn announce(&self, _node: &Node, _config: &NodeConfig) {}
+    async fn announce(&self, _node: &Node, _config: &EngineConfig) {}
 
     /// Rewrites a message in terms of this command's flags.
     fn reword(&self, message: String) -> String {
@@ -72,7 +72,7 @@ pub trait Launch {
 
 /// Lowers the client connection limit if the open file limit would otherwise leave no descriptors for the node's data
 /// and peers.
-fn reserve_descriptors(config: &mut NodeConfig, open_files: u64) {
+fn reserve_descriptors(config: &mut EngineConfig, open_files: u64) {
     let available = open_files
         .saturating_sub(RESERVED_DESCRIPTORS)
         .max(open_files / 2) as usize;
@@ -90,7 +90,7 @@ fn reserve_descriptors(config: &mut NodeConfig, open_files: u64) {
 }
 
 /// Fills in the memory limits that the configuration leaves to the machine.
-fn limit_memory(config: &mut NodeConfig) {
+fn limit_memory(config: &mut EngineConfig) {
     let limits = &mut config.limits;
     let detected = memory_limit().map(|bytes| bytes.max(MIN_MEMORY_BYTES));
     limits.memory_bytes = limits.memory_bytes.or(detected);
@@ -112,7 +112,7 @@ pub async fn run(host: Host, serve: Serve) -> ExitCode {
 }
 
 /// Loads the configuration and reports any errors.
-async fn configuration(host: &Host, launch: &impl Launch) -> Option<NodeConfig> {
+async fn configuration(host: &Host, launch: &impl Launch) -> Option<EngineConfig> {
     let loaded = launch.load(host).await;
     let config = loaded.map_err(|error| launch.fail(&error, None)).ok()?;
     warn_of_weak_peer_tls(launch, &config);
@@ -123,11 +123,11 @@ async fn configuration(host: &Host, launch: &impl Launch) -> Option<NodeConfig> 
 async fn start(
     host: &Host,
     launch: &impl Launch,
-    config: &NodeConfig,
+    config: &EngineConfig,
 ) -> Result<Node, (String, Option<String>)> {
     let prepared = Box::pin(launch.prepare(host, config)).await;
     prepared.map_err(|error| (error, None))?;
-    let started = Node::start(holdfast_node::supervised(host), config.clone()).await;
+    let started = Node::launch(holdfast_node::supervised(host), config.clone()).await;
     started.map_err(|error| (error.to_string(), error.advice()))
 }
 
@@ -217,9 +217,9 @@ async fn until_failure(
 async fn reload(
     host: &Host,
     launch: &impl Launch,
-    written: &NodeConfig,
+    written: &EngineConfig,
     node: &Node,
-    running: &mut NodeConfig,
+    running: &mut EngineConfig,
     hangups: &mut Signal,
 ) -> Infallible {
     loop {
@@ -239,11 +239,11 @@ async fn reload(
                 }
             }
         }
-        node.reload(running).await;
+        node.reconfigure(running).await;
     }
 }
 
-fn warn_of_weak_peer_tls(launch: &impl Launch, config: &NodeConfig) {
+fn warn_of_weak_peer_tls(launch: &impl Launch, config: &EngineConfig) {
     let cluster_key = config.peer_tls.cluster_key.as_deref();
     if let Some(file) = cluster_key.filter(|file| is_public(file)) {
         launch.warn(&format!(
@@ -256,9 +256,9 @@ fn warn_of_weak_peer_tls(launch: &impl Launch, config: &NodeConfig) {
     }
 }
 
-async fn check(host: &Host, serve: &Serve, config: &NodeConfig) -> ExitCode {
+async fn check(host: &Host, serve: &Serve, config: &EngineConfig) -> ExitCode {
     let data_dir = &config.node.data;
-    let warnings = match Node::check(host, config).await {
+    let warnings = match Node::preflight(host, config).await {
         Ok(warnings) => warnings,
         Err(error) => {
             serve.fail(&error.to_string(), error.advice());

@@ -11,7 +11,7 @@ use holdfast_node::{
     audit::{Audit, Record},
     auth::ApiKey,
     client::{Client, ClientConfig, Condition},
-    config::{AuthKey, AuthMode, NodeConfig},
+    config::{AuthKey, AuthMode, EngineConfig},
     http::ProblemKind,
 };
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
@@ -37,7 +37,7 @@ pub fn entry(key: &ApiKey, scopes: &[&str]) -> AuthKey {
     }
 }
 
-pub fn guarded(config: &mut NodeConfig, keys: Vec<AuthKey>) {
+pub fn guarded(config: &mut EngineConfig, keys: Vec<AuthKey>) {
     config.auth.mode = AuthMode::Keys;
     config.auth.keys = keys;
 }

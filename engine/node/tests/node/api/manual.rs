@@ -2,7 +2,7 @@
 //!
 //! The test fails if the page is outdated. With `HOLDFAST_UPDATE_DOCS=1` it rewrites the page.
 
-use holdfast_node::config::{NodeConfig, format_duration, parse_duration};
+use holdfast_node::config::{EngineConfig, format_duration, parse_duration};
 use std::{collections::BTreeSet, fmt::Write, fs, path::Path};
 
 const HEADER: &str = "\
@@ -91,8 +91,8 @@ fn keys(source: &str, name: &str) -> (String, Vec<Key>) {
     )
 }
 
-fn parse(text: &str) -> Result<NodeConfig, String> {
-    NodeConfig::parse(text, Path::new("node.toml")).map_err(|error| error.message)
+fn parse(text: &str) -> Result<EngineConfig, String> {
+    EngineConfig::parse(text, Path::new("node.toml")).map_err(|error| error.message)
 }
 
 /// Returns the keys that the parser accepts after `text`, from its error for another key.
@@ -131,7 +131,7 @@ fn default(section: &str, debug: &str, key: &Key) -> Option<String> {
     candidates.extend([value.to_owned(), format!("\"{}\"", value.to_lowercase())]);
 
     let is_default = |value: &String| {
-        parse(&format!("[{section}]\n{} = {value}\n", key.names[0])) == Ok(NodeConfig::default())
+        parse(&format!("[{section}]\n{} = {value}\n", key.names[0])) == Ok(EngineConfig::default())
     };
     let found = candidates.into_iter().find(is_default);
     Some(found.unwrap_or_else(|| {
@@ -170,9 +170,9 @@ fn table(page: &mut String, heading: &str, keys: &[Key], default: impl Fn(&Key) 
 fn page(source: &str) -> String {
     let mut page = HEADER.to_owned();
     let mut sections = BTreeSet::new();
-    let defaults = format!("{:#?}", NodeConfig::default());
+    let defaults = format!("{:#?}", EngineConfig::default());
     for debug in defaults
-        .trim_start_matches("NodeConfig {")
+        .trim_start_matches("EngineConfig {")
         .split_terminator("\n    },")
     {
         let Some((section, name)) = debug

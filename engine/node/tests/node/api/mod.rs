@@ -16,6 +16,7 @@ mod panics;
 mod prefixes;
 mod proxy;
 mod rate;
+mod released;
 mod schema;
 mod tls;
 

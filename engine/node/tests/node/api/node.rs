@@ -3,7 +3,7 @@
 use holdfast_fixtures::free_ports;
 use holdfast_host::{Host, tokio_host};
 use holdfast_kv::Kv;
-use holdfast_node::{Node, TestHooks, config::NodeConfig};
+use holdfast_node::{Node, TestHooks, config::EngineConfig};
 use holdfast_replica::ReplicaHandle;
 use serde_json::Value;
 use std::{
@@ -29,7 +29,7 @@ pub struct TestNode {
     /// The host of the first start.
     pub node_host: Host,
     /// The configuration of the next start.
-    pub config: NodeConfig,
+    pub config: EngineConfig,
     _folder: TempDir,
 }
 
@@ -38,21 +38,24 @@ impl TestNode {
         TestNode::start_with(|_| {})
     }
 
-    pub fn start_with(configure: impl FnOnce(&mut NodeConfig)) -> TestNode {
+    pub fn start_with(configure: impl FnOnce(&mut EngineConfig)) -> TestNode {
         let this = TestNode::start_unready(configure);
         this.wait_until_ready();
         this
     }
 
     /// One that is rigged.
-    pub fn start_with_hooks(hooks: TestHooks, configure: impl FnOnce(&mut NodeConfig)) -> TestNode {
+    pub fn start_with_hooks(
+        hooks: TestHooks,
+        configure: impl FnOnce(&mut EngineConfig),
+    ) -> TestNode {
         let this = TestNode::start_on(Host::clone, hooks, configure);
         this.wait_until_ready();
         this
     }
 
     /// One that is not waited for.
-    pub fn start_unready(configure: impl FnOnce(&mut NodeConfig)) -> TestNode {
+    pub fn start_unready(configure: impl FnOnce(&mut EngineConfig)) -> TestNode {
         TestNode::start_on(Host::clone, TestHooks::default(), configure)
     }
 
@@ -66,10 +69,10 @@ impl TestNode {
     fn start_on(
         adapt: fn(&Host) -> Host,
         hooks: TestHooks,
-        configure: impl FnOnce(&mut NodeConfig),
+        configure: impl FnOnce(&mut EngineConfig),
     ) -> TestNode {
         let folder = tempfile::tempdir().expect("a folder");
-        let mut config = NodeConfig::default();
+        let mut config = EngineConfig::default();
         config.node.data = folder.path().join("data");
         // A test may start the node again at the same address.
         config.node.listen.set_port(free_ports(1)[0]);
@@ -81,7 +84,7 @@ impl TestNode {
         let runtime = Runtime::new().expect("a runtime");
         let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
         let node_host = adapt(&host);
-        let start = Node::start_with(node_host.clone(), config.clone(), hooks);
+        let start = Node::launch_with(node_host.clone(), config.clone(), hooks);
         let node = runtime.block_on(start).expect("starts");
         config.node.listen = node.address();
         TestNode {
@@ -133,7 +136,7 @@ impl TestNode {
     pub fn restart(&mut self) {
         let node = self.node.take().expect("it runs");
         self.runtime.block_on(node.shutdown(TIMEOUT));
-        let start = Node::start(self.host.clone(), self.config.clone());
+        let start = Node::launch(self.host.clone(), self.config.clone());
         self.node = Some(self.runtime.block_on(start).expect("starts"));
         self.wait_until_ready();
     }

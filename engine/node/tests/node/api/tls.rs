@@ -5,7 +5,7 @@ use holdfast_host::tokio_host;
 use holdfast_node::{
     Node,
     client::{Client, ClientConfig, ClientError, Condition, Retry},
-    config::NodeConfig,
+    config::EngineConfig,
     http::TlsConnector,
 };
 use rustls::{ClientConnection, RootCertStore, StreamOwned, pki_types::ServerName};
@@ -250,13 +250,13 @@ fn a_certificate_that_cannot_be_used_is_named() {
 fn start_error(data: &Path, cert: &Path, key: &Path) -> String {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let host = tokio_host::host(".".into(), runtime.handle().clone());
-    let mut config = NodeConfig::default();
+    let mut config = EngineConfig::default();
     config.node.data = data.to_owned();
     config.node.listen.set_port(0);
     config.node.peer_listen.set_port(0);
     config.tls.cert = Some(cert.to_owned());
     config.tls.key = Some(key.to_owned());
-    match runtime.block_on(Node::start(host, config)) {
+    match runtime.block_on(Node::launch(host, config)) {
         Ok(_) => panic!("it started"),
         Err(error) => error.to_string(),
     }

@@ -5,10 +5,10 @@ use crate::api::{
     node::{TestNode, wait_for},
 };
 use holdfast_blobs::BlobId;
-use holdfast_node::config::NodeConfig;
+use holdfast_node::config::EngineConfig;
 use serde_json::json;
 
-fn with_blobs(config: &mut NodeConfig) {
+fn with_blobs(config: &mut EngineConfig) {
     enable(config);
     config.blobs.enabled = true;
     config.blobs.blob_bytes = 1 << 20;

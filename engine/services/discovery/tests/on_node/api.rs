@@ -6,7 +6,7 @@ use crate::api::{
 };
 use holdfast_fixtures::free_ports;
 use holdfast_node::{
-    config::{ClusterSection, NodeConfig},
+    config::{ClusterSection, EngineConfig},
     discovery::{ClusterSecret, ItemName},
 };
 use holdfast_peers::NewItem;
@@ -16,7 +16,7 @@ use std::{collections::BTreeMap, thread, time::Duration};
 const SEED: [u8; 32] = [0x5e; 32];
 
 /// Makes a node one that tells where it is.
-pub fn discover(config: &mut NodeConfig) {
+pub fn discover(config: &mut EngineConfig) {
     enable(config);
     let file = config.node.data.with_file_name("cluster-key");
     std::fs::write(&file, "5e".repeat(32)).expect("written");

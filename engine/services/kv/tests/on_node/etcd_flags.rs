@@ -8,8 +8,8 @@ use holdfast_etcd_flags::{
 };
 use holdfast_kv::member_id;
 use holdfast_node::{
-    config::{NodeConfig, Setting},
-    etcd_flags::{Settings, members},
+    config::{EngineConfig, Setting},
+    etcd_flags::{EtcdSettings, members},
     joining::Remembered,
 };
 use std::{collections::BTreeSet, path::Path, time::Duration};
@@ -41,16 +41,16 @@ fn in_file(text: &str) -> Result<Flags, String> {
     file::parse(text, "a.yml")?.effective(|_| unreachable!("a file names no other"))
 }
 
-fn settings(line: &str) -> Result<Settings, String> {
+fn settings(line: &str) -> Result<EtcdSettings, String> {
     let (flags, own) = flags(line)?;
-    let mut settings = Settings::of(&flags, &own)?;
-    members::begin(&flags, &mut settings.config)?;
+    let mut settings = EtcdSettings::of(&flags, &own)?;
+    members::configure_first_start(&flags, &mut settings.config)?;
     settings.config.validate().map_err(|error| error.message)?;
     Ok(settings)
 }
 
 #[track_caller]
-fn config(line: &str) -> NodeConfig {
+fn config(line: &str) -> EngineConfig {
     settings(line).expect("it is taken").config
 }
 
@@ -149,7 +149,7 @@ fn limits_and_compaction_reach_the_node() {
 fn an_open_address_is_taken_with_a_warning_unless_it_has_tls() {
     let open =
         settings("--listen-client-urls http://localhost:1,http://127.0.0.1:1,http://0.0.0.0:2/");
-    let Settings {
+    let EtcdSettings {
         mut config,
         warnings,
     } = open.expect("it is taken");
@@ -165,7 +165,7 @@ fn an_open_address_is_taken_with_a_warning_unless_it_has_tls() {
         "--listen-client-urls https://[::]:1 --cert-file c --key-file k --listen-peer-urls https://0.0.0.0:2 --peer-cert-file pc \
          --peer-key-file pk --peer-trusted-ca-file ca --peer-client-cert-auth --peer-cert-allowed-hostname member",
     );
-    let Settings { config, warnings } = secure.expect("it is taken");
+    let EtcdSettings { config, warnings } = secure.expect("it is taken");
     assert!(warnings.is_empty() && config.tls.is_on() && !config.node.insecure_peers);
     assert_eq!(config.peer_tls.ca.as_deref(), Some(Path::new("ca")));
     assert_eq!(config.peer_tls.name.as_deref(), Some("member"));
@@ -182,9 +182,9 @@ fn members_get_their_ids_from_their_urls_and_a_folder_keeps_them() {
     assert_eq!(moved.cluster.peers.len(), 2);
     let (later, _) =
         flags("--initial-cluster x=http://x:1 --initial-cluster-token u").expect("read");
-    let mut again = Settings::of(&later, &[]).expect("taken").config;
+    let mut again = EtcdSettings::of(&later, &[]).expect("taken").config;
     let (node, cluster) = (first.node.id, first.cluster.clone());
-    members::resume(&later, &mut again, Remembered { node, cluster }).expect("resumed");
+    members::configure_restart(&later, &mut again, Remembered { node, cluster }).expect("resumed");
     assert_eq!((again.node.id, again.cluster), (node, first.cluster));
 }
 
@@ -231,8 +231,8 @@ fn a_file_says_what_flags_say() {
                 peer-transport-security:\r\n  cert-file: c\r\n  key-file: k\r\n  trusted-ca-file: ca\r\n";
     let read = in_file(text);
     let read = read.expect("it is read");
-    let mut of_file = Settings::of(&read, &[]).expect("it is taken").config;
-    members::begin(&read, &mut of_file).expect("one member");
+    let mut of_file = EtcdSettings::of(&read, &[]).expect("it is taken").config;
+    members::configure_first_start(&read, &mut of_file).expect("one member");
     let line = "--name a --pre-vote=false --listen-peer-urls https://127.0.0.1:2 --initial-advertise-peer-urls https://127.0.0.1:2 \
                 --experimental-watch-progress-notify-interval 5s --peer-cert-file c --peer-key-file k --peer-trusted-ca-file ca";
     assert_eq!(of_file, config(line));

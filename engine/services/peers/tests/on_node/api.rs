@@ -4,7 +4,7 @@ use crate::api::node::{TestNode, wait_for};
 use holdfast_kademlia::{Id, item::SecretKey, limiter::RateLimits};
 use holdfast_node::{
     client::{Client, ClientConfig},
-    config::NodeConfig,
+    config::EngineConfig,
     wire::{
         Value,
         dht::{DhtPutRequest, DhtSigned},
@@ -18,7 +18,7 @@ use std::{
 };
 
 /// Makes a node one of the DHT, on loopback.
-pub fn enable(config: &mut NodeConfig) {
+pub fn enable(config: &mut EngineConfig) {
     config.dht.enabled = true;
     config.dht.listen = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
 }

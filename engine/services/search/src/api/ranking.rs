@@ -82,7 +82,7 @@ impl Ranking {
         }
         if let Some(Boost { field, exponent }) = &self.boost {
             let documents = Vec::from_iter(scores.iter().map(|(address, _)| *address));
-            search.numbers(field, &documents, &mut |address, key| {
+            search.for_each_number(field, &documents, |address, key| {
                 if let (Ok(at), Some(value @ 1.0..)) =
                     (documents.binary_search(&address), key.number())
                 {

@@ -220,7 +220,17 @@ impl<'a> Search<'a> {
         self,
         name: &str,
         documents: &[Address],
-        visit: &mut (impl FnMut(Address, Key) + ?Sized),
+        visit: &mut dyn FnMut(Address, Key),
+    ) -> Result<(), Error> {
+        self.for_each_number(name, documents, visit)
+    }
+
+    /// Like [`numbers`](Self::numbers), without a virtual call for each value.
+    pub fn for_each_number(
+        self,
+        name: &str,
+        documents: &[Address],
+        mut visit: impl FnMut(Address, Key),
     ) -> Result<(), Error> {
         if self
             .valued(name)?
@@ -270,9 +280,7 @@ impl<'a> Search<'a> {
             .groupable(name)?
             .is_some_and(|field| field.kind.is_numeric())
         {
-            self.numbers(name, documents, &mut |address, key| {
-                keys.push((address, key))
-            })?;
+            self.for_each_number(name, documents, |address, key| keys.push((address, key)))?;
         } else {
             for (key, group) in self.groups(name, documents)? {
                 keys.extend(group.into_iter().map(|address| (address, key.clone())));

@@ -187,9 +187,10 @@ impl Scope<'_> {
             return Ok(documents.len() as u64);
         }
         let mut count = 0_u64;
-        self.search.numbers(DOC_COUNT, documents, &mut |_, key| {
-            count = count.saturating_add(key.number().unwrap_or(1.0) as u64)
-        })?;
+        self.search
+            .for_each_number(DOC_COUNT, documents, |_, key| {
+                count = count.saturating_add(key.number().unwrap_or(1.0) as u64)
+            })?;
         Ok(count)
     }
 }

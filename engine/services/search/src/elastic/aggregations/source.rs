@@ -88,7 +88,7 @@ impl<'a> Source<'a> {
         };
         self.scope
             .search
-            .numbers(&self.name, documents, &mut |address, key| {
+            .for_each_number(&self.name, documents, |address, key| {
                 if let Some(number) = self.measure(&key).or(missing) {
                     visit(address, number);
                 }
