@@ -11,6 +11,7 @@ mod check;
 mod einvoice;
 mod model;
 mod outside;
+mod third_party;
 mod user;
 
 pub(crate) use business::Business;

@@ -1,12 +1,13 @@
 //! The final checks, once no task is pending.
 
-use super::{User, drafts::CURRENCIES, files::PROFILES, reads::Filter};
+use super::{User, drafts::CURRENCIES, files::PROFILES, reads::Filter, text_output};
 use crate::{
     cluster,
     invoices::{
         api::{Api, Backoff},
         check::{Check, Violation, compare, ensure},
         model::{amounts::fixed, items, text},
+        third_party,
     },
 };
 use holdfast_host::Host;
@@ -53,9 +54,26 @@ impl User {
                     &json!({"books_agree": true}),
                     &proof,
                 )?;
+                text_output::check_proof(&proof)?;
             }
         }
-        self.audit_files().await
+        self.audit_files().await?;
+        self.check_examples().await
+    }
+
+    /// Checks a part of the fixed examples. They come last, because the model does not follow their changes.
+    async fn check_examples(&mut self) -> Check {
+        self.check_sheet_examples().await?;
+        third_party::check()?;
+        // Other workloads share the seller, and check totals that would include the examples' invoices.
+        if self.world.is_shared_by_workloads() {
+            return Ok(());
+        }
+        match self.world.plan().seed % 3 {
+            0 => self.check_bank_examples().await,
+            1 => self.check_file_examples().await,
+            _ => Ok(()),
+        }
     }
 
     /// Checks the e-invoices of some documents and a part of the validation, which steps reach too rarely.

@@ -4,17 +4,21 @@
 mod audit;
 mod background;
 mod bank;
+mod bank_examples;
 mod catalog;
 mod charges;
 mod drafts;
+mod file_examples;
 mod files;
 mod invoices;
 mod malformed;
 mod reads;
 mod reports;
+mod sheet_examples;
 mod sheets;
 mod statements;
 mod subscriptions;
+mod text_output;
 mod time;
 
 use super::{

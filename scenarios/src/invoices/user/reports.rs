@@ -1,6 +1,6 @@
 //! The steps that read the receivables and the taxes.
 
-use super::{User, catalog::CUSTOMERS, drafts::offset};
+use super::{User, catalog::CUSTOMERS, drafts::offset, text_output};
 use crate::invoices::{
     api::call,
     check::{Check, agree, compare, ensure},
@@ -38,6 +38,7 @@ impl User {
             .receivables(day, customer, after.unwrap_or_default());
         let actual = self.api.get(&path).await?;
         compare("reports", &path, &expected, &actual)?;
+        text_output::check_receivables(&actual)?;
         // `compare` ignores the number of decimals.
         let open = |report: &Value| {
             Vec::from_iter(
@@ -69,7 +70,10 @@ impl User {
             .send(&call(Method::GET, &path, &Value::Null))
             .await?;
         match agree(&path, predicted, response)? {
-            Some((expected, actual)) => compare("reports", &path, &expected, &actual),
+            Some((expected, actual)) => {
+                compare("reports", &path, &expected, &actual)?;
+                text_output::check_taxes(&actual)
+            }
             None => Ok(()),
         }
     }

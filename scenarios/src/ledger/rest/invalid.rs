@@ -27,6 +27,23 @@ impl RestClient {
         }
         Ok(())
     }
+
+    /// Sends a quarter of all invalid requests. The seed determines which.
+    pub(super) async fn check_rejections(&mut self) -> Checked {
+        let lists = [
+            (malformed_transactions(), BadRequest),
+            (malformed_requests(), BadRequest),
+            (unknown_objects(), NotFound),
+            (invalid_cursors(), InvalidCursor),
+        ];
+        let first = self.world.plan().seed as usize % 4;
+        for (requests, kind) in lists {
+            for request in requests.into_iter().skip(first).step_by(4) {
+                self.http.send(&request).await?.expect_status(Err(kind))?;
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Returns a request to book a valid transaction, except for the given fields.

@@ -12,6 +12,7 @@ mod http;
 mod invalid;
 mod reads;
 mod reports;
+mod text_output;
 mod time;
 mod transactions;
 mod transfers;
@@ -142,6 +143,7 @@ impl RestClient {
             checked.map_err(|violation| violation.at(node))?;
         }
         self.check_all().await?;
+        self.check_rejections().await?;
         Ok(requests + self.http.requests)
     }
 

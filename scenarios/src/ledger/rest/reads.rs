@@ -5,6 +5,7 @@ use super::{
     books::Books,
     export::Format,
     http::Request,
+    text_output,
     time::{DAY, DISTANT_DAY, date, time},
 };
 use crate::ledger::full::Checked;
@@ -207,7 +208,10 @@ impl RestClient {
                 expected.truncate(response.body().as_array().map_or(0, Vec::len));
             }
             let checked = response.expect(&Ok(expected.into()));
-            if checked.is_ok() || !self.catch_up().await? {
+            if checked.is_ok() {
+                return text_output::check_list(field, &response);
+            }
+            if !self.catch_up().await? {
                 return checked;
             }
         }
@@ -264,10 +268,28 @@ impl RestClient {
             Ok(with_currency(expected, ledger))
         };
         self.world.mark("report-checked");
-        self.http
-            .send(&Request::get(&[path], query))
-            .await?
-            .expect(&expected)
+        let response = self.http.send(&Request::get(&[path], query)).await?;
+        response.expect(&expected)?;
+        text_output::check_report(path, &response)
+    }
+
+    /// Checks each report over all transactions.
+    async fn check_final_reports(&mut self) -> Checked {
+        let reports = [
+            ("trial-balance", self.books.trial_balance(CURRENCY, None)),
+            ("balance-sheet", self.books.balance_sheet(CURRENCY, None)),
+            (
+                "income-statement",
+                self.books.income_statement(CURRENCY, None, None),
+            ),
+        ];
+        for (path, expected) in reports {
+            let request = Request::get(&[path], json!({"ledger": CURRENCY}));
+            let response = self.http.send(&request).await?;
+            response.expect(&Ok(with_currency(expected, CURRENCY)))?;
+            text_output::check_report(path, &response)?;
+        }
+        Ok(())
     }
 
     async fn check_export(&mut self, format: Format) -> Checked {
@@ -311,6 +333,7 @@ impl RestClient {
         self.catch_up().await?;
         self.check_journal(None, None, 0, ALL_PAGES).await?;
         self.check_reservations(0, ALL_PAGES).await?;
+        self.check_final_reports().await?;
         let formats = [Format::Hledger, Format::Beancount];
         self.check_export(formats[self.world.plan().seed as usize % 2])
             .await
