@@ -6,9 +6,14 @@
 
 mod containers;
 mod editor;
+mod foreign;
+mod invalid;
+mod malformed;
 mod models;
 mod nodes;
 mod numbers;
+mod ordering;
+mod reading;
 mod shared;
 mod text;
 mod tree;

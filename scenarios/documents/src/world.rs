@@ -4,8 +4,10 @@ use crate::{
     MARKS,
     containers::{Container, Nested},
     editor::{Checked, Editor, LOCAL_EFFECT, contents, expect, expect_json, name, pick_stably},
+    foreign, invalid, malformed,
     models::{CONTENTS, Content, Models},
     numbers::Numbers,
+    ordering, reading,
     shared::Shared,
     tree::Trees,
     views,
@@ -26,6 +28,8 @@ const STEP_NS: u64 = 1_000_000;
 const MAX_REPLICAS: u64 = 50;
 /// The number of missing updates from which the next one to be delivered is chosen.
 const WINDOW: usize = 8;
+/// The [`Domain::Scenario`] entity of the checks that follow convergence.
+const INPUTS: u64 = 1 << 42;
 
 /// The state of a replica that a crash rolls back.
 #[derive(Clone, Default)]
@@ -46,6 +50,7 @@ struct Replica {
 }
 
 pub(crate) struct World {
+    seed: u64,
     /// The random stream and the number of the current step.
     draws: Draws,
     step: u32,
@@ -92,6 +97,7 @@ impl World {
             Trace::new(seed)
         };
         World {
+            seed,
             step: 0,
             contents,
             deliveries: draws.magnitude(200, 1_200),
@@ -130,7 +136,25 @@ impl World {
             self.step(at).map_err(|violation| violation.at(at as u32))?;
         }
         self.now += STEP_NS;
-        self.check_convergence()
+        self.check_convergence()?;
+        self.check_inputs()
+    }
+
+    /// Checks input that the replicas do not produce, and the order of concurrent inserts.
+    fn check_inputs(&mut self) -> Checked {
+        let draws = &mut Draws::new(self.seed, Domain::Scenario, INPUTS);
+        let order = *draws.pick(&[Order::Yjs, Order::FugueMax]);
+        ordering::check(order, draws)?;
+        reading::check(draws)?;
+        let foreign = foreign::check(draws)?;
+        let own = self.updates.iter().map(|(_, update)| update);
+        let short = own
+            .filter(|update| update.len() < 200)
+            .take(2 * foreign.len());
+        let updates = Vec::from_iter(short.chain(&foreign).map(Vec::as_slice));
+        let document = &mut self.replicas[0].live.document;
+        malformed::check(document, &updates, draws)?;
+        invalid::check(document, draws)
     }
 
     pub fn finish(mut self, broken: Option<Violation>) -> Stepped {

@@ -156,6 +156,9 @@ impl Run {
             let checked = judge::check_tables(&self.world, |_| true, !self.is_black_box);
             self.heed(checked);
         }
+        if self.violation.is_none() {
+            self.heed(super::limits::check_models(self.world.seed()));
+        }
         self.note();
     }
 

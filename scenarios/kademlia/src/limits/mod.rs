@@ -1,9 +1,17 @@
 //! One node with tiny limits among scripted peers. An overlay never fills a store or a rate limit, and could not predict
 //! the result exactly.
 
+mod formats;
+mod items;
+mod lookups;
+mod messages;
 mod queries;
 mod rates;
+mod server;
 mod stores;
+mod swarms;
+mod table;
+mod terms;
 
 use holdfast_kademlia::{
     Config, Id, Message, Node, Outbox, Sibling,
@@ -39,6 +47,33 @@ pub fn check(seed: u64) -> Checked {
         queries::check(&mut draws)?;
     }
     Ok(())
+}
+
+/// Checks the parts of a node against their models.
+pub fn check_models(seed: u64) -> Checked {
+    let stream = |number| Draws::new(seed, Domain::Scenario, FIRST_ROUND + ROUNDS + number);
+    items::check(&mut stream(0))?;
+    swarms::check(swarms::draw_v4, &mut stream(1))?;
+    swarms::check(swarms::draw_v6, &mut stream(2))?;
+    terms::check(&mut stream(3))?;
+    messages::check(&mut stream(4))?;
+    formats::check(&mut stream(5))?;
+    let draws = &mut stream(6);
+    (0..ROUNDS).try_for_each(|_| {
+        table::check(draws)?;
+        lookups::check_store(draws)?;
+        lookups::check_store(draws)?;
+        lookups::check_timeouts(draws)?;
+        lookups::check_join(draws)?;
+        server::check_contacts(draws)?;
+        server::check_announces(draws)?;
+        server::check_verified(draws)?;
+        server::check_bootstrap(draws)
+    })
+}
+
+fn random_bytes<const N: usize>(draws: &mut Draws) -> [u8; N] {
+    std::array::from_fn(|_| draws.bits() as u8)
 }
 
 fn expect<T: PartialEq + Debug>(subject: &str, expected: T, actual: T) -> Checked {

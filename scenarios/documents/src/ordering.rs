@@ -1,0 +1,235 @@
+//! Replicas that type into one short text, compared character by character with a reference implementation of each
+//! [`Order`]. Convergence alone would accept any order that all replicas agree on.
+
+use crate::editor::{Checked, expect};
+use holdfast_crdt::{Anchor, Document, Order, Place, StateVector};
+use holdfast_sim::draw::Draws;
+use std::collections::BTreeSet;
+
+const PROPERTY: &str = "merge-order";
+const STEPS: u32 = 28;
+
+/// A character. Its index among all characters identifies it.
+struct Letter {
+    author: u64,
+    /// Its neighbours when it was typed, including deleted ones.
+    left: Option<usize>,
+    right: Option<usize>,
+    /// Its parent in the Fugue tree, and whether it is a left child.
+    branch: (Option<usize>, bool),
+}
+
+struct Typist {
+    author: u64,
+    document: Document,
+    /// The characters in order, including deleted ones.
+    list: Vec<usize>,
+    deleted: BTreeSet<usize>,
+}
+
+fn glyph(letter: usize) -> char {
+    char::from_u32(0x100 + letter as u32).expect("there are few characters")
+}
+
+/// Returns where YATA (Nicolaescu et al. 2016), as amended by Yjs, places a character.
+fn yata_index(letters: &[Letter], list: &[usize], new: &Letter) -> usize {
+    let index = |letter: Option<usize>| list.iter().position(|other| Some(*other) == letter);
+    let left = index(new.left);
+    let mut place = left.map_or(0, |left| left + 1);
+    let mut is_undecided = false;
+    let rivals = list
+        .iter()
+        .enumerate()
+        .take(index(new.right).unwrap_or(list.len()));
+    for (at, other) in rivals.skip(place) {
+        let other = &letters[*other];
+        let is_sibling = other.left == new.left;
+        if index(other.left) < left
+            || (is_sibling && other.right == new.right && other.author > new.author)
+        {
+            break;
+        }
+        if is_sibling {
+            is_undecided = other.author > new.author;
+        }
+        if !is_undecided {
+            place = at + 1;
+        }
+    }
+    place
+}
+
+/// Appends a subtree of the Fugue tree (Weidner and Kleppmann 2023) in order. `known` is sorted by author.
+fn traverse(letters: &[Letter], known: &[usize], node: Option<usize>, out: &mut Vec<usize>) {
+    for is_left in [true, false] {
+        for child in known
+            .iter()
+            .filter(|child| letters[**child].branch == (node, is_left))
+        {
+            traverse(letters, known, Some(*child), out);
+        }
+        out.extend(node.filter(|_| is_left));
+    }
+}
+
+impl Typist {
+    fn visible(&self) -> Vec<usize> {
+        self.list
+            .iter()
+            .copied()
+            .filter(|letter| !self.deleted.contains(letter))
+            .collect()
+    }
+
+    fn edit(&mut self, letters: &mut Vec<Letter>, place: &Place, draws: &mut Draws) -> Checked {
+        let visible = self.visible();
+        let anywhere = draws.range(0, visible.len() as u64 + 1) as usize;
+        let position = *draws.pick(&[0, visible.len().min(1), visible.len(), anywhere, anywhere]);
+        let count = *draws.pick(&[1, 1, 1, 2, 3]);
+        let mut edit = self.document.edit(self.author);
+        let result = if position + count <= visible.len() && draws.chance(0.25) {
+            self.deleted.extend(&visible[position..position + count]);
+            edit.delete(place, position as u32, count as u32)
+        } else {
+            let mut left = position.checked_sub(1).map(|before| visible[before]);
+            let start = self
+                .list
+                .iter()
+                .position(|letter| Some(*letter) == left)
+                .map_or(0, |at| at + 1);
+            let text = String::from_iter((letters.len()..).take(count).map(glyph));
+            for at in start..start + count {
+                let right = self.list.get(at).copied();
+                let has_right_child = self
+                    .list
+                    .iter()
+                    .any(|letter| letters[*letter].branch == (left, false));
+                let branch = if has_right_child {
+                    (right, true)
+                } else {
+                    (left, false)
+                };
+                self.list.insert(at, letters.len());
+                letters.push(Letter {
+                    author: self.author,
+                    left,
+                    right,
+                    branch,
+                });
+                left = Some(letters.len() - 1);
+            }
+            edit.write(place, position as u32, &text)
+        };
+        drop(edit.finish());
+        expect("refusal", "the result of typing", &Ok(()), &result)
+    }
+
+    fn merge(&mut self, letters: &[Letter], order: Order, missing: &BTreeSet<usize>) {
+        if order == Order::Yjs {
+            for letter in missing {
+                let at = yata_index(letters, &self.list, &letters[*letter]);
+                self.list.insert(at, *letter);
+            }
+        } else {
+            let mut known = std::mem::take(&mut self.list);
+            known.extend(missing);
+            known.sort_by_key(|letter| letters[*letter].author);
+            traverse(letters, &known, None, &mut self.list);
+        }
+    }
+
+    /// Checks that an anchor is still before the character at which it was created, or at the end.
+    fn check_anchor(&self, anchor: &Anchor, letter: Option<usize>) -> Checked {
+        let before = self.list.iter().take_while(|other| Some(**other) != letter);
+        let expected = before
+            .filter(|other| !self.deleted.contains(*other))
+            .count() as u32;
+        expect(
+            PROPERTY,
+            "an anchor after a merge",
+            &Some(expected),
+            &self.document.position(anchor),
+        )
+    }
+
+    fn check(&self, order: Order, place: &Place) -> Checked {
+        let expected = String::from_iter(self.visible().into_iter().map(glyph));
+        expect(
+            PROPERTY,
+            &format!("a text in the order {order:?}"),
+            &expected,
+            &self.document.text(place),
+        )?;
+        expect(
+            "exactly-once",
+            "the inserted characters",
+            &(self.list.len() as u64),
+            &self.document.edits().0,
+        )
+    }
+}
+
+pub(crate) fn check(order: Order, draws: &mut Draws) -> Checked {
+    let place = Place::from("text");
+    let mut typists = Vec::from_iter((0..draws.range(2, 5)).map(|number| Typist {
+        author: draws.range(0, 20) * 4 + number,
+        document: Document::new(order),
+        list: Vec::new(),
+        deleted: BTreeSet::new(),
+    }));
+    let mut letters = Vec::new();
+    for _ in 0..STEPS {
+        let [at, from] = [(); 2].map(|()| draws.range(0, typists.len() as u64) as usize);
+        if at == from || draws.chance(0.3) {
+            typists[at].edit(&mut letters, &place, draws)?;
+            typists[at].check(order, &place)?;
+            continue;
+        }
+
+        let (source, target) = (&typists[from], &typists[at]);
+        let known = if draws.chance(0.5) {
+            target.document.state_vector()
+        } else {
+            StateVector::default()
+        };
+        let update = source.document.encode(&known);
+        let missing = BTreeSet::from_iter(
+            source
+                .list
+                .iter()
+                .copied()
+                .filter(|letter| !target.list.contains(letter)),
+        );
+        let deleted = source.deleted.clone();
+        let expected = (
+            Ok(missing.is_empty() && deleted.is_subset(&target.deleted)),
+            Ok(missing.is_empty()),
+        );
+        let got = (
+            target.document.contains(&update),
+            target.document.added_size(&update).map(|size| size == 0),
+        );
+        expect(
+            "exactly-once",
+            "whether an update is known, and whether it adds no content",
+            &expected,
+            &got,
+        )?;
+
+        let typist = &mut typists[at];
+        let position = draws.range(0, typist.list.len() as u64 + 1) as usize;
+        let anchored = typist.visible().get(position).copied();
+        let anchor = typist.document.anchor(&place, position as u32);
+        expect(
+            "refusal",
+            "the result of a merge",
+            &Ok(()),
+            &typist.document.apply(&update),
+        )?;
+        typist.merge(&letters, order, &missing);
+        typist.deleted.extend(deleted);
+        typist.check(order, &place)?;
+        typist.check_anchor(&anchor, anchored)?;
+    }
+    Ok(())
+}
