@@ -143,7 +143,8 @@ impl Network {
             )?;
         }
         self.targets.clear();
-        let queries = (LOOKUPS - cancelled.len()) as u64 + 2;
+        // The delayed queries of the other lookups keep their send times.
+        let queries = LOOKUPS as u64 + 2;
         self.run(queries * SECOND / u64::from(PACE.per_second) / factor);
 
         let late = cancelled
