@@ -262,7 +262,7 @@ impl SimDisk {
         self.counts.errors - self.failed_removals
     }
 
-    /// Returns the path of each open handle, or an empty string if its file has been removed.
+    /// Returns the path of each open handle without its leading slash, or an empty string if its file has been removed.
     pub fn open_files(&self) -> Vec<String> {
         let paths = BTreeMap::from_iter(
             self.names
@@ -400,7 +400,7 @@ impl SimDisk {
         }
     }
 
-    /// Returns every file's path and length, for choosing a fault target.
+    /// Returns every file's path, without its leading slash, and its length.
     pub fn files(&self) -> Vec<(String, u64)> {
         let len = |inode: u32| {
             let inode = self.inodes[inode as usize].as_ref();

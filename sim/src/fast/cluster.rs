@@ -3,6 +3,7 @@ use super::{
     faults::ActiveFault,
     node::Node,
     spoilers::Spoilers,
+    transport,
     workload::{Operation, Workload},
 };
 use crate::{
@@ -188,6 +189,7 @@ pub struct Cluster<W: Workload> {
     /// The votes that were sent: term, candidate, voter.
     pub(super) votes: BTreeSet<(u64, u64, u64)>,
     pub(super) states: BTreeMap<u32, u64>,
+    pub(super) has_transport_reports: bool,
 }
 
 impl<W: Workload> Cluster<W> {
@@ -234,6 +236,7 @@ impl<W: Workload> Cluster<W> {
             spoilers: Spoilers::default(),
             states: BTreeMap::new(),
             votes: BTreeSet::new(),
+            has_transport_reports: transport::has_reports(seed),
             strikes: vec![None; plan.faults.len()],
             setup,
         };

@@ -1,6 +1,7 @@
 //! Sends and delivers the messages of nodes and clients.
 
 use super::{
+    admission::{self, Request},
     client::Reply,
     cluster::{Cluster, Envelope, EnvelopeBody, Event},
     display,
@@ -12,7 +13,6 @@ use crate::check::Violation;
 use holdfast_raft::Body;
 use holdfast_record::TimelineEvent;
 use holdfast_replica::{Consistency, Message, RequestId};
-use std::borrow::Cow;
 
 /// Message count at which a run is considered livelocked. Normal runs have at most half a million.
 const MAX_MESSAGES: u64 = 5_000_000;
@@ -79,17 +79,18 @@ impl<W: Workload> Cluster<W> {
                 self.trace
                     .record(self.now, to, 1, u64::from(from), digest(&message));
                 self.note_handshake(from, to);
+                if self.has_transport_reports {
+                    self.report_arrival(from, to, message.wire_bytes());
+                }
                 let now = self.now;
                 let node = &mut self.nodes[to as usize];
                 let mono = node.clock.monotonic(now).as_nanos();
                 let wall = node.clock.wall(now).as_nanos();
                 if let Some(running) = &mut node.running {
                     self.counts.messages += 1;
-                    if let Some(message) = as_raft(&message, to) {
-                        running
-                            .monitor
-                            .receive(mono, running.replica.raft(), &message);
-                    }
+                    running
+                        .monitor
+                        .receive(mono, running.replica.raft(), &message);
                     running.replica.handle_message(mono, wall, message);
                     self.drain(to);
                     if self.counts.messages == MAX_MESSAGES {
@@ -133,19 +134,27 @@ impl<W: Workload> Cluster<W> {
             .workload
             .is_command(&call)
             .then(|| running.replica.raft().term());
-        let submitted = match self.workload.command(&call) {
-            Some(payload) => running
-                .replica
-                .propose(mono, wall, [(session, payload)])
-                .remove(0),
+        let pending = running.replica.pending();
+        let (kind, submitted) = match self.workload.command(&call) {
+            Some(payload) => {
+                let bytes = payload.len();
+                let mut results = running.replica.propose(mono, wall, [(session, payload)]);
+                (Request::Command { bytes }, results.remove(0))
+            }
+            None if self.workload.consistency(&call) == Consistency::Stale => (
+                Request::StaleRead,
+                running.replica.read(mono, Consistency::Stale),
+            ),
             None => {
-                let consistency = self.workload.consistency(&call);
-                if consistency == Consistency::Linearizable {
-                    floor = self.reference.applied();
+                floor = self.reference.applied();
+                let result = running.replica.read(mono, Consistency::Linearizable);
+                if result.is_ok() {
+                    running.monitor.read(running.replica.raft());
                 }
-                running.replica.read(mono, consistency)
+                (Request::LinearizableRead, result)
             }
         };
+        let admitted = admission::check(running, kind, pending, submitted.map(drop));
         match submitted {
             Ok(request) => {
                 let waiting = Waiting {
@@ -164,6 +173,7 @@ impl<W: Workload> Cluster<W> {
             }
         }
         self.drain(to);
+        self.check(admitted);
     }
 
     /// Sends a node's response to the client that made `request`.
@@ -214,23 +224,6 @@ impl<W: Workload> Cluster<W> {
         }
         let bytes = message.wire_bytes();
         self.send(from, to as u32 - 1, bytes, EnvelopeBody::Peer(message));
-    }
-}
-
-/// Returns the Raft message that a message to node `to` contains. A snapshot chunk also counts as a heartbeat.
-fn as_raft(message: &Message, to: u32) -> Option<Cow<'_, holdfast_raft::Message>> {
-    match message {
-        Message::Raft(message) => Some(Cow::Borrowed(message)),
-        Message::SnapshotChunk { from, term, .. } => Some(Cow::Owned(holdfast_raft::Message {
-            from: *from,
-            to: u64::from(to) + 1,
-            term: *term,
-            body: Body::Heartbeat {
-                commit: 0,
-                round: 0,
-            },
-        })),
-        Message::SnapshotReceived { .. } => None,
     }
 }
 

@@ -3,21 +3,28 @@
 //! There are no tasks, futures or threads. A [`Cluster`] holds every node's disk, clock and process and every message
 //! in flight. `Clone` copies all of it, so a run can be saved, branched and rewound.
 
+mod admission;
 mod branches;
 mod calls;
 mod client;
 mod cluster;
 mod display;
 mod faults;
+mod flow;
+mod leader;
 mod messages;
+mod monitor;
 mod node;
 mod protocol;
 mod quorums;
+mod reads;
 mod replication;
 mod resources;
+mod snapshots;
 mod spoilers;
 mod states;
 mod storage;
+mod transport;
 mod upgrade;
 mod verdict;
 mod workload;

@@ -1,6 +1,6 @@
 use super::{
     cluster::{Cluster, Event},
-    protocol::Monitor,
+    monitor::Monitor,
     storage::{HARD_STATE, LOG},
     workload::Workload,
 };
@@ -277,15 +277,11 @@ impl<W: Workload> Cluster<W> {
             };
             match output {
                 Output::Send { to, message } => {
+                    let conforms =
+                        (running.monitor).send(mono, running.replica.raft(), to, &message);
                     if let Message::Raft(message) = &message {
                         let hard_state = running.store.durable_hard_state();
                         let index = running.store.durable_index();
-                        let conforms = (running.monitor.send(mono, message)).and(
-                            running
-                                .monitor
-                                .replication
-                                .send(running.replica.raft(), message),
-                        );
                         let checked = durable_promise(message, hard_state, index)
                             .and_then(|()| self.check_acknowledgement(node, message))
                             .and(conforms);
@@ -300,7 +296,11 @@ impl<W: Workload> Cluster<W> {
                     }
                     self.send_peer(node, to, message);
                 }
-                Output::Store(command) => self.queue_for_disk(node, command),
+                Output::Store(command) => {
+                    let conforms = running.monitor.store(&command);
+                    self.queue_for_disk(node, command);
+                    self.check(conforms);
+                }
                 Output::Reply { request, result } => match &result {
                     Ok((_, outcome)) => self.answer(node, request, Ok(Some(outcome))),
                     Err(rejection) => self.answer(node, request, Err(*rejection)),
@@ -498,7 +498,7 @@ impl<W: Workload> Cluster<W> {
         let (mut has_grown, mut changed) = (false, None);
         for entry in entries() {
             if GroupChange::of(entry).is_some() {
-                running.monitor.replication.apply_change(raft, entry.index);
+                running.monitor.apply_change(raft, entry.index);
             }
             if entry.index == self.reference.applied() + 1 {
                 if let Some(change) = GroupChange::of(entry) {
@@ -614,13 +614,9 @@ impl<W: Workload> Cluster<W> {
         let checked = checked.and_then(|()| running.check_lost_commands(node));
         running.led = leads;
         let is_disk_idle = running.queue.is_empty() && !running.device.is_busy;
-        let conforms = running.monitor.finish_step(mono, raft, is_disk_idle);
         let durable_commit = is_disk_idle.then(|| running.store.durable_hard_state().commit);
-        let replicates = running
-            .monitor
-            .replication
-            .finish_step(raft, durable_commit);
-        self.check(checked.and(conforms).and(replicates));
+        let conforms = running.monitor.finish_step(mono, raft, durable_commit);
+        self.check(checked.and(conforms));
     }
 
     /// Resets the timer after a change of the clock rate.

@@ -1,9 +1,8 @@
 //! Checks that a replica follows the rules of Raft step by step.
 //!
 //! Raft tolerates lost messages, so a replica that omits a response, campaigns early or commits late still gives correct
-//! results. [`Monitor`] predicts each step from the messages that the replica has received, and so detects these too.
+//! results. [`ProtocolMonitor`] predicts each step from the messages that the replica has received, and so detects these too.
 
-use super::replication::ReplicationMonitor;
 use crate::check::Violation;
 use holdfast_raft::{
     Body, Config, Event, GroupChange, Index, Message, Nanos, NodeId, Raft, Role, Term,
@@ -33,7 +32,7 @@ struct Follower {
     /// Whether it has responded since a quorum last had.
     has_responded: bool,
     heartbeat_at: Nanos,
-    /// The commit index in the last append, unless the follower has rejected one since.
+    /// The commit index in the last append, unless one has been rejected or lost since.
     sent_commit: Index,
     /// The first round in a series of requests to quiesce.
     quiesce_round: Option<u64>,
@@ -74,18 +73,21 @@ struct Step {
     min_applied: Index,
     /// The number of appends and snapshots sent.
     appends: usize,
+    is_pre_campaign: bool,
 }
 
 /// The predicted effect of a step on the election timer.
 #[derive(Clone, Copy, Debug)]
 enum Timer {
     Reset,
+    /// Reset, but with this much of the timeout already spent.
+    Shortened(Nanos),
     Unchanged(Option<Nanos>),
 }
 
 /// Observes the inputs and outputs of one process. All times are readings of its monotonic clock.
 #[derive(Clone, Debug)]
-pub(super) struct Monitor {
+pub(super) struct ProtocolMonitor {
     config: Config,
     /// Indexed by node id.
     peers: Vec<Peer>,
@@ -96,27 +98,27 @@ pub(super) struct Monitor {
     last_timeout: Nanos,
     /// The index of the last membership change that this leader has sent.
     last_change: Index,
+    /// The start of the last pre-vote campaign, and the election timer that it has set.
+    pre_campaign: Option<(Nanos, Option<Nanos>)>,
     step: Step,
-    pub replication: ReplicationMonitor,
 }
 
-impl Monitor {
-    pub fn new(config: Config, nodes: u32, now: Nanos) -> Monitor {
-        Monitor {
+impl ProtocolMonitor {
+    pub fn new(config: Config, nodes: u32, now: Nanos) -> ProtocolMonitor {
+        ProtocolMonitor {
             config,
             peers: vec![Peer::default(); nodes as usize + 1],
             leader_contact: now,
             isolated_for: 0,
             last_timeout: now,
             last_change: 0,
+            pre_campaign: None,
             step: Step::default(),
-            replication: ReplicationMonitor::new(nodes),
         }
     }
 
     /// Predicts the effects of a message that the replica is about to handle.
     pub fn receive(&mut self, now: Nanos, raft: &Raft, message: &Message) {
-        self.replication.receive(raft, message);
         let from = message.from;
         if let Body::Answer { has_log, .. } = message.body {
             self.peers[from as usize].is_empty = !has_log;
@@ -205,18 +207,27 @@ impl Monitor {
         let has_leader = self.config.check_quorum && raft.leader().is_some();
         let is_recent = now < self.leader_contact + self.config.election_timeout;
         let is_following = has_leader && raft.role() != Role::Leader;
+        if !transfer && is_following && raft.is_resting() {
+            // The candidate may only have restarted, so the leader gets two heartbeats to make contact.
+            let grace = 2 * self.config.heartbeat_interval;
+            self.step.timer = Some(Timer::Shortened(self.config.election_timeout - grace));
+        }
         if !transfer && is_recent && (is_following || self.config.lease_reads) {
             self.step.term = Some(raft.term());
             return;
         }
-        self.peers[from as usize].grantable += u32::from(is_up_to_date);
+        let is_tie = pre && (Some(last_term), last_index) == own_last;
+        let wins_tie = match is_tie && raft.role() == Role::PreCandidate {
+            true => self.wins_tie(now, raft, from),
+            false => Some(false),
+        };
+        self.peers[from as usize].grantable += u32::from(is_up_to_date && wins_tie != Some(true));
         if (has_leader && !transfer) || !raft.configuration().members().contains(&from) {
             return;
         }
 
         self.expect(from, Response::Vote);
-        // Simultaneous pre-candidates break the tie.
-        if is_up_to_date && !(pre && raft.role() == Role::PreCandidate) {
+        if is_up_to_date && wins_tie == Some(false) {
             self.expect(from, Response::GrantedVote);
         }
         self.step.term = Some(if pre { raft.term() } else { message.term });
@@ -226,6 +237,33 @@ impl Monitor {
                 true => Timer::Reset,
                 false => Timer::Unchanged(raft.timeout()),
             });
+        }
+    }
+
+    /// Returns whether a pre-candidate refuses a competitor with the same log, unless the start of its campaign is unknown.
+    /// Of two that start within one heartbeat interval, the higher id wins.
+    fn wins_tie(&self, now: Nanos, raft: &Raft, competitor: NodeId) -> Option<bool> {
+        let (began, _) = self
+            .pre_campaign
+            .filter(|(_, timer)| *timer == raft.timeout())?;
+        Some(now < began + self.config.heartbeat_interval && raft.id() > competitor)
+    }
+
+    /// Records the report that the appends in flight to `peer` are lost.
+    pub fn unreachable(&mut self, peer: NodeId) {
+        self.peers[peer as usize].follower.sent_commit = 0;
+    }
+
+    /// Predicts the effects of the report that part of a long message has passed between the replica and `peer`.
+    pub fn partial(&mut self, now: Nanos, raft: &Raft, peer: NodeId) {
+        if raft.role() == Role::Follower && raft.leader() == Some(peer) {
+            self.leader_contact = now;
+            self.step.timer = Some(Timer::Reset);
+        } else if raft.role() == Role::Leader {
+            let follower = &mut self.peers[peer as usize].follower;
+            (follower.has_responded, follower.responded_at) = (true, Some(now));
+        } else {
+            self.step.timer = Some(Timer::Unchanged(raft.timeout()));
         }
     }
 
@@ -306,7 +344,10 @@ impl Monitor {
                     peer.grantable = peer.grantable.saturating_sub(1);
                 }
             }
-            Body::Vote { .. } => self.step.timer = Some(Timer::Reset),
+            Body::Vote { pre, .. } => {
+                self.step.timer = Some(Timer::Reset);
+                self.step.is_pre_campaign = *pre;
+            }
             Body::Heartbeat { .. } => {
                 peer.follower.heartbeat_at = now;
                 peer.follower.quiesce_round = None;
@@ -354,7 +395,6 @@ impl Monitor {
 
     /// Checks an event of the replica.
     pub fn event(&mut self, now: Nanos, raft: &Raft, event: Event) -> Result<(), Violation> {
-        self.replication.event(event);
         let new = Follower {
             heartbeat_at: now,
             ..Follower::default()
@@ -375,7 +415,7 @@ impl Monitor {
                 self.peers[node as usize].follower = new;
             }
             Event::Woke => {
-                self.step.timer = None;
+                (self.step.timer).take_if(|timer| !matches!(timer, Timer::Shortened(_)));
                 self.isolated_for = 0;
                 for peer in &mut self.peers {
                     peer.follower.heartbeat_at = now;
@@ -422,6 +462,9 @@ impl Monitor {
         is_disk_idle: bool,
     ) -> Result<(), Violation> {
         let step = std::mem::take(&mut self.step);
+        if step.is_pre_campaign {
+            self.pre_campaign = Some((now, raft.timeout()));
+        }
         let checked = check_state(&step, raft)
             .and_then(|()| self.check_responses(is_disk_idle))
             .and_then(|()| match raft.role() {
@@ -483,6 +526,7 @@ impl Monitor {
         let timeout = self.config.election_timeout;
         let expected = match timer {
             Timer::Reset => now + timeout..now + 2 * timeout,
+            Timer::Shortened(spent) => now + timeout - spent..now + 2 * timeout - spent,
             Timer::Unchanged(Some(before)) => before..before + 1,
             Timer::Unchanged(None) => return Ok(()),
         };
@@ -505,7 +549,7 @@ impl Monitor {
 
 /// Returns whether a replica ignores all of a sender's messages: it has not been admitted yet, or it is the only voter
 /// and the sender is not a member.
-fn ignores(raft: &Raft, from: NodeId) -> bool {
+pub(super) fn ignores(raft: &Raft, from: NodeId) -> bool {
     let group = raft.configuration();
     let is_outsider = group.is_alone(raft.id()) && !group.learners.contains(&from);
     (raft.term() == 0 && raft.waiting().is_some()) || (is_outsider && raft.waiting().is_none())

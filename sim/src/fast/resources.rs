@@ -42,13 +42,13 @@ impl<W: Workload> Cluster<W> {
         let machine = &self.nodes[node as usize];
         let settings = &self.setup.settings;
         let limit = self.setup.segment_bytes + settings.max_command_bytes as u64 + SEGMENT_OVERHEAD;
+        let is_segment = |path: &str| path.starts_with(&LOG[1..]) && !path.ends_with("/manifest");
         let mut files = machine.disk.files().into_iter();
-        let Some((path, bytes)) =
-            files.find(|(path, bytes)| path.starts_with(LOG) && *bytes > limit)
+        let Some((path, bytes)) = files.find(|(path, bytes)| is_segment(path) && *bytes > limit)
         else {
             return Ok(());
         };
-        let message = format!("expected {path} to have at most {limit} bytes, got {bytes}");
+        let message = format!("expected /{path} to have at most {limit} bytes, got {bytes}");
         Err(Violation::new("bounded", message).at(node))
     }
 

@@ -243,12 +243,7 @@ impl<W: Workload> Cluster<W> {
         self.trace.record(now, recipient, 15, n, to);
         self.drain(recipient);
         if let Some(running) = &self.nodes[recipient as usize].running {
-            self.check(
-                running
-                    .monitor
-                    .replication
-                    .check_transfer(running.replica.raft(), to),
-            );
+            self.check(running.monitor.check_transfer(running.replica.raft(), to));
         }
     }
 }

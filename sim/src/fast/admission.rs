@@ -1,0 +1,58 @@
+//! Checks that a replica rejects a request only for a reason that holds, and accepts none beyond its limits.
+//!
+//! Clients retry after a rejection, so they would not notice a needless one.
+
+use super::{node::Running, workload::Workload};
+use crate::check::Violation;
+use holdfast_raft::Role;
+use holdfast_replica::{ENVELOPE_BYTES, Rejection};
+
+/// The kind of a request.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Request {
+    Command { bytes: usize },
+    LinearizableRead,
+    StaleRead,
+}
+
+/// Checks the immediate result of a request that found `pending` others waiting.
+pub(super) fn check<W: Workload>(
+    running: &Running<W>,
+    request: Request,
+    pending: usize,
+    result: Result<(), Rejection>,
+) -> Result<(), Violation> {
+    let (raft, settings) = (running.replica.raft(), running.replica.settings());
+    let leader = (running.monitor.leader()).filter(|_| raft.role() == Role::Leader);
+    let is_transferring = leader.map_or(Some(false), |leader| leader.is_transferring());
+
+    let is_justified = match (request, result) {
+        (Request::Command { bytes }, _) if bytes > settings.max_command_bytes => {
+            result == Err(Rejection::TooLarge)
+        }
+        _ if pending >= settings.max_pending => result == Err(Rejection::Overloaded),
+        (Request::StaleRead, _) => result.is_ok(),
+        (_, Err(rejection)) if raft.leader().is_none() => rejection == Rejection::NoLeader,
+        (Request::LinearizableRead, Err(Rejection::Overloaded)) => {
+            leader.is_some_and(|leader| leader.reads.has_room() != Some(true))
+        }
+        (Request::LinearizableRead, _) => result.is_ok(),
+        (Request::Command { .. }, Ok(())) => is_transferring != Some(true),
+        (Request::Command { .. }, Err(Rejection::NoLeader)) => is_transferring != Some(false),
+        (Request::Command { bytes }, Err(Rejection::Overloaded)) => {
+            let entries = raft.entries(raft.applied() + 1, raft.last_index());
+            let unapplied: usize = entries.map(|entry| entry.payload.len()).sum();
+            let total = (unapplied + bytes + ENVELOPE_BYTES) as u64;
+            leader.is_some() && unapplied > 0 && total > settings.raft.max_uncommitted_bytes
+        }
+        (Request::Command { .. }, Err(_)) => false,
+    };
+    if is_justified {
+        return Ok(());
+    }
+    let (id, role) = (raft.id(), raft.role());
+    let message = format!(
+        "node {id} responds to {request:?} with {result:?} as {role:?}, with {pending} requests pending"
+    );
+    Err(Violation::new("protocol", message).at(id as u32 - 1))
+}

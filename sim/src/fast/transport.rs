@@ -1,0 +1,47 @@
+//! What the transport reports to a replica besides messages: unreachable peers, and the progress of long messages.
+
+use super::{cluster::Cluster, node::Running, workload::Workload};
+use crate::draw::{Domain, Draws};
+use holdfast_raft::Nanos;
+
+/// The entity of [`Domain::Scenario`] that selects the seeds with such reports.
+const REPORTS: u64 = 1 << 46;
+const SHARE: f64 = 0.25;
+/// The size from which a message arrives in parts. Most messages of a simulation are short, so this is low.
+const LONG_MESSAGE_BYTES: usize = 256;
+
+/// Returns whether the transport makes reports in the runs of a seed.
+pub(super) fn has_reports(seed: u64) -> bool {
+    Draws::new(seed, Domain::Scenario, REPORTS).chance(SHARE)
+}
+
+impl<W: Workload> Cluster<W> {
+    /// Makes the reports that precede the arrival of a message of this size.
+    pub(super) fn report_arrival(&mut self, from: u32, to: u32, bytes: usize) {
+        if self.nodes[to as usize].running.is_none() {
+            let peer = u64::from(to) + 1;
+            self.report(from, |running, now| {
+                running.monitor.unreachable(running.replica.raft(), peer);
+                running.replica.handle_unreachable(now, peer);
+            });
+        } else if bytes >= LONG_MESSAGE_BYTES {
+            for (node, other) in [(to, from), (from, to)] {
+                let peer = u64::from(other) + 1;
+                self.report(node, |running, now| {
+                    running.monitor.partial(now, running.replica.raft(), peer);
+                    running.replica.handle_partial(now, peer);
+                });
+            }
+        }
+    }
+
+    fn report(&mut self, node: u32, handle: impl FnOnce(&mut Running<W>, Nanos)) {
+        let machine = &mut self.nodes[node as usize];
+        if let Some(running) = &mut machine.running
+            && self.now >= machine.paused_until
+        {
+            handle(running, machine.clock.monotonic(self.now).as_nanos());
+            self.drain(node);
+        }
+    }
+}
