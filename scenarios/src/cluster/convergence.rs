@@ -15,7 +15,10 @@ use holdfast_sim::{
     full::World,
     plan::{Action, Event},
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// The name of the first group in messages.
 pub(super) const MAIN_GROUP: &str = "main";
@@ -76,6 +79,10 @@ pub(super) async fn check(operator: &Operator) -> Result<(), Violation> {
         .await?;
     let health = || check_health(&client);
     operator.retry("see a healthy status", health).await?;
+    let knowledge = || check_mutual_knowledge(operator, &client);
+    operator
+        .retry("see the members know each other", knowledge)
+        .await?;
     // Search keeps the removed segments of recent versions open, for paging.
     let allows_removed = commit_indexes(&before).contains_key("search");
     let check_node = |node| check_open_files(&operator.world, node, allows_removed);
@@ -213,6 +220,39 @@ async fn check_health(client: &Client) -> Result<(), String> {
         }
         None => Ok(()),
     }
+}
+
+/// Checks what the members exchange outside the log: their reports, and their epochs, without which a rollback would go
+/// unnoticed. They must also agree on the id of their history.
+async fn check_mutual_knowledge(operator: &Operator, client: &Client) -> Result<(), String> {
+    let overview = client.overview(&client.endpoints()[0]).await;
+    let overview = overview.map_err(describe)?;
+    if let Some(member) = overview
+        .members
+        .iter()
+        .find(|member| member.health.is_none())
+    {
+        return Err(format!("the overview has no report of {member:?}"));
+    }
+
+    let peers = operator.nodes().len() - 1;
+    let mut histories = BTreeSet::new();
+    for node in operator.nodes() {
+        let replica = (operator.cluster).replica(node, operator.world.incarnation(node));
+        let replica = replica.ok_or_else(|| format!("{} is not running", name(node)))?;
+        let informed = replica.peers_with_epoch();
+        if informed != peers {
+            return Err(format!(
+                "{informed} of {peers} peers have an epoch of {}",
+                name(node)
+            ));
+        }
+        histories.insert(replica.disk().history_id());
+    }
+    if histories.len() > 1 || peers > 0 && histories.contains(&None) {
+        return Err(format!("the members have the history ids {histories:?}"));
+    }
+    Ok(())
 }
 
 fn has_caught_up(status: &StatusReply, committed: &Indexes, members: usize) -> Result<(), String> {

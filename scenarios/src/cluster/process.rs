@@ -276,9 +276,9 @@ impl<'a> Life<'a> {
                 let open = self.world.disk(self.node, |disk| disk.open_files());
                 let log = open
                     .iter()
-                    .find(|path| path.starts_with("/data/replica/log/"));
+                    .find(|path| path.starts_with("data/replica/log/"));
                 if let Some(path) = log.filter(|_| !self.is_faulty()) {
-                    let message = format!("{path} is still open after a graceful shutdown");
+                    let message = format!("/{path} is still open after a graceful shutdown");
                     self.world.fail("storage", message, Some(self.node));
                 }
                 self.world.mark_if_declared("shut-down-in-order");

@@ -1,6 +1,6 @@
 //! The final phase of some runs: the cluster's membership changes, and all groups must follow.
 
-use super::{ATTEMPT, NAMES};
+use super::{ATTEMPT, NAMES, drills::Drills};
 use crate::cluster::{PEER_PORT, endpoints, name};
 use holdfast_host::Host;
 use holdfast_node::{
@@ -23,34 +23,47 @@ const ENTITY: u64 = 1 << 37;
 const CHANGING: Duration = Duration::from_secs(60);
 const LOOK: Duration = Duration::from_millis(500);
 
-/// Changes the cluster's membership in some runs. Returns whether it did and all groups have the new members.
-pub(super) async fn change_members(world: &World, host: &Host) -> bool {
+/// Changes the cluster's membership in some runs.
+pub(super) async fn change_members(drills: &Drills<'_>) {
+    let (world, host) = (drills.world, drills.host);
     let plan = world.plan();
     let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
     if !draws.chance(SHARE) || plan.nodes < 3 {
-        return false;
+        return;
     }
     let one = draws.range(0, u64::from(plan.nodes)) as u32;
     let others: Vec<u32> = (0..plan.nodes).filter(|node| *node != one).collect();
     let changed = match draws.chance(LOST) {
         true => recover(world, host, one, &others).await,
-        false => replace(world, host, one, &others).await,
+        false => replace(drills, one, &others).await,
     };
-    if let Err(message) = &changed {
-        world.fail("liveness", message.clone(), Some(one));
+    if let Err(message) = changed {
+        world.fail("liveness", message, Some(one));
     }
-    changed.is_ok()
+}
+
+/// Checks that a node that was filled without any fault has removed the parts in which its snapshots arrived.
+fn check_no_parts(world: &World, node: u32) {
+    let mut files = world.disk(node, |disk| disk.files()).into_iter();
+    if let Some((path, _)) = files.find(|(path, _)| path.ends_with(".part")) {
+        let message = format!("/{path} is left over from a snapshot transfer");
+        world.fail("bounded", message, Some(node));
+    }
 }
 
 /// Removes one member, and adds it back with an empty disk.
-async fn replace(world: &World, host: &Host, one: u32, others: &[u32]) -> Result<(), String> {
+async fn replace(drills: &Drills<'_>, one: u32, others: &[u32]) -> Result<(), String> {
+    let (world, host) = (drills.world, drills.host);
     let client = client(host, others);
     let removed = client.remove_member(u64::from(one) + 1).await;
     removed.map_err(|error| format!("cannot remove a member: {error}"))?;
     settle(world, host, &client).await?;
+    let outside = drills.expect_outside(one).await;
+    outside.map_err(|violation| violation.message)?;
     start_empty(world, one);
     add(&client, one).await?;
     settle(world, host, &client).await?;
+    check_no_parts(world, one);
     world.mark("members-followed");
     Ok(())
 }
@@ -72,11 +85,12 @@ async fn recover(world: &World, host: &Host, one: u32, others: &[u32]) -> Result
         add(&client, *node).await?;
     }
     settle(world, host, &client).await?;
+    others.iter().for_each(|node| check_no_parts(world, *node));
     world.mark("went-on-alone");
     Ok(())
 }
 
-fn client(host: &Host, nodes: &[u32]) -> Client {
+pub(super) fn client(host: &Host, nodes: &[u32]) -> Client {
     let all = endpoints(nodes.iter().max().map_or(0, |last| last + 1));
     let mut config = ClientConfig::new(
         nodes
@@ -89,13 +103,13 @@ fn client(host: &Host, nodes: &[u32]) -> Client {
     Client::new(host, config)
 }
 
-fn start_empty(world: &World, node: u32) {
+pub(super) fn start_empty(world: &World, node: u32) {
     world.kill(node);
     world.disk(node, |disk| disk.replace());
     world.restart(node);
 }
 
-async fn add(client: &Client, node: u32) -> Result<(), String> {
+pub(super) async fn add(client: &Client, node: u32) -> Result<(), String> {
     let request = MemberRequest {
         node: u64::from(node) + 1,
         address: format!("{}:{PEER_PORT}", name(node)),

@@ -2,8 +2,11 @@
 //!
 //! Programs write their own keys to each group on random nodes, with gaps long enough for all groups to quiesce. At the
 //! end, every acknowledged key must be in the right group on all nodes and in no other group, and all replicas of a
-//! group must be equal. This must still hold after a membership change.
+//! group must be equal. This must still hold after the [drills] and a membership change.
 
+mod absence;
+mod bootstrap;
+mod drills;
 mod ending;
 
 use crate::{
@@ -11,8 +14,10 @@ use crate::{
     Switch::Replica,
     cluster::{self, Process},
     events::EventMenu,
+    raft_kv::settings::choose,
     zoo::zoo,
 };
+use drills::Drills;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::{KeyRange, Kv, KvCommand, Put, RangeLimits};
 use holdfast_node::{Node, NodeError, TestHooks, config::EngineConfig};
@@ -36,6 +41,8 @@ pub struct Groups;
 const NAME: &str = "groups";
 const SECOND: u64 = 1_000_000_000;
 const NAMES: [&str; 3] = ["red", "green", "blue"];
+/// The index of the node's first group among the [`Handles`].
+const MAIN: usize = NAMES.len();
 const PROGRAMS: u32 = 4;
 /// The timeout for one request.
 const ATTEMPT: Duration = Duration::from_secs(3);
@@ -43,13 +50,21 @@ const ATTEMPT: Duration = Duration::from_secs(3);
 const SETTLING: Duration = Duration::from_secs(30);
 /// The first [`Domain::Workload`] entity of the programs' RNG streams.
 const PROGRAM: u64 = 1 << 36;
+/// The entity that selects the runs with a second [bootstrap].
+const BOOTSTRAP: u64 = (1 << 37) + 2;
 
 const MARKS: &[&str] = &[
     "group-rested",
     "group-woke",
+    "grown-from-one",
+    "handed-over",
     "key-acknowledged",
     "key-unknown",
     "members-followed",
+    "missing-member-removed",
+    "rollback-detected",
+    "second-bootstrap-refused",
+    "stayed-idle",
     "went-on-alone",
 ];
 
@@ -120,9 +135,39 @@ impl Handles {
     }
 }
 
+/// What the final phases change about the nodes' next starts. It is [shared](World::shared) within a world.
+#[derive(Default)]
+struct Overrides(Mutex<Settings>);
+
+#[derive(Default)]
+struct Settings {
+    /// Whether a node may replace its data with the other members'.
+    repairs: bool,
+    /// The node that has no configured peers.
+    without_peers: Option<u32>,
+    has_no_groups: bool,
+    /// The number of times that this node has stopped, or not started, because it has bootstrapped a second cluster.
+    refusals: u32,
+}
+
+impl Overrides {
+    fn lock(&self) -> MutexGuard<'_, Settings> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Counts a failure and returns true, if it is the refusal of a second bootstrap that the scenario has provoked.
+    fn note_refusal(&self, reason: &str) -> bool {
+        let mut settings = self.lock();
+        let is_expected = settings.without_peers.is_some() && reason.contains("bootstrapped");
+        settings.refusals += u32::from(is_expected);
+        is_expected
+    }
+}
+
 async fn simulate(world: World, run: Run) -> u64 {
     let handles = Handles::default();
     let process = WithGroups {
+        overrides: world.shared(),
         handles: handles.clone(),
         mutant: run.mutant.and_then(Planted::replica),
     };
@@ -145,13 +190,35 @@ async fn simulate(world: World, run: Run) -> u64 {
     cluster::settle(&world).await;
     let outside = world.clone();
     let judge = world.client("judge", move |host| async move {
-        for (group, keys) in written.iter().enumerate() {
-            judge(&outside, &host, &handles, group, keys).await;
-        }
-        if outside.failures().is_empty() && ending::change_members(&outside, &host).await {
+        let judge_all = || async {
             for (group, keys) in written.iter().enumerate() {
                 judge(&outside, &host, &handles, group, keys).await;
             }
+        };
+        judge_all().await;
+        if !outside.failures().is_empty() {
+            return;
+        }
+
+        let raft = choose(&outside.plan(), None).settings.raft;
+        let drills = Drills {
+            world: &outside,
+            host: &host,
+            handles: &handles,
+            election_timeout: Duration::from_nanos(raft.election_timeout),
+        };
+        let ended = async {
+            drills.run().await?;
+            ending::change_members(&drills).await;
+            judge_all().await;
+            let mut draws = Draws::new(outside.plan().seed, Domain::Workload, BOOTSTRAP);
+            if outside.plan().nodes >= 3 && draws.chance(0.4) {
+                bootstrap::bootstrap_twice(&drills, &mut draws).await?;
+            }
+            Ok(())
+        };
+        if let Err(violation) = Box::pin(ended).await {
+            outside.report(violation);
         }
     });
     judge.await;
@@ -163,13 +230,27 @@ type Written = [BTreeMap<String, bool>; NAMES.len()];
 
 /// A node that starts the groups once it serves.
 struct WithGroups {
+    overrides: Arc<Overrides>,
     handles: Handles,
     mutant: Option<Mutant>,
 }
 
 impl Process for WithGroups {
-    fn configure(&self, _node: u32, _config: &mut EngineConfig, hooks: &mut TestHooks) {
+    fn configure(&self, node: u32, config: &mut EngineConfig, hooks: &mut TestHooks) {
         hooks.mutant = self.mutant;
+        let settings = self.overrides.lock();
+        config.scrub.repair |= settings.repairs;
+        if settings.without_peers == Some(node) {
+            config.cluster.peers.clear();
+        }
+    }
+
+    fn expects_start_error(&self, error: &NodeError) -> bool {
+        self.overrides.note_refusal(&error.to_string())
+    }
+
+    fn expects_failure(&self, reason: &str) -> bool {
+        self.overrides.note_refusal(reason)
     }
 
     fn accompany<'a>(
@@ -179,6 +260,10 @@ impl Process for WithGroups {
         running: &'a Node,
     ) -> BoxFuture<'a, Result<Infallible, NodeError>> {
         Box::pin(async move {
+            (self.handles.lock()).insert((node, MAIN), running.replica().clone());
+            if self.overrides.lock().has_no_groups {
+                return pending().await;
+            }
             for (group, name) in NAMES.iter().enumerate() {
                 let replica = running.start_group(name, Kv::new()).await?;
                 self.handles.lock().insert((node, group), replica);
@@ -293,7 +378,10 @@ fn compare(world: &World, node: u32, store: &Kv, keys: &BTreeMap<String, bool>) 
             Some(node),
         );
     }
-    if let Some(key) = found.iter().find(|key| !keys.contains_key(*key)) {
+    if let Some(key) = found
+        .iter()
+        .find(|key| !keys.contains_key(*key) && *key != drills::KEY)
+    {
         world.fail(
             "never-put",
             format!("{key} was never written to this group"),

@@ -194,6 +194,8 @@ pub(super) struct Node {
     pub(super) generators: BTreeMap<String, u64>,
     /// The number of unfinished tasks of the node's processes.
     pub(super) tasks: u64,
+    /// The number of tasks that they have started, by name.
+    pub(super) tasks_started: BTreeMap<&'static str, u64>,
     pub(super) on_panic: OnPanic,
     pub(super) process: madsim::runtime::NodeHandle,
     pub(super) init: Init,
@@ -398,8 +400,10 @@ impl Core {
     }
 
     /// Counts a spawned task. Periodically returns true, when the executor should release finished tasks.
-    pub(super) fn count_task(&mut self, node: u32) -> bool {
-        self.nodes[node as usize].tasks += 1;
+    pub(super) fn count_task(&mut self, node: u32, name: &'static str) -> bool {
+        let node = &mut self.nodes[node as usize];
+        node.tasks += 1;
+        *node.tasks_started.entry(name).or_default() += 1;
         self.spawned += 1;
         self.spawned.is_multiple_of(TASKS_BETWEEN_SWEEPS)
     }
@@ -519,6 +523,7 @@ impl Core {
             data_version: None,
             generators: BTreeMap::new(),
             tasks: 0,
+            tasks_started: BTreeMap::new(),
             on_panic: OnPanic::default(),
             process,
             init,

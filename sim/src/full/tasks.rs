@@ -149,7 +149,7 @@ pub(super) fn spawn(
     future: BoxFuture<'static, ()>,
 ) -> TaskHandle {
     let outcome = SharedOutcome::default();
-    let is_sweep_due = world.with(|core| core.count_task(gate.node));
+    let is_sweep_due = world.with(|core| core.count_task(gate.node, name));
     let task = ProcessTask {
         world: world.clone(),
         gate: gate.clone(),

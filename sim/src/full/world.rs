@@ -344,6 +344,12 @@ impl World {
         self.with(|core| core.nodes[node as usize].tasks)
     }
 
+    /// Returns the number of tasks with this name that the node's processes have started.
+    pub fn tasks_started(&self, node: u32, name: &str) -> u64 {
+        let count = self.with(|core| core.nodes[node as usize].tasks_started.get(name).copied());
+        count.unwrap_or(0)
+    }
+
     /// Reports the current role (`leader`, `follower`, ...) and term of the node's process, for the timeline and for
     /// faults aimed at the leader. The role is cleared when the process ends. Repeated calls with the same values have
     /// no effect.
