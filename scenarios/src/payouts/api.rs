@@ -65,16 +65,16 @@ pub(super) fn delete(target: &str) -> Call {
     request(Method::DELETE, target, &Value::Null)
 }
 
-pub(super) fn upload(target: &str, content: &str) -> Call {
+pub(super) fn upload(target: &str, content: &(impl AsRef<[u8]> + ?Sized)) -> Call {
     Call {
-        body: Bytes::from(content.to_owned()).into(),
+        body: Bytes::copy_from_slice(content.as_ref()).into(),
         ..post(target)
     }
 }
 
 pub(super) struct Response {
     /// The request's method and target, and the error if it was rejected.
-    subject: String,
+    pub subject: String,
     pub outcome: Prediction<Bytes>,
     /// Whether an earlier attempt may have had an effect, so that the counts of a bulk request are too low.
     pub was_repeated: bool,

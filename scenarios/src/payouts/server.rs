@@ -22,12 +22,16 @@ use std::{
 
 pub(super) const URL: &str = "http://bank:80";
 pub(super) const WEBHOOK_KEY: &[u8] = b"a key that signs the webhooks";
+/// A directory in the inbox, which the service must ignore.
+const SUBDIRECTORY: &str = "/in/archive";
 /// The [`Domain::Workload`] RNG stream of the server's failures.
 const FAILURES: u64 = 1 << 50;
 
 pub(super) struct State {
     draws: Draws,
     pub is_outbox_down: bool,
+    /// Whether listings have a namespace prefix, properties and directories, as those of most servers do.
+    pub has_full_listings: bool,
     /// The files on the server, by path.
     pub files: BTreeMap<String, Bytes>,
     /// The files that the bank has collected from the outbox and not yet parsed, with their names.
@@ -48,6 +52,7 @@ impl BankServer {
         let state = State {
             draws: Draws::new(world.plan().seed, Domain::Workload, FAILURES),
             is_outbox_down: false,
+            has_full_listings: false,
             files: BTreeMap::new(),
             collected: Vec::new(),
             webhooks: BTreeMap::new(),
@@ -91,6 +96,14 @@ impl BankServer {
         }
         if head.method == "POST" {
             self.check_signature(head, &body);
+        }
+
+        if head.uri.path().starts_with(SUBDIRECTORY) {
+            let message = format!(
+                "expected no request for a subdirectory of the inbox, got {} {}",
+                head.method, head.uri
+            );
+            self.world.fail("answers-read", message, None);
         }
 
         let found = self.lock().execute(head, body);
@@ -169,11 +182,30 @@ impl State {
                 .is_some_and(|name| !name.contains('/'))
         };
         let children = self.files.keys().filter(is_child);
+        if self.has_full_listings {
+            return full_listing(directory, children);
+        }
         let listing: String = children
             .map(|path| format!("<response><href>{path}</href></response>"))
             .collect();
         format!(r#"<multistatus xmlns="DAV:">{listing}</multistatus>"#).into()
     }
+}
+
+fn full_listing<'a>(directory: &str, files: impl Iterator<Item = &'a String>) -> Bytes {
+    let response = |path: &str, kind: &str| {
+        let properties = format!("<D:prop><D:resourcetype>{kind}</D:resourcetype></D:prop>");
+        format!(
+            "<D:response><D:href>\n{URL}{path}\n</D:href><D:propstat>{properties}</D:propstat></D:response>"
+        )
+    };
+    let mut listing = response(directory, "<D:collection/>");
+    if directory == "/in/" {
+        listing += &response(SUBDIRECTORY, "<D:collection/>");
+    }
+    listing.extend(files.map(|path| response(path, "")));
+    format!(r#"<?xml version="1.0"?><D:multistatus xmlns:D="DAV:">{listing}</D:multistatus>"#)
+        .into()
 }
 
 impl Handler for BankServer {

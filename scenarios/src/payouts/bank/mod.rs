@@ -3,10 +3,10 @@
 
 pub(super) mod corrupt;
 mod iso;
-mod nacha;
+pub(super) mod nacha;
 mod responses;
 mod statements;
-mod xml;
+pub(super) mod xml;
 
 use super::{
     calendar::date,

@@ -8,7 +8,7 @@ const PROPERTY: &str = "file-format";
 const HASH_MODULUS: u64 = 10_000_000_000;
 
 /// The file header, batch header and entry of a transfer.
-pub(super) type Records = [String; 3];
+pub type Records = [String; 3];
 
 fn number(field: &str) -> u64 {
     field.parse().unwrap_or(0)
@@ -191,7 +191,7 @@ fn parse_entry(records: [&str; 3], next: &str) -> Checked<Instruction> {
 }
 
 /// Returns the records without the entry's id, which banks need not echo.
-pub(super) fn without_id([header, batch, entry]: Records) -> Records {
+pub fn without_id([header, batch, entry]: Records) -> Records {
     [
         header,
         batch,
@@ -200,7 +200,7 @@ pub(super) fn without_id([header, batch, entry]: Records) -> Records {
 }
 
 /// Builds a file with one return (`R..`) or one notification of change (`C..`).
-pub(super) fn response([header, batch, entry]: &Records, code: &str, data: &str) -> String {
+pub fn response([header, batch, entry]: &Records, code: &str, data: &str) -> String {
     let (class, addenda_type, amount) = if code.starts_with('C') {
         ("COR", 98, 0)
     } else {

@@ -6,13 +6,13 @@ use crate::payouts::{
     model::Statement,
 };
 
-pub(super) fn element(path: &str, content: &str) -> String {
+pub fn element(path: &str, content: &str) -> String {
     path.rsplit('/').fold(content.to_owned(), |inner, name| {
         format!("<{name}>{inner}</{name}>")
     })
 }
 
-fn document(name: &str, root: &str, body: &str) -> String {
+pub fn document(name: &str, root: &str, body: &str) -> String {
     let count = if root == "PmtRtr" {
         "<NbOfTxs>1</NbOfTxs>"
     } else {
@@ -25,7 +25,7 @@ fn document(name: &str, root: &str, body: &str) -> String {
     format!(r#"<Document xmlns="urn:iso:std:iso:20022:tech:xsd:{name}">{content}</Document>"#)
 }
 
-pub(super) fn money(name: &str, amount: i64, currency: Currency) -> String {
+pub fn money(name: &str, amount: i64, currency: Currency) -> String {
     format!(
         r#"<{name} Ccy="{}">{}</{name}>"#,
         currency.code,
@@ -33,17 +33,17 @@ pub(super) fn money(name: &str, amount: i64, currency: Currency) -> String {
     )
 }
 
-fn signed(amount: i64, currency: Currency) -> String {
+pub fn signed(amount: i64, currency: Currency) -> String {
     money("Amt", amount, currency) + &element("CdtDbtInd", if amount < 0 { "DBIT" } else { "CRDT" })
 }
 
-fn reason(name: &str, code: Option<&str>) -> String {
+pub fn reason(name: &str, code: Option<&str>) -> String {
     code.map(|code| element(&format!("{name}/Rsn/Cd"), code))
         .unwrap_or_default()
 }
 
 /// Builds the status of one transfer. `original` identifies it.
-pub(super) fn transaction_status(original: &str, status: &str, code: Option<&str>) -> String {
+pub fn transaction_status(original: &str, status: &str, code: Option<&str>) -> String {
     element(
         "TxInfAndSts",
         &format!(
@@ -53,17 +53,12 @@ pub(super) fn transaction_status(original: &str, status: &str, code: Option<&str
     )
 }
 
-pub(super) fn pacs_002(transactions: &str) -> String {
+pub fn pacs_002(transactions: &str) -> String {
     document("pacs.002.001.10", "FIToFIPmtStsRpt", transactions)
 }
 
 /// Builds a pain.002 with a status for the whole message, and optionally those of transactions.
-pub(super) fn group_status(
-    file: &str,
-    status: &str,
-    code: Option<&str>,
-    transactions: &str,
-) -> String {
+pub fn group_status(file: &str, status: &str, code: Option<&str>, transactions: &str) -> String {
     let group = format!(
         "<OrgnlMsgId>{file}</OrgnlMsgId><GrpSts>{status}</GrpSts>{}",
         reason("StsRsnInf", code)
@@ -89,7 +84,7 @@ pub(super) fn batch_status(file: &str, status: &str, code: Option<&str>) -> Stri
     document("pain.002.001.03", "CstmrPmtStsRpt", &body)
 }
 
-pub(super) fn pacs_004(original: &str, amount: i64, currency: Currency, code: &str) -> String {
+pub fn pacs_004(original: &str, amount: i64, currency: Currency, code: &str) -> String {
     let returned = money("RtrdIntrBkSttlmAmt", amount, currency) + &reason("RtrRsnInf", Some(code));
     document(
         "pacs.004.001.09",
@@ -98,7 +93,7 @@ pub(super) fn pacs_004(original: &str, amount: i64, currency: Currency, code: &s
     )
 }
 
-pub(super) fn camt_029(end_to_end: &str, status: &str) -> String {
+pub fn camt_029(end_to_end: &str, status: &str) -> String {
     let transaction = element("OrgnlEndToEndId", end_to_end) + &element("TxCxlSts", status);
     let body = element("Assgnmt/Id", "BANK") + &element("CxlDtls/TxInfAndSts", &transaction);
     let content = element("RsltnOfInvstgtn", &body);
@@ -108,12 +103,7 @@ pub(super) fn camt_029(end_to_end: &str, status: &str) -> String {
 }
 
 /// Builds the details of an entry that refer to a transfer.
-pub(super) fn details(
-    end_to_end: &str,
-    amount: i64,
-    currency: Currency,
-    code: Option<&str>,
-) -> String {
+pub fn details(end_to_end: &str, amount: i64, currency: Currency, code: Option<&str>) -> String {
     let content = element("Refs/EndToEndId", end_to_end)
         + &signed(amount, currency)
         + &reason("RtrInf", code);

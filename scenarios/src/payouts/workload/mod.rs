@@ -4,6 +4,7 @@
 mod audits;
 mod bank_steps;
 mod candidates;
+mod cases;
 mod follow;
 mod lists;
 mod orders;
@@ -248,7 +249,8 @@ impl Workload {
         self.sync().await?;
         self.audit_all().await?;
         cluster::check_audit_trail(&self.world, "payouts").await?;
-        self.send_all_invalid_requests().await
+        self.send_all_invalid_requests().await?;
+        Box::pin(self.check_cases()).await
     }
 
     fn user(&mut self) -> usize {
