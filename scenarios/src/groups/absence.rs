@@ -21,8 +21,8 @@ const MAX_WRITES: u64 = 320;
 const MISSING: u64 = 50;
 
 impl Drills<'_> {
-    /// The leader reports a follower that is down, and brings it up to date when it returns. Logs and snapshots stay
-    /// bounded meanwhile.
+    /// The leader reports a follower that is down, and brings it up to date when it returns. All members keep
+    /// taking snapshots.
     pub(super) async fn miss_writes(&self, draws: &mut Draws) -> Checked {
         let group = draws.range(0, MAIN as u64 + 1) as usize;
         self.settle(MAIN).await?;
@@ -66,8 +66,10 @@ impl Drills<'_> {
         self.settle(group).await?;
         self.within(
             SETTLING,
-            "old entries and snapshots to be removed",
+            "recent snapshots, and no leftover copies",
             || async {
+                // A snapshot that falls due while another is written is skipped until the next interval.
+                self.put(leader, group).await?;
                 for node in 0..self.world.plan().nodes {
                     let status = self.status(node, group).await?;
                     if status.applied.saturating_sub(status.snapshot_index)
