@@ -174,7 +174,12 @@ impl Drills<'_> {
             .await?;
 
         let before = &before.statuses[after.id as usize - 1];
-        expect("the term after a transfer", before.term + 1, after.term)
+        let changes = |status: &Status| status.counters.get("leader_changes").copied().unwrap_or(0);
+        expect(
+            "the term and the count of leader changes after a transfer",
+            (before.term + 1, changes(before) + 1),
+            (after.term, changes(&after)),
+        )
     }
 
     pub fn others(&self, node: u32) -> Vec<u32> {

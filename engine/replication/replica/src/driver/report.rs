@@ -42,6 +42,10 @@ impl<S: StateMachine> Driver<S> {
         let name = match event {
             Event::Raft(event) => {
                 self.note_raft(event);
+                // This event also reports the loss of a leader. `log_leader_change` counts each new one once.
+                if matches!(event, RaftEvent::Leader { .. }) {
+                    return;
+                }
                 event.name()
             }
             Event::Applied { index } => {
