@@ -141,7 +141,7 @@ impl Node {
     #[doc(hidden)]
     #[deprecated(note = "use `Node::reconfigure`")]
     pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
-        Box::pin(async move { self.reconfigure(&config.current()).await })
+        self.reconfigure(&config.current())
     }
 
     #[doc(hidden)]
@@ -257,10 +257,13 @@ pub(crate) mod etcd_settings {
         pub fn of(flags: &Flags, variables: &[Setting]) -> Result<Settings, String> {
             let EtcdSettings {
                 mut config,
-                warnings,
+                mut warnings,
             } = EtcdSettings::of(flags, variables)?;
             // The release accepted etcd's default for `--host-whitelist`.
-            config.http.hosts.retain(|host| host != "*");
+            if config.http.hosts.iter().any(|host| host == "*") {
+                config.http.hosts.retain(|host| host != "*");
+                warnings.push("--host-whitelist `*` has no effect: use `EtcdSettings`".into());
+            }
             let config = NodeConfig::of(config)?;
             Ok(Settings { config, warnings })
         }

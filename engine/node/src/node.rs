@@ -173,21 +173,15 @@ impl Node {
 
     /// Applies the reloadable parts of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
     /// read again.
-    pub fn reconfigure<'a>(&'a self, config: &'a EngineConfig) -> BoxFuture<'a, ()> {
+    pub fn reconfigure<'a>(&'a self, config: &EngineConfig) -> BoxFuture<'a, ()> {
         self.parts.api.maintenance.keeper.set_bounds(config.kv);
         self.parts
             .api
             .maintenance
             .agreement
             .update(config.reloadable_shared_settings());
-        Box::pin(async {
-            self.parts
-                .api
-                .maintenance
-                .credentials
-                .reload(&config.base())
-                .await
-        })
+        let base = config.base();
+        Box::pin(async move { self.parts.api.maintenance.credentials.reload(&base).await })
     }
 
     /// Runs the startup checks without listening or changing anything: the configuration, the certificates and keys,
