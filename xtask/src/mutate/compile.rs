@@ -3,6 +3,7 @@
 use super::lanes::TestedLane;
 use super::mutant::{Mutant, hash};
 use super::tree::Tree;
+use crate::simulate::is_heavy;
 use crate::{Output, XtaskError, cargo};
 use cargo_metadata::Message;
 use cargo_metadata::diagnostic::{Diagnostic, DiagnosticLevel, DiagnosticSpan};
@@ -64,7 +65,7 @@ impl<'a> Builder<'a> {
         let attempt = loop {
             mutants.retain(|mutant| !uncompilable.contains(&key(mutant)));
             tree.write(&self.directory.join("source"), mutants)?;
-            let attempt = self.attempt(&names)?;
+            let attempt = self.attempt(&names, lanes)?;
             if attempt.is_success {
                 break attempt;
             }
@@ -94,7 +95,7 @@ impl<'a> Builder<'a> {
         names.iter().map(path).collect()
     }
 
-    fn command(&self, binaries: &[String]) -> Command {
+    fn command(&self, binaries: &[String], lanes: &[TestedLane]) -> Command {
         // Cargo runs in the real root. Inside the copy it would merge both configuration files, and rebuild everything.
         let mut command = cargo::command(self.root);
         command.args([
@@ -107,6 +108,9 @@ impl<'a> Builder<'a> {
         command.arg(self.directory.join("source/Cargo.toml"));
         command.arg("--target-dir").arg(&self.directory);
         command.args(binaries.iter().flat_map(|name| ["--bin", name]));
+        if !lanes.iter().any(|tested| is_heavy(&tested.scenario)) {
+            command.arg("--no-default-features");
+        }
         if self.output == Output::Json {
             command.arg("--quiet");
         }
@@ -119,8 +123,11 @@ impl<'a> Builder<'a> {
         command
     }
 
-    fn attempt(&self, binaries: &[String]) -> Result<Attempt, XtaskError> {
-        let finished = self.command(binaries).stderr(Stdio::inherit()).output();
+    fn attempt(&self, binaries: &[String], lanes: &[TestedLane]) -> Result<Attempt, XtaskError> {
+        let finished = self
+            .command(binaries, lanes)
+            .stderr(Stdio::inherit())
+            .output();
         let finished = finished.map_err(XtaskError::io("run cargo"))?;
 
         let mut attempt = Attempt {

@@ -22,9 +22,13 @@ use holdfast_record::Lane;
 use mutant::Mutant;
 use process::Runner;
 use report::{Report, Totals, Trial};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 use tree::Tree;
+
+/// The ids of mutants that a review has found to change no behaviour, each with the reason.
+const EQUIVALENT: &str = "scenarios/equivalent.json";
 
 /// Run scenarios on a sample of mechanical mutants of the code that they test, and list the survivors
 ///
@@ -35,6 +39,7 @@ use tree::Tree;
 /// Seeds 0, 1, 2, ... first run without a mutant, and must pass. Each mutant then runs on those that reach it, in every
 /// chosen lane that tests its file. A violated property, a crash or a hang kills it. Exits with code 1 if a mutant survives
 /// or is never reached. A mutant that changes no trace is listed separately, because it may be equivalent to the original.
+/// Those in scenarios/equivalent.json are known to be, and do not count unless they are killed.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Arguments {
     /// The scenarios to run
@@ -73,6 +78,8 @@ pub struct Arguments {
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
     let lanes = lanes::select(root, &arguments.scenarios, arguments.lane)?;
+    let path = root.join(EQUIVALENT);
+    let equivalent = crate::parse_json(&path, &crate::read_text(&path)?)?;
     let tree = Tree::read(root)?;
     let population = tree.mutants(&lanes, &arguments.only);
     let mut mutants = choose(&population, arguments)?;
@@ -94,7 +101,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 
     let runners = lanes.iter().zip(&programs);
     let runners = Vec::from_iter(runners.map(|(tested, program)| Runner { tested, program }));
-    let trials = run_trials(&mutants, &runners, arguments)?;
+    let trials = run_trials(&mutants, &runners, &equivalent, arguments)?;
     let report = Report {
         population: population.len(),
         sample: arguments.sample,
@@ -151,6 +158,7 @@ fn missing_id<'a>(mutants: &[&Mutant], arguments: &'a Arguments) -> Option<&'a S
 fn run_trials<'a>(
     mutants: &[&'a Mutant],
     runners: &[Runner<'_>],
+    equivalent: &BTreeMap<String, String>,
     arguments: &Arguments,
 ) -> Result<Vec<Trial<'a>>, XtaskError> {
     let output = Output::of(arguments.json);
@@ -166,6 +174,7 @@ fn run_trials<'a>(
 
     pool::map(mutants, parallel, |mutant| {
         let outcome = trial::run(mutant, &batches, budget)?;
+        let outcome = outcome.unless_equivalent(equivalent.get(&mutant.id));
         let trial = Trial { mutant, outcome };
         output.note(&trial.to_string());
         Ok(trial)

@@ -23,6 +23,7 @@ pub(super) struct Totals {
     pub survived: usize,
     pub no_effect: usize,
     pub never_reached: usize,
+    pub equivalent: usize,
 }
 
 #[derive(Serialize)]
@@ -42,6 +43,7 @@ impl Totals {
                 Outcome::Survived { .. } => totals.survived += 1,
                 Outcome::NoEffect { .. } => totals.no_effect += 1,
                 Outcome::NeverReached => totals.never_reached += 1,
+                Outcome::Equivalent { .. } => totals.equivalent += 1,
             }
         }
         totals
@@ -68,6 +70,7 @@ impl fmt::Display for Trial<'_> {
                 )
             }
             Outcome::NeverReached => write!(out, "never reached"),
+            Outcome::Equivalent { reason } => write!(out, "equivalent ({reason})"),
         }
     }
 }
@@ -111,18 +114,58 @@ impl fmt::Display for Report<'_> {
         let totals = &self.totals;
         writeln!(
             out,
-            "{} of {} mutants killed within {} CPU seconds each: {} survived, {} had no effect, {} never reached",
+            "{} of {} mutants killed within {} CPU seconds each: {} survived, {} had no effect, {} never reached. \
+             {} more are equivalent.",
             totals.killed,
-            self.mutants.len(),
+            self.mutants.len() - totals.equivalent,
             self.cpu_seconds,
             totals.survived,
             totals.no_effect,
-            totals.never_reached
+            totals.never_reached,
+            totals.equivalent
         )?;
         writeln!(
             out,
             "This is sample {} of {} possible mutants. To run one again, add `--id ID` to the same command.",
             self.sample, self.population
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mutate::{find, process::FailedSeed};
+
+    #[test]
+    fn an_equivalent_mutant_does_not_count_unless_it_is_killed() {
+        let mutants = find::mutants("a.rs", "fn f() { g(); h(); i(); }").unwrap();
+        let by = FailedSeed {
+            scenario: "a".into(),
+            lane: holdfast_record::Lane::Fast,
+            seed: 0,
+            property: "b".into(),
+            message: String::new(),
+        };
+        let cpu_seconds = 1.0;
+        let reason = "only logs".to_owned();
+        let outcomes = [
+            Outcome::Killed { cpu_seconds, by }.unless_equivalent(Some(&reason)),
+            Outcome::NeverReached.unless_equivalent(Some(&reason)),
+            Outcome::NeverReached.unless_equivalent(None),
+        ];
+        let trials = mutants.iter().zip(outcomes);
+        let trials = Vec::from_iter(trials.map(|(mutant, outcome)| Trial { mutant, outcome }));
+        let report = Report {
+            population: 3,
+            sample: 0,
+            cpu_seconds: 30,
+            totals: Totals::of(&trials),
+            mutants: trials,
+        };
+
+        let text = report.to_string();
+        assert!(text.contains("1 of 2 mutants killed"), "{text}");
+        assert!(text.contains("1 never reached. 1 more are"), "{text}");
     }
 }

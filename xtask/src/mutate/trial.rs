@@ -51,6 +51,19 @@ pub(super) enum Outcome {
         was_triggered: bool,
     },
     NeverReached,
+    Equivalent {
+        reason: String,
+    },
+}
+
+impl Outcome {
+    /// Applies a review's reason why the mutant is equivalent. A seed that kills the mutant refutes it.
+    pub(super) fn unless_equivalent(self, reason: Option<&String>) -> Outcome {
+        match (self, reason.cloned()) {
+            (outcome @ Outcome::Killed { .. }, _) | (outcome, None) => outcome,
+            (_, Some(reason)) => Outcome::Equivalent { reason },
+        }
+    }
 }
 
 /// Runs seeds 0, 1, 2, ... without a mutant for `budget`. Returns an error if one fails.

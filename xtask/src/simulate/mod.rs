@@ -24,6 +24,7 @@ pub use outcome::{Broken, Determinism, Divergence, Outcome, Page, RunDirectory, 
 pub use search::Search;
 pub use shard::Shard;
 pub use shrink::Smaller;
+pub(crate) use workers::is_heavy;
 
 use crate::worker::Worker;
 use crate::{Output, Verdict, XtaskError};

@@ -21,6 +21,11 @@ const HEAVY: [&str; 6] = [
     "api",
 ];
 
+/// Returns whether a scenario is missing from a build without the default features.
+pub(crate) fn is_heavy(scenario: &str) -> bool {
+    HEAVY.contains(&scenario)
+}
+
 /// One invocation of cargo.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Build {
@@ -55,7 +60,7 @@ pub fn builds(arguments: &Arguments) -> Vec<Build> {
         builds.clear();
     }
     let needs_heavy = match scenario {
-        Some(name) => HEAVY.contains(&name),
+        Some(name) => is_heavy(name),
         None => arguments.all || arguments.has_extent() || !is_plain,
     };
     builds.push(if needs_heavy {
