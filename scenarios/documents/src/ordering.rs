@@ -37,11 +37,11 @@ fn yata_index(letters: &[Letter], list: &[usize], new: &Letter) -> usize {
     let left = index(new.left);
     let mut place = left.map_or(0, |left| left + 1);
     let mut is_undecided = false;
-    let rivals = list
+    let competitors = list
         .iter()
         .enumerate()
         .take(index(new.right).unwrap_or(list.len()));
-    for (at, other) in rivals.skip(place) {
+    for (at, other) in competitors.skip(place) {
         let other = &letters[*other];
         let is_sibling = other.left == new.left;
         if index(other.left) < left

@@ -58,15 +58,15 @@ pub(super) async fn bootstrap_twice(
     // A write on a connection to the previous process would not be repeated.
     put(&client(host, &[one]), "lost").await?;
     reconnect();
-    // The second time, it must remember the refusal.
-    let is_refused = || async {
-        match overrides.lock().refusals {
+    // The second time, it must remember the rejection.
+    let is_rejected = || async {
+        match overrides.lock().rejections {
             2.. => Ok(()),
             count => Err(format!("{} has stopped {count} times", name(one))),
         }
     };
-    let goal = "a second bootstrap to be refused";
-    drills.within(SETTLING, goal, is_refused).await?;
+    let goal = "a second bootstrap to be rejected";
+    drills.within(SETTLING, goal, is_rejected).await?;
 
     overrides.lock().without_peers = None;
     start_empty(world, one);
@@ -79,7 +79,7 @@ pub(super) async fn bootstrap_twice(
             format!("expected the cluster's value after a second bootstrap, got {value:?}");
         return Err(Violation::new("recall", message).at(one));
     }
-    world.mark("second-bootstrap-refused");
+    world.mark("second-bootstrap-rejected");
     Ok(())
 }
 

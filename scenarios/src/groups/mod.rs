@@ -63,7 +63,7 @@ const MARKS: &[&str] = &[
     "members-followed",
     "missing-member-removed",
     "rollback-detected",
-    "second-bootstrap-refused",
+    "second-bootstrap-rejected",
     "stayed-idle",
     "went-on-alone",
 ];
@@ -147,7 +147,7 @@ struct Settings {
     without_peers: Option<u32>,
     has_no_groups: bool,
     /// The number of times that this node has stopped, or not started, because it has bootstrapped a second cluster.
-    refusals: u32,
+    rejections: u32,
 }
 
 impl Overrides {
@@ -155,11 +155,11 @@ impl Overrides {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Counts a failure and returns true, if it is the refusal of a second bootstrap that the scenario has provoked.
-    fn note_refusal(&self, reason: &str) -> bool {
+    /// Counts a failure and returns true, if it is the rejection of a second bootstrap that the scenario has provoked.
+    fn note_rejection(&self, reason: &str) -> bool {
         let mut settings = self.lock();
         let is_expected = settings.without_peers.is_some() && reason.contains("bootstrapped");
-        settings.refusals += u32::from(is_expected);
+        settings.rejections += u32::from(is_expected);
         is_expected
     }
 }
@@ -246,11 +246,11 @@ impl Process for WithGroups {
     }
 
     fn expects_start_error(&self, error: &NodeError) -> bool {
-        self.overrides.note_refusal(&error.to_string())
+        self.overrides.note_rejection(&error.to_string())
     }
 
     fn expects_failure(&self, reason: &str) -> bool {
-        self.overrides.note_refusal(reason)
+        self.overrides.note_rejection(reason)
     }
 
     fn accompany<'a>(

@@ -210,7 +210,8 @@ impl ProtocolMonitor {
         if !transfer && is_following && raft.is_resting() {
             // The candidate may only have restarted, so the leader gets two heartbeats to make contact.
             let grace = 2 * self.config.heartbeat_interval;
-            self.step.timer = Some(Timer::Shortened(self.config.election_timeout - grace));
+            let spent = self.config.election_timeout.saturating_sub(grace);
+            self.step.timer = Some(Timer::Shortened(spent));
         }
         if !transfer && is_recent && (is_following || self.config.lease_reads) {
             self.step.term = Some(raft.term());

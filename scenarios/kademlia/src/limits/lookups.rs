@@ -249,10 +249,10 @@ impl Store {
             .iter()
             .try_for_each(|sent| self.check_call(sent, traffic))?;
 
-        let (mut stored, mut refusals, mut longest) = (0_u32, BTreeMap::<i64, u32>::new(), 0_u64);
+        let (mut stored, mut rejections, mut longest) = (0_u32, BTreeMap::<i64, u32>::new(), 0_u64);
         for peer in holders.iter().map(|peer| &self.peers[*peer]) {
             match peer.rejection.filter(|code| *code != 302 || !peer.has_same) {
-                Some(code) => *refusals.entry(code).or_insert(0) += 1,
+                Some(code) => *rejections.entry(code).or_insert(0) += 1,
                 None => stored += 1,
             }
             longest = longest.max(if peer.rejection == Some(0) {
@@ -265,7 +265,7 @@ impl Store {
         reported.sort_unstable();
         expect(
             "the accepted and rejected stores",
-            (stored, Vec::from_iter(refusals)),
+            (stored, Vec::from_iter(rejections)),
             (finished.stored, reported),
         )?;
         let found = stores.first().map_or(traffic.took, |sent| sent.at);

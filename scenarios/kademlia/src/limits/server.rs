@@ -15,7 +15,7 @@ use std::{
 };
 
 const MINUTE: u64 = 60 * SECOND;
-/// The number of queries in flight at which a node stops pinging strangers.
+/// The number of queries in flight at which a node stops pinging unknown peers.
 const MAX_PROBES: usize = 16;
 
 fn closest<A: Endpoint>(node: &Node<A>, target: Id, is_wanted: bool) -> Vec<Contact<A>> {
@@ -125,7 +125,7 @@ fn check_response(
     Ok(())
 }
 
-/// Checks the contacts of each family in responses (BEP 32), and which strangers are pinged (BEP 43).
+/// Checks the contacts of each family in responses (BEP 32), and which unknown peers are pinged (BEP 43).
 pub fn check_contacts(draws: &mut Draws) -> Checked {
     let version = draws.chance(0.5).then_some(*b"HF01");
     let config = Config {
@@ -167,7 +167,7 @@ pub fn check_contacts(draws: &mut Draws) -> Checked {
         pings += usize::from(is_pinged);
         let count = usize::from(!config.read_only) + usize::from(is_pinged);
         expect(
-            "the datagrams to a stranger, and the queries in flight",
+            "the datagrams to an unknown peer, and the queries in flight",
             (count, pings),
             (subject.out.count(), subject.node.queries()),
         )?;

@@ -107,7 +107,7 @@ fn filter(ips: impl Iterator<Item = IpAddr>) -> [u8; 256] {
 /// Checks a scrape, and what a client concludes from the union of its filters.
 fn check_scrape(
     peers: &[(IpAddr, bool)],
-    stranger: IpAddr,
+    unknown_peer: IpAddr,
     scrape: Option<[BloomFilter; 2]>,
 ) -> Checked {
     let of = |is_seed| {
@@ -128,11 +128,11 @@ fn check_scrape(
     let bytes = filter(ips());
     expect("the union of two filters", &bytes, union.as_bytes())?;
     expect("a collected filter", &union, &ips().collect())?;
-    let is_covered = filter(ips().chain([stranger])) == bytes;
+    let is_covered = filter(ips().chain([unknown_peer])) == bytes;
     expect(
         "whether a filter may contain an address",
         is_covered,
-        union.may_contain(stranger),
+        union.may_contain(unknown_peer),
     )?;
     let zeros: u32 = bytes.iter().map(|byte| 8 - byte.count_ones()).sum();
     // Each address clears the expected share of zero bits by the same factor, twice.
@@ -159,7 +159,7 @@ struct Swarms<A> {
 }
 
 impl<A: Endpoint> Swarms<A> {
-    fn check_peers(&mut self, info_hash: Id, stranger: IpAddr, draws: &mut Draws) -> Checked {
+    fn check_peers(&mut self, info_hash: Id, unknown_peer: IpAddr, draws: &mut Draws) -> Checked {
         let swarm = self
             .peers
             .iter()
@@ -195,7 +195,7 @@ impl<A: Endpoint> Swarms<A> {
                 .iter()
                 .map(|(peer, is_seed)| (peer.ip_address(), *is_seed)),
         );
-        check_scrape(&hosts, stranger, self.store.scrape(self.now, info_hash))?;
+        check_scrape(&hosts, unknown_peer, self.store.scrape(self.now, info_hash))?;
         self.store.expire(self.now);
         expect(
             "the peers after a sweep",

@@ -12,7 +12,7 @@ const STEPS: u32 = 150;
 /// The resolution of the table's timestamps.
 const TICK: u64 = 1 << 28;
 const QUARTER_HOUR: u64 = 900 * SECOND;
-const MAX_SPARES: usize = 64;
+const MAX_REPLACEMENTS: usize = 64;
 
 #[derive(Clone)]
 struct Known {
@@ -154,7 +154,7 @@ impl Model {
         Heard::Entered
     }
 
-    fn spares_near(&self, id: Id) -> Vec<usize> {
+    fn replacements_near(&self, id: Id) -> Vec<usize> {
         (0..self.spares.len())
             .filter(|at| self.bucket(self.spares[*at].id) == self.bucket(id))
             .collect()
@@ -166,13 +166,13 @@ impl Model {
         contact: ContactV4,
         neighbours: &[usize],
     ) -> Heard<SocketAddrV4> {
-        let rivals = self.spares_near(contact.id);
-        if rivals.len() >= self.config.k {
-            self.spares.remove(rivals[0]);
+        let competitors = self.replacements_near(contact.id);
+        if competitors.len() >= self.config.k {
+            self.spares.remove(competitors[0]);
         }
         self.spares.push(contact);
         self.spares
-            .drain(..self.spares.len().saturating_sub(MAX_SPARES));
+            .drain(..self.spares.len().saturating_sub(MAX_REPLACEMENTS));
         let oldest = neighbours.iter().min_by_key(|at| self.known[**at].answered);
         let oldest = &mut self.known[*oldest.expect("the bucket is full")];
         let is_due = !oldest.is_pinged && now > oldest.answered + QUARTER_HOUR;
@@ -189,7 +189,10 @@ impl Model {
         known.failures += 1;
         known.is_pinged = false;
         let is_bad = known.is_bad();
-        let newest = self.spares_near(contact.id).pop().filter(|_| is_bad)?;
+        let newest = self
+            .replacements_near(contact.id)
+            .pop()
+            .filter(|_| is_bad)?;
         Some(self.spares.remove(newest))
     }
 
