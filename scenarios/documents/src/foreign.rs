@@ -25,7 +25,7 @@ const SKIP: u8 = 10;
 struct Element {
     kind: u8,
     bytes: Vec<u8>,
-    /// What a reader sees, unless it was deleted before it was sent.
+    /// The decoded value, or `None` if the element is sent as a tombstone.
     held: Option<Held>,
 }
 

@@ -135,7 +135,7 @@ impl Handles {
     }
 }
 
-/// What the final phases change about the nodes' next starts. It is [shared](World::shared) within a world.
+/// Configuration overrides that apply when a node next starts. They are [shared](World::shared) within a world.
 #[derive(Default)]
 struct Overrides(Mutex<Settings>);
 

@@ -42,7 +42,7 @@ struct Follower {
     needs_snapshot: bool,
 }
 
-/// What the current step must do for one follower.
+/// The leader's expected action towards one follower in the current step.
 #[derive(Clone, Copy, Debug)]
 enum Expected {
     /// Neither send to it nor change its position.

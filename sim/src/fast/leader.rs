@@ -1,4 +1,4 @@
-//! The models of what only a leader does. They start afresh in each term.
+//! Models of a leader's flow control, reads and leadership transfers. They are reset in each term.
 
 use super::{flow::FlowModel, reads::ReadModel};
 use crate::check::Violation;

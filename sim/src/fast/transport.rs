@@ -1,4 +1,4 @@
-//! What the transport reports to a replica besides messages: unreachable peers, and the progress of long messages.
+//! Simulates the transport's reports of unreachable peers and of partly received messages.
 
 use super::{cluster::Cluster, node::Running, workload::Workload};
 use crate::draw::{Domain, Draws};

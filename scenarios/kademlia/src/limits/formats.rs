@@ -1,4 +1,4 @@
-//! What users hand to a node: magnet links (BEP 46), ids, key files, saved tables, and addresses for ids (BEP 42).
+//! Checks the parsing of magnet links (BEP 46), ids, key files and saved tables, and ids derived from addresses (BEP 42).
 
 use super::{Checked, expect, random_bytes, swarms, terms::Term};
 use holdfast_kademlia::{
