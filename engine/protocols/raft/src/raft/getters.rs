@@ -119,12 +119,13 @@ impl Raft {
     }
 
     /// Returns the best target for a leadership transfer: the active voter, other than this node, with the highest
-    /// match index.
+    /// match index. Just after a quorum check no voter is active yet, so those that passed the check are considered.
     pub fn best_successor(&self) -> Option<NodeId> {
-        let others = self.progress().iter();
-        let stays = |id| self.membership.voters.contains(&id);
-        let others = others.filter(|p| p.id != self.config.id && stays(p.id) && p.active);
-        others.max_by_key(|p| p.matched).map(|p| p.id)
+        let is_other_voter = |id| id != self.config.id && self.membership.voters.contains(&id);
+        let voters = self.progress().iter().filter(|p| is_other_voter(p.id));
+        let responsive = voters.filter(|p| p.active || (!p.is_silent && p.matched > 0));
+        let best = responsive.max_by_key(|p| (p.active, p.matched));
+        best.map(|p| p.id)
     }
 
     /// Returns the current term, vote and commit index.

@@ -571,6 +571,25 @@ fn the_best_successor_has_most_of_the_log() {
 }
 
 #[test]
+fn a_leader_has_a_successor_just_after_a_quorum_check() {
+    let mut world = World::new(3, |_| {});
+    world.elect(1);
+    world.isolate(&[2]);
+    world.propose(1, "a");
+    world.stabilize();
+
+    let mut checks = 0;
+    for _ in 0..3 * ELECTION_TICKS {
+        world.tick(1);
+        let mut followers = world.raft(1).progress().iter().filter(|p| p.id() != 1);
+        checks += u32::from(followers.all(|p| !p.is_active()));
+        assert_eq!(world.raft(1).best_successor(), Some(3));
+        world.stabilize();
+    }
+    assert!(checks > 0);
+}
+
+#[test]
 fn a_proposal_that_the_network_repeats_is_taken_once() {
     for (mutant, expected) in [(None, 1), (Some(Mutant::ProposalTakenTwice), 2)] {
         let mut world = World::new(3, |config| config.mutant = mutant);

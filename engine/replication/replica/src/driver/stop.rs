@@ -4,7 +4,7 @@ use super::Driver;
 use crate::{Mark, Mutant, StateMachine, StoreError, disk_task::Work, exclusion, storage::Stored};
 use holdfast_host::{Disk, Moment};
 use holdfast_planted::planted;
-use holdfast_raft::{Index, NodeId, Raft, Role};
+use holdfast_raft::{Index, NodeId, Role};
 use std::{io, sync::atomic::Ordering, time::Duration};
 use tokio::sync::oneshot;
 
@@ -47,15 +47,6 @@ pub(super) struct Stopping {
     pub(super) deadline: Moment,
 }
 
-/// Returns the most up-to-date voter that had responded before the leader's last quorum check. After that check, no
-/// follower counts as active until it answers the next heartbeat, and a shutdown cannot wait for that.
-fn recent_successor(raft: &Raft) -> Option<NodeId> {
-    let is_candidate = |id| id != raft.id() && raft.membership().voters.contains(&id);
-    let followers = raft.progress().iter().filter(|it| is_candidate(it.id()));
-    let responsive = followers.filter(|it| !it.is_silent() && it.matched() > 0);
-    responsive.max_by_key(|it| it.matched()).map(|it| it.id())
-}
-
 impl<S: StateMachine> Driver<S> {
     pub(super) fn begin_shutdown(&mut self, now: u64, reply: oneshot::Sender<()>) {
         if let Some(stopping) = &mut self.stopping {
@@ -65,7 +56,7 @@ impl<S: StateMachine> Driver<S> {
         let raft = self.replica.raft();
         let mut deadline = Moment::from_nanos(now);
         if raft.role() == Role::Leader
-            && let Some(successor) = raft.best_successor().or_else(|| recent_successor(raft))
+            && let Some(successor) = raft.best_successor()
         {
             let timeout = Duration::from_nanos(self.replica.settings().raft.election_timeout);
             deadline = deadline.saturating_add(timeout);
