@@ -75,7 +75,7 @@ impl<A: Endpoint> Node<A> {
         out: &mut Outbox<A>,
     ) {
         // Add jitter, so that nodes started together do not stay synchronized.
-        let early = u64::from(rng.next_u32()) % (SELF_LOOKUP_INTERVAL / 10);
+        let early = rng.next_u64() % (SELF_LOOKUP_INTERVAL / 10);
         self.own_at = now + SELF_LOOKUP_INTERVAL - early;
         if planted!(self.config.mutant, NoSecondBootstrap) && self.table.is_deserted() {
             return;
