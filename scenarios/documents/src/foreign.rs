@@ -180,18 +180,11 @@ fn compare(document: &Document, known: &[Element], deleted: &BTreeSet<usize>) ->
         &(known.len() as u64),
         &document.edits().0,
     )?;
-    // Units that arrive as tombstones need not be counted as deleted.
-    let collected = known
-        .iter()
-        .filter(|element| element.kind == COLLECTED)
-        .count();
-    let is_plausible =
-        (collected..=known.len() - live.len()).contains(&(document.edits().1 as usize));
     expect(
         PROPERTY,
-        "whether the deleted units of a Yjs client are counted",
-        &true,
-        &is_plausible,
+        "the deleted units of a Yjs client",
+        &((known.len() - live.len()) as u64),
+        &document.edits().1,
     )?;
     let got = document.read(&Place::from(ROOT), Some(Shape::Array));
     expect(

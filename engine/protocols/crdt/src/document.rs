@@ -24,7 +24,8 @@ pub enum Order {
     /// The ordering of Yjs. Required for any document that Yjs clients edit.
     #[default]
     Yjs,
-    /// FugueMax: concurrent inserts at one position never interleave, whether they are typed forwards or backwards.
+    /// Fugue: concurrent inserts at one position do not interleave, whether they are typed forwards or backwards.
+    /// Despite the name, it lacks the refinement of FugueMax, which orders right siblings by their right origins.
     FugueMax,
 }
 
@@ -240,6 +241,9 @@ impl Document {
     /// offset.
     pub(crate) fn put(&mut self, list: u32, left: u32, mut item: Item, bytes: &[u8]) {
         self.inserted += u64::from(item.length);
+        if item.is_deleted() {
+            self.deleted += u64::from(item.length);
+        }
         let client = &mut self.clients[item.first.client as usize];
         client.known = item.end();
         if left != NONE && self.join(left, &item, bytes) {

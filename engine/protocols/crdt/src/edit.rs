@@ -468,7 +468,7 @@ impl Edit<'_> {
         let mut right_origin = NOTHING;
         if right != NONE {
             let right = &document.items[right as usize];
-            // FugueMax uses the right neighbour only if both were inserted after the same unit.
+            // Fugue uses the right neighbour only if both were inserted after the same unit.
             if document.order == Order::Yjs || right.origin == origin {
                 right_origin = right.first;
             }

@@ -121,7 +121,7 @@ impl Document {
         left
     }
 
-    /// Returns the item after which to place an item, using the FugueMax ordering.
+    /// Returns the item after which to place an item, using the Fugue ordering.
     fn place_as_fugue(&mut self, item: &Item, mut left: u32, right: u32) -> u32 {
         let mut next = self.behind(item.list, left);
         let mut passed = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Concurrent histories of a text with known results, in the order of FugueMax.
+//! Concurrent histories of a text with known results, in the order of Fugue.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -82,7 +82,7 @@ fn replay(history: &History, order: Order) -> Document {
 }
 
 #[test]
-fn histories_end_as_fuguemax_says() {
+fn histories_end_in_the_order_of_fugue() {
     let Some(file) = holdfast_fixtures::public("egwalker/histories.json.gz") else {
         return;
     };
