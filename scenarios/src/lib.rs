@@ -17,6 +17,7 @@ pub mod discovery;
 pub mod documents;
 pub mod etcd;
 mod events;
+mod expect;
 #[cfg(feature = "columns")]
 pub mod experiments;
 pub mod flags;

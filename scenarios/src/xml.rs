@@ -1,9 +1,16 @@
-//! Reads the XML that the engine writes, with a parser that the engine does not use.
+//! Writes XML for the engine, and reads the engine's XML with a parser that it does not use.
 
 use roxmltree::{Document, Node};
 
 /// A path of local names below the root, and the text there. An attribute's path ends in `@name`.
 pub(crate) type Leaf = (String, String);
+
+/// Writes nested elements with `content` in the innermost.
+pub(crate) fn element(path: &str, content: &str) -> String {
+    path.rsplit('/').fold(content.to_owned(), |inner, name| {
+        format!("<{name}>{inner}</{name}>")
+    })
+}
 
 /// Returns the root's name and namespace, followed by all attributes and leaf elements in document order.
 pub(crate) fn leaves(xml: &str) -> Result<Vec<Leaf>, String> {

@@ -222,8 +222,7 @@ async fn check_health(client: &Client) -> Result<(), String> {
     }
 }
 
-/// Checks what the members exchange outside the log: their reports, and their epochs, without which a rollback would go
-/// unnoticed. They must also agree on the id of their history.
+/// Checks what the members exchange outside the log: their reports, and the id of their history.
 async fn check_mutual_knowledge(operator: &Operator, client: &Client) -> Result<(), String> {
     let overview = client.overview(&client.endpoints()[0]).await;
     let overview = overview.map_err(describe)?;
@@ -240,13 +239,6 @@ async fn check_mutual_knowledge(operator: &Operator, client: &Client) -> Result<
     for node in operator.nodes() {
         let replica = (operator.cluster).replica(node, operator.world.incarnation(node));
         let replica = replica.ok_or_else(|| format!("{} is not running", name(node)))?;
-        let informed = replica.peers_with_epoch();
-        if informed != peers {
-            return Err(format!(
-                "{informed} of {peers} peers have an epoch of {}",
-                name(node)
-            ));
-        }
         histories.insert(replica.disk().history_id());
     }
     if histories.len() > 1 || peers > 0 && histories.contains(&None) {

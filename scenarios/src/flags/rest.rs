@@ -9,18 +9,15 @@ use holdfast_node::{
 use holdfast_sim::{check::Violation, full::World};
 use http::{HeaderName, Method};
 use serde_json::Value;
-use std::{
-    fmt::{Debug, Display},
-    time::Duration,
-};
+use std::{fmt::Display, time::Duration};
+
+pub(crate) use crate::expect::{Checked, expect_equal, require};
 
 /// The timeout of one attempt.
 pub(crate) const ATTEMPT: Duration = Duration::from_secs(3);
 const RETRY_DELAY: Duration = Duration::from_millis(150);
 /// The time after the last fault within which every request must get a response.
 pub(crate) const RECOVERY: Duration = Duration::from_secs(60);
-
-pub(crate) type Checked<T = ()> = Result<T, Violation>;
 
 pub(crate) struct RestClient {
     pub world: World,
@@ -187,25 +184,4 @@ pub(crate) fn expect_fields(
         }
     }
     Ok(())
-}
-
-pub(crate) fn expect_equal<T: PartialEq + Debug>(
-    property: &'static str,
-    subject: impl Display,
-    expected: T,
-    actual: T,
-) -> Checked {
-    require(expected == actual, property, || {
-        format!("{subject}: expected {expected:?}, got {actual:?}")
-    })
-}
-
-pub(crate) fn require(
-    holds: bool,
-    property: &'static str,
-    message: impl FnOnce() -> String,
-) -> Checked {
-    holds
-        .then_some(())
-        .ok_or_else(|| Violation::new(property, message()))
 }

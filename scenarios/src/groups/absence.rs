@@ -3,10 +3,11 @@
 
 use super::{
     MAIN, NAMES, SETTLING,
-    drills::{Checked, Drills, expect, put, violation},
+    drills::{Drills, expect, put, violation},
 };
 use crate::{
     cluster::{PEER_PORT, name},
+    expect::Checked,
     raft_kv::settings::choose,
 };
 use futures_util::future::join_all;

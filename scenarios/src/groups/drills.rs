@@ -4,7 +4,10 @@
 //! detects a leadership transfer that degrades to an election, or a connection that keeps being reopened.
 
 use super::{ATTEMPT, Handles, MAIN, Overrides, SETTLING};
-use crate::cluster::{PEER_PORT, name};
+use crate::{
+    cluster::{PEER_PORT, name},
+    expect::{Checked, expect_equal},
+};
 use holdfast_host::Host;
 use holdfast_kv::{Kv, KvCommand, Put};
 use holdfast_raft::Role;
@@ -19,8 +22,7 @@ use holdfast_sim::{
 };
 use std::time::Duration;
 
-pub(super) type Checked<T = ()> = Result<T, Violation>;
-
+const PROPERTY: &str = "drill";
 /// The [`Domain::Workload`] entity of the drills' RNG stream.
 const ENTITY: u64 = (1 << 37) + 1;
 const LINK_DELAY_NS: u64 = 500_000;
@@ -48,6 +50,7 @@ impl Drills<'_> {
         let plan = self.world.plan();
         let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
         self.reject_invalid_changes().await?;
+        self.await_epochs().await?;
         if plan.nodes < 3 {
             return Ok(());
         }
@@ -184,6 +187,22 @@ impl Drills<'_> {
 
     pub fn others(&self, node: u32) -> Vec<u32> {
         Vec::from_iter((0..self.world.plan().nodes).filter(|other| *other != node))
+    }
+
+    /// Members exchange their epochs, without which a rollback would go unnoticed.
+    async fn await_epochs(&self) -> Checked {
+        let nodes = self.world.plan().nodes;
+        let are_exchanged = || async {
+            for node in 0..nodes {
+                let informed = self.replica(node, MAIN)?.peers_with_epoch();
+                if informed != nodes as usize - 1 {
+                    return Err(format!("{informed} peers have that of {}", name(node)));
+                }
+            }
+            Ok(())
+        };
+        let goal = "all members to have each other's epochs";
+        self.within(SETTLING, goal, are_exchanged).await
     }
 
     /// A group keeps its leader and its connections, and counts its work.
@@ -464,7 +483,7 @@ pub(super) fn put() -> bytes::Bytes {
 }
 
 pub(super) fn violation(message: String) -> Violation {
-    Violation::new("drill", message)
+    Violation::new(PROPERTY, message)
 }
 
 pub(super) fn expect<T: PartialEq + std::fmt::Debug>(
@@ -472,10 +491,5 @@ pub(super) fn expect<T: PartialEq + std::fmt::Debug>(
     expected: T,
     actual: T,
 ) -> Checked {
-    if expected == actual {
-        return Ok(());
-    }
-    Err(violation(format!(
-        "{subject}: expected {expected:?}, got {actual:?}"
-    )))
+    expect_equal(PROPERTY, subject, expected, actual)
 }

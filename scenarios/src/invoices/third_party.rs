@@ -1,6 +1,7 @@
 //! E-invoices as other programs write them, with the terms of EN 16931 that the service never writes itself.
 
 use super::check::{Check, Violation, compare, ensure};
+use crate::xml::element;
 use serde_json::{Value, json};
 
 /// Minimal invoices. The comments mark where a case inserts elements.
@@ -26,13 +27,6 @@ const CII: &str = "<CrossIndustryInvoice><ExchangedDocument><ID>7</ID><TypeCode>
 
 /// A text of the file, its replacement, and the fields of the document or words of the error.
 type Case = (&'static str, String, Result<Value, &'static str>);
-
-/// Writes nested elements with a text in the innermost.
-fn element(path: &str, text: &str) -> String {
-    path.rsplit('/').fold(text.to_owned(), |inner, name| {
-        format!("<{name}>{inner}</{name}>")
-    })
-}
 
 fn plain() -> Value {
     json!({

@@ -2,24 +2,8 @@
 
 use holdfast_sim::check::Violation;
 use serde_json::Value;
-use std::fmt::Debug;
 
-pub(super) type Checked<T = ()> = Result<T, Violation>;
-
-pub(super) fn expect_equal<T: PartialEq + Debug>(
-    property: &'static str,
-    subject: &str,
-    expected: T,
-    actual: T,
-) -> Checked {
-    if expected == actual {
-        return Ok(());
-    }
-    Err(Violation::new(
-        property,
-        format!("{subject}: expected {expected:?}, got {actual:?}"),
-    ))
-}
+pub(super) use crate::expect::{Checked, expect_equal};
 
 /// Checks that `actual` has the fields of `expected`. A field that is expected to be null must be absent.
 pub(super) fn expect_fields(

@@ -14,6 +14,7 @@ mod catalog;
 mod expect;
 mod model;
 mod server;
+mod webdav;
 mod workload;
 
 use crate::{
@@ -171,6 +172,8 @@ fn configure(config: &mut EngineConfig) {
     config.payouts.enabled = true;
     config.payouts.outbox = Some(format!("{}/out", server::URL));
     config.payouts.inbox = Some(format!("{}/in", server::URL));
+    config.payouts.user = Some(server::USER.to_owned());
+    config.payouts.password = serde_json::from_value(server::PASSWORD.into()).expect("a string");
 }
 
 async fn simulate(world: World, run: Run) -> u64 {

@@ -1,5 +1,6 @@
 //! The bank's machine: a WebDAV server that fails both before and after executing a request, and a webhook receiver.
 
+use super::webdav::{MISSING_SOURCE, Reply, SUBDIRECTORY, WebDav};
 use bytes::Bytes;
 use data_encoding::BASE64;
 use holdfast_host::BoxFuture;
@@ -8,7 +9,7 @@ use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
 };
-use http::{Request, Response, StatusCode, Uri, request::Parts};
+use http::{Request, Response, StatusCode, request::Parts};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use serde_json::Value;
@@ -22,20 +23,15 @@ use std::{
 
 pub(super) const URL: &str = "http://bank:80";
 pub(super) const WEBHOOK_KEY: &[u8] = b"a key that signs the webhooks";
-/// A directory in the inbox, which the service must ignore.
-const SUBDIRECTORY: &str = "/in/archive";
+pub(super) const USER: &str = "treasury";
+pub(super) const PASSWORD: &str = "pass:word";
 /// The [`Domain::Workload`] RNG stream of the server's failures.
 const FAILURES: u64 = 1 << 50;
 
 pub(super) struct State {
     draws: Draws,
     pub is_outbox_down: bool,
-    /// Whether listings have a namespace prefix, properties and directories, as those of most servers do.
-    pub has_full_listings: bool,
-    /// The files on the server, by path.
-    pub files: BTreeMap<String, Bytes>,
-    /// The files that the bank has collected from the outbox and not yet parsed, with their names.
-    pub collected: Vec<(String, Bytes)>,
+    pub dav: WebDav,
     /// The bodies that each webhook has received, by path.
     pub webhooks: BTreeMap<String, Vec<Value>>,
 }
@@ -49,12 +45,11 @@ pub(super) struct BankServer {
 impl BankServer {
     /// Serves until the simulation ends.
     pub fn start(world: &World) -> BankServer {
+        let mut draws = Draws::new(world.plan().seed, Domain::Workload, FAILURES);
         let state = State {
-            draws: Draws::new(world.plan().seed, Domain::Workload, FAILURES),
+            dav: WebDav::new(*draws.pick(&MISSING_SOURCE)),
+            draws,
             is_outbox_down: false,
-            has_full_listings: false,
-            files: BTreeMap::new(),
-            collected: Vec::new(),
             webhooks: BTreeMap::new(),
         };
         let server = BankServer {
@@ -87,17 +82,34 @@ impl BankServer {
         self.world.now() < self.world.horizon() && self.lock().draws.chance(chance)
     }
 
-    fn respond(&self, head: &Parts, body: Bytes) -> (StatusCode, Bytes) {
+    fn respond(&self, head: &Parts, body: Bytes) -> Reply {
         let unavailable = (StatusCode::SERVICE_UNAVAILABLE, Bytes::new());
         let is_outbox = head.uri.path().starts_with("/out/");
         let is_down = is_outbox && self.lock().is_outbox_down;
         if is_down || self.fails(0.01) {
             return unavailable;
         }
-        if head.method == "POST" {
-            self.check_signature(head, &body);
-        }
 
+        let reply = match head.method.as_str() {
+            "POST" => self.receive_webhook(head, &body),
+            _ => self.serve_files(head, body),
+        };
+        let is_rename = head.method == "MOVE";
+        if self.fails(if is_rename { 0.15 } else { 0.01 }) {
+            if is_rename && is_outbox {
+                self.world.mark("handover-answer-lost");
+            }
+            return unavailable;
+        }
+        reply
+    }
+
+    fn serve_files(&self, head: &Parts, body: Bytes) -> Reply {
+        let login = BASE64.encode(format!("{USER}:{PASSWORD}").as_bytes());
+        let authorization = head.headers.get("authorization");
+        if authorization.is_none_or(|value| *value != format!("Basic {login}")) {
+            return (StatusCode::UNAUTHORIZED, Bytes::new());
+        }
         if head.uri.path().starts_with(SUBDIRECTORY) {
             let message = format!(
                 "expected no request for a subdirectory of the inbox, got {} {}",
@@ -106,17 +118,22 @@ impl BankServer {
             self.world.fail("answers-read", message, None);
         }
 
-        let found = self.lock().execute(head, body);
-        let is_rename = head.method == "MOVE";
-        if self.fails(if is_rename { 0.15 } else { 0.01 }) {
-            if is_rename && is_outbox {
-                self.world.mark("handover-answer-lost");
-            }
-            return unavailable;
+        // A full disk keeps the first part of an upload. Some servers do not report that.
+        if head.method == "PUT" && self.fails(0.1) {
+            let mut state = self.lock();
+            let (status, _) = state.dav.execute(head, body.slice(..body.len() / 2));
+            let statuses = [status, StatusCode::INSUFFICIENT_STORAGE];
+            return (*state.draws.pick(&statuses), Bytes::new());
         }
-        found.map_or((StatusCode::NOT_FOUND, Bytes::new()), |bytes| {
-            (StatusCode::OK, bytes)
-        })
+        self.lock().dav.execute(head, body)
+    }
+
+    fn receive_webhook(&self, head: &Parts, body: &[u8]) -> Reply {
+        self.check_signature(head, body);
+        let event = serde_json::from_slice(body).unwrap_or_default();
+        let path = head.uri.path().to_owned();
+        self.lock().webhooks.entry(path).or_default().push(event);
+        (StatusCode::OK, Bytes::new())
     }
 
     /// Verifies a webhook request according to Standard Webhooks.
@@ -142,70 +159,6 @@ fn hmac_sha256(key: &[u8], content: &[u8]) -> Vec<u8> {
         Sha256::digest([&Vec::from_iter(block), content].concat()).to_vec()
     };
     hash(0x5c, &hash(0x36, content))
-}
-
-impl State {
-    /// Returns the body of the response, or `None` if the file does not exist.
-    fn execute(&mut self, head: &Parts, body: Bytes) -> Option<Bytes> {
-        let path = head.uri.path().to_owned();
-        match head.method.as_str() {
-            "GET" => return self.files.get(&path).cloned(),
-            "PROPFIND" => return Some(self.list(&path)),
-            "POST" => {
-                let event = serde_json::from_slice(&body).unwrap_or_default();
-                self.webhooks.entry(path).or_default().push(event);
-            }
-            "PUT" => drop(self.files.insert(path, body)),
-            "DELETE" => drop(self.files.remove(&path)?),
-            "MOVE" => {
-                let target: Uri = head
-                    .headers
-                    .get("destination")?
-                    .to_str()
-                    .ok()?
-                    .parse()
-                    .ok()?;
-                let bytes = self.files.remove(&path)?;
-                match target.path().strip_prefix("/out/") {
-                    Some(name) => self.collected.push((name.to_owned(), bytes)),
-                    None => drop(self.files.insert(target.path().to_owned(), bytes)),
-                }
-            }
-            _ => {}
-        }
-        Some(Bytes::new())
-    }
-
-    fn list(&self, directory: &str) -> Bytes {
-        let is_child = |path: &&String| {
-            path.strip_prefix(directory)
-                .is_some_and(|name| !name.contains('/'))
-        };
-        let children = self.files.keys().filter(is_child);
-        if self.has_full_listings {
-            return full_listing(directory, children);
-        }
-        let listing: String = children
-            .map(|path| format!("<response><href>{path}</href></response>"))
-            .collect();
-        format!(r#"<multistatus xmlns="DAV:">{listing}</multistatus>"#).into()
-    }
-}
-
-fn full_listing<'a>(directory: &str, files: impl Iterator<Item = &'a String>) -> Bytes {
-    let response = |path: &str, kind: &str| {
-        let properties = format!("<D:prop><D:resourcetype>{kind}</D:resourcetype></D:prop>");
-        format!(
-            "<D:response><D:href>\n{URL}{path}\n</D:href><D:propstat>{properties}</D:propstat></D:response>"
-        )
-    };
-    let mut listing = response(directory, "<D:collection/>");
-    if directory == "/in/" {
-        listing += &response(SUBDIRECTORY, "<D:collection/>");
-    }
-    listing.extend(files.map(|path| response(path, "")));
-    format!(r#"<?xml version="1.0"?><D:multistatus xmlns:D="DAV:">{listing}</D:multistatus>"#)
-        .into()
 }
 
 impl Handler for BankServer {

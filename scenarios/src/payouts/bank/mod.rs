@@ -71,7 +71,7 @@ impl Bank {
         let hash = data_encoding::HEXLOWER.encode(&Sha256::digest(bytes)[..8]);
         expect_equal(
             "file-format",
-            &format!("whether the name {name} contains {hash}"),
+            format!("whether the name {name} contains {hash}"),
             true,
             name.contains(&hash),
         )?;
@@ -79,7 +79,7 @@ impl Bank {
             let expected = 1 + usize::from(self.lost.remove(id));
             return expect_equal(
                 "handed-once",
-                &format!("copies of {name} at the bank"),
+                format!("copies of {name} at the bank"),
                 expected,
                 2,
             );
@@ -134,7 +134,7 @@ impl Bank {
                 .is_some_and(|uetr| uetrs[..index].contains(uetr) || earlier.any(|it| it == uetr));
             expect_equal(
                 "file-format",
-                &format!("whether the UETR of {fields} is reused"),
+                format!("whether the UETR of {fields} is reused"),
                 false,
                 is_reused,
             )?;

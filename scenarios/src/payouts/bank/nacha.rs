@@ -145,7 +145,7 @@ fn check_batch(batch: &[&str], position: usize, bank: &str) -> Checked {
         && traces.iter().all(|trace| trace.starts_with(bank));
     expect_equal(
         PROPERTY,
-        &format!("whether {traces:?} ascend and name the bank"),
+        format!("whether {traces:?} ascend and name the bank"),
         true,
         is_valid,
     )

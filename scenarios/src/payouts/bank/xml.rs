@@ -6,11 +6,7 @@ use crate::payouts::{
     model::Statement,
 };
 
-pub fn element(path: &str, content: &str) -> String {
-    path.rsplit('/').fold(content.to_owned(), |inner, name| {
-        format!("<{name}>{inner}</{name}>")
-    })
-}
+pub(crate) use crate::xml::element;
 
 pub fn document(name: &str, root: &str, body: &str) -> String {
     let count = if root == "PmtRtr" {

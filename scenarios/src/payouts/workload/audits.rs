@@ -89,7 +89,7 @@ impl Workload {
             .collect();
         expect_equal(
             "listings",
-            &format!("payouts{filter}"),
+            format!("payouts{filter}"),
             expected_ids,
             ids(&listed),
         )?;
@@ -153,7 +153,7 @@ impl Workload {
             expect_fields("listings", id, &expected, &shown["corrected"])?;
             expect_equal(
                 "listings",
-                &format!("whether {id} is blocked"),
+                format!("whether {id} is blocked"),
                 notice.is_blocked,
                 shown["blocked"].is_string(),
             )?;
@@ -216,7 +216,7 @@ impl Workload {
             names.push(UNREADABLE_FILE.to_owned());
             let moved = IGNORED_FILES
                 .iter()
-                .find(|path| !self.server.lock().files.contains_key(**path));
+                .find(|path| !self.server.lock().dav.files.contains_key(**path));
             expect_equal(
                 "answers-read",
                 "moved file that must be ignored",
@@ -258,7 +258,7 @@ impl Workload {
             *is_seen |= texts.iter().any(|finding| mentions(finding, subject));
             expect_equal(
                 "findings",
-                &format!("whether a finding mentions {subject}"),
+                format!("whether a finding mentions {subject}"),
                 true,
                 *is_seen,
             )?;
@@ -280,7 +280,7 @@ impl Workload {
         let expected = if target == "all" { 0 } else { listed.len() - 1 };
         expect_equal(
             "findings",
-            &format!("findings after dismissing {target}"),
+            format!("findings after dismissing {target}"),
             expected,
             kept.count(),
         )
@@ -464,7 +464,7 @@ impl Workload {
         payouts.try_for_each(|id| {
             expect_equal(
                 "webhooks",
-                &format!("events of {id} at {path}"),
+                format!("events of {id} at {path}"),
                 expected.get(id),
                 actual.get(id),
             )

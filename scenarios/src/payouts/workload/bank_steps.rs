@@ -8,10 +8,15 @@ use crate::payouts::{
     expect::{Checked, expect_equal, expect_fields, items, text},
     model::{CONFLICT, Prediction},
 };
+use bytes::Bytes;
 use holdfast_node::http::ProblemKind;
 use holdfast_sim::check::Violation;
 use http::Method;
 use serde_json::json;
+use std::time::Duration;
+
+/// The duration of an upload during which the service looks at the inbox.
+const SLOW_UPLOAD: Duration = Duration::from_secs(6);
 
 impl Workload {
     pub(super) async fn process(&mut self) -> Checked {
@@ -39,6 +44,7 @@ impl Workload {
         self.log(|| format!("the bank puts {name} in the inbox"));
         self.server
             .lock()
+            .dav
             .files
             .insert(format!("/in/{name}"), content.into());
         self.model.findings.insert(end_to_end, true);
@@ -143,10 +149,16 @@ impl Workload {
     /// Puts a file in the inbox, and waits until the service has moved it to `read`.
     async fn put_in_inbox(&mut self, name: &str, content: &str) -> Checked {
         self.world.mark("inbox-used");
-        self.server
-            .lock()
-            .files
-            .insert(format!("/in/{name}"), content.to_owned().into());
+        let (path, content) = (format!("/in/{name}"), Bytes::from(content.to_owned()));
+        if self.draws.chance(0.08) {
+            let part = content.slice(..40);
+            self.server.lock().dav.files.insert(path.clone(), part);
+            self.world.sleep(SLOW_UPLOAD).await;
+            let is_kept = self.server.lock().dav.files.contains_key(&path);
+            let subject = format!("whether {path} stays in place while it is being uploaded");
+            expect_equal("answers-read", subject, true, is_kept)?;
+        }
+        self.server.lock().dav.files.insert(path, content);
         self.await_file(name, "/in/read/").await
     }
 
@@ -157,6 +169,7 @@ impl Workload {
             let path = self
                 .server
                 .lock()
+                .dav
                 .files
                 .keys()
                 .find(|path| path.ends_with(name))

@@ -68,7 +68,7 @@ impl Workload {
                     .any(|stated| stated == kind);
                 expect_equal(
                     "lines-matched",
-                    &format!("whether {id} agrees in {kind} with {line}"),
+                    format!("whether {id} agrees in {kind} with {line}"),
                     *expected,
                     actual,
                 )?;
@@ -78,7 +78,7 @@ impl Workload {
         let missing = likely.first().filter(|_| candidates.len() < MAX_CANDIDATES);
         expect_equal(
             "lines-matched",
-            &format!("missing candidate for {line}"),
+            format!("missing candidate for {line}"),
             None,
             missing,
         )

@@ -217,7 +217,7 @@ impl Workload {
         let listed = self.api.list(&format!("?list={id}&"), 50).await?;
         expect_equal(
             "as-predicted",
-            &format!("payouts of list {id}"),
+            format!("payouts of list {id}"),
             self.members(list).len(),
             listed.len(),
         )?;

@@ -85,7 +85,10 @@ impl Workload {
             let mut server = self.server.lock();
             let unreadable = format!("/in/{UNREADABLE_FILE}");
             for path in IGNORED_FILES.into_iter().chain([unreadable.as_str()]) {
-                server.files.insert(path.to_owned(), "<Document>".into());
+                server
+                    .dav
+                    .files
+                    .insert(path.to_owned(), "<Document>".into());
             }
             self.model.findings.insert(UNREADABLE_FILE.to_owned(), true);
         }

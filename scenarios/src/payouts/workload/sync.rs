@@ -92,7 +92,7 @@ impl Workload {
             let shown = self.api.get(&target).await?;
             return Ok(expect_equal(
                 "as-predicted",
-                &format!("whether {target} is written"),
+                format!("whether {target} is written"),
                 true,
                 shown["name"].is_string(),
             ));
@@ -101,7 +101,7 @@ impl Workload {
     }
 
     fn collect_files(&mut self) -> Checked<Checked> {
-        let collected = std::mem::take(&mut self.server.lock().collected);
+        let collected = std::mem::take(&mut self.server.lock().dav.collected);
         for (name, bytes) in collected {
             self.bank.receive(&mut self.model, &name, &bytes)?;
         }
@@ -194,7 +194,7 @@ fn check_history(attempt: &Value) -> Checked {
     let illegal = history.windows(2).find(|pair| !is_legal(pair));
     expect_equal(
         "transitions",
-        &format!("illegal transition in {subject}"),
+        format!("illegal transition in {subject}"),
         None,
         illegal,
     )

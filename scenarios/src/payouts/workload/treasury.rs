@@ -281,7 +281,7 @@ impl Workload {
         if let Some(received) = self.bank.files.get(file) {
             return expect_equal(
                 "as-ordered",
-                &format!("the content of {file}"),
+                format!("the content of {file}"),
                 received,
                 &content,
             );
@@ -289,7 +289,7 @@ impl Workload {
         if predicted.is_ok() {
             self.world.mark("file-taken");
             let name = text(&response.json()["name"]).to_owned();
-            self.server.lock().collected.push((name, content));
+            self.server.lock().dav.collected.push((name, content));
         }
         Ok(())
     }
@@ -329,7 +329,7 @@ impl Workload {
 
     /// The workload does not wait for strays or for the unreadable file, so the backup may predate their import.
     fn return_strays_to_inbox(&mut self) {
-        let files = &mut self.server.lock().files;
+        let files = &mut self.server.lock().dav.files;
         let strays = self.strays.iter().map(|name| ("/in/read/", name.as_str()));
         for (directory, name) in strays.chain([("/in/refused/", UNREADABLE_FILE)]) {
             let is_read = |path: &&String| path.starts_with(directory) && path.ends_with(name);

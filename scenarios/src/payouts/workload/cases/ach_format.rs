@@ -167,7 +167,7 @@ impl Workload {
         let expected = Vec::from_iter(lines.iter().map(|line| format!("line {line}")));
         expect_equal(
             "answers-read",
-            &format!("the errors in {reply}"),
+            format!("the errors in {reply}"),
             expected,
             named.collect(),
         )?;
@@ -192,7 +192,7 @@ impl Workload {
             );
             expect_equal(
                 "answers-read",
-                &format!("the errors in {reply}"),
+                format!("the errors in {reply}"),
                 (20, true),
                 actual,
             )?;

@@ -88,16 +88,16 @@ impl Workload {
 
     fn fill_inbox(&self) {
         let mut server = self.server.lock();
-        server.has_full_listings = true;
+        server.dav.has_full_listings = true;
         let content = iso_format::empty_report("INBOX");
         for path in [format!("/in/{ESCAPED_NAME}"), UNFINISHED_UPLOAD.to_owned()] {
-            server.files.insert(path, content.clone().into());
+            server.dav.files.insert(path, content.clone().into());
         }
     }
 
     async fn check_inbox(&mut self) -> Checked {
         self.await_file(ESCAPED_NAME, "/in/read/").await?;
-        let is_ignored = self.server.lock().files.contains_key(UNFINISHED_UPLOAD);
+        let is_ignored = self.server.lock().dav.files.contains_key(UNFINISHED_UPLOAD);
         expect_equal(
             "answers-read",
             "whether an unfinished upload is ignored",

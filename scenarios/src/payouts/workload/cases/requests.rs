@@ -100,7 +100,7 @@ impl Workload {
             let error = self.expect_error(call, "\nrow 2: ").await?;
             expect_equal(
                 "response",
-                &format!("the rows in {error}"),
+                format!("the rows in {error}"),
                 20,
                 error.matches("\nrow ").count(),
             )?;

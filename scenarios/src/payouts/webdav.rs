@@ -1,0 +1,134 @@
+//! The bank's WebDAV directories, which reject whatever RFC 4918 allows a server to reject.
+
+use super::server::URL;
+use bytes::Bytes;
+use http::{StatusCode, Uri, request::Parts};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A directory in the inbox, which the service must ignore.
+pub(super) const SUBDIRECTORY: &str = "/in/archive";
+/// The statuses with which servers reject the renaming of a missing file.
+pub(super) const MISSING_SOURCE: [StatusCode; 4] = [
+    StatusCode::NOT_FOUND,
+    StatusCode::NOT_FOUND,
+    StatusCode::FORBIDDEN,
+    StatusCode::INTERNAL_SERVER_ERROR,
+];
+
+pub(super) type Reply = (StatusCode, Bytes);
+
+pub(super) struct WebDav {
+    /// Whether listings have a namespace prefix, properties and directories, as those of most servers do.
+    pub has_full_listings: bool,
+    /// The files, by path.
+    pub files: BTreeMap<String, Bytes>,
+    /// The files that the bank has collected from the outbox and not yet parsed, with their names.
+    pub collected: Vec<(String, Bytes)>,
+    /// The paths of the directories, each with a trailing slash.
+    directories: BTreeSet<String>,
+    missing_source: StatusCode,
+}
+
+fn header<'a>(head: &'a Parts, name: &str) -> &'a str {
+    let value = head.headers.get(name).and_then(|value| value.to_str().ok());
+    value.unwrap_or_default()
+}
+
+impl WebDav {
+    pub fn new(missing_source: StatusCode) -> WebDav {
+        WebDav {
+            has_full_listings: false,
+            files: BTreeMap::new(),
+            collected: Vec::new(),
+            directories: ["/in/", "/out/"].map(str::to_owned).into(),
+            missing_source,
+        }
+    }
+
+    pub fn execute(&mut self, head: &Parts, body: Bytes) -> Reply {
+        let path = head.uri.path().to_owned();
+        let status = match head.method.as_str() {
+            "GET" if let Some(bytes) = self.files.get(&path) => {
+                return (StatusCode::OK, bytes.clone());
+            }
+            "PROPFIND" if header(head, "depth") != "1" => StatusCode::FORBIDDEN,
+            "PROPFIND" if self.directories.contains(&path) => {
+                return (StatusCode::MULTI_STATUS, self.list(&path));
+            }
+            "DELETE" if self.files.remove(&path).is_some() => StatusCode::NO_CONTENT,
+            "GET" | "PROPFIND" | "DELETE" => StatusCode::NOT_FOUND,
+            "MKCOL" if self.directories.contains(&path) => StatusCode::METHOD_NOT_ALLOWED,
+            "MKCOL" | "PUT" if !self.has_parent(&path) => StatusCode::CONFLICT,
+            "MKCOL" => {
+                self.directories.insert(path);
+                StatusCode::CREATED
+            }
+            "PUT" => self.store(&path, body),
+            "MOVE" => self.rename(&path, head),
+            _ => StatusCode::METHOD_NOT_ALLOWED,
+        };
+        (status, Bytes::new())
+    }
+
+    fn has_parent(&self, path: &str) -> bool {
+        let parent = path.trim_end_matches('/').rsplit_once('/');
+        parent.is_some_and(|(parent, _)| self.directories.contains(&format!("{parent}/")))
+    }
+
+    /// The bank collects a file as soon as it is in the outbox, whether it is complete or not.
+    fn store(&mut self, path: &str, bytes: Bytes) -> StatusCode {
+        match path.strip_prefix("/out/").filter(|it| !it.contains('/')) {
+            Some(name) => self.collected.push((name.to_owned(), bytes)),
+            None => drop(self.files.insert(path.to_owned(), bytes)),
+        }
+        StatusCode::CREATED
+    }
+
+    fn rename(&mut self, path: &str, head: &Parts) -> StatusCode {
+        let target = header(head, "destination").parse::<Uri>().ok();
+        let Some(target) = target.filter(|target| target.host().is_some()) else {
+            return StatusCode::BAD_REQUEST;
+        };
+        if !self.has_parent(target.path()) {
+            return StatusCode::CONFLICT;
+        }
+        if header(head, "overwrite") == "F" && self.files.contains_key(target.path()) {
+            return StatusCode::PRECONDITION_FAILED;
+        }
+        match self.files.remove(path) {
+            Some(bytes) => self.store(target.path(), bytes),
+            None => self.missing_source,
+        }
+    }
+
+    fn list(&self, directory: &str) -> Bytes {
+        let is_child = |path: &&String| {
+            path.strip_prefix(directory)
+                .is_some_and(|name| !name.contains('/'))
+        };
+        let children = self.files.keys().filter(is_child);
+        if self.has_full_listings {
+            return full_listing(directory, children);
+        }
+        let listing: String = children
+            .map(|path| format!("<response><href>{path}</href></response>"))
+            .collect();
+        format!(r#"<multistatus xmlns="DAV:">{listing}</multistatus>"#).into()
+    }
+}
+
+fn full_listing<'a>(directory: &str, files: impl Iterator<Item = &'a String>) -> Bytes {
+    let response = |path: &str, kind: &str| {
+        let properties = format!("<D:prop><D:resourcetype>{kind}</D:resourcetype></D:prop>");
+        format!(
+            "<D:response><D:href>\n{URL}{path}\n</D:href><D:propstat>{properties}</D:propstat></D:response>"
+        )
+    };
+    let mut listing = response(directory, "<D:collection/>");
+    if directory == "/in/" {
+        listing += &response(SUBDIRECTORY, "<D:collection/>");
+    }
+    listing.extend(files.map(|path| response(path, "")));
+    format!(r#"<?xml version="1.0"?><D:multistatus xmlns:D="DAV:">{listing}</D:multistatus>"#)
+        .into()
+}
