@@ -1,4 +1,4 @@
-//! Writes to keys and tables, takes concurrent backups, and checks the restored state.
+//! Writes to keys, tables and the ledger, takes concurrent backups, and checks the restored state.
 
 use crate::cluster::{CLIENT_PORT, PEER_PORT, endpoints};
 use holdfast_clocks::api::{Get, GetRequest, Put, PutRequest};
@@ -6,15 +6,19 @@ use holdfast_host::{Disk, Host, write_durably};
 use holdfast_node::{
     Mutant, Node,
     backup::{Target, restore},
-    client::{BackupQuery, Client, ClientConfig, ClientError, Condition},
+    client::{BackupQuery, Call, Client, ClientConfig, ClientError, Condition, Effect},
     config::EngineConfig,
+    http::ProblemKind,
     wire::Consistency,
 };
 use holdfast_sim::{
     disk::SimDisk,
     draw::{Domain, Draws},
     full::World,
+    plan::Action,
 };
+use http::Method;
+use serde_json::json;
 use std::{net::SocketAddr, path::Path, time::Duration};
 
 /// The timeout of one attempt.
@@ -23,11 +27,21 @@ const ATTEMPT: Duration = Duration::from_secs(2);
 const RESTORED: usize = 5;
 /// The [`Domain::Workload`] RNG stream of the checker.
 const JUDGE: u64 = 1 << 38;
+/// The [`Domain::Workload`] entity that selects the runs with a ledger.
+const LEDGER: u64 = JUDGE + 2;
 
-/// A single write of a unique name, as a key or as a table row.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Key,
+    Row,
+    /// A ledger account. It is in another Raft group than keys and rows.
+    Account,
+}
+
+/// A single write of a unique name.
 pub(super) struct Write {
     name: String,
-    is_row: bool,
+    kind: Kind,
     called: Duration,
     acknowledged: Option<Duration>,
 }
@@ -38,8 +52,27 @@ pub(super) struct Taken {
     called: Duration,
     /// Whether it was taken from local state, without contacting other members.
     is_stale: bool,
-    /// Whether the attempt before it failed. Such backups are restored first.
-    is_troubled: bool,
+    /// Whether it is restored before the others: it was scheduled, or the attempt before it failed.
+    has_priority: bool,
+}
+
+impl Taken {
+    /// Describes a scheduled backup that began after `called`.
+    pub fn scheduled(bytes: Vec<u8>, called: Duration) -> Taken {
+        Taken {
+            bytes,
+            called,
+            is_stale: false,
+            has_priority: true,
+        }
+    }
+}
+
+/// Returns whether the run has a ledger. Runs with an upgrade have none, because old members cannot pause for a backup.
+pub(super) fn has_ledger(world: &World) -> bool {
+    let mut events = world.events().into_iter();
+    Draws::new(world.plan().seed, Domain::Workload, LEDGER).chance(0.5)
+        && !events.any(|event| matches!(event.action, Action::Upgrade { .. }))
 }
 
 fn client(world: &World, host: &Host) -> Client {
@@ -52,25 +85,34 @@ fn client(world: &World, host: &Host) -> Client {
 pub(super) async fn write(world: World, host: Host, writer: u32) -> Vec<Write> {
     let (client, mut writes) = (client(&world, &host), Vec::new());
     let mut steps = world.steps(5..600);
+    let kinds = &[Kind::Key, Kind::Row, Kind::Account][..2 + usize::from(has_ledger(&world))];
     while let Some(mut draws) = steps.next().await {
-        let (name, called) = (format!("{writer}-{}", steps.number()), world.now());
-        let is_row = draws.range(0, 2) == 0;
-        let is_done = match is_row {
-            true => client.ask::<Put>(&row(&name)).await.is_ok(),
-            false => client
-                .put(name.as_bytes(), "there", Condition::None)
-                .await
-                .is_ok(),
+        let name = format!("{}{:06}", writer + 1, steps.number());
+        let (kind, called) = (*draws.pick(kinds), world.now());
+        let is_done = match kind {
+            Kind::Key => {
+                let put = client.put(name.as_bytes(), "there", Condition::None);
+                put.await.is_ok()
+            }
+            Kind::Row => client.ask::<Put>(&row(&name)).await.is_ok(),
+            Kind::Account => {
+                let call = Call::new(Method::PUT, account(&name), Effect::Command);
+                client.send(&call.json(&json!({"ledger": 1}))).await.is_ok()
+            }
         };
         writes.push(Write {
             name,
-            is_row,
+            kind,
             called,
             acknowledged: is_done.then(|| world.now()),
         });
         let _ = client.put(b"often", "again", Condition::None).await;
     }
     writes
+}
+
+fn account(name: &str) -> String {
+    format!("/v1/ledger/accounts/{name}")
 }
 
 fn row(name: &str) -> PutRequest {
@@ -100,12 +142,12 @@ pub(super) async fn take(world: World, host: Host) -> Vec<Taken> {
                 consistency,
             };
             if let Ok(Ok(_)) = client.backup(query, &mut bytes).await {
-                let is_troubled = std::mem::take(&mut has_failed);
+                let has_priority = std::mem::take(&mut has_failed);
                 taken.push(Taken {
                     bytes,
                     called,
                     is_stale,
-                    is_troubled,
+                    has_priority,
                 });
                 if is_stale {
                     world.mark("stale-backup-taken");
@@ -131,9 +173,9 @@ pub(super) async fn judge(
     let machine = world.number("judge").expect("this is it");
     let mut order: Vec<_> = taken
         .drain(..)
-        .map(|one| (!one.is_troubled, draws.range(0, 1 << 32), one))
+        .map(|one| (!one.has_priority, draws.range(0, 1 << 32), one))
         .collect();
-    order.sort_by_key(|(is_calm, drawn, _)| (*is_calm, *drawn));
+    order.sort_by_key(|(is_later, drawn, _)| (*is_later, *drawn));
     for (number, (.., backup)) in order.into_iter().take(RESTORED).enumerate() {
         let mut config = EngineConfig::default();
         config.node.data = format!("/restored-{number}").into();
@@ -143,6 +185,7 @@ pub(super) async fn judge(
         (config.node.insecure, config.node.id) = (true, 7);
         crate::cluster::disable_heavy_services(&mut config);
         (config.crawl.enabled, config.invoices.enabled) = (false, false);
+        config.ledger.enabled = has_ledger(world);
         config.payouts.enabled = false;
         config.experiments.enabled = false;
         config.models.enabled = false;
@@ -165,7 +208,7 @@ pub(super) async fn judge(
         )
         .await
         {
-            Ok(()) => check(host, config, &backup, writes).await,
+            Ok(()) => check(world, host, config, &backup, writes).await,
             Err(why) => Err(why),
         };
         match checked {
@@ -216,6 +259,7 @@ async fn restore_through_cuts(
 /// Starts a node from a restored directory and checks that it accepts writes. Unless the backup is stale, it must
 /// contain every write acknowledged before the start of the backup or of any write that it contains.
 async fn check(
+    world: &World,
     host: &Host,
     config: EngineConfig,
     backup: &Taken,
@@ -234,7 +278,12 @@ async fn check(
             .await
             .map_err(|error| error.to_string())?
         {
-            true => latest = latest.max(write.called),
+            true => {
+                latest = latest.max(write.called);
+                if write.kind == Kind::Account {
+                    world.mark("ledger-restored");
+                }
+            }
             false => missing.push(write),
         }
     }
@@ -258,16 +307,22 @@ async fn check(
 
 async fn is_there(client: &Client, write: &Write) -> Result<bool, ClientError> {
     let consistency = Default::default();
-    if !write.is_row {
-        return Ok(client
-            .get(write.name.as_bytes(), None, consistency)
-            .await?
-            .is_some());
+    match write.kind {
+        Kind::Key => {
+            let value = client.get(write.name.as_bytes(), None, consistency).await?;
+            Ok(value.is_some())
+        }
+        Kind::Row => {
+            let key = write.name.clone();
+            let reply = client.ask::<Get>(&GetRequest { key, consistency }).await?;
+            Ok(!reply.values.is_empty())
+        }
+        Kind::Account => {
+            let call = Call::new(Method::GET, account(&write.name), Effect::Read);
+            match client.send(&call).await {
+                Err(error) if error.problem_kind() == Some(ProblemKind::NotFound) => Ok(false),
+                result => result.map(|_| true),
+            }
+        }
     }
-    let key = write.name.clone();
-    Ok(!client
-        .ask::<Get>(&GetRequest { key, consistency })
-        .await?
-        .values
-        .is_empty())
 }

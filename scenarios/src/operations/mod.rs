@@ -1,11 +1,12 @@
 //! `operations`: a cluster with a cluster key and a short history. Clients write, an operator takes backups, and the
 //! key is rotated.
 //!
-//! Each backup must [restore](backups) to a point-in-time state of the cluster. At the end, the history must be within
+//! Each backup, including [scheduled](schedule) ones, must [restore](backups) to a point-in-time state of the cluster. At the end, the history must be within
 //! its limit, and the peer port must accept only the new key. Finally, the leader's disk hangs, and another member must
 //! become leader.
 
 mod backups;
+mod schedule;
 
 use crate::{
     FullLane, Outcome, Planted, Run, Scenario,
@@ -49,8 +50,10 @@ const GIVE_WAY: Duration = Duration::from_secs(20);
 const MARKS: &[&str] = &[
     "backup-failed",
     "backup-restored",
+    "backups-rotated",
     "history-compacted",
     "hung-leader-gave-way",
+    "ledger-restored",
     "restore-interrupted",
     "stale-backup-taken",
 ];
@@ -147,10 +150,15 @@ async fn simulate(world: World, run: Run) -> u64 {
     for writer in writers {
         writes.extend(writer.await.unwrap_or_default());
     }
-    let (taken, outside) = (operator.await.unwrap_or_default(), world.clone());
+    let (mut taken, outside) = (operator.await.unwrap_or_default(), world.clone());
     cluster::settle(&world).await;
     let judge = world.client("judge", move |host| async move {
-        outside.sleep(TIMEOUT).await;
+        let settled = outside.now() + TIMEOUT;
+        match schedule::check(&outside).await {
+            Ok(newest) => taken.extend(newest),
+            Err(violation) => outside.report(violation),
+        }
+        outside.sleep_until(settled).await;
         for node in 0..outside.plan().nodes {
             check_history(&outside, &host, node).await;
             check_port(&outside, &host, node).await;
@@ -191,7 +199,9 @@ struct WithKeyFile {
 }
 
 impl Process for WithKeyFile {
-    fn configure(&self, _node: u32, config: &mut EngineConfig, hooks: &mut TestHooks) {
+    fn configure(&self, node: u32, config: &mut EngineConfig, hooks: &mut TestHooks) {
+        schedule::configure(&self.world, node, config);
+        config.ledger.enabled = backups::has_ledger(&self.world);
         config.kv.history_versions = HISTORY_VERSIONS;
         config.peer_tls.cluster_key = Some("/etc/cluster.key".into());
         hooks.node_mutant = self.mutant;

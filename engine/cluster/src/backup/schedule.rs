@@ -67,8 +67,8 @@ async fn take_if_due(
     store: &Store,
 ) -> Result<Duration, AnyError> {
     let names = store.list("", "").await?;
-    // Oldest first. Other files are never removed.
-    let existing: Vec<_> = names
+    // Other files are never removed.
+    let mut existing: Vec<_> = names
         .iter()
         .filter_map(|name| Some((time_of(name)?, name)))
         .collect();
@@ -99,6 +99,8 @@ async fn take_if_due(
     }
     upload.finish().await?;
 
+    // Names from the future go first. Otherwise they would outlive the backups taken since the clock was corrected.
+    existing.sort_by_key(|(time, _)| (*time <= now, *time));
     let excess = (existing.len() + 1).saturating_sub(section.keep as usize);
     for (_, old) in &existing[..excess] {
         store.delete(old).await?;
