@@ -1,5 +1,6 @@
 //! Card payments at Stripe, whose events arrive late, repeatedly and in any order.
 
+use crate::invoices::{model::text, outside::provider::Objects};
 use holdfast_sim::draw::Draws;
 use serde_json::{Value, json};
 
@@ -24,6 +25,17 @@ pub enum Link {
     Dismissed,
 }
 
+/// Where the balance transactions of a payment's charge and refunds are. Those of disputes are always in events.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Source {
+    #[default]
+    Events,
+    /// Events have at most their ids.
+    Api,
+    /// The API does not have the payment either.
+    Nowhere,
+}
+
 /// A card payment in euros.
 #[derive(Clone, Default)]
 pub struct Payment {
@@ -35,10 +47,14 @@ pub struct Payment {
     pub refunded: i64,
     /// The funds that disputes have withdrawn and not reinstated.
     pub disputed: i64,
-    /// The fees in the settlement currency.
-    pub fees: Vec<i64>,
+    source: Source,
+    /// The fee of its dispute, in the settlement currency.
+    dispute_fee: Option<i64>,
     /// Its events, oldest first.
     events: Vec<Value>,
+    objects: Objects,
+    /// The number of its balance transactions.
+    transactions: u32,
 }
 
 impl Payment {
@@ -50,9 +66,24 @@ impl Payment {
         TOTAL - self.refunded - self.disputed
     }
 
-    /// Returns the settlement currency, and the amount that the payment has added to Stripe's balance in it.
+    /// Returns whether the engine can know all fees. It looks up only those of payments that have an invoice.
+    pub fn has_all_fees(&self) -> bool {
+        match self.source {
+            Source::Events => true,
+            Source::Api => self.link == Link::Linked,
+            Source::Nowhere => false,
+        }
+    }
+
+    /// Returns the fees that the engine can know, in the settlement currency.
+    pub fn fees(&self) -> impl Iterator<Item = i64> + use<> {
+        let charge = self.has_all_fees().then_some(FEE);
+        charge.into_iter().chain(self.dispute_fee)
+    }
+
+    /// Returns the settlement currency, and the amount that the books must show for the payment in it.
     pub fn balance(&self) -> (&'static str, i64) {
-        let fees: i64 = self.fees.iter().sum();
+        let fees: i64 = self.fees().sum();
         if self.is_converted {
             ("USD", EXCHANGE_RATE * self.net() - fees)
         } else {
@@ -70,9 +101,27 @@ impl Payment {
             .push(json!({"type": kind, "created": created, "data": {"object": object}}));
     }
 
+    /// Adds the versions of an object to the API. Returns the reference to it that events have.
+    fn publish(&mut self, collection: &str, versions: Vec<Value>) -> Value {
+        let object = versions.last().cloned().unwrap_or_default();
+        let key = format!("{collection}/{}", text(&object["id"]));
+        let (versions, reference) = match self.source {
+            Source::Events => (versions, object),
+            Source::Api => (versions, object["id"].clone()),
+            Source::Nowhere => (vec![Value::Null], object["id"].clone()),
+        };
+        self.objects.insert(key, versions);
+        reference
+    }
+
+    fn publish_transaction(&mut self, cents: i64, fee: i64) -> Value {
+        let transaction = self.transaction(cents, fee);
+        self.publish("balance_transactions", vec![transaction])
+    }
+
     fn transaction(&mut self, cents: i64, fee: i64) -> Value {
-        let id = format!("txn_{}_{}", self.invoice, self.events.len());
-        self.fees.extend((fee != 0).then_some(fee));
+        self.transactions += 1;
+        let id = format!("txn_{}_{}", self.invoice, self.transactions);
         if self.is_converted {
             json!({"id": id, "amount": EXCHANGE_RATE * cents, "fee": fee, "currency": "usd"})
         } else {
@@ -84,7 +133,13 @@ impl Payment {
     fn collect(&mut self, draws: &mut Draws) -> Value {
         let metadata =
             (self.link == Link::Linked).then(|| json!({"holdfast_invoice": self.invoice}));
-        let intent = json!({"id": self.id(), "amount": TOTAL, "metadata": metadata});
+        let id = format!("ch_{}", self.invoice);
+        let mut intent =
+            json!({"id": self.id(), "amount": TOTAL, "metadata": metadata, "latest_charge": id});
+        self.publish("payment_intents", vec![intent.clone()]);
+        if draws.chance(0.5) {
+            intent["latest_charge"] = Value::Null;
+        }
         self.emit("payment_intent.succeeded", intent);
 
         let mut attempt = json!({"id": format!("ch_void_{}", self.invoice), "amount": 2 * TOTAL});
@@ -96,16 +151,26 @@ impl Payment {
             self.emit("charge.updated", attempt);
         }
 
-        let settled = self.transaction(TOTAL, FEE);
-        let charge = json!({"id": format!("ch_{}", self.invoice), "amount": TOTAL, "balance_transaction": settled});
-        self.emit("charge.updated", charge.clone());
+        // The balance transaction may be created some time after the charge.
+        let pending = json!({"id": id, "amount": TOTAL, "balance_transaction": null});
+        let mut settled = pending.clone();
+        settled["balance_transaction"] = self.publish_transaction(TOTAL, FEE);
+        let mut versions = vec![pending.clone(); draws.range(0, 3) as usize];
+        versions.push(settled.clone());
+        self.publish("charges", versions);
+
+        let is_reported = self.source == Source::Events || draws.chance(0.3);
+        let charge = if is_reported { settled } else { pending };
+        if is_reported || draws.chance(0.3) {
+            self.emit("charge.updated", charge.clone());
+        }
         charge
     }
 
     /// Refunds a part. Depending on the `style` of the webhook, Stripe reports the refund itself, the charge's total, or both.
     fn refund(&mut self, mut charge: Value, style: u64, may_fail: bool, draws: &mut Draws) {
         let id = format!("re_{}_{}", self.invoice, self.events.len());
-        let transaction = self.transaction(-PART, 0);
+        let transaction = self.publish_transaction(-PART, 0);
         let mut refund = json!({"id": id, "amount": PART, "status": "pending", "balance_transaction": transaction});
         self.refunded += PART;
         charge["amount_refunded"] = json!(self.refunded);
@@ -123,7 +188,7 @@ impl Payment {
         }
 
         if may_fail && draws.chance(0.35) {
-            refund["failure_balance_transaction"] = self.transaction(PART, 0);
+            refund["failure_balance_transaction"] = self.publish_transaction(PART, 0);
             self.refunded -= PART;
             let endings = [
                 ("refund.failed", "pending"),
@@ -154,6 +219,7 @@ impl Payment {
         match style {
             // The balance transactions show what has moved.
             0 | 1 => {
+                self.dispute_fee = Some(DISPUTE_FEE);
                 let mut transactions = vec![self.transaction(-PART, DISPUTE_FEE)];
                 report(self, "created", "needs_response", json!(transactions));
                 if result == Some("won") {
@@ -200,14 +266,16 @@ pub struct Stripe {
 }
 
 impl Stripe {
-    /// Charges an invoice. The charge may be refunded in part, or disputed.
+    /// Charges an invoice, and adds the resulting objects to `api`. The charge may be refunded in part, or disputed.
     ///
     /// Returns the event of the payment if the bookkeeper must also record a refund that Stripe will report.
-    pub fn charge(&mut self, invoice: &str, draws: &mut Draws) -> Option<Value> {
+    pub fn charge(&mut self, invoice: &str, api: &mut Objects, draws: &mut Draws) -> Option<Value> {
+        let source = *draws.pick(&[Source::Events, Source::Api, Source::Api, Source::Nowhere]);
         let mut payment = Payment {
             invoice: invoice.to_owned(),
             link: *draws.pick(&[Link::Linked, Link::Linked, Link::Missing]),
-            is_converted: draws.chance(0.25),
+            is_converted: source != Source::Nowhere && draws.chance(0.3),
+            source,
             ..Payment::default()
         };
         let charge = payment.collect(draws);
@@ -223,6 +291,7 @@ impl Stripe {
 
         let paid = is_recorded.then(|| payment.events[0].clone());
         self.undelivered.append(&mut payment.events);
+        api.append(&mut payment.objects);
         self.payments.push(payment);
         paid
     }

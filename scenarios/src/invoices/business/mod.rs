@@ -7,7 +7,11 @@ mod bank;
 mod bookkeeper;
 mod cards;
 
-use super::{SECOND, check::Violation};
+use super::{
+    SECOND,
+    check::Violation,
+    outside::{self, Outside, provider},
+};
 use crate::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
     record::own_bug, zoo::zoo,
@@ -39,8 +43,8 @@ static FULL: FullLane = FullLane {
         "payout-debited",
         "truncated-file-rejected",
     ],
-    // The bookkeeper before and after the faults.
-    clients: 2,
+    // Stripe's API, and the bookkeeper before and after the faults.
+    clients: 3,
     faults: plan,
     events: EventMenu::cluster(&["bank", "invoices", "payouts"]).with_frequent_upgrades(),
     simulate: |world, run| Box::pin(simulate(world, run)),
@@ -82,6 +86,8 @@ async fn simulate(world: World, run: Run) -> u64 {
     cluster::start(&world, planted, |_, config| {
         config.ledger.enabled = true;
         config.invoices.enabled = true;
+        config.invoices.stripe_url = outside::WEB.to_owned();
+        config.invoices.stripe_key = Some(Secret(provider::API_KEY.to_owned()));
         config.invoices.stripe_webhook_secret = Some(Secret(cards::SECRET.to_owned()));
         config.payouts.enabled = true;
     });
@@ -94,9 +100,9 @@ async fn simulate(world: World, run: Run) -> u64 {
 }
 
 async fn work(world: &World) -> Result<u64, Violation> {
-    let own = world.clone();
+    let (own, outside) = (world.clone(), Outside::serve(world));
     let first_half = world.client("bookkeeper", move |host| async move {
-        let mut bookkeeper = Bookkeeper::new(&own, &host);
+        let mut bookkeeper = Bookkeeper::new(&own, &host, outside);
         Box::pin(bookkeeper.start()).await.map(|()| bookkeeper)
     });
     let Some(mut bookkeeper) = first_half.await.transpose()? else {

@@ -12,6 +12,7 @@ use crate::{
 use holdfast_host::Host;
 use holdfast_node::client::{Call, Client, ClientConfig, Effect};
 use http::{Method, StatusCode, request::Parts};
+use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -45,6 +46,8 @@ pub enum Stall {
     Intents,
 }
 
+pub type Objects = BTreeMap<String, Vec<Value>>;
+
 #[derive(Default)]
 pub struct State {
     pub stall: Stall,
@@ -52,6 +55,8 @@ pub struct State {
     pub confirmed: Vec<usize>,
     /// The id of each is `pi_` followed by its index.
     pub intents: Vec<Value>,
+    /// Read-only objects by `collection/id`. Each read returns the next version, up to the last. Null means not found.
+    pub objects: Objects,
     /// The request and the response for each idempotency key.
     keys: BTreeMap<String, (String, Reply)>,
 }
@@ -84,6 +89,11 @@ impl Outside {
         }
 
         match (&head.method, path) {
+            (&Method::GET, ["v1", collection, id])
+                if let Some(reply) = self.read_object(collection, id) =>
+            {
+                Ok(reply)
+            }
             (&Method::GET, ["v1", "customers", id]) => Ok((StatusCode::OK, customer(id))),
             // The seller's own checkout exists only in events.
             (&Method::GET, ["v1", "payment_intents", id]) if id.starts_with("pi_checkout_") => {
@@ -94,6 +104,23 @@ impl Outside {
             }
             _ => self.post(host, head, path, body),
         }
+    }
+
+    fn read_object(&self, collection: &str, id: &str) -> Option<Reply> {
+        let key = format!(
+            "{collection}/{}",
+            percent_decode_str(id).decode_utf8_lossy()
+        );
+        let mut state = self.state();
+        let versions = state.provider.objects.get_mut(&key)?;
+        let object = match versions.len() {
+            1 => versions[0].clone(),
+            _ => versions.remove(0),
+        };
+        Some(match object {
+            Value::Null => error(StatusCode::NOT_FOUND, "no such object"),
+            object => (StatusCode::OK, object),
+        })
     }
 
     fn post(

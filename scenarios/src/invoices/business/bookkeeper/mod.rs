@@ -18,6 +18,7 @@ use crate::{
             calendar::{Day, date},
             items, text,
         },
+        outside::Outside,
     },
 };
 use bytes::Bytes;
@@ -30,7 +31,7 @@ use holdfast_sim::{
 };
 use http::Method;
 use serde_json::{Value, json};
-use std::{collections::BTreeSet, ops::RangeInclusive, time::Duration};
+use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc, time::Duration};
 
 const CUSTOMERS: [&str; 3] = ["Anna Druck", "Bert Holzbau", "Cora Optik"];
 const THIRD_PARTY: &str = "Tax Office";
@@ -62,6 +63,8 @@ pub struct Bookkeeper {
     draws: Draws,
     account: Account,
     stripe: Stripe,
+    /// Serves the objects of `stripe`.
+    outside: Arc<Outside>,
     invoices: Vec<Invoice>,
     /// The days so far. They are in the past, so that the clocks need not move.
     days: RangeInclusive<Day>,
@@ -86,7 +89,7 @@ fn balance(report: &Value, name: &str) -> Option<i64> {
 }
 
 impl Bookkeeper {
-    pub fn new(world: &World, host: &Host) -> Bookkeeper {
+    pub fn new(world: &World, host: &Host, outside: Arc<Outside>) -> Bookkeeper {
         let first = (WORLD_BEGINS.as_nanos() / super::SECOND / 86_400) as i64 - 20;
         Bookkeeper {
             world: world.clone(),
@@ -94,6 +97,7 @@ impl Bookkeeper {
             draws: Draws::new(world.plan().seed, Domain::Workload, SWARM),
             account: Account::default(),
             stripe: Stripe::default(),
+            outside,
             invoices: Vec::new(),
             days: first..=first - 1,
             missing: BTreeSet::new(),

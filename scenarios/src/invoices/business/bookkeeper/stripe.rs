@@ -19,7 +19,11 @@ impl Bookkeeper {
         let draft = json!({"id": id, "customer": cards::CUSTOMER, "lines": lines, "prices_include_tax": true, "finalize": true});
         self.write(Method::POST, "/invoices", draft).await?;
 
-        if let Some(paid) = self.stripe.charge(&id, &mut self.draws) {
+        let paid = {
+            let api = &mut self.outside.state().provider.objects;
+            self.stripe.charge(&id, api, &mut self.draws)
+        };
+        if let Some(paid) = paid {
             self.deliver(&paid).await?;
             let refund = json!({"id": "recorded", "amount": cards::PART, "method": "stripe"});
             self.write(Method::POST, &format!("/invoices/{id}/refunds"), refund)
@@ -120,9 +124,28 @@ impl Bookkeeper {
         })
     }
 
+    /// Waits until the engine has looked up all fees that it can know. Returns its list of payments.
+    async fn await_fees(&mut self) -> Check<Vec<Value>> {
+        let mut backoff = Backoff::default();
+        loop {
+            let listed = self.api.list(PAYMENTS, 100, "").await?;
+            let is_pending = |item: &&Value| {
+                let mut payments = self.stripe.payments.iter();
+                item["has_all_fees"] == false
+                    && payments.any(|it| it.has_all_fees() && item["id"] == it.id())
+            };
+            let Some(pending) = listed.iter().find(is_pending) else {
+                return Ok(listed);
+            };
+            backoff
+                .wait(&self.world, || format!("the fees of {pending}"))
+                .await?;
+        }
+    }
+
     /// Checks each payment and its invoice, and waits until the ledger has Stripe's balances and fees.
     pub(super) async fn check_stripe(&mut self) -> Check {
-        let listed = self.api.list(PAYMENTS, 100, "").await?;
+        let listed = self.await_fees().await?;
         let invoices = self.api.list("", 100, "&customer=card").await?;
         for payment in &self.stripe.payments {
             let find = |list: &[Value], id: &str| {
@@ -151,7 +174,7 @@ impl Bookkeeper {
                 ),
                 (
                     format!("expenses:stripe-fees:{currency}"),
-                    payments.iter().flat_map(|payment| &payment.fees).sum(),
+                    payments.iter().flat_map(|payment| payment.fees()).sum(),
                 ),
             ];
             let mut backoff = Backoff::default();
@@ -184,22 +207,22 @@ fn check_payment(payment: &Payment, listed: &Value, invoice: &Value) -> Check {
         "received": decimal(cards::TOTAL, 2),
         "refunded": decimal(payment.refunded, 2),
         "disputed": decimal(payment.disputed, 2),
-        "has_all_fees": true,
+        "has_all_fees": payment.has_all_fees(),
         "problem": null,
     });
     compare("card-payments", &payment.id(), &expected, listed)?;
-    ensure(
-        items(&listed["fees"]).len() == payment.fees.len(),
-        "card-payments",
-        || {
-            format!(
-                "{}: expected the fees {:?}, got {}",
-                payment.id(),
-                payment.fees,
-                listed["fees"]
-            )
-        },
-    )?;
+    let currency = payment.balance().0;
+    let fees = payment.fees();
+    let mut expected = Vec::from_iter(fees.map(|fee| format!("{} {currency}", decimal(fee, 2))));
+    let mut actual = Vec::from_iter(items(&listed["fees"]).iter().map(text));
+    expected.sort_unstable();
+    actual.sort_unstable();
+    ensure(expected == actual, "card-payments", || {
+        format!(
+            "{}: expected the fees {expected:?}, got {actual:?}",
+            payment.id()
+        )
+    })?;
 
     let cents = |field: &str| invoice[field].as_i64().unwrap_or_default();
     let expected = if is_linked { payment.net() } else { 0 };
