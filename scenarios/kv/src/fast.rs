@@ -2,6 +2,7 @@
 
 use super::{
     requests::Requests,
+    sessions,
     settings::{Chosen, WATCH_LIMIT, choose},
     workload::{self, Generator},
 };
@@ -73,6 +74,7 @@ fn run_with<W: Workload<Machine = Kv>>(
     workload: W,
     judge: fn(&Cluster<W>) -> Result<(), Violation>,
 ) -> Ended {
+    let seed = plan.seed;
     let setup = Setup {
         settings: chosen.settings,
         segment_bytes: chosen.segment_bytes,
@@ -98,7 +100,7 @@ fn run_with<W: Workload<Machine = Kv>>(
         cluster.run();
         match cluster.violation() {
             Some(_) => Ok(()),
-            None => judge(&cluster),
+            None => judge(&cluster).and_then(|()| sessions::check(seed)),
         }
     });
     if let Err(violation) = ended {

@@ -5,6 +5,7 @@
 
 pub mod fast;
 mod requests;
+mod sessions;
 pub mod settings;
 pub mod workload;
 

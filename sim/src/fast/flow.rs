@@ -116,7 +116,7 @@ impl FlowModel {
         matched: Index,
     ) -> Option<Expected> {
         let ends_probe = before.mode == Mode::Probe && matched == before.matched;
-        if matched < before.matched && before.mode != Mode::Probe || matched > raft.last_index() {
+        if matched < before.matched || matched > raft.last_index() {
             return Some(Expected::Nothing(before));
         }
         if matched <= before.matched && !ends_probe {

@@ -40,6 +40,10 @@ struct Follower {
     appends: u32,
     /// The commit index in the last append that it was sent.
     sent_commit: Index,
+    /// The highest commit index in any message or snapshot that it was sent.
+    announced_commit: Index,
+    /// Its match index after the last step, unless an event since then allows a lower one.
+    matched: Index,
     /// Whether a leadership transfer to it has been reported.
     is_transferee: bool,
 }
@@ -85,6 +89,13 @@ impl ReplicationMonitor {
         if let Body::Append { commit, .. } = message.body {
             follower.sent_commit = commit;
         }
+        let announced = match &message.body {
+            Body::Append { commit, .. }
+            | Body::Heartbeat { commit, .. }
+            | Body::Rest { last: commit, .. } => *commit,
+            _ => 0,
+        };
+        follower.announced_commit = follower.announced_commit.max(announced);
 
         // The leader may append an entry later in this step, if the step also ends the transfer.
         let last_index = self.last_entry.map_or(0, |(index, _)| index);
@@ -137,9 +148,14 @@ impl ReplicationMonitor {
             }
             (Event::Conflict { .. }, _) => self.last_entry = None,
             (Event::SnapshotNeeded { to, index }, _) => {
-                self.followers[to as usize].snapshot = Some(index);
+                let follower = &mut self.followers[to as usize];
+                follower.snapshot = Some(index);
+                follower.announced_commit = follower.announced_commit.max(index);
             }
             (Event::Transfer { to }, _) => self.followers[to as usize].is_transferee = true,
+            (Event::Forgot { node, has, .. }, _) => self.followers[node as usize].matched = has,
+            // A member may have been removed and added again.
+            (Event::GroupChanged, _) => self.followers.iter_mut().for_each(|it| it.matched = 0),
             (Event::Newcomer { node }, _) => self.followers[node as usize] = Follower::default(),
             _ => {}
         }
@@ -211,10 +227,20 @@ impl ReplicationMonitor {
         let can_receive = mode == Mode::Replicate
             && !progress.is_paused()
             && progress.next() > raft.first_index();
+        let matched = std::mem::replace(&mut follower.matched, progress.matched());
+        // An acknowledgement may come after the commit, which was not sent while the follower was throttled.
+        let lacks_commit = matched > 0
+            && progress.matched() > matched
+            && follower.announced_commit < raft.commit().min(progress.matched());
+        let is_outdated = self.has_committed && follower.sent_commit < raft.commit();
         match mode {
-            _ if self.has_committed && can_receive && follower.sent_commit < raft.commit() => {
+            _ if can_receive && (is_outdated || lacks_commit) => {
                 Err(format!("does not send the new commit index to node {id}"))
             }
+            _ if progress.matched() < matched => Err(format!(
+                "lowers the match index of node {id} from {matched} to {} without reporting it",
+                progress.matched()
+            )),
             _ if progress.matched() > follower.acknowledged => Err(format!(
                 "counts {} entries on node {id}, which has acknowledged {}",
                 progress.matched(),
