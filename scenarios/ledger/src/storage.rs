@@ -5,7 +5,7 @@ use holdfast_host::{Disk, OpenMode, UnixTime, read_file, write_all_at};
 use holdfast_ledger_service::Books;
 use holdfast_replica::{DiskMachine, DiskMachineError, HeldPart, KnownParts};
 use holdfast_segments::{SegmentsError, restore};
-use holdfast_sim::{disk::SimDisk, plan::DiskProfile};
+use holdfast_sim::{check::Violation, disk::SimDisk, plan::DiskProfile};
 use std::{error::Error, io, path::Path};
 
 /// The file in which a replica receives a snapshot.
@@ -202,17 +202,16 @@ impl World {
         let now = UnixTime::from_nanos(self.machine.now);
         // If the release fails, the held files stay until the next start.
         let _ = books.release(&mut self.machine.disk, now);
-        let expected = (
-            books.applied(),
-            books.content_hash(&mut self.machine.disk, now).ok(),
-        );
-        let actual = (copy.applied(), copy.content_hash(&mut disk, now).ok());
+        let expected = state(&mut books, &mut self.machine.disk, now);
+        let actual = state(&mut copy, &mut disk, now);
         if expected != actual {
             let message = format!(
                 "expected a replica with the index and digest {expected:?}, got {actual:?}"
             );
             return violation("convergence", message);
         }
+        self.interrupt_install(&profile, &snapshot, expected)?;
+
         if self.machine.draws.chance(0.5) && !self.machine.disk.power_failed() {
             self.describe(|| "continue on the other replica".to_owned());
             self.machine.disk = disk;
@@ -264,18 +263,68 @@ impl World {
         Ok(Some(snapshot))
     }
 
-    /// Installs a snapshot on a replica that has applied some of the log.
-    fn install(&mut self, disk: &mut SimDisk, snapshot: &[u8]) -> Result<Books, Box<dyn Error>> {
+    /// Starts a replica that has applied some of the log, and has received a snapshot.
+    fn receive(&mut self, disk: &mut SimDisk, snapshot: &[u8]) -> Result<Books, Box<dyn Error>> {
         let now = UnixTime::from_nanos(self.machine.now);
         let mut copy = Books::open(disk, self.options.clone())?;
         let applied = self.log.iter().take(*self.machine.draws.pick(&[0, 3, 20]));
         let commands: Vec<_> = applied.map(|entry| entry.command.clone()).collect();
         copy.apply(disk, now, &commands)?;
-
         write_file(disk, Path::new(RECEIVED), snapshot)?;
+        Ok(copy)
+    }
+
+    fn install(&mut self, disk: &mut SimDisk, snapshot: &[u8]) -> Result<Books, Box<dyn Error>> {
+        let now = UnixTime::from_nanos(self.machine.now);
+        let mut copy = self.receive(disk, snapshot)?;
         copy.replace(disk, now, Path::new(RECEIVED))?;
         Ok(copy)
     }
+
+    /// Installs a snapshot on a replica that loses power or gets an error meanwhile. It must restart with its old state
+    /// or the `new` one, and with the new one if it has reported success.
+    fn interrupt_install(&mut self, profile: &DiskProfile, snapshot: &[u8], new: State) -> Checked {
+        let now = UnixTime::from_nanos(self.machine.now);
+        let disk = &mut SimDisk::new(self.machine.draws.bits(), 2, profile);
+        let failed = |error: &dyn Error| {
+            let message = format!("expected a replica on a healthy disk to work, got: {error}");
+            Violation::new("recovery", message)
+        };
+        let mut copy = self.receive(disk, snapshot).map_err(|it| failed(&*it))?;
+        copy.persist(disk, now).map_err(|it| failed(&it))?;
+        let old = state(&mut copy, disk, now);
+
+        let operations = self.machine.draws.magnitude(1, 200) - 1;
+        if self.machine.draws.chance(0.5) {
+            disk.cut_after(operations);
+        } else {
+            disk.fail_after(Some(operations));
+        }
+        let result = copy.replace(disk, now, Path::new(RECEIVED));
+        self.describe(|| format!("install it with a fault at operation {operations}: {result:?}"));
+        if result.is_ok() && disk.fatal_errors() > 0 && !disk.power_failed() {
+            let message = "the device reported an error, but the snapshot was installed";
+            return violation("error-swallowed", message);
+        }
+
+        disk.power_cut();
+        let mut restarted = Books::open(disk, self.options.clone()).map_err(|it| failed(&it))?;
+        let actual = state(&mut restarted, disk, now);
+        if actual == new || result.is_err() && actual == old {
+            return Ok(());
+        }
+        let message = format!(
+            "installing {new:?} over {old:?} returned {result:?}, and the replica restarts with {actual:?}"
+        );
+        violation("recovery", message)
+    }
+}
+
+/// A replica's applied index, and its digest if that can be read.
+type State = (u64, Option<u64>);
+
+fn state(books: &mut Books, disk: &mut SimDisk, now: UnixTime) -> State {
+    (books.applied(), books.content_hash(disk, now).ok())
 }
 
 fn write_file(disk: &mut dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
