@@ -5,7 +5,7 @@ use super::{
     runner::{Runner, Source, plan_of},
 };
 use holdfast_record::{
-    Failure, TimelineEvent,
+    Failure, SeedRecord, TimelineEvent,
     worker::{Shrunk, TurnInfo},
 };
 use holdfast_sim::{
@@ -18,13 +18,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// A trial's time limit is the duration of the failing run times this factor, plus a fixed number of seconds.
-const SLOWER: f64 = 3.0;
-const LEAST_SECONDS: f64 = 2.0;
 /// The properties whose violation means that the system did not recover.
 const RECOVERY: [&str; 2] = ["liveness", "convergence"];
 /// The time limit for finding the turning point.
 const TURNING: Duration = Duration::from_secs(8);
+
+/// Returns the CPU seconds allowed for variants of a failing run. A run stops at its failure, so one that takes much
+/// longer has probably passed that point, and would spend most of its time on the final checks.
+fn trial_seconds(failing: &SeedRecord) -> u64 {
+    (2 * failing.cpu_ns + 300_000_000).div_ceil(1_000_000_000)
+}
 
 /// Shrinks the run specified by `args`, within `timeout`.
 pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
@@ -35,27 +38,28 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
         (None, Some(seed)) => Source::Seed(seed),
         (None, None) => return Err("specify a seed with --seed, or a plan with --replay".into()),
     };
-    let began = Instant::now();
     let (record, timeline) = runner.describe(source, timeout.as_secs())?;
+    let mut limit = trial_seconds(&record);
     let failure = record.failure.ok_or("this run does not fail")?;
-    let limit = began.elapsed().as_secs_f64() * SLOWER + LEAST_SECONDS;
     let (plan, calls) = (plan_of(&timeline)?, timeline.calls);
     let runs = AtomicUsize::new(0);
     let small = shrink_plan(&plan, &calls, failure.at_ns, &mut |plans| {
-        first(plans.len(), |place| {
+        let (place, (failed_at, seconds)) = first(plans.len(), |place| {
             let left = until.checked_duration_since(Instant::now())?;
             runs.fetch_add(1, Ordering::Relaxed);
-            let seconds = limit.min(left.as_secs_f64()).ceil() as u64;
+            let seconds = limit.min(left.as_secs() + 1);
             let record = runner.run(Source::Plan(&plans[place]), seconds).ok()?;
-            let broken = record.failure?;
+            let broken = record.failure.as_ref()?;
             // Even a correct system cannot recover if the plan leaves it no time.
             let is_fair =
                 plans[place].liveness_ns > 0 || !RECOVERY.contains(&broken.property.as_str());
-            (is_fair && broken.is_like(&failure)).then_some(broken.at_ns)
-        })
+            (is_fair && broken.is_like(&failure)).then_some((broken.at_ns, trial_seconds(&record)))
+        })?;
+        limit = seconds;
+        Some((place, failed_at))
     });
     let cpu_ms = cpu_ms().unwrap_or(0);
-    let turn = turning_point(&runner, &small, &failure, (limit, until), &runs);
+    let turn = turning_point(&runner, &small, &failure, (2 * limit, until), &runs);
     Ok(Shrunk {
         turn,
         cpu_ms,
@@ -71,8 +75,8 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
 }
 
 /// Runs a plan and counts the nodes that its faults affect.
-fn struck_nodes(runner: &Runner, plan: &Plan, limit: f64) -> Result<usize, String> {
-    let (_, timeline) = runner.describe(Source::Plan(plan), 2 * limit.ceil() as u64)?;
+fn struck_nodes(runner: &Runner, plan: &Plan, limit: u64) -> Result<usize, String> {
+    let (_, timeline) = runner.describe(Source::Plan(plan), 4 * limit)?;
     let struck = timeline.events.into_iter().flat_map(|event| match event {
         TimelineEvent::Fault { lanes, .. } => lanes,
         _ => Vec::new(),
@@ -90,15 +94,14 @@ fn cpu_ms() -> Option<u64> {
         .sum()
 }
 
-/// Finds the turning point of a failure. Each trial may take `limit` seconds. Returns `None` if none is found in time.
+/// Finds the turning point of a failure. Each trial may take `seconds`. Returns `None` if none is found in time.
 fn turning_point(
     runner: &Runner,
     plan: &Plan,
     failure: &Failure,
-    (limit, until): (f64, Instant),
+    (seconds, until): (u64, Instant),
     runs: &AtomicUsize,
 ) -> Option<TurnInfo> {
-    let seconds = limit.ceil() as u64;
     let failed = runner.run(Source::Plan(plan), seconds).ok()?.failure?;
     let until = until.min(Instant::now() + TURNING);
     let turn = turn(plan, failed.at_ns.min(plan.horizon_ns), &mut |forks| {
