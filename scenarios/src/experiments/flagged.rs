@@ -6,7 +6,8 @@ use holdfast_experiment::{
     events::{Options, format_time, parse_time},
     report::Status,
 };
-use http::Method;
+use holdfast_node::client::{Call, Effect};
+use http::{HeaderName, Method};
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -228,12 +229,11 @@ pub(super) async fn serve(person: &mut Person) -> Option<Assignments> {
         }
         if percent < 100 && person.draws.chance(0.02) {
             percent += 10;
-            person
-                .post(
-                    "/ramped/ramp",
-                    json!({"traffic": format!("{percent}%")}).to_string(),
-                )
-                .await?;
+            person.insist(None, &ramp(percent)).await?;
+            // A late retry of the previous request must not be taken for an attempt to lower the traffic.
+            if percent > 40 {
+                person.insist(None, &ramp(percent - 10)).await?;
+            }
         }
         visit(person, &mut served, user).await?;
         visit_ramped(person, &mut served, user % 20).await?;
@@ -249,6 +249,13 @@ pub(super) async fn serve(person: &mut Person) -> Option<Assignments> {
     }
     person.host.sleep(QUIET).await;
     Some(served)
+}
+
+fn ramp(percent: u32) -> Call {
+    let mut call = Call::new(Method::POST, "/v1/experiments/ramped/ramp", Effect::Command);
+    let key = HeaderName::from_static("idempotency-key");
+    call.headers.push((key, format!("ramp-{percent}")));
+    call.json(&json!({"traffic": format!("{percent}%")}))
 }
 
 /// Checks the stored exposures and the guardrail.
