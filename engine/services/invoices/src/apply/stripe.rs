@@ -14,7 +14,6 @@ use std::collections::BTreeMap;
 const SECOND: u64 = 1_000_000_000;
 /// The time for which a charge may wait for the event of its payment intent without an alarm.
 const GRACE_PERIOD: u64 = 600 * SECOND;
-const MAX_LOOKUP_BACKOFF: u64 = 3_600 * SECOND;
 /// The maximum number of payments that one command dismisses.
 const MAX_DISMISSED: i64 = 1_000;
 /// The key of the refunds among the booked totals.
@@ -134,9 +133,8 @@ impl ApplyContext<'_, '_> {
         payment.unavailable.extend(lookup.unavailable);
 
         if lookup.error.is_some() {
-            let backoff = (SECOND << payment.failed_lookups.min(16)).min(MAX_LOOKUP_BACKOFF);
             payment.failed_lookups += 1;
-            payment.lookup_after = self.now.saturating_add(backoff);
+            payment.lookup_after = self.now.saturating_add(payment.lookup_backoff());
         } else {
             payment.failed_lookups = 0;
             payment.lookup_after = 0;

@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of consecutive failed lookups that raises the alarm. They take more than two hours.
 const MAX_FAILED_LOOKUPS: u32 = 13;
+const SECOND: u64 = 1_000_000_000;
+const MAX_LOOKUP_BACKOFF: u64 = 3_600 * SECOND;
 
 /// What is known about one payment. Amounts are in minor units of `currency`, and times in seconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -241,6 +243,12 @@ impl Tracked {
         self.paid.is_some() && (self.lacks_charge() || self.missing_transactions().next().is_some())
     }
 
+    /// Returns the delay after the last failed lookup, in nanoseconds.
+    pub fn lookup_backoff(&self) -> u64 {
+        let doublings = self.failed_lookups.saturating_sub(1).min(16);
+        (SECOND << doublings).min(MAX_LOOKUP_BACKOFF)
+    }
+
     /// Returns what an operator must resolve, and how.
     pub fn problem(&self) -> Option<String> {
         let facts = &self.facts;
@@ -283,6 +291,19 @@ pub(crate) fn find(tables: Reader<'_>, id: &str) -> Result<Option<Tracked>, SqlE
         None => tables.first(by_charge, [id], body),
         found => Ok(found),
     }
+}
+
+/// Returns a payment whose lookup is due. That includes one whose retry was scheduled by a clock that is ahead of `now`.
+pub(crate) fn due_lookup(tables: Reader<'_>, now: u64) -> Result<Option<Tracked>, SqlError> {
+    let earliest =
+        "SELECT body FROM invoices_stripe WHERE lookup_at <= ?1 ORDER BY lookup_at LIMIT 1";
+    if let Some(payment) = tables.first(earliest, [now.cast_signed()], body)? {
+        return Ok(Some(payment));
+    }
+    let latest =
+        "SELECT body FROM invoices_stripe WHERE lookup_at > ?1 ORDER BY lookup_at DESC LIMIT 1";
+    let payment: Option<Tracked> = tables.first(latest, [now.cast_signed()], body)?;
+    Ok(payment.filter(|it| it.lookup_after.saturating_sub(now) > it.lookup_backoff()))
 }
 
 /// Returns the alarm for the first payment that an operator must resolve.

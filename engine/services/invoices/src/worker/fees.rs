@@ -7,8 +7,7 @@ use super::{
 use crate::{
     Invoices,
     command::{Command, Order},
-    store,
-    stripe::{Facts, Lookup, Tracked, events},
+    stripe::{Facts, Lookup, Tracked, due_lookup, events},
 };
 use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_replica::{
@@ -41,10 +40,7 @@ impl Task for Fees {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let now = self.host.unix_time().as_nanos();
-            let due = move |tables: Reader<'_>| {
-                let sql = "SELECT body FROM invoices_stripe WHERE lookup_at <= ?1 ORDER BY lookup_at LIMIT 1";
-                tables.first(sql, [now.cast_signed()], store::body::<Tracked>)
-            };
+            let due = move |tables: Reader<'_>| due_lookup(tables, now);
             let Some(payment) = self.tables.read(Consistency::Stale, due).await? else {
                 return Ok(Next::Idle);
             };
