@@ -1,9 +1,9 @@
 //! `operations`: a cluster with a cluster key and a short history. Clients write, an operator takes backups, and the
 //! key is rotated.
 //!
-//! Each backup, including [scheduled](schedule) ones, must [restore](backups) to a point-in-time state of the cluster. At the end, the history must be within
-//! its limit, and the peer port must accept only the new key. Finally, the leader's disk hangs, and another member must
-//! become leader.
+//! Each backup, including [scheduled](schedule) ones, must [restore](backups) to a point-in-time state of the cluster. At
+//! the end, the history must be within its limit, and the peer port must accept only the new key. Finally, the leader's
+//! disk hangs, and another member must become leader.
 
 mod backups;
 mod schedule;

@@ -81,10 +81,10 @@ pub(super) async fn check(world: &World) -> Checked<Option<Taken>> {
         fresh.extend(present.iter().filter(is_new).cloned());
         seen.extend(fresh.iter().cloned());
 
-        // The first one may have begun before the files were planted.
         let newest = &fresh[fresh.len().saturating_sub(KEEP)..];
         let mut expected = BTreeSet::from(FOREIGN.map(str::to_owned));
         expected.extend(newest.iter().cloned());
+        // The first one may have begun before the check, so it must have been replaced too.
         if fresh.len() > KEEP && present == expected {
             break;
         }

@@ -572,7 +572,7 @@ fn the_best_successor_has_most_of_the_log() {
 
 #[test]
 fn a_leader_has_a_successor_just_after_a_quorum_check() {
-    let mut world = World::new(3, |_| {});
+    let mut world = World::new(3, |config| config.check_quorum = true);
     world.elect(1);
     world.isolate(&[2]);
     world.propose(1, "a");
