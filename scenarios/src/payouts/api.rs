@@ -1,10 +1,8 @@
 //! The users' client. It repeats a request with the same `Idempotency-Key` until the outcome is known.
 
-use super::{
-    expect::{Checked, expect_equal, items},
-    model::Prediction,
-};
+use super::{json::items, model::Prediction};
 use crate::cluster::{endpoints, time_since_faults};
+use crate::expect::{Checked, expect_equal};
 use bytes::Bytes;
 use holdfast_host::Host;
 use holdfast_node::{

@@ -11,7 +11,7 @@ mod api;
 mod bank;
 mod calendar;
 mod catalog;
-mod expect;
+mod json;
 mod model;
 mod server;
 mod webdav;

@@ -1,4 +1,6 @@
-//! The bank's WebDAV directories, which reject whatever RFC 4918 allows a server to reject.
+//! The bank's WebDAV directories: the six methods that the service uses, without locks or stored properties.
+//!
+//! They reject a missing parent, a `Depth` other than 1, a relative `Destination`, and overwriting with `Overwrite: F`.
 
 use super::server::URL;
 use bytes::Bytes;
@@ -29,11 +31,6 @@ pub(super) struct WebDav {
     missing_source: StatusCode,
 }
 
-fn header<'a>(head: &'a Parts, name: &str) -> &'a str {
-    let value = head.headers.get(name).and_then(|value| value.to_str().ok());
-    value.unwrap_or_default()
-}
-
 impl WebDav {
     pub fn new(missing_source: StatusCode) -> WebDav {
         WebDav {
@@ -51,7 +48,9 @@ impl WebDav {
             "GET" if let Some(bytes) = self.files.get(&path) => {
                 return (StatusCode::OK, bytes.clone());
             }
-            "PROPFIND" if header(head, "depth") != "1" => StatusCode::FORBIDDEN,
+            "PROPFIND" if head.headers.get("depth").is_none_or(|depth| depth != "1") => {
+                StatusCode::FORBIDDEN
+            }
             "PROPFIND" if self.directories.contains(&path) => {
                 return (StatusCode::MULTI_STATUS, self.list(&path));
             }
@@ -85,14 +84,16 @@ impl WebDav {
     }
 
     fn rename(&mut self, path: &str, head: &Parts) -> StatusCode {
-        let target = header(head, "destination").parse::<Uri>().ok();
+        let target = head.headers.get("destination");
+        let target = target.and_then(|target| Uri::try_from(target.as_bytes()).ok());
         let Some(target) = target.filter(|target| target.host().is_some()) else {
             return StatusCode::BAD_REQUEST;
         };
         if !self.has_parent(target.path()) {
             return StatusCode::CONFLICT;
         }
-        if header(head, "overwrite") == "F" && self.files.contains_key(target.path()) {
+        let is_protected = head.headers.get("overwrite").is_some_and(|it| it == "F");
+        if is_protected && self.files.contains_key(target.path()) {
             return StatusCode::PRECONDITION_FAILED;
         }
         match self.files.remove(path) {

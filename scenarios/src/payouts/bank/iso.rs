@@ -1,10 +1,10 @@
 //! The bank's profile of pain.001, pacs.008 and camt.056: every element that a message must have, in schema order.
 
 use crate::{
+    expect::{Checked, expect_equal},
     payouts::{
         calendar::date,
         catalog::{BELGIAN_REFERENCE, Party, Scheme},
-        expect::{Checked, expect_equal},
         model::{AttemptId, Model},
     },
     xml::{self, Leaf},

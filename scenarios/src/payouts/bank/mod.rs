@@ -11,9 +11,10 @@ pub(super) mod xml;
 use super::{
     calendar::date,
     catalog::{COMPANY_ID, Scheme},
-    expect::{Checked, expect_equal, expect_fields},
+    json::expect_fields,
     model::{AttemptId, Fact, Model},
 };
+use crate::expect::{Checked, expect_equal};
 use bytes::Bytes;
 use holdfast_sim::check::Violation;
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! The bank's parser and writer for ACH files.
 
 use super::Instruction;
-use crate::payouts::expect::{Checked, expect_equal};
+use crate::expect::{Checked, expect_equal};
 use serde_json::json;
 
 const PROPERTY: &str = "file-format";

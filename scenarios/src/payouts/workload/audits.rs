@@ -4,10 +4,11 @@ use super::{
     Workload,
     setup::{FILTERED_EVENTS, IGNORED_FILES, UNREADABLE_FILE},
 };
+use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
     api::post,
     calendar::{DAY, MINUTE, date},
-    expect::{Checked, expect_equal, expect_fields, items, text},
+    json::{expect_fields, items, text},
     model::{Attempt, Status},
     server::URL,
 };

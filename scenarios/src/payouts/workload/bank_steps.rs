@@ -1,11 +1,12 @@
 //! Steps in which the bank acts, and the delivery of its responses: late, out of order and repeatedly.
 
 use super::Workload;
+use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
     api::{request, upload},
     bank::{Message, corrupt},
     calendar::DAY,
-    expect::{Checked, expect_equal, expect_fields, items, text},
+    json::{expect_fields, items, text},
     model::{CONFLICT, Prediction},
 };
 use bytes::Bytes;

@@ -1,9 +1,10 @@
 //! Checks the payouts and files that the service suggests for an unmatched statement line.
 
 use super::Workload;
+use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
     calendar::parse_day,
-    expect::{Checked, expect_equal, items, text},
+    json::{items, text},
     model::AttemptId,
 };
 use serde_json::Value;

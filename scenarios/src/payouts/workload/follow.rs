@@ -1,7 +1,7 @@
 //! A step that takes one payout a long way, which random steps rarely do.
 
 use super::{Step, Workload};
-use crate::payouts::expect::Checked;
+use crate::expect::Checked;
 
 /// The steps that may come after a payout was sent.
 const FOLLOW_UPS: [Step; 12] = [

@@ -1,11 +1,12 @@
 //! Steps that import, approve and cancel lists.
 
 use super::Workload;
+use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
     api::{post, upload},
     calendar::{DAY, date},
     catalog::{EEA_PAYEES, Scheme, US_PAYEES},
-    expect::{Checked, expect_equal, expect_fields, items, text},
+    json::{expect_fields, items, text},
     model::{CONFLICT, List, Order, Prediction},
 };
 use holdfast_node::{client::Call, http::ProblemKind};

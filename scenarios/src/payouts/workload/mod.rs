@@ -17,11 +17,11 @@ mod treasury;
 use super::{
     api::{Api, USERS, post},
     bank::{Bank, Message},
-    expect::Checked,
     model::{Attempt, AttemptId, Balances, Model, Payout},
     server::BankServer,
 };
 use crate::cluster;
+use crate::expect::Checked;
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,

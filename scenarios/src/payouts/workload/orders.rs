@@ -1,11 +1,12 @@
 //! Steps that create single payouts.
 
 use super::{Workload, setup::limited_source};
+use crate::expect::Checked;
 use crate::payouts::{
     api::request,
     calendar::{DAY, date},
     catalog::{BELGIAN_REFERENCE, EEA_PAYEES, FOREIGN_PAYEES, Party, Rail, Scheme, US_PAYEES},
-    expect::{Checked, expect_fields, text},
+    json::{expect_fields, text},
     model::{CONFLICT, Order, Prediction, Status},
 };
 use holdfast_node::client::Call;

@@ -1,9 +1,10 @@
 //! Steps that act on existing payouts.
 
 use super::Workload;
+use crate::expect::Checked;
 use crate::payouts::{
     api::{escape, post, request},
-    expect::{Checked, expect_fields},
+    json::expect_fields,
     model::{Attempt, AttemptId, Status},
 };
 use http::Method;

@@ -1,12 +1,13 @@
 //! Steps that change rules, recipients, rails and notices, and requests that are always rejected.
 
 use super::{Workload, orders::RECIPIENTS};
+use crate::expect::Checked;
 use crate::payouts::{
     api::{LIMITED_USER, USERS, delete, post, request, upload},
     bank::corrupt,
     calendar::{DAY, date},
     catalog::{EEA_PAYEES, Rail},
-    expect::{Checked, expect_fields},
+    json::expect_fields,
     model::{CONFLICT, Prediction, Rule},
     server::URL,
 };

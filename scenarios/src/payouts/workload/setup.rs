@@ -3,11 +3,12 @@
 use super::Workload;
 use crate::{
     cluster,
+    expect::Checked,
     payouts::{
         api::{LIMITED_USER, key, request},
         calendar::{DAY, HOUR, date, parse_day},
         catalog::{ACCOUNTS, Account, COMPANY_ID, Currency, RAILS, Rail, Scheme},
-        expect::{Checked, expect_fields},
+        json::expect_fields,
         model::CONFLICT,
         server::{URL, WEBHOOK_KEY},
     },

@@ -3,10 +3,11 @@
 use super::Workload;
 use crate::{
     cluster::time_since_faults,
+    expect::{Checked, expect_equal},
     payouts::{
         api::escape,
         calendar::{parse_time, quarter_hour},
-        expect::{Checked, expect_equal, expect_fields, items, text},
+        json::{expect_fields, items, text},
         model::{AttemptId, Balances, Status},
     },
 };

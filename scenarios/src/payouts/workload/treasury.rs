@@ -1,12 +1,13 @@
 //! Steps that concern files, pauses and the clock, and the procedure after a restore.
 
 use super::{Workload, setup::UNREADABLE_FILE};
+use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
     api::{post, request},
     bank::Message,
     calendar::{DAY, HOUR, MINUTE, QUARTER_HOUR, quarter_hour},
     catalog::EEA_PAYEES,
-    expect::{Checked, expect_equal, text},
+    json::text,
     model::{CONFLICT, News, Order, Prediction, Status},
 };
 use holdfast_node::client::Call;

@@ -5,13 +5,14 @@ use super::{
     statements::{code, statement},
     status,
 };
+use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
     bank::{
         nacha::{Records, response, without_id},
         xml::element,
     },
     catalog::USD,
-    expect::{Checked, expect_equal, expect_fields},
+    json::expect_fields,
 };
 use serde_json::{Value, json};
 

@@ -1,9 +1,10 @@
 //! ACH files whose valid batches and entries must be accepted, and whose errors must name their lines.
 
 use super::Workload;
+use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
     api::upload,
-    expect::{Checked, expect_equal, items, text},
+    json::{items, text},
 };
 
 /// The start of the trace numbers, which no payout has.

@@ -1,11 +1,12 @@
 //! The encodings and envelopes of ISO 20022 messages, and errors that must name their line and element.
 
 use super::{Workload, statements::statement};
+use crate::expect::Checked;
 use crate::payouts::{
     api::upload,
     bank::xml::{self, element, signed},
     catalog::EUR,
-    expect::{Checked, expect_fields},
+    json::expect_fields,
 };
 use serde_json::json;
 

@@ -11,10 +11,11 @@ mod statements;
 mod statuses;
 
 use super::Workload;
+use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
     api::{Response, delete, post, request, upload},
     calendar::{HOUR, parse_day},
-    expect::{Checked, expect_equal, expect_fields, items, text},
+    json::{expect_fields, items, text},
     model::Prediction,
 };
 use holdfast_node::{client::Call, http::ProblemKind};

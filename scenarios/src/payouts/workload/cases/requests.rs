@@ -1,9 +1,10 @@
 //! Repeated ids, duplicates and invalid lists.
 
 use super::{PAYEE, SEPA_COLUMNS, Workload};
+use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
     api::{post, request, upload},
-    expect::{Checked, expect_equal, expect_fields},
+    json::expect_fields,
     model::CONFLICT,
 };
 use holdfast_node::client::Call;

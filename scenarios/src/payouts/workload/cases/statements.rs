@@ -1,12 +1,13 @@
 //! Statement lines on both sides of each rule of matching, their candidates, and their assignment.
 
 use super::{PAYEE, Run, Workload, sepa_list, status};
+use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
     api::{post, request},
     bank::xml::{details, document, element, reason, signed},
     calendar::date,
     catalog::{Currency, EUR},
-    expect::{Checked, expect_equal, expect_fields, text},
+    json::{expect_fields, text},
     model::CONFLICT,
 };
 use holdfast_node::http::ProblemKind::{BadRequest, NotFound};

@@ -1,11 +1,12 @@
 //! Status reports, returns and responses to recalls, in the forms that ISO 20022 allows.
 
 use super::{Run, Workload, sepa_list, status};
+use crate::expect::Checked;
 use crate::payouts::{
     api::{request, upload},
     bank::xml::{self, document, element, money, reason},
     catalog::EUR,
-    expect::{Checked, expect_fields},
+    json::expect_fields,
 };
 use http::Method;
 use serde_json::{Value, json};

@@ -1,9 +1,8 @@
-//! Comparisons of expected with actual values.
+//! Reads and compares the service's JSON responses.
 
+use crate::expect::Checked;
 use holdfast_sim::check::Violation;
 use serde_json::Value;
-
-pub(super) use crate::expect::{Checked, expect_equal};
 
 /// Checks that `actual` has the fields of `expected`. A field that is expected to be null must be absent.
 pub(super) fn expect_fields(
