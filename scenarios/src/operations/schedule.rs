@@ -19,6 +19,7 @@ const INTERVAL_SECONDS: u64 = 3;
 const KEEP: usize = 2;
 /// The time within which a healthy node replaces all of its backups.
 const TIMEOUT: Duration = Duration::from_secs(40);
+const MAX_ATTEMPTS: u32 = 16;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Files that the node must never remove.
@@ -64,15 +65,17 @@ pub(super) async fn check(world: &World) -> Checked<Option<Taken>> {
         return Ok(None);
     }
     let directory = Path::new(DIRECTORY);
-    let planted = world.disk(NODE, |disk| {
-        disk.create_dir(directory)?;
-        let mut names = FOREIGN.iter().chain(&OBSOLETE);
-        names.try_for_each(|name| write_durably(disk, directory, name, b"other"))
-    });
-    // An injected disk error is still pending.
-    if planted.is_err() {
-        return Ok(None);
-    }
+    let plant = || {
+        world.disk(NODE, |disk| {
+            disk.create_dir(directory)?;
+            let mut names = FOREIGN.iter().chain(&OBSOLETE);
+            names.try_for_each(|name| write_durably(disk, directory, name, b"other"))
+        })
+    };
+    // Each injected disk error that is still pending fails one attempt.
+    require((0..MAX_ATTEMPTS).any(|_| plant().is_ok()), PROPERTY, || {
+        format!("{DIRECTORY} is not writable after the faults")
+    })?;
 
     let (began, mut seen, mut fresh) = (world.now(), names(world), Vec::new());
     loop {
