@@ -128,7 +128,7 @@ impl Api {
     }
 
     /// Sends one attempt. Returns `None` if it must be retried.
-    async fn attempt(&mut self, call: &Call) -> Option<Response> {
+    pub async fn attempt(&mut self, call: &Call) -> Option<Response> {
         match self.clients[self.node as usize].send(call).await {
             Ok(answer) => {
                 let as_text = |_| String::from_utf8_lossy(&answer.body).into();
@@ -169,6 +169,31 @@ impl Api {
             }
             backoff
                 .wait(&self.world, || format!("a response to {}", call.target))
+                .await?;
+        }
+    }
+
+    /// Like [`Self::send`], but also repeats a request that payouts reject only for the moment.
+    pub async fn send_until_ready(&mut self, call: &Call) -> Check<Response> {
+        let mut backoff = Backoff::default();
+        let mut was_retried = false;
+        loop {
+            match self.send(call).await? {
+                Err(problem) if problem.detail.contains("has not been written yet") => {}
+                // Payouts reject a node whose clock is ahead of the leader's.
+                Err(problem) if problem.detail.contains("this node's clock reads") => {
+                    self.switch_node()
+                }
+                response => {
+                    self.was_retried |= was_retried;
+                    return Ok(response);
+                }
+            }
+            was_retried = true;
+            backoff
+                .wait(&self.world, || {
+                    format!("a node that accepts {}", call.target)
+                })
                 .await?;
         }
     }

@@ -10,7 +10,9 @@ mod business;
 mod check;
 mod einvoice;
 mod model;
+mod offline;
 mod outside;
+mod script;
 mod third_party;
 mod user;
 

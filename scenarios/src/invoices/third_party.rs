@@ -5,7 +5,7 @@ use crate::xml::element;
 use serde_json::{Value, json};
 
 /// Minimal invoices. The comments mark where a case inserts elements.
-const UBL: &str = "<Invoice><ID>7</ID><IssueDate>2027-01-31</IssueDate><InvoiceTypeCode>380</InvoiceTypeCode>\
+pub const UBL: &str = "<Invoice><ID>7</ID><IssueDate>2027-01-31</IssueDate><InvoiceTypeCode>380</InvoiceTypeCode>\
     <DocumentCurrencyCode>EUR</DocumentCurrencyCode><!--root-->\
     <AccountingSupplierParty><Party><!--seller--><PartyName><Name>Seller</Name></PartyName></Party></AccountingSupplierParty>\
     <AccountingCustomerParty><Party><PartyName><Name>Buyer</Name></PartyName></Party></AccountingCustomerParty>\

@@ -1,9 +1,10 @@
 //! The company's bank account, and the files that report it.
 
 use crate::invoices::model::{
-    amounts::decimal,
-    calendar::{Day, date},
+    amounts::{decimal, fixed},
+    calendar::{Day, date, day_of},
 };
+use serde_json::json;
 use std::ops::RangeInclusive;
 
 pub const IBAN: &str = "DE89370400440532013000";
@@ -18,6 +19,8 @@ pub struct Transfer {
     pub text: String,
     pub end_to_end: Option<String>,
     pub is_reversal: bool,
+    /// Whether it is a fee of the bank.
+    pub is_charge: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,17 +57,10 @@ impl Account {
 
         let opening = (*days.start(), self.balance(days.start() - 1));
         let closing = (*days.end(), self.balance(*days.end()));
-        let account = format!("<Acct><Id><IBAN>{IBAN}</IBAN></Id><Ccy>EUR</Ccy></Acct>");
         Some(match format {
             Format::Notification | Format::Csv if lines.is_empty() => return None,
-            Format::Statement => format!(
-                "<Document><BkToCstmrStmt><Stmt>{account}{}{}{lines}</Stmt></BkToCstmrStmt></Document>",
-                camt_balance("OPBD", opening),
-                camt_balance("CLBD", closing)
-            ),
-            Format::Notification => format!(
-                "<Document><BkToCstmrDbtCdtNtfctn><Ntfctn>{account}{lines}</Ntfctn></BkToCstmrDbtCdtNtfctn></Document>"
-            ),
+            Format::Statement => camt(IBAN, Some([opening, closing]), &lines),
+            Format::Notification => camt(IBAN, None, &lines),
             Format::Mt940 => format!(
                 ":20:STATEMENT\r\n:25:{IBAN}\r\n:28C:0\r\n:60F:{}\r\n{lines}:62F:{}\r\n-",
                 mt940_balance(opening),
@@ -72,6 +68,51 @@ impl Account {
             ),
             Format::Csv => format!("Date,Amount,Currency,Name,Description\n{lines}"),
         })
+    }
+}
+
+/// Writes the camt message of a script. The header is `camt.054 DATE`, or `camt.053 DATE OPENING` and optionally an IBAN.
+/// A row is `number;amount;text`, and optionally the end-to-end id and `CHRG` for a fee.
+pub fn camt_file(header: &str, rows: &[&str]) -> String {
+    let header = Vec::from_iter(header.split(' '));
+    let day = day_of(&json!(header[1])).expect("a date");
+    let cents = |amount: &str| fixed(&json!(amount), 2).expect("an amount");
+
+    let mut entries = String::new();
+    let mut sum = 0;
+    for row in rows {
+        let cells = Vec::from_iter(row.split(';'));
+        let end_to_end = cells.get(3).filter(|id| !id.is_empty());
+        let transfer = Transfer {
+            day,
+            amount: cents(cells[1]),
+            name: "Dorn Logistik",
+            text: cells[2].to_owned(),
+            end_to_end: end_to_end.map(|id| (*id).to_owned()),
+            is_reversal: false,
+            is_charge: cells.len() > 4,
+        };
+        sum += transfer.amount;
+        entries += &camt_entry(cells[0].parse().expect("a number"), &transfer);
+    }
+
+    let opening = header.get(2).map(|amount| cents(amount));
+    let balances = opening.map(|opening| [(day, opening), (day, opening + sum)]);
+    camt(header.get(3).unwrap_or(&IBAN), balances, &entries)
+}
+
+/// Writes a statement with its opening and closing balances, or else a notification.
+fn camt(iban: &str, balances: Option<[(Day, i64); 2]>, entries: &str) -> String {
+    let account = format!("<Acct><Id><IBAN>{iban}</IBAN></Id><Ccy>EUR</Ccy></Acct>");
+    match balances {
+        Some([opening, closing]) => format!(
+            "<Document><BkToCstmrStmt><Stmt>{account}{}{}{entries}</Stmt></BkToCstmrStmt></Document>",
+            camt_balance("OPBD", opening),
+            camt_balance("CLBD", closing)
+        ),
+        None => format!(
+            "<Document><BkToCstmrDbtCdtNtfctn><Ntfctn>{account}{entries}</Ntfctn></BkToCstmrDbtCdtNtfctn></Document>"
+        ),
     }
 }
 
@@ -103,9 +144,14 @@ fn camt_entry(index: usize, transfer: &Transfer) -> String {
     } else {
         "Cdtr"
     };
+    let code = if transfer.is_charge {
+        "<BkTxCd><Domn><Cd>ACMT</Cd><Fmly><Cd>MDOP</Cd><SubFmlyCd>CHRG</SubFmlyCd></Fmly></Domn></BkTxCd>"
+    } else {
+        ""
+    };
     format!(
         "<Ntry>{}<RvslInd>{is_reversal}</RvslInd><Sts>BOOK</Sts><BookgDt><Dt>{}</Dt></BookgDt>\
-         <AcctSvcrRef>REF{index:08}</AcctSvcrRef><NtryDtls><TxDtls><Refs><EndToEndId>{}</EndToEndId></Refs>\
+         <AcctSvcrRef>REF{index:08}</AcctSvcrRef>{code}<NtryDtls><TxDtls><Refs><EndToEndId>{}</EndToEndId></Refs>\
          <RltdPties><{role}><Nm>{name}</Nm></{role}></RltdPties><RmtInf><Ustrd>{text}</Ustrd></RmtInf></TxDtls></NtryDtls></Ntry>",
         camt_amount(transfer.amount),
         date(transfer.day),

@@ -2,10 +2,15 @@
 //!
 //! The bank's statements are late, overlapping, truncated and in several formats. Its transfers are ambiguous,
 //! misdirected or reversed. Card payments are refunded and disputed. The business continues after the faults, and after a restore if the plan has one.
+//!
+//! Some seeds run the scripts of a [`migration`] instead.
 
 mod bank;
 mod bookkeeper;
 mod cards;
+mod migration;
+
+pub use bank::camt_file;
 
 use super::{
     SECOND,
@@ -25,6 +30,8 @@ use holdfast_sim::{full::World, plan::FaultPlan};
 pub struct Business;
 
 const NAME: &str = "business";
+/// The data version of the last release.
+const RELEASED: u32 = 16;
 
 const BUGS: &[Planted] = zoo! {
     "business" Full {
@@ -91,12 +98,15 @@ async fn simulate(world: World, run: Run) -> u64 {
         config.invoices.stripe_webhook_secret = Some(Secret(cards::SECRET.to_owned()));
         config.payouts.enabled = true;
     });
-    work(&world)
-        .await
-        .unwrap_or_else(|Violation(property, message)| {
-            world.fail(property, message, None);
-            0
-        })
+    let result = if migration::is_selected(&world) {
+        migration::work(&world).await
+    } else {
+        work(&world).await
+    };
+    result.unwrap_or_else(|Violation(property, message)| {
+        world.fail(property, message, None);
+        0
+    })
 }
 
 async fn work(world: &World) -> Result<u64, Violation> {

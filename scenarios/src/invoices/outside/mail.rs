@@ -91,6 +91,8 @@ enum Stage {
 struct Session {
     stage: Stage,
     offers_plain: bool,
+    /// The number of commands that succeed before one fails temporarily, if any does.
+    fails_after: Option<u64>,
     to: Vec<String>,
     data: String,
 }
@@ -104,9 +106,13 @@ impl Outside {
         }
         stream.write_all(b"220-outside\r\n220 ready\r\n").await?;
 
+        let offers_plain = self.draws().chance(0.5);
+        let is_failing = self.world.now() < self.world.horizon() && self.draws().chance(0.25);
+        let fails_after = is_failing.then(|| self.draws().range(0, 7));
         let mut session = Session {
             stage: Stage::Connected,
-            offers_plain: self.draws().chance(0.7),
+            offers_plain,
+            fails_after,
             to: Vec::new(),
             data: String::new(),
         };
@@ -131,6 +137,8 @@ impl Outside {
             || format!("expected at most 998 ASCII characters and CRLF, got {line:?}"),
         )?;
         let command = line.trim_end();
+        let fails = session.fails_after == Some(0);
+        session.fails_after = session.fails_after.and_then(|count| count.checked_sub(1));
         let (stage, reply) = match (session.stage, command) {
             (Stage::Data, ".") if self.fails() => (Stage::Done, "451 try again"),
             (Stage::Data, ".") => {
@@ -146,12 +154,21 @@ impl Outside {
                 (Stage::Data, "")
             }
             (_, "QUIT") => (Stage::Done, "221 bye"),
+            (Stage::User | Stage::Password, _) if fails => (Stage::Done, "535 locked for now"),
+            _ if fails => {
+                let replies = ["451 try again", "530 authentication required"];
+                (Stage::Done, *self.draws().pick(&replies))
+            }
             (Stage::Connected, _) if command.starts_with("EHLO ") && session.offers_plain => (
                 Stage::Greeted,
                 "250-outside\r\n250-AUTH PLAIN\r\n250 8BITMIME",
             ),
             (Stage::Connected, _) if command.starts_with("EHLO ") => {
-                (Stage::Greeted, "250-outside\r\n250 AUTH LOGIN")
+                // `smtp_plain` overrides the offer of TLS.
+                (
+                    Stage::Greeted,
+                    "250-outside\r\n250-STARTTLS\r\n250 AUTH LOGIN",
+                )
             }
             (Stage::Greeted, "AUTH LOGIN") if !session.offers_plain => {
                 (Stage::User, "334 VXNlcm5hbWU6")

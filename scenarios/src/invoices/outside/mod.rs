@@ -96,12 +96,20 @@ impl Outside {
     }
 
     fn transient_error(&self) -> Reply {
-        let status = *self.draws().pick(&[409, 429, 500, 503]);
-        let status = StatusCode::from_u16(status).expect("a status code");
-        (
-            status,
-            json!({"error": {"type": "api_error", "message": "try again"}}),
-        )
+        let error = |kind: &str, code: &str| json!({"error": {"type": kind, "code": code, "message": "try again"}});
+        let (status, body) = match self.draws().range(0, 8) {
+            // These statuses would otherwise mean a definite rejection. The first is from a proxy.
+            0 => (404, Value::Null),
+            1 => (400, error("api_error", "")),
+            2 => (400, error("invalid_request_error", "lock_timeout")),
+            // An operator can restore the key or its permissions.
+            3 => (401, error("invalid_request_error", "")),
+            4 => (403, error("invalid_request_error", "")),
+            5 => (409, error("idempotency_error", "")),
+            6 => (429, error("invalid_request_error", "rate_limit")),
+            _ => (500, error("api_error", "")),
+        };
+        (StatusCode::from_u16(status).expect("a status code"), body)
     }
 
     async fn route(self: &Arc<Self>, host: &Host, head: &Parts, body: &str) -> Reply {

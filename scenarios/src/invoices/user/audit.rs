@@ -7,6 +7,9 @@ use crate::{
         api::{Api, Backoff},
         check::{Check, Violation, compare, ensure},
         model::{amounts::fixed, items, text},
+        offline,
+        outside::provider::EVENT_SECRET,
+        script::{self, Interpreter},
         third_party,
     },
 };
@@ -14,7 +17,7 @@ use holdfast_host::Host;
 use holdfast_node::client::{Call, Effect};
 use holdfast_sim::draw::{Domain, Draws};
 use http::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Maximum number of documents whose e-invoices are checked.
@@ -65,15 +68,40 @@ impl User {
     async fn check_examples(&mut self) -> Check {
         self.check_sheet_examples().await?;
         third_party::check()?;
+        offline::check()?;
         // Other workloads share the seller, and check totals that would include the examples' invoices.
         if self.world.is_shared_by_workloads() {
             return Ok(());
         }
         match self.world.plan().seed % 3 {
-            0 => self.check_bank_examples().await,
-            1 => self.check_file_examples().await,
-            _ => Ok(()),
+            0 => self.check_bank_examples().await?,
+            1 => self.check_file_examples().await?,
+            _ => {}
         }
+        self.run_script().await
+    }
+
+    /// Runs one of the scripts. The seed determines which.
+    async fn run_script(&mut self) -> Check {
+        // The scripts count the tasks and the webhooks.
+        let webhooks = Vec::from_iter(self.model.records["webhooks"].keys().cloned());
+        for id in webhooks {
+            self.write_example(Method::DELETE, &format!("/webhooks/{id}"), Value::Null)
+                .await?;
+        }
+
+        let scripts = [
+            script::RULES,
+            script::LIMITS,
+            script::TASKS,
+            script::LEDGER,
+            script::STRIPE,
+        ];
+        let chosen = scripts[(self.world.plan().seed % 5) as usize];
+        let mut interpreter = Interpreter::new(&self.world, self.outside.clone(), EVENT_SECRET);
+        interpreter
+            .run(&mut self.api, &[script::SETUP, chosen])
+            .await
     }
 
     /// Checks the e-invoices of some documents and a part of the validation, which steps reach too rarely.

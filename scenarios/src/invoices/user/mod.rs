@@ -18,7 +18,7 @@ mod sheet_examples;
 mod sheets;
 mod statements;
 mod subscriptions;
-mod text_output;
+pub mod text_output;
 mod time;
 
 use super::{

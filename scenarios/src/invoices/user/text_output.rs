@@ -18,7 +18,7 @@ fn unreadable(error: serde_json::Error) -> Violation {
     )
 }
 
-fn show<T: Typed>(reply: &Value) -> Check<String> {
+pub fn show<T: Typed>(reply: &Value) -> Check<String> {
     Ok(T::show(
         &serde_json::from_value(reply.clone()).map_err(unreadable)?,
     ))

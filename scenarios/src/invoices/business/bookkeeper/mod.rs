@@ -173,26 +173,13 @@ impl Bookkeeper {
             call.json(&body)
         };
         let call = self.api.with_key(call);
-        let mut backoff = Backoff::default();
-        loop {
-            match self.api.send(&call).await? {
-                Ok(body) => return Ok(body),
-                Err(problem) if problem.detail.contains("has not been written yet") => {}
-                // Payouts reject a node whose clock is ahead of the leader's.
-                Err(problem) if problem.detail.contains("this node's clock reads") => {
-                    self.api.switch_node()
-                }
-                Err(problem) => {
-                    return Err(Violation(
-                        "rejection",
-                        format!("{path}: expected success, got {problem}"),
-                    ));
-                }
-            }
-            backoff
-                .wait(&self.world, || format!("a node that accepts {path}"))
-                .await?;
-        }
+        let response = self.api.send_until_ready(&call).await?;
+        response.map_err(|problem| {
+            Violation(
+                "rejection",
+                format!("{path}: expected success, got {problem}"),
+            )
+        })
     }
 
     async fn get(&mut self, path: &str) -> Check<Value> {
@@ -281,7 +268,7 @@ impl Bookkeeper {
             name: SUPPLIER,
             text: "Freight".to_owned(),
             end_to_end: Some(text(&attempt["end_to_end"]).to_owned()),
-            is_reversal: false,
+            ..Transfer::default()
         });
         Ok(())
     }

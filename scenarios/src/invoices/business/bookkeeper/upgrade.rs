@@ -3,7 +3,10 @@
 
 use super::{Bookkeeper, CUSTOMERS, THIRD_PARTY};
 use crate::invoices::{
-    business::bank::{Format, Transfer},
+    business::{
+        RELEASED,
+        bank::{Format, Transfer},
+    },
     check::{Check, compare},
 };
 use bytes::Bytes;
@@ -11,9 +14,6 @@ use holdfast_node::client::{Call, Effect};
 use holdfast_sim::plan::Action;
 use http::Method;
 use serde_json::json;
-
-/// The data version of the last release.
-const RELEASED: u32 = 16;
 
 impl Bookkeeper {
     /// Bills and imports one day, if the cluster starts with the last release. Every line is one that the old rules and
