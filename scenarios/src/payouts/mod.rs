@@ -13,7 +13,9 @@ mod calendar;
 mod catalog;
 mod json;
 mod model;
+mod mount;
 mod server;
+mod text_output;
 mod webdav;
 mod workload;
 
@@ -26,6 +28,7 @@ use holdfast_node::config::{AuthKey, AuthMode, EngineConfig};
 use holdfast_payouts::{CheckMutant, Mutant};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_sim::{full::World, plan::FaultPlan};
+use mount::Mount;
 use server::BankServer;
 use workload::Workload;
 
@@ -152,7 +155,12 @@ fn configure(config: &mut EngineConfig) {
     let auth_key = |user| {
         let key = api::key(user);
         let scopes: &[&str] = match user {
-            LIMITED_USER => &["payouts:read", "payouts:write", "ledger:read"],
+            LIMITED_USER => &[
+                "payouts:read",
+                "payouts:write",
+                "ledger:read",
+                "status:read",
+            ],
             _ => &["*"],
         };
         AuthKey {
@@ -179,8 +187,11 @@ fn configure(config: &mut EngineConfig) {
 async fn simulate(world: World, run: Run) -> u64 {
     let bug = own_bug(&run, &Mutant::ALL, |bug| bug as u8);
     let check_bug = own_bug(&run, &[CheckMutant::Disabled], |_| UNCHECKED);
-    cluster::start(&world, cluster::plant(bug).with(check_bug), |_, config| {
-        configure(config)
+    let mount = world.shared::<Mount>();
+    let planted = cluster::plant(bug).with(check_bug);
+    cluster::start(&world, planted, move |node, config| {
+        configure(config);
+        mount.configure(node, &mut config.payouts);
     });
     let server = BankServer::start(&world);
 

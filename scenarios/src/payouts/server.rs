@@ -31,6 +31,14 @@ const FAILURES: u64 = 1 << 50;
 pub(super) struct State {
     draws: Draws,
     pub is_outbox_down: bool,
+    /// The method and the path of each request.
+    pub requests: Vec<String>,
+    /// The requests that start with this text fail without effect.
+    pub failing: Option<String>,
+    /// Whether the responses to renames in the outbox are withheld.
+    pub is_rename_delayed: bool,
+    /// The payout whose events the webhooks reject.
+    pub rejected_payout: Option<&'static str>,
     pub dav: WebDav,
     /// The bodies that each webhook has received, by path.
     pub webhooks: BTreeMap<String, Vec<Value>>,
@@ -50,6 +58,10 @@ impl BankServer {
             dav: WebDav::new(*draws.pick(&MISSING_SOURCE)),
             draws,
             is_outbox_down: false,
+            requests: Vec::new(),
+            failing: None,
+            is_rename_delayed: false,
+            rejected_payout: None,
             webhooks: BTreeMap::new(),
         };
         let server = BankServer {
@@ -86,7 +98,10 @@ impl BankServer {
         let unavailable = (StatusCode::SERVICE_UNAVAILABLE, Bytes::new());
         let is_outbox = head.uri.path().starts_with("/out/");
         let is_down = is_outbox && self.lock().is_outbox_down;
-        if is_down || self.fails(0.01) {
+        let request = format!("{} {}", head.method, head.uri.path());
+        let is_failing = self.lock().failing.iter().any(|it| request.starts_with(it));
+        self.lock().requests.push(request);
+        if is_down || is_failing || self.fails(0.01) {
             return unavailable;
         }
 
@@ -130,7 +145,11 @@ impl BankServer {
 
     fn receive_webhook(&self, head: &Parts, body: &[u8]) -> Reply {
         self.check_signature(head, body);
-        let event = serde_json::from_slice(body).unwrap_or_default();
+        let event: Value = serde_json::from_slice(body).unwrap_or_default();
+        let rejected = self.lock().rejected_payout;
+        if rejected.is_some_and(|payout| event["data"]["payout"] == payout) {
+            return (StatusCode::INTERNAL_SERVER_ERROR, Bytes::new());
+        }
         let path = head.uri.path().to_owned();
         self.lock().webhooks.entry(path).or_default().push(event);
         (StatusCode::OK, Bytes::new())
@@ -173,6 +192,10 @@ impl Handler for BankServer {
                 Ok(body) => self.respond(&head, body.to_bytes()),
                 Err(_) => (StatusCode::BAD_REQUEST, Bytes::new()),
             };
+            let is_handover = head.method == "MOVE" && head.uri.path().starts_with("/out/");
+            while is_handover && self.lock().is_rename_delayed {
+                self.world.sleep(Duration::from_millis(100)).await;
+            }
             let mut response = Response::new(ReplyBody::full(bytes));
             *response.status_mut() = status;
             response

@@ -22,6 +22,8 @@ pub(super) type Reply = (StatusCode, Bytes);
 pub(super) struct WebDav {
     /// Whether listings have a namespace prefix, properties and directories, as those of most servers do.
     pub has_full_listings: bool,
+    /// Whether the bank takes files out of the outbox.
+    pub is_collecting: bool,
     /// The files, by path.
     pub files: BTreeMap<String, Bytes>,
     /// The files that the bank has collected from the outbox and not yet parsed, with their names.
@@ -35,6 +37,7 @@ impl WebDav {
     pub fn new(missing_source: StatusCode) -> WebDav {
         WebDav {
             has_full_listings: false,
+            is_collecting: true,
             files: BTreeMap::new(),
             collected: Vec::new(),
             directories: ["/in/", "/out/"].map(str::to_owned).into(),
@@ -69,6 +72,17 @@ impl WebDav {
         (status, Bytes::new())
     }
 
+    /// Returns whether the path of any file contains `part`.
+    pub fn has_file(&self, part: &str) -> bool {
+        self.files.keys().any(|path| path.contains(part))
+    }
+
+    /// Removes a directory with its files.
+    pub fn remove_directory(&mut self, directory: &str) {
+        self.directories.remove(directory);
+        self.files.retain(|path, _| !path.starts_with(directory));
+    }
+
     fn has_parent(&self, path: &str) -> bool {
         let parent = path.trim_end_matches('/').rsplit_once('/');
         parent.is_some_and(|(parent, _)| self.directories.contains(&format!("{parent}/")))
@@ -76,7 +90,8 @@ impl WebDav {
 
     /// The bank collects a file as soon as it is in the outbox, whether it is complete or not.
     fn store(&mut self, path: &str, bytes: Bytes) -> StatusCode {
-        match path.strip_prefix("/out/").filter(|it| !it.contains('/')) {
+        let name = path.strip_prefix("/out/");
+        match name.filter(|name| self.is_collecting && !name.contains('/')) {
             Some(name) => self.collected.push((name.to_owned(), bytes)),
             None => drop(self.files.insert(path.to_owned(), bytes)),
         }

@@ -64,6 +64,8 @@ pub(super) struct Bank {
     transfers: BTreeMap<AttemptId, Transfer>,
     /// The creation dates and modifiers of ACH files, by which banks detect duplicates.
     ach_headers: BTreeSet<String>,
+    /// The trace numbers of all ACH entries, including offsets.
+    ach_traces: BTreeSet<String>,
     books: BTreeMap<&'static str, Books>,
 }
 
@@ -185,7 +187,20 @@ impl Bank {
             )?;
             Ok((id, instruction))
         };
-        instructions.into_iter().map(check).collect()
+        let transfers = instructions
+            .into_iter()
+            .map(check)
+            .collect::<Checked<_>>()?;
+
+        let mut entries = content.lines().filter(|record| record.starts_with('6'));
+        let reused = entries.find(|entry| !self.ach_traces.insert(entry[79..].to_owned()));
+        expect_equal(
+            "file-format",
+            "entry with a reused trace number",
+            None,
+            reused,
+        )?;
+        Ok(transfers)
     }
 
     /// Returns the attempts that the service must have sent, but that have not arrived.

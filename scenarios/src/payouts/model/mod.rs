@@ -344,6 +344,11 @@ impl Model {
         });
         if attempt.status.is_unpaid() {
             view["reason"] = json!({"code": attempt.reports.code});
+        } else if !attempt.approval.is_held
+            && attempt.reports.dispute.is_none()
+            && attempt.reports.recall.is_none()
+        {
+            view["reason"] = Value::Null;
         }
         if attempt.delivery.is_none() || attempt.file().is_some() {
             view["file"] = attempt.file().into();

@@ -11,6 +11,7 @@ use crate::payouts::{
     json::{expect_fields, items, text},
     model::{Attempt, Status},
     server::URL,
+    text_output,
 };
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -316,11 +317,39 @@ impl Workload {
                 shown.unwrap_or(&Value::Null),
             )?;
         }
+        text_output::check_reconciliation(&reply)
+    }
+
+    /// Checks that the ledger's journal describes each payment and each fee.
+    pub(super) async fn audit_journal(&mut self) -> Checked {
+        let journal = self.api.get("/v1/ledger/journal").await?;
+        let transactions = items(&journal["transactions"]).iter();
+        let descriptions = BTreeSet::from_iter(transactions.map(|it| text(&it["description"])));
+
+        let model = &self.model;
+        for id in model.select(|attempt| attempt.reports.was_settled && attempt.is_reserved) {
+            let mut subject = model.payouts[id.0].id.clone();
+            if id.1 > 0 {
+                subject += &format!(" (attempt {})", id.1 + 1);
+            }
+            subject += &format!(" to {}", model[id].payee.name);
+            if let Some(reference) = &model.order(id).reference {
+                subject += &format!(": {reference}");
+            }
+
+            let has = |purpose| descriptions.contains(format!("{purpose} {subject}").as_str());
+            let actual = (
+                has("Payout") || has("Late debit of payout"),
+                has("Fee for payout"),
+            );
+            let subject = format!("whether the journal has the payment and a fee for {subject}");
+            expect_equal("books-agree", subject, (true, model[id].fee > 0), actual)?;
+        }
         Ok(())
     }
 
     pub(super) async fn audit_alarms(&mut self) -> Checked {
-        let alarms = self.api.get("/troubles").await?["troubles"].to_string();
+        let alarms = self.alarms().await?;
         let expect = |words: &str, is_expected: bool| {
             let subject = format!("whether the alarms {alarms} say `{words}`");
             expect_equal("alarms", &subject, is_expected, alarms.contains(words))
@@ -420,16 +449,21 @@ impl Workload {
                 .iter()
                 .filter(|event| statuses.contains(&text(&event["status"])))
                 .collect();
-            // The backoff of a webhook exceeds that of the other tasks.
-            let mut began = self.world.now();
-            let mut extensions = 2;
-            while let Err(difference) = self.compare_webhook(path, &wanted) {
-                match self.poll_again(began, difference).await {
-                    Err(_) if extensions > 0 => {
-                        (began, extensions) = (self.world.now(), extensions - 1)
-                    }
-                    result => result?,
+            self.await_webhook(path, &wanted).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn await_webhook(&self, path: &str, events: &[&Value]) -> Checked {
+        // The backoff of a webhook exceeds that of the other tasks.
+        let mut began = self.world.now();
+        let mut extensions = 2;
+        while let Err(difference) = self.compare_webhook(path, events) {
+            match self.poll_again(began, difference).await {
+                Err(_) if extensions > 0 => {
+                    (began, extensions) = (self.world.now(), extensions - 1)
                 }
+                result => result?,
             }
         }
         Ok(())

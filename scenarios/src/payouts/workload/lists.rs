@@ -8,9 +8,10 @@ use crate::payouts::{
     catalog::{EEA_PAYEES, Scheme, US_PAYEES},
     json::{expect_fields, items, text},
     model::{CONFLICT, List, Order, Prediction},
+    text_output,
 };
 use holdfast_node::{client::Call, http::ProblemKind};
-use serde_json::json;
+use serde_json::{Value, json};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Mode {
@@ -186,7 +187,9 @@ impl Workload {
         let Ok(new) = predicted else { return Ok(()) };
 
         let reply = response.json();
+        text_output::check_import(&reply)?;
         if !response.was_repeated {
+            self.check_known_rows(&rows, &reply)?;
             let counts = json!({"new": new.len(), "known": rows.len() - new.len(), "is_dry_run": mode == Mode::DryRun});
             expect_fields("response", "the import", &counts, &reply)?;
             let minor_units =
@@ -215,6 +218,12 @@ impl Workload {
         for row in new.iter().filter(|_| mode != Mode::DryRun) {
             self.model.create(row, user).expect("the row was planned");
         }
+        if mode != Mode::DryRun && !response.was_repeated {
+            let awaiting = self.model.select(|attempt| attempt.approval.missing > 0);
+            let count = awaiting.iter().filter(|id| id.0 >= first_new).count();
+            let expected = json!({"awaiting_approval": count});
+            expect_fields("response", "the import", &expected, &reply)?;
+        }
         let listed = self.api.list(&format!("?list={id}&"), 50).await?;
         expect_equal(
             "as-predicted",
@@ -226,6 +235,17 @@ impl Workload {
             self.learn_ids(index, shown);
         }
         Ok(())
+    }
+
+    fn check_known_rows(&self, rows: &[Order], reply: &Value) -> Checked {
+        let known = rows.iter().filter_map(|row| self.model.find_row(row));
+        let known = Vec::from_iter(known.map(|index| &self.model.payouts[index]));
+        let with_id = known.iter().filter(|payout| payout.order.id.is_some());
+        let unpaid = known
+            .iter()
+            .filter(|payout| payout.attempts.iter().all(|it| it.status.is_unpaid()));
+        let expected = json!({"known_by_id": with_id.count(), "known_unpaid": unpaid.count()});
+        expect_fields("response", "the import", &expected, reply)
     }
 
     fn members(&self, list: usize) -> Vec<usize> {
@@ -272,14 +292,11 @@ impl Workload {
             return Ok(());
         }
         response.check(&predicted)?;
-        match predicted {
-            Ok(()) => expect_fields(
-                "response",
-                verb,
-                &json!({"done": done, "refused": refused}),
-                &response.json(),
-            ),
-            Err(_) => Ok(()),
+        if predicted.is_err() {
+            return Ok(());
         }
+        let expected = json!({"done": done, "refused": refused});
+        expect_fields("response", verb, &expected, &response.json())?;
+        text_output::check_list_change(&response.json())
     }
 }

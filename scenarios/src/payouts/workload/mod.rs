@@ -1,10 +1,12 @@
 //! The workload. Each step is an action of a user, of the bank or of the clock. After it, the service must reach the
 //! state that the model predicts: in its payouts, in the ledger and at the bank.
 
+mod alarms;
 mod audits;
 mod bank_steps;
 mod candidates;
 mod cases;
+mod dialects;
 mod follow;
 mod lists;
 mod orders;
@@ -250,6 +252,8 @@ impl Workload {
         self.audit_all().await?;
         cluster::check_audit_trail(&self.world, "payouts").await?;
         self.send_all_invalid_requests().await?;
+        self.audit_journal().await?;
+        self.audit_monitoring().await?;
         Box::pin(self.check_cases()).await
     }
 

@@ -6,9 +6,10 @@ use crate::payouts::{
     api::{escape, post, request},
     json::expect_fields,
     model::{Attempt, AttemptId, Status},
+    text_output,
 };
 use http::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 
 const RECALL_REASONS: [(&str, &str); 6] = [
     ("duplicate", "DUPL"),
@@ -96,6 +97,10 @@ impl Workload {
         else {
             return Ok(());
         };
+        self.recall_attempt(id).await
+    }
+
+    pub(super) async fn recall_attempt(&mut self, id: AttemptId) -> Checked {
         let (reason, code) = *self.draws.pick(&RECALL_REASONS);
         let call = request(
             Method::POST,
@@ -108,9 +113,16 @@ impl Workload {
 
     pub(super) async fn send_now(&mut self) -> Checked {
         let rail = self.draws.chance(0.3).then(|| self.pick_rail().id);
+        self.send_rail(rail).await
+    }
+
+    pub(super) async fn send_rail(&mut self, rail: Option<&'static str>) -> Checked {
         let target = rail.map_or("/send".to_owned(), |rail| format!("/send?rail={rail}"));
         let predicted = self.model.send_now(rail);
         let response = self.api.expect(0, post(&target), &predicted).await?;
+        if predicted.is_ok() {
+            text_output::check_sent(&response.json())?;
+        }
         match predicted {
             Ok((sent, deferred)) if !response.was_repeated => expect_fields(
                 "response",
@@ -176,11 +188,17 @@ impl Workload {
             .api
             .get(&format!("/{}", self.model.end_to_end(id)))
             .await?;
-        let void = json!({"kind": "void", "pending_id": shown["attempts"][id.1]["reservation"]});
-        let target = format!("/v1/ledger/transfers/{}", 1_000 + self.number);
         self.model[id].is_reserved = false;
+        self.close_reservation(&shown["attempts"][id.1], "void")
+            .await
+    }
+
+    /// Posts or voids the reservation of an attempt. A step can do so once.
+    pub(super) async fn close_reservation(&mut self, attempt: &Value, kind: &str) -> Checked {
+        let transfer = json!({"kind": kind, "pending_id": attempt["reservation"]});
+        let target = format!("/v1/ledger/transfers/{}", 1_000 + self.number);
         self.api
-            .succeed(request(Method::PUT, &target, &void))
+            .succeed(request(Method::PUT, &target, &transfer))
             .await
             .map(drop)
     }

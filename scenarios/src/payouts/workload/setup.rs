@@ -133,7 +133,7 @@ impl Workload {
         Ok(())
     }
 
-    async fn add_account(&mut self, account: Account) -> Checked {
+    pub(super) async fn add_account(&mut self, account: Account) -> Checked {
         let mut fields = account.holder.fields();
         match account.id {
             "usd" => fields["company_id"] = COMPANY_ID.into(),
@@ -185,7 +185,10 @@ impl Workload {
             self.vary_terms(&mut rail, &mut fields);
         }
         self.vary_dialect(&mut rail, &mut fields);
+        self.store_rail(rail, fields).await
+    }
 
+    pub(super) async fn store_rail(&mut self, rail: Rail, fields: Value) -> Checked {
         let reply = self
             .configure(request(
                 Method::PATCH,
@@ -290,12 +293,14 @@ impl Workload {
     }
 
     async fn add_webhooks(&mut self) -> Checked {
+        self.add_webhook("all", &[]).await?;
+        self.add_webhook("filtered", &FILTERED_EVENTS).await
+    }
+
+    pub(super) async fn add_webhook(&mut self, id: &str, events: &[&str]) -> Checked {
         let secret = format!("whsec_{}", BASE64.encode(WEBHOOK_KEY));
-        for (id, events) in [("all", &[][..]), ("filtered", &FILTERED_EVENTS)] {
-            let fields = json!({"url": format!("{URL}/{id}"), "secret": secret, "events": events});
-            self.configure(request(Method::PATCH, &format!("/webhooks/{id}"), &fields))
-                .await?;
-        }
-        Ok(())
+        let fields = json!({"url": format!("{URL}/{id}"), "secret": secret, "events": events});
+        let call = request(Method::PATCH, &format!("/webhooks/{id}"), &fields);
+        self.configure(call).await.map(drop)
     }
 }

@@ -32,6 +32,33 @@ impl Workload {
         Ok(())
     }
 
+    /// Waits until a condition holds that takes no request to check.
+    pub(super) async fn await_that(
+        &self,
+        property: &'static str,
+        subject: &str,
+        holds: impl Fn(&Workload) -> bool,
+    ) -> Checked {
+        let began = self.world.now();
+        while !holds(self) {
+            let difference = Violation::new(property, format!("expected that {subject}"));
+            self.poll_again(began, difference).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until a resource has these fields, and returns it.
+    pub(super) async fn await_fields(&mut self, target: &str, expected: Value) -> Checked<Value> {
+        let began = self.world.now();
+        loop {
+            let actual = self.api.get(target).await?;
+            match expect_fields("as-predicted", target, &expected, &actual) {
+                Ok(()) => return Ok(actual),
+                Err(difference) => self.poll_again(began, difference).await?,
+            }
+        }
+    }
+
     pub(super) async fn sync(&mut self) -> Checked {
         self.model.run_worker();
         self.verified.resize(self.model.payouts.len(), None);

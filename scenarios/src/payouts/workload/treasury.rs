@@ -20,7 +20,7 @@ use std::time::Duration;
 /// them across a cut-off.
 const CLOCK_MARGIN: i64 = 4 * MINUTE;
 
-fn resolve_file(file: &str, verdict: &str) -> Call {
+pub(super) fn resolve_file(file: &str, verdict: &str) -> Call {
     request(
         Method::POST,
         &format!("/files/{file}/resolve"),
@@ -168,16 +168,8 @@ impl Workload {
             return Ok(());
         }
 
-        let began = self.world.now();
-        loop {
-            let alarms = self.api.get("/troubles").await?["troubles"].to_string();
-            let subject = format!("whether the alarms {alarms} report the outbox");
-            match expect_equal("alarms", &subject, true, alarms.contains("/out fails: ")) {
-                Ok(()) => break self.world.mark("outage-reported"),
-                Err(difference) => self.poll_again(began, difference).await?,
-            }
-            self.api.switch_nodes();
-        }
+        self.await_alarm("/out fails: ").await?;
+        self.world.mark("outage-reported");
         Ok(())
     }
 
@@ -351,6 +343,12 @@ impl Workload {
             id: Some("Forgotten".to_owned()),
             ..self.draw_order(&rail)
         };
-        self.create(order).await
+        let count = self.model.payouts.len();
+        self.create(order).await?;
+        if self.model.payouts.len() > count {
+            let finding = "has had FORGOTTEN-A1 before the restore";
+            self.model.findings.insert(finding.to_owned(), false);
+        }
+        Ok(())
     }
 }

@@ -67,10 +67,7 @@ fn with_account(records: &Records, account: &str) -> Records {
 
 impl Workload {
     pub(super) async fn check_ach_responses(&mut self) -> Checked {
-        let account = json!({"name": "Meadow LLC", "routing": "121042882", "account_number": NUMBER, "company_id": "A234567890"});
-        self.set_record(&format!("/accounts/{ACCOUNT}"), account)
-            .await?;
-        self.add_manual_rail(ACCOUNT, ACCOUNT, "ach", 100).await?;
+        self.add_ach_account(ACCOUNT, NUMBER).await?;
         let rows = (0..PAYOUTS)
             .map(|index| format!("ENTRY-{index},1{index}.50,Eva Marsh,{ROUTING},88000{index}\n"));
         let rows = format!(

@@ -1,14 +1,21 @@
 //! Fixed cases that end every run: boundary values and rare bank messages, each with its exact result.
 //!
-//! Each seed has half of them, which keeps it short. They use their own accounts, rails and payees. The model does not
-//! follow them, so nothing is compared with it afterwards.
+//! Each seed has a fifth of them, which keeps it short. They use their own accounts, rails and payees. The model does
+//! not follow them, so nothing is compared with it afterwards.
 
 mod ach;
 mod ach_format;
+mod directories;
+mod handover;
 mod iso_format;
+mod lifecycles;
+mod limits;
+mod references;
 mod requests;
 mod statements;
 mod statuses;
+mod stories;
+mod webhooks;
 
 use super::Workload;
 use crate::expect::{Checked, expect_equal};
@@ -17,6 +24,7 @@ use crate::payouts::{
     calendar::{HOUR, parse_day},
     json::{expect_fields, items, text},
     model::Prediction,
+    text_output,
 };
 use holdfast_node::{client::Call, http::ProblemKind};
 use http::Method;
@@ -52,6 +60,21 @@ fn sepa_list(payouts: &[(&str, &str)]) -> String {
     format!("{SEPA_COLUMNS}\n{}", Vec::from_iter(rows).concat())
 }
 
+/// Builds an order for 4.00 to [`PAYEE`]. `changes` replace or add fields.
+fn order(id: &str, rail: &str, changes: &Value) -> Call {
+    let (name, iban) = PAYEE.split_once(',').unwrap_or_default();
+    let mut fields = json!({"id": id, "amount": "4.00", "currency": "EUR", "rail": rail, "name": name, "iban": iban});
+    for (name, value) in changes.as_object().into_iter().flatten() {
+        fields[name] = value.clone();
+    }
+    request(Method::POST, "", &fields)
+}
+
+/// Returns the changes to an [`order`] that pay dollars to an account in the US.
+fn in_dollars() -> Value {
+    json!({"currency": "USD", "iban": "", "routing": "231380104", "account_number": "990011"})
+}
+
 fn status(name: &str) -> Value {
     json!({"status": name})
 }
@@ -65,7 +88,7 @@ fn check_status(attempts: &Value, status: &str) -> Checked {
 
 impl Workload {
     pub(super) async fn check_cases(&mut self) -> Checked {
-        for id in self.model.rules.keys() {
+        for id in std::mem::take(&mut self.model.rules).keys() {
             self.api.succeed(delete(&format!("/rules/{id}"))).await?;
         }
         if self.has_webhooks {
@@ -74,15 +97,30 @@ impl Workload {
         }
         self.fill_inbox();
 
-        if self.world.plan().seed.is_multiple_of(2) {
-            Box::pin(self.check_statuses()).await?;
-            Box::pin(self.check_iso_format()).await?;
-            Box::pin(self.check_requests()).await?;
-            Box::pin(self.check_reports_before_handover()).await?;
-        } else {
-            Box::pin(self.check_ach_responses()).await?;
-            Box::pin(self.check_ach_format()).await?;
-            Box::pin(self.check_statements()).await?;
+        match self.world.plan().seed % 5 {
+            0 => {
+                Box::pin(self.check_statuses()).await?;
+                Box::pin(self.check_iso_format()).await?;
+                Box::pin(self.check_requests()).await?;
+                Box::pin(self.check_reports_before_handover()).await?;
+            }
+            1 => {
+                Box::pin(self.check_ach_responses()).await?;
+                Box::pin(self.check_ach_format()).await?;
+                Box::pin(self.check_statements()).await?;
+                Box::pin(self.send_corrupt()).await?;
+            }
+            2 => {
+                Box::pin(self.check_handovers()).await?;
+                Box::pin(self.check_webhooks()).await?;
+                Box::pin(self.check_directories()).await?;
+            }
+            3 => {
+                Box::pin(self.send_all_dialects()).await?;
+                Box::pin(self.check_references()).await?;
+                Box::pin(self.check_limits()).await?;
+            }
+            _ => Box::pin(self.check_lifecycles()).await?,
         }
         self.check_inbox().await
     }
@@ -131,21 +169,38 @@ impl Workload {
             .map(drop)
     }
 
-    /// Imports a list and sends its payouts. They are in files in the order of their rows.
-    async fn send_list(&mut self, rail: &str, currency: &str, rows: &str) -> Checked<Run> {
+    /// Adds an account with an IBAN, and a manual SEPA rail with the same id.
+    async fn add_sepa_account(&mut self, id: &str, iban: &str) -> Checked {
+        let account = json!({"name": "Meadow Ltd", "iban": iban});
+        self.set_record(&format!("/accounts/{id}"), account).await?;
+        self.add_manual_rail(id, id, "sepa", 100).await
+    }
+
+    /// Adds an account in the US, and a manual ACH rail with the same id.
+    async fn add_ach_account(&mut self, id: &str, number: &str) -> Checked {
+        let account = json!({"name": "Meadow LLC", "routing": "121042882", "account_number": number, "company_id": "A234567890"});
+        self.set_record(&format!("/accounts/{id}"), account).await?;
+        self.add_manual_rail(id, id, "ach", 100).await
+    }
+
+    async fn import_list(&mut self, rail: &str, currency: &str, rows: &str) -> Checked<String> {
         let target = format!("/lists?rail={rail}&currency={currency}");
         let reply = self.api.succeed(upload(&target, rows)).await?;
-        let list = text(&reply["list"]).to_owned();
+        Ok(text(&reply["list"]).to_owned())
+    }
+
+    /// Imports a list and sends its payouts. They are in files in the order of their rows.
+    async fn send_list(&mut self, rail: &str, currency: &str, rows: &str) -> Checked<Run> {
+        let list = self.import_list(rail, currency, rows).await?;
         self.await_status(&list, "approved").await?;
 
-        self.api
-            .succeed(post(&format!("/send?rail={rail}")))
-            .await?;
-        let status = if self.model.is_outbox_down {
-            "batched"
-        } else {
-            "sent"
+        let call = post(&format!("/send?rail={rail}"));
+        text_output::check_sent(&self.api.succeed(call).await?)?;
+        let is_blocked = {
+            let server = self.server.lock();
+            server.is_outbox_down || server.is_rename_delayed || server.failing.is_some()
         };
+        let status = if is_blocked { "batched" } else { "sent" };
         let attempts = self.await_status(&list, status).await?;
         Ok(Run { list, attempts })
     }
@@ -191,7 +246,12 @@ impl Workload {
 
     async fn send_response(&mut self, subject: &str, content: &[u8]) -> Checked<Response> {
         let target = format!("/inbox?name={}", subject.replace(' ', "%20"));
-        self.api.expect(0, upload(&target, content), &Ok(())).await
+        let response = self
+            .api
+            .expect(0, upload(&target, content), &Ok(()))
+            .await?;
+        text_output::check_answer(&response.json())?;
+        Ok(response)
     }
 
     /// Uploads a valid bank response, and checks its summary.
@@ -221,9 +281,29 @@ impl Workload {
         Ok(error)
     }
 
+    /// Sends a request that must succeed, or be rejected with an error that contains these words.
+    async fn expect_outcome(&mut self, call: Call, expected: Result<(), &str>) -> Checked<Value> {
+        let response = self.api.send(0, call).await?;
+        match expected {
+            Ok(()) => response.check(&Ok(()))?,
+            Err(words) => {
+                let subject = format!("whether {} fails with `{words}`", response.subject);
+                let fails = response.outcome.is_err() && response.subject.contains(words);
+                expect_equal("response", subject, true, fails)?;
+            }
+        }
+        Ok(response.json())
+    }
+
+    /// Returns the term of the leader. Work may be repeated when it changes.
+    async fn term(&mut self) -> Checked<Option<u64>> {
+        Ok(self.api.get("/v1/status").await?["term"].as_u64())
+    }
+
     /// Returns the unmatched lines of an account.
     async fn open_lines(&mut self, account: &str) -> Checked<Vec<Value>> {
         let page = self.api.get("/lines?limit=50").await?;
+        text_output::check_lines(&page)?;
         let lines = items(&page["items"]).iter();
         Ok(lines
             .filter(|line| line["account"] == account)

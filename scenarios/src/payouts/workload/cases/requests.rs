@@ -1,27 +1,15 @@
 //! Repeated ids, duplicates and invalid lists.
 
-use super::{PAYEE, SEPA_COLUMNS, Workload};
+use super::{PAYEE, SEPA_COLUMNS, Workload, order};
 use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
-    api::{post, request, upload},
+    api::{post, upload},
     json::expect_fields,
     model::CONFLICT,
 };
-use holdfast_node::client::Call;
-use http::Method;
 use serde_json::{Value, json};
 
 const RAIL: &str = "reports-single";
-
-/// Builds an order. `changes` replace or add fields.
-fn order(id: &str, changes: &Value) -> Call {
-    let (name, iban) = PAYEE.split_once(',').unwrap_or_default();
-    let mut fields = json!({"id": id, "amount": "4.00", "currency": "EUR", "rail": RAIL, "name": name, "iban": iban});
-    for (name, value) in changes.as_object().into_iter().flatten() {
-        fields[name] = value.clone();
-    }
-    request(Method::POST, "", &fields)
-}
 
 impl Workload {
     pub(super) async fn check_requests(&mut self) -> Checked {
@@ -37,6 +25,11 @@ impl Workload {
             ("Rent May", same.clone(), Ok("Rent May")),
             ("RENT MAY", same.clone(), Ok("Rent May")),
             ("rent may", same.clone(), Ok("Rent May")),
+            (
+                "Rent May",
+                json!({"reference": " ", "on": "1970-01-01"}),
+                Ok("Rent May"),
+            ),
             ("Rent may", same.clone(), Err(CONFLICT)),
             ("other", json!({"amount": "1.06"}), Err(CONFLICT)),
             ("Rent May", json!({"amount": "4.01"}), Err(CONFLICT)),
@@ -56,7 +49,7 @@ impl Workload {
         for (id, changes, predicted) in orders {
             let reply = self
                 .api
-                .expect(0, order(id, &changes), &predicted)
+                .expect(0, order(id, RAIL, &changes), &predicted)
                 .await?
                 .json();
             expect_equal("response", id, predicted.ok(), reply["id"].as_str())?;
@@ -76,7 +69,7 @@ impl Workload {
         for (id, reference, missing) in orders {
             let reply = self
                 .api
-                .succeed(order(id, &json!({"reference": reference})))
+                .succeed(order(id, RAIL, &json!({"reference": reference})))
                 .await?;
             expect_fields(
                 "as-predicted",
