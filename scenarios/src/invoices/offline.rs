@@ -4,6 +4,7 @@ use super::{
     check::{Check, ensure},
     third_party::UBL,
 };
+use holdfast_invoice::statement;
 use holdfast_invoices::{
     InvoicesSection,
     render::{Format, convert, file_name},
@@ -74,7 +75,17 @@ fn check_files() -> Check {
     Ok(())
 }
 
+/// A statement may have a symbol that several currencies share. The service then uses the seller's.
+fn check_statement() -> Check {
+    let lines = statement::read(b"Date;Amount;Description\n2025-12-03;$7.00;Tea");
+    let has_no_currency = matches!(lines.as_deref(), Ok([line]) if line.currency.is_none());
+    ensure(has_no_currency, "bank-lines", || {
+        format!("a statement in dollars: expected one line without a currency, got {lines:?}")
+    })
+}
+
 pub fn check() -> Check {
     check_settings()?;
+    check_statement()?;
     check_files()
 }

@@ -2,7 +2,7 @@
 
 use super::{Outside, Reply, header, signatures::stripe_header};
 use crate::{
-    cluster::endpoints,
+    cluster::{self, endpoints},
     invoices::{
         api::node_seconds,
         check::{Check, Violation, ensure},
@@ -20,6 +20,9 @@ pub const API_KEY: &str = "sk_test_key";
 pub const EVENT_SECRET: &str = "whsec_events";
 /// The customer that has no default payment method.
 pub const WITHOUT_DEFAULT: &str = "cus_3";
+
+/// The number of times that a cluster without faults may read one payment, charge or balance transaction.
+const MAX_READS: u32 = 40;
 
 /// Returns the number of Stripe's units in a currency's minor unit.
 pub fn units(currency: &str) -> i64 {
@@ -59,6 +62,8 @@ pub struct State {
     pub objects: Objects,
     /// The request and the response for each idempotency key.
     keys: BTreeMap<String, (String, Reply)>,
+    /// The number of reads of each path since the last fault.
+    reads: BTreeMap<String, u32>,
 }
 
 fn error(status: StatusCode, message: &str) -> Reply {
@@ -88,6 +93,9 @@ impl Outside {
             host.sleep(Duration::from_millis(50)).await;
         }
 
+        if head.method == Method::GET && !path.contains(&"customers") {
+            self.count_read(head.uri.path())?;
+        }
         match (&head.method, path) {
             (&Method::GET, ["v1", collection, id])
                 if let Some(reply) = self.read_object(collection, id) =>
@@ -104,6 +112,19 @@ impl Outside {
             }
             _ => self.post(host, head, path, body),
         }
+    }
+
+    /// Checks that a lookup ends once it has an answer, also if that is "not found".
+    fn count_read(&self, path: &str) -> Check {
+        if cluster::time_since_faults(&self.world).is_zero() {
+            return Ok(());
+        }
+        let reads = &mut self.state().provider.reads;
+        let count = reads.entry(path.to_owned()).or_default();
+        *count += 1;
+        ensure(*count <= MAX_READS, "charges", || {
+            format!("expected at most {MAX_READS} reads of {path} after the last fault, got more")
+        })
     }
 
     fn read_object(&self, collection: &str, id: &str) -> Option<Reply> {

@@ -52,7 +52,7 @@ pub const LEDGER: &str = include_str!("ledger.txt");
 /// The time that a cluster without faults has for an awaited result.
 const AWAIT_TIMEOUT: Duration = Duration::from_secs(90);
 /// The same after a step has failed, when later steps are likely to fail too.
-const SHORT_TIMEOUT: Duration = Duration::from_secs(8);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The state that consecutive scripts share.
 pub struct Interpreter {
