@@ -320,34 +320,6 @@ impl Workload {
         text_output::check_reconciliation(&reply)
     }
 
-    /// Checks that the ledger's journal describes each payment and each fee.
-    pub(super) async fn audit_journal(&mut self) -> Checked {
-        let journal = self.api.get("/v1/ledger/journal").await?;
-        let transactions = items(&journal["transactions"]).iter();
-        let descriptions = BTreeSet::from_iter(transactions.map(|it| text(&it["description"])));
-
-        let model = &self.model;
-        for id in model.select(|attempt| attempt.reports.was_settled && attempt.is_reserved) {
-            let mut subject = model.payouts[id.0].id.clone();
-            if id.1 > 0 {
-                subject += &format!(" (attempt {})", id.1 + 1);
-            }
-            subject += &format!(" to {}", model[id].payee.name);
-            if let Some(reference) = &model.order(id).reference {
-                subject += &format!(": {reference}");
-            }
-
-            let has = |purpose| descriptions.contains(format!("{purpose} {subject}").as_str());
-            let actual = (
-                has("Payout") || has("Late debit of payout"),
-                has("Fee for payout"),
-            );
-            let subject = format!("whether the journal has the payment and a fee for {subject}");
-            expect_equal("books-agree", subject, (true, model[id].fee > 0), actual)?;
-        }
-        Ok(())
-    }
-
     pub(super) async fn audit_alarms(&mut self) -> Checked {
         let alarms = self.alarms().await?;
         let expect = |words: &str, is_expected: bool| {

@@ -20,8 +20,8 @@ const DIALECTS: [(&str, Scheme, usize, &str); 8] = [
     ("wire-3", Scheme::Wire, 0, "version 3"),
     ("wire-yen", Scheme::Wire, 4, "pacs.008"),
     ("instant-9", Scheme::Instant, 2, "pain.001"),
-    ("ach-plain", Scheme::Ach, 2, "nacha"),
     ("ach-balanced", Scheme::AchSameDay, 2, "balanced"),
+    ("ach-plain", Scheme::Ach, 2, "nacha"),
 ];
 
 fn payments(scheme: Scheme) -> &'static [(Party, Option<&'static str>)] {

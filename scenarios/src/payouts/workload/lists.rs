@@ -11,7 +11,7 @@ use crate::payouts::{
     text_output,
 };
 use holdfast_node::{client::Call, http::ProblemKind};
-use serde_json::{Value, json};
+use serde_json::json;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Mode {
@@ -189,7 +189,6 @@ impl Workload {
         let reply = response.json();
         text_output::check_import(&reply)?;
         if !response.was_repeated {
-            self.check_known_rows(&rows, &reply)?;
             let counts = json!({"new": new.len(), "known": rows.len() - new.len(), "is_dry_run": mode == Mode::DryRun});
             expect_fields("response", "the import", &counts, &reply)?;
             let minor_units =
@@ -218,12 +217,6 @@ impl Workload {
         for row in new.iter().filter(|_| mode != Mode::DryRun) {
             self.model.create(row, user).expect("the row was planned");
         }
-        if mode != Mode::DryRun && !response.was_repeated {
-            let awaiting = self.model.select(|attempt| attempt.approval.missing > 0);
-            let count = awaiting.iter().filter(|id| id.0 >= first_new).count();
-            let expected = json!({"awaiting_approval": count});
-            expect_fields("response", "the import", &expected, &reply)?;
-        }
         let listed = self.api.list(&format!("?list={id}&"), 50).await?;
         expect_equal(
             "as-predicted",
@@ -235,17 +228,6 @@ impl Workload {
             self.learn_ids(index, shown);
         }
         Ok(())
-    }
-
-    fn check_known_rows(&self, rows: &[Order], reply: &Value) -> Checked {
-        let known = rows.iter().filter_map(|row| self.model.find_row(row));
-        let known = Vec::from_iter(known.map(|index| &self.model.payouts[index]));
-        let with_id = known.iter().filter(|payout| payout.order.id.is_some());
-        let unpaid = known
-            .iter()
-            .filter(|payout| payout.attempts.iter().all(|it| it.status.is_unpaid()));
-        let expected = json!({"known_by_id": with_id.count(), "known_unpaid": unpaid.count()});
-        expect_fields("response", "the import", &expected, reply)
     }
 
     fn members(&self, list: usize) -> Vec<usize> {

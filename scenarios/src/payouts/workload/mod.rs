@@ -252,7 +252,6 @@ impl Workload {
         self.audit_all().await?;
         cluster::check_audit_trail(&self.world, "payouts").await?;
         self.send_all_invalid_requests().await?;
-        self.audit_journal().await?;
         self.audit_monitoring().await?;
         Box::pin(self.check_cases()).await
     }

@@ -7,6 +7,7 @@ use super::{
 };
 use crate::expect::{Checked, expect_equal};
 use crate::payouts::{
+    api::post,
     bank::{
         nacha::{Records, response, without_id},
         xml::element,
@@ -87,7 +88,24 @@ impl Workload {
 
         self.check_layouts(&lines).await?;
         self.check_changes(&entries).await?;
-        self.check_ach_returns(&run, &entries).await
+        self.check_ach_returns(&run, &entries).await?;
+        self.check_corrected_recipient().await
+    }
+
+    /// A recipient has not changed if it was corrected as its bank asked.
+    async fn check_corrected_recipient(&mut self) -> Checked {
+        let recipient =
+            json!({"name": "Eva Marsh", "routing": ROUTING, "account_number": "880000"});
+        self.set_record("/recipients/eva", recipient).await?;
+        let rows = "Payout id,Amount,Recipient id\nCORRECTED,9.50,eva\n";
+        let list = self.import_list(ACCOUNT, "USD", rows).await?;
+        self.await_status(&list, "approved").await?;
+        self.set_record("/recipients/eva", json!({"account_number": "778899"}))
+            .await?;
+        self.api
+            .succeed(post(&format!("/send?rail={ACCOUNT}")))
+            .await?;
+        self.await_status(&list, "sent").await.map(drop)
     }
 
     async fn check_layouts(&mut self, lines: &[&str]) -> Checked {
@@ -104,6 +122,11 @@ impl Workload {
             (
                 "no last padding",
                 lines[..trimmed.len()].concat().trim_end().to_owned(),
+                1,
+            ),
+            (
+                "two records in the last line",
+                lines[..trimmed.len() - 1].join("\n") + trimmed[trimmed.len() - 1],
                 1,
             ),
             (
@@ -197,6 +220,23 @@ impl Workload {
         let credited = json!({"is_credited": true});
         let expected = json!({"ENTRY-0": credited, "ENTRY-1": credited, "ENTRY-2": credited});
         self.expect_attempts(run, "after credits", expected).await?;
+
+        // A credit may also arrive before its return.
+        let content = statement(
+            &element("Othr/Id", NUMBER),
+            USD,
+            &[(1_650, day, code("RRTN"))],
+        );
+        self.read_response("an early credit", &content, [1, 0, 1])
+            .await?;
+        self.read_response(
+            "a late return",
+            &response(&entries[6], "R01", ""),
+            [1, 1, 0],
+        )
+        .await?;
+        self.expect_attempts(run, "after a late return", json!({"ENTRY-6": credited}))
+            .await?;
 
         let notices = self.api.list("/notices?", 100).await?;
         let notice = notices

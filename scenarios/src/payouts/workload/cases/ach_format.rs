@@ -85,6 +85,7 @@ fn batches() -> Vec<Batch> {
         invalid("TEL", with("ADA", &[5]), 0),
         invalid("PPD", with("ADA", &[2]), 1),
         invalid("PPD", vec![entry(22, "ADA", 1, 1), addenda(5, 2)], 1),
+        invalid("PPD", vec![entry(22, "ADA", 1, 1), "705".to_owned()], 1),
         valid("POS", with("ADA", &[2])),
         valid("CTX", with("0002ADA", &[5, 5])),
         invalid("CTX", with("0003ADA", &[5, 5]), 0),
@@ -217,6 +218,23 @@ impl Workload {
             let content =
                 Vec::from_iter(order.iter().map(|index| records[*index].as_str())).join("\n");
             self.expect_error(upload("/inbox", &content), error).await?;
+        }
+
+        // A file counts as ACH if its first record has the constants of a header, or digits in its numeric fields.
+        let starts: [(usize, &[usize], &str); 8] = [
+            (0, &[35], "record size"),
+            (0, &[1, 35], "neither"),
+            (0, &[6, 35], "neither"),
+            (0, &[25, 35], "neither"),
+            (0, &[6], "immediate destination"),
+            (1, &[2], "neither"),
+            (1, &[90], "neither"),
+            (1, &[94], "neither"),
+        ];
+        for (index, columns, error) in starts {
+            let mut record = format!("{:95}", records[index]).into_bytes();
+            columns.iter().for_each(|column| record[*column] = b'X');
+            self.expect_error(upload("/inbox", &record), error).await?;
         }
         let advices = records.join("\n").replace("PPD", "ADV");
         let error = "line 2, batch header, standard entry class code: ";

@@ -181,6 +181,11 @@ impl Workload {
         let (number, words) = rest.split_once(' ').unwrap_or((rest, ""));
         match verb {
             "alarm" | "no-alarm" => self.compare_alarm(rest, verb == "alarm").await?,
+            "journal" | "no-journal" => {
+                let journal = self.api.get("/v1/ledger/journal").await?.to_string();
+                let is_found = journal.contains(&format!("\"{rest}"));
+                expect_equal("books-agree", "the journal", verb == "journal", is_found)
+            }
             "finding" => self.await_finding(rest).await,
             "ledger" => self.close_reservation(story.attempt(number), words).await,
             "outbox" => {

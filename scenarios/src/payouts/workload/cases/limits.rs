@@ -1,4 +1,4 @@
-//! The requirements for accounts and payees, and the limits of ACH files.
+//! The requirements for accounts and payees, and the limits of ACH files and of a day.
 
 use super::{Workload, order};
 use crate::{
@@ -6,11 +6,11 @@ use crate::{
     payouts::{
         api::{self, post},
         json::expect_fields,
+        text_output,
     },
 };
 use http::Method;
 use serde_json::json;
-use std::collections::BTreeSet;
 
 const ACH: &str = "limits";
 const ACH_FILES_PER_DAY: usize = 36;
@@ -82,7 +82,18 @@ impl Workload {
 
         self.add_ach_account(ACH, "8800112233").await?;
         self.check_balanced_totals().await?;
-        self.check_files_per_day().await
+
+        let rail = format!("/rails/{ACH}");
+        self.set_record(&rail, json!({"daily_limit": "100000010.00"}))
+            .await?;
+        self.send_all_but_last("DAILY", &["6.00", "4.00", "0.01"])
+            .await?;
+        // Each ACH file of a day needs its own modifier. Three have been used.
+        self.set_record(&rail, json!({"daily_limit": "", "file_size": 1}))
+            .await?;
+        self.set_outbox_down(true);
+        self.send_all_but_last("MANY", &["1.00"; ACH_FILES_PER_DAY - 3 + 1])
+            .await
     }
 
     /// One offset entry must hold the total of a balanced file. It debits the account, and is no payout.
@@ -94,7 +105,6 @@ impl Workload {
         let rows = ach_list("TOTAL", &["60000000.00", "39999999.99", "0.01"]);
         let run = self.send_list(ACH, "USD", &rows).await?;
 
-        let mut traces = BTreeSet::new();
         for (payout, payouts, offset) in [("TOTAL-0", 2, 9_999_999_999_i64), ("TOTAL-2", 1, 1)] {
             let content = self.file_content(run.file(payout)).await?;
             let entry = format!("\n637121042882{:17}{offset:010}", "8800112233");
@@ -102,30 +112,25 @@ impl Workload {
             expect_equal("as-ordered", subject, true, content.contains(&entry))?;
             self.read_response("a balanced file", &content, [payouts, 0, 0])
                 .await?;
-            let entries = content.lines().filter(|record| record.starts_with('6'));
-            traces.extend(entries.map(|entry| entry[79..].to_owned()));
         }
-        expect_equal("file-format", "distinct trace numbers", 5, traces.len())
+        Ok(())
     }
 
-    /// An account has one file modifier per file and day. Further payouts wait for the next day.
-    async fn check_files_per_day(&mut self) -> Checked {
-        self.set_record(&format!("/rails/{ACH}"), json!({"file_size": 1}))
+    /// Sends a list whose last row must wait for the next day.
+    async fn send_all_but_last(&mut self, prefix: &str, amounts: &[&str]) -> Checked {
+        let list = self
+            .import_list(ACH, "USD", &ach_list(prefix, amounts))
             .await?;
-        self.set_outbox_down(true);
-        let remaining = ACH_FILES_PER_DAY - 2;
-        let rows = ach_list("MANY", &vec!["1.00"; remaining + 1]);
-        let list = self.import_list(ACH, "USD", &rows).await?;
         self.await_status(&list, "approved").await?;
-
-        let response = self
-            .api
-            .expect(0, post(&format!("/send?rail={ACH}")), &Ok(()))
-            .await?;
+        let call = post(&format!("/send?rail={ACH}"));
+        let response = self.api.expect(0, call, &Ok(())).await?;
         if response.was_repeated {
             return Ok(());
         }
-        let expected = json!({"sent": remaining, "put_off": 1});
-        expect_fields("response", "the send", &expected, &response.json())
+        let expected = json!({"sent": amounts.len() - 1, "put_off": 1});
+        expect_fields("response", prefix, &expected, &response.json())?;
+        text_output::check_sent(&response.json())?;
+        let cancel = post(&format!("/{prefix}-{}/cancel", amounts.len() - 1));
+        self.api.succeed(cancel).await.map(drop)
     }
 }

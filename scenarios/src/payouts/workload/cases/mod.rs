@@ -25,6 +25,7 @@ use crate::payouts::{
     json::{expect_fields, items, text},
     model::Prediction,
     text_output,
+    webdav::SUBDIRECTORY,
 };
 use holdfast_node::{client::Call, http::ProblemKind};
 use http::Method;
@@ -129,7 +130,12 @@ impl Workload {
         let mut server = self.server.lock();
         server.dav.has_full_listings = true;
         let content = iso_format::empty_report("INBOX");
-        for path in [format!("/in/{ESCAPED_NAME}"), UNFINISHED_UPLOAD.to_owned()] {
+        let nested = format!("{SUBDIRECTORY}%2Fold");
+        for path in [
+            format!("/in/{ESCAPED_NAME}"),
+            UNFINISHED_UPLOAD.to_owned(),
+            nested,
+        ] {
             server.dav.files.insert(path, content.clone().into());
         }
     }

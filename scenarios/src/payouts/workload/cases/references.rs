@@ -108,6 +108,22 @@ impl Workload {
             )?;
         }
 
+        // Without digits in the reference, only a row without an id is a duplicate.
+        let target = format!("/lists?rail={RAIL}&currency=EUR&dry_run=true");
+        self.api
+            .succeed(order("WAGE", RAIL, &json!({"reference": "Wage"})))
+            .await?;
+        for (column, id, held) in [("Payout id,", "WAGE-2,", 0), ("", "", 1)] {
+            let rows = format!("{column}Amount,Name,IBAN,Reference\n{id}4.00,{PAYEE},Wage\n");
+            let reply = self.api.succeed(upload(&target, &rows)).await?;
+            expect_fields(
+                "response",
+                &rows,
+                &json!({"awaiting_approval": held}),
+                &reply,
+            )?;
+        }
+
         let bill = json!({"reference": "Bill 8150"});
         self.api.succeed(order("COPY", RAIL, &bill)).await?;
         let rows = (0..15).map(|index| format!("COPY-{index},4.00,{PAYEE},Bill 8150\n"));
@@ -118,7 +134,6 @@ impl Workload {
             .await?;
 
         let rows = rows + &format!("COPY-15,4.00,{PAYEE},Bill 8150\nNEW,4.00,{PAYEE},\n");
-        let target = format!("/lists?rail={RAIL}&currency=EUR&dry_run=true");
         let reply = self.api.succeed(upload(&target, &rows)).await?;
         let expected = json!({
             "new": 2, "awaiting_approval": 1, "known": 15, "known_by_id": 15, "known_unpaid": 15,

@@ -83,7 +83,8 @@ fn named_bookings(day: i64) -> (Vec<Booking>, Vec<&'static str>) {
     let returned = reason("RtrInf", Some("MS03"));
     let parts =
         details("PART-1-A1", -12_000, EUR, None) + &details("PART-2-A1", -13_000, EUR, None);
-    let remittance = element("RmtInf/Ustrd", "Order Maple");
+    let remittance = element("CdtrRefInf/Ref", "Order") + &element("AddtlRmtInf", "Maple");
+    let remittance = element("RmtInf/Strd", &remittance);
     let bookings = [
         // Charges are up to 100, and at most half.
         (-110_000, of("COSTLY")),
@@ -203,6 +204,7 @@ impl Workload {
 
         let expected = json!({
             "name": OTHER_PAYEE[0], "date": date(day), "text": "Order Maple", "is_notification": false,
+            "why": "it names no payout",
             "candidates": [
                 {"id": "LIKELY-A1", "amount": "300.00", "agrees": ["amount", "account", "name", "reference"]},
                 {"id": "NEAR-A1", "amount": "315.00", "agrees": ["nearly the amount", "account", "name"]},
@@ -327,8 +329,12 @@ impl Workload {
             (-700_600, day, creditor("Somebody")),
             (-700_700, day, String::new()),
         ];
+        // Another account in the same file is only a finding.
+        let foreign = element("Stmt/Acct/Id/IBAN", OTHER_PAYEE[1])
+            .replace("</Acct>", "<Ccy>EUR</Ccy></Acct>");
         let content = statement(&element("IBAN", IBAN), EUR, &bookings);
-        self.read_response("lines of files", &content, [8, 4, 4])
+        let content = content.replace("<Stmt>", &format!("{foreign}<Stmt>"));
+        self.read_response("lines of files", &content, [9, 4, 5])
             .await?;
         let (sent, paid) = (status("sent"), booked("settled", true, false));
         let expected = json!({

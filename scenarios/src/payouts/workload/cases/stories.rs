@@ -102,7 +102,7 @@ charged 0
 
 # A rejection after the payment is confirmed by a return with its reason, or by an operator.
 order fee -> approved
-status 1 ACCP -> accepted
+send -> sent
 status 1 ACSC -> settled
 status 1 RJCT AC04 -> settled
 alarm $-A1 remains settled
@@ -112,6 +112,7 @@ no-alarm $-A1 remains
 charged 0
 
 order fee -> approved
+status 1 ACCP -> accepted
 status 1 ACSC -> settled
 status 1 RJCT AM04 -> settled
 return 1 MS03 -> returned
@@ -133,6 +134,8 @@ reason 3
 status 3 RJCT AM04 -> failed returned settled
 finding the bank has confirmed $-A3
 charged 1020
+journal Payout $ to Ibis Print: $
+journal Fee for payout $ (attempt 3) to Ibis Print: $
 
 # Only the first reason counts. A late one starts no attempt, and neither does the rejection of a recalled payout.
 order fee -> approved
@@ -210,6 +213,7 @@ ledger 4 void
 status 4 ACSC -> failed cancelled cancelled settled
 finding refused the step `post` of $-A4
 charged 1000
+no-journal Fee for payout $
 
 # A debit with the wrong amount may still be the payment.
 order fee -> approved
