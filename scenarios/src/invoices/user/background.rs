@@ -190,6 +190,12 @@ impl User {
             .any(|entry| entry["booked"] == json!({}))
         {
             self.world.mark("entry-under-way");
+            compare(
+                "books-agree",
+                &subject,
+                &json!({"books_agree": false}),
+                proof,
+            )?;
         }
         compare(
             "books-agree",
