@@ -11,7 +11,6 @@ use crate::payouts::{
 };
 use bytes::Bytes;
 use holdfast_node::http::ProblemKind;
-use holdfast_sim::check::Violation;
 use http::Method;
 use serde_json::json;
 use std::time::Duration;
@@ -165,26 +164,13 @@ impl Workload {
 
     /// Waits until the service has moved a file of the inbox to `directory`.
     pub(super) async fn await_file(&mut self, name: &str, directory: &str) -> Checked {
-        let began = self.world.now();
-        loop {
-            let path = self
-                .server
-                .lock()
-                .dav
-                .files
-                .keys()
-                .find(|path| path.ends_with(name))
-                .cloned();
-            if path
-                .as_ref()
-                .is_some_and(|path| path.starts_with(directory))
-            {
-                return Ok(());
-            }
-            let message = format!("expected {name} in {directory}, got {path:?}");
-            self.poll_again(began, Violation::new("answers-read", message))
-                .await?;
-        }
+        let has_moved = |it: &Workload| {
+            let files = &it.server.lock().dav.files;
+            let path = files.keys().find(|path| path.ends_with(name));
+            path.is_some_and(|path| path.starts_with(directory))
+        };
+        let subject = format!("{name} moves to {directory}");
+        self.await_that("answers-read", &subject, has_moved).await
     }
 
     async fn assign_lines(&mut self, message: &Message) -> Checked {

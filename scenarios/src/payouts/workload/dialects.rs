@@ -4,13 +4,15 @@ use super::Workload;
 use crate::{
     expect::Checked,
     payouts::{
+        calendar::QUARTER_HOUR,
         catalog::{
             ACCOUNTS, BELGIAN_REFERENCE, EEA_PAYEES, FOREIGN_PAYEES, Party, Rail, Scheme, US_PAYEES,
         },
-        model::Order,
+        model::{Attempt, Order},
     },
 };
 use serde_json::json;
+use std::time::Duration;
 
 /// The rails, each with the index of its account and its form of file.
 const DIALECTS: [(&str, Scheme, usize, &str); 8] = [
@@ -63,6 +65,17 @@ impl Workload {
             fields["format"] = rail.format.into();
             self.store_rail(rail.clone(), fields).await?;
             self.send_dialect(&rail).await?;
+        }
+
+        // ACH settles at its deadline, even if that is the only thing to happen.
+        let is_open = |it: &Attempt| it.rail == "ach-plain" && it.status.is_at_bank();
+        if let Some(id) = self.model.select(is_open).pop() {
+            let deadline = self.model[id].reports.deadline;
+            for time in [deadline - QUARTER_HOUR, deadline] {
+                self.set_time(time);
+                self.world.sleep(Duration::from_millis(1_100)).await;
+                self.sync().await?;
+            }
         }
         Ok(())
     }

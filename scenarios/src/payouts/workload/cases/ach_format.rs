@@ -220,6 +220,18 @@ impl Workload {
             self.expect_error(upload("/inbox", &content), error).await?;
         }
 
+        // A wrong amount in an entry or in a batch control rejects only that batch.
+        for (index, column) in [(2, 30), (4, 35)] {
+            let mut records = records.clone();
+            records[index].replace_range(column..=column, "1");
+            let content = records.join("\n");
+            let reply = self
+                .send_response("a wrong batch", content.as_bytes())
+                .await?
+                .json();
+            expect_equal("answers-read", "errors", 1, items(&reply["faults"]).len())?;
+        }
+
         // A file counts as ACH if its first record has the constants of a header, or digits in its numeric fields.
         let starts: [(usize, &[usize], &str); 8] = [
             (0, &[35], "record size"),

@@ -1,6 +1,6 @@
 //! Performs the [`STORIES`].
 
-use super::{PAYEE, Workload, in_dollars, order, statements::statement, stories::STORIES};
+use super::{PAYEE, Workload, order, statements::statement, stories::STORIES};
 use crate::{
     expect::{Checked, expect_equal},
     payouts::{
@@ -114,10 +114,15 @@ impl Workload {
         let response = match *action {
             ["order", rail] => {
                 let (rail, currency, mut changes) = match rail {
-                    "ach" => ("story-ach", USD, in_dollars()),
+                    "ach" => (
+                        "story-ach",
+                        USD,
+                        json!({"iban": "", "routing": "231380104", "account_number": "990011"}),
+                    ),
                     rail => (rail, EUR, json!({"reference": id})),
                 };
                 changes["amount"] = "10.00".into();
+                changes["currency"] = currency.code.into();
                 changes["source"] = source(currency).into();
                 return order(id, rail, &changes);
             }

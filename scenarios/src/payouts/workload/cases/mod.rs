@@ -71,11 +71,6 @@ fn order(id: &str, rail: &str, changes: &Value) -> Call {
     request(Method::POST, "", &fields)
 }
 
-/// Returns the changes to an [`order`] that pay dollars to an account in the US.
-fn in_dollars() -> Value {
-    json!({"currency": "USD", "iban": "", "routing": "231380104", "account_number": "990011"})
-}
-
 fn status(name: &str) -> Value {
     json!({"status": name})
 }

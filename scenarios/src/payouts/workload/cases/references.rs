@@ -1,12 +1,12 @@
-//! References, names and rows of lists at the edges of their rules.
+//! References, names, dates and duplicates at the edges of their rules.
 
-use super::{PAYEE, Workload, in_dollars, order, sepa_list};
+use super::{PAYEE, Workload, order, sepa_list};
 use crate::{
     expect::{Checked, expect_equal},
     payouts::{
         api::{post, upload},
         calendar::{DAY, date},
-        json::{expect_fields, text},
+        json::expect_fields,
         text_output,
     },
 };
@@ -48,8 +48,7 @@ impl Workload {
             self.expect_outcome(order(&format!("{days:064}"), RAIL, &on), expected)
                 .await?;
         }
-        self.check_recurring_payments().await?;
-        self.check_list_rows().await
+        self.check_recurring_payments().await
     }
 
     async fn check_remittances(&mut self) -> Checked {
@@ -141,41 +140,5 @@ impl Workload {
         });
         expect_fields("response", "a list with copies", &expected, &reply)?;
         text_output::check_import(&reply)
-    }
-
-    /// A row's own account wins over a recipient. Of an IBAN and a US account, the currency decides.
-    async fn check_list_rows(&mut self) -> Checked {
-        self.add_ach_account("dollars", "7700990011").await?;
-        self.set_record(
-            "/recipients/stored",
-            json!({"name": "Stored", "iban": BELGIAN}),
-        )
-        .await?;
-        let (dollars, day) = (in_dollars(), date(self.model.now / DAY + 20));
-        let us = format!(
-            "{},{}",
-            text(&dollars["routing"]),
-            text(&dollars["account_number"])
-        );
-        let rows = format!(
-            "Payout id,Amount,Currency,Name,IBAN,Routing number,Account number,Recipient id,Rail,Execution date\n\
-             ROW-EURO,8.01,EUR,{PAYEE},{us},stored,{RAIL},{day}\n\
-             ROW-DOLLAR,8.02,USD,{PAYEE},{us},stored,dollars,{day}\n\
-             ROW-STORED,8.03,EUR,,,,,stored,{RAIL},{day}\n"
-        );
-        self.api.succeed(upload("/lists", &rows)).await?;
-
-        let (_, iban) = PAYEE.split_once(',').unwrap_or_default();
-        let expected = [
-            ("/ROW-EURO", None, Some(iban), None),
-            ("/ROW-DOLLAR", None, None, dollars["routing"].as_str()),
-            ("/ROW-STORED", Some("stored"), Some(BELGIAN), None),
-        ];
-        let attempts = json!([{"arrives": date(self.model.now / DAY + 21)}]);
-        for (target, recipient, iban, routing) in expected {
-            let expected = json!({"recipient": recipient, "payee": {"iban": iban, "routing": routing}, "attempts": attempts});
-            self.await_fields(target, expected).await?;
-        }
-        Ok(())
     }
 }

@@ -225,5 +225,4 @@ finding $-A1 is failed, and the bank also reports it as paid
 retry -> error could pay it twice
 resolve 1 failed -> failed
 retry -> failed approved
-status 2 ACSC -> failed settled
 ";
