@@ -30,6 +30,11 @@ struct SentFile {
 
 impl Workload {
     pub(super) async fn check_handovers(&mut self) -> Checked {
+        // The changes of time must not send other files, since one that fails blocks the later ones.
+        for rail in Vec::from_iter(self.model.rails.keys().copied()) {
+            self.set_record(&format!("/rails/{rail}"), json!({"enabled": false}))
+                .await?;
+        }
         self.add_sepa_account(RAIL, "AT483200000012345864").await?;
         self.add_to_inbox("garbled", "<Document>");
         self.server.lock().dav.is_collecting = false;
@@ -129,13 +134,16 @@ impl Workload {
         self.server.lock().requests.clear();
         self.world.sleep(IDLE_TIME).await;
         let mut counts = BTreeMap::<String, u32>::new();
-        for request in std::mem::take(&mut self.server.lock().requests) {
+        for mut request in std::mem::take(&mut self.server.lock().requests) {
+            // The names of copies end with a random token.
+            request.truncate(40);
             *counts.entry(request).or_default() += 1;
         }
         // Each node may still have to recover from the outage, and polls the inbox every five seconds.
         for (request, count) in counts {
             let limit = match request.split_once(' ') {
-                Some(("MKCOL" | "PUT" | "DELETE", _)) => self.world.plan().nodes,
+                Some(("MKCOL", _)) => self.world.plan().nodes,
+                Some(("PUT" | "DELETE", _)) => 2 * self.world.plan().nodes,
                 Some(("PROPFIND", "/in/")) => 4 * self.world.plan().nodes,
                 _ => continue,
             };
