@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     cluster::time_since_faults,
-    flags::rest::{Checked, expect_equal, require},
+    expect::{Checked, expect_equal, require},
 };
 use flate2::read::MultiGzDecoder;
 use holdfast_host::read_file;

@@ -10,7 +10,8 @@ use super::{
 };
 use crate::{
     events::fills_a_disk,
-    flags::rest::{Checked, Response, RestClient, command, expect_equal, expect_fields, require},
+    expect::{Checked, expect_equal, require},
+    flags::rest::{Response, RestClient, command, expect_fields},
 };
 use holdfast_node::http::ProblemKind;
 use holdfast_sim::draw::Draws;

@@ -6,7 +6,8 @@ use super::{
     options::invalid_request,
     web::Web,
 };
-use crate::flags::rest::{Checked, RestClient, command, expect_equal};
+use crate::expect::{Checked, expect_equal};
+use crate::flags::rest::{RestClient, command};
 use holdfast_host::Host;
 use holdfast_node::http::ProblemKind;
 use holdfast_sim::{

@@ -1,7 +1,7 @@
 //! Checks the pace of the requests to one host, across all jobs and nodes.
 
 use super::site::Reply;
-use crate::flags::rest::{Checked, require};
+use crate::expect::{Checked, require};
 use holdfast_sim::full::World;
 use std::{net::IpAddr, time::Duration};
 

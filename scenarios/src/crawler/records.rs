@@ -6,7 +6,8 @@ use super::{
     site::{Element, Page, Resource, Validator, split, title},
     web::Crawl,
 };
-use crate::flags::rest::{Checked, expect_equal, expect_fields, require};
+use crate::expect::{Checked, expect_equal, require};
+use crate::flags::rest::expect_fields;
 use holdfast_sim::check::Violation;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,7 +7,7 @@ use super::{
     robots::Robots,
     site::{Reply, SHARED_HOST, Site, split},
 };
-use crate::flags::rest::{Checked, require};
+use crate::expect::{Checked, require};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_node::http::{Handler, HttpLimits, ReplyBody, Server};
 use holdfast_sim::{check::Violation, full::World};

@@ -13,10 +13,11 @@ use super::{
     protobuf::{Field, find},
     race,
     reader::Reader,
-    rest::{Checked, RECOVERY, expect_equal, require},
+    rest::RECOVERY,
     transport::NodeClient,
     users::User,
 };
+use crate::expect::{Checked, expect_equal, require};
 use holdfast_host::Host;
 use holdfast_http::grpc::{Replies, Status};
 use holdfast_node::http::ProblemKind;

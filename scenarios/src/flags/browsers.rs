@@ -4,10 +4,11 @@
 use super::{
     ENTITY,
     model::sets::Sets,
-    rest::{self, Checked, get, require},
+    rest::{self, get},
     users::User,
 };
 use crate::cluster::{CLIENT_PORT, name, time_since_faults};
+use crate::expect::{Checked, require};
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Call, Client, Effect},

@@ -9,9 +9,10 @@ use super::{
         sets::{Change, Content, Set, Sets},
         values::items,
     },
-    rest::{Checked, Response, RestClient, command, expect_equal, expect_fields},
+    rest::{Response, RestClient, command, expect_fields},
     users::{User, has_keys},
 };
+use crate::expect::{Checked, expect_equal};
 use holdfast_host::Host;
 use holdfast_node::{client::Call, http::ProblemKind};
 use holdfast_sim::{

@@ -1,14 +1,12 @@
 //! Checks the files that client libraries receive: evaluated locally, they must agree with the set.
 
-use super::{
-    model::{
-        self, Format,
-        flagd::{self, Dialect},
-        flags, growthbook, is_enabled, mentions, unleash,
-        values::{items, members},
-    },
-    rest::{Checked, expect_equal, require},
+use super::model::{
+    self, Format,
+    flagd::{self, Dialect},
+    flags, growthbook, is_enabled, mentions, unleash,
+    values::{items, members},
 };
+use crate::expect::{Checked, expect_equal, require};
 use serde_json::Value;
 
 /// Returns whether a library must receive an enabled flag, or `None` if the manual leaves that open.

@@ -5,9 +5,9 @@ use super::{
     model::{Format, evaluate, flags, values::text},
     protobuf::{Field, decode_map, encode_struct, field, fields, find},
     reader::{Observation, Query, expect_result},
-    rest::{Checked, expect_equal},
     transport::NodeClient,
 };
+use crate::expect::{Checked, expect_equal};
 use holdfast_sim::draw::Draws;
 use serde_json::{Value, json};
 

@@ -8,8 +8,9 @@ use super::{
         sets::{Content, LIMIT, Set},
         values::{items, text},
     },
-    rest::{Checked, RestClient, expect_equal, expect_fields, require},
+    rest::{RestClient, expect_fields},
 };
+use crate::expect::{Checked, expect_equal, require};
 use holdfast_node::{
     client::{Call, Effect},
     http::ProblemKind,

@@ -21,7 +21,7 @@ mod users;
 
 use crate::{
     FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
-    record::own_bug, zoo::zoo,
+    expect::Checked, record::own_bug, zoo::zoo,
 };
 use editor::Editor;
 use futures_util::future::{LocalBoxFuture, join_all};
@@ -35,7 +35,6 @@ use holdfast_sim::{
 };
 use model::sets::Sets;
 use reader::Reader;
-use rest::Checked;
 use std::time::Duration;
 use tokio::sync::watch;
 

@@ -4,9 +4,10 @@ use super::{
     generate::FLAGS,
     inspect::expect_content,
     model::{sets::Content, values::text},
-    rest::{Checked, RestClient, command, expect_equal, require},
+    rest::{RestClient, command},
     users::User,
 };
+use crate::expect::{Checked, expect_equal, require};
 use holdfast_host::Host;
 use holdfast_node::http::ProblemKind;
 use holdfast_sim::{draw::Draws, full::World};

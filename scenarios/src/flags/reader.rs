@@ -11,9 +11,10 @@ use super::{
         sets::Sets,
         values::{items, members, text},
     },
-    rest::{Checked, expect_equal, expect_fields, require},
+    rest::expect_fields,
     transport::{HttpResponse, NodeClient, SELECTOR},
 };
+use crate::expect::{Checked, expect_equal, require};
 use holdfast_host::Host;
 use holdfast_sim::{check::Violation, draw::Draws, full::World};
 use serde_json::{Value, json};

@@ -1,6 +1,7 @@
 //! A REST client that retries every request until it has a definite response, and the comparison of responses.
 
 use crate::cluster::{endpoints, time_since_faults};
+use crate::expect::Checked;
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Call, Client, ClientConfig, ClientError, Effect},
@@ -10,8 +11,6 @@ use holdfast_sim::{check::Violation, full::World};
 use http::{HeaderName, Method};
 use serde_json::Value;
 use std::{fmt::Display, time::Duration};
-
-pub(crate) use crate::expect::{Checked, expect_equal, require};
 
 /// The timeout of one attempt.
 pub(crate) const ATTEMPT: Duration = Duration::from_secs(3);

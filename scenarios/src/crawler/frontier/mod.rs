@@ -6,7 +6,7 @@ mod model;
 mod reads;
 mod wire;
 
-use crate::flags::rest::{Checked, expect_equal, require};
+use crate::expect::{Checked, expect_equal, require};
 use holdfast_host::Host;
 use holdfast_sim::{draw::Draws, full::World, plan::FaultKind};
 use model::{Crawl, Delay, Queue, State};

@@ -5,7 +5,7 @@ use super::{
     model::{Queue, State, Url},
     wire::{Info, integer, message, method, nested, strings},
 };
-use crate::flags::rest::{Checked, expect_equal};
+use crate::expect::{Checked, expect_equal};
 use holdfast_sim::draw::Draws;
 
 /// A listed URL, and whether it is completed.
