@@ -22,7 +22,7 @@ use holdfast_sim::{
 };
 use std::time::Duration;
 
-const PROPERTY: &str = "drill";
+pub(super) const PROPERTY: &str = "drill";
 /// The [`Domain::Workload`] entity of the drills' RNG stream.
 const ENTITY: u64 = (1 << 37) + 1;
 const LINK_DELAY_NS: u64 = 500_000;

@@ -6,6 +6,7 @@
 
 mod absence;
 mod bootstrap;
+mod components;
 mod drills;
 mod ending;
 
@@ -214,6 +215,9 @@ async fn simulate(world: World, run: Run) -> u64 {
             let mut draws = Draws::new(outside.plan().seed, Domain::Workload, BOOTSTRAP);
             if outside.plan().nodes >= 3 && draws.chance(0.4) {
                 bootstrap::bootstrap_twice(&drills, &mut draws).await?;
+            }
+            if outside.failures().is_empty() {
+                components::run(&drills).await?;
             }
             Ok(())
         };
