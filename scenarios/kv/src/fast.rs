@@ -1,6 +1,7 @@
 //! `raft-kv` in the fast lane.
 
 use super::{
+    raft,
     requests::Requests,
     sessions,
     settings::{Chosen, WATCH_LIMIT, choose},
@@ -98,10 +99,16 @@ fn run_with<W: Workload<Machine = Kv>>(
     }
     let ended = without_panic(|| {
         cluster.run();
-        match cluster.violation() {
-            Some(_) => Ok(()),
-            None => judge(&cluster).and_then(|()| sessions::check(seed)),
+        if cluster.violation().is_some() {
+            return Ok(());
         }
+        judge(&cluster)?;
+        sessions::check(seed)?;
+        // The specification's core has no planted bug, so it would only slow down the search for one.
+        if run.mutant.is_none() && run.kv_mutant.is_none() {
+            raft::check(seed)?;
+        }
+        Ok(())
     });
     if let Err(violation) = ended {
         cluster.fail(violation);

@@ -4,6 +4,7 @@
 //! which lets the compiler inline that loop, and its build does not wait for the node crate.
 
 pub mod fast;
+mod raft;
 mod requests;
 mod sessions;
 pub mod settings;
