@@ -4,6 +4,7 @@
 //! Each edit must have the same effect on its own replica as on a plain model. Once all replicas have every update,
 //! they must be equal, and concurrent edits must have been merged as specified.
 
+mod compactness;
 mod containers;
 mod editor;
 mod foreign;
@@ -17,6 +18,7 @@ mod reading;
 mod shared;
 mod text;
 mod tree;
+mod undoing;
 mod views;
 mod world;
 

@@ -65,6 +65,16 @@ fn check_xml(draws: &mut Draws) -> Checked {
         "XML, plain and escaped",
         &expected,
         &[document.read(&place, None), document.read_escaped(ROOT)],
+    )?;
+
+    // A root that begins with XML may be an array of types, but editors cannot read a plain value in a fragment.
+    let mut edit = document.edit(1);
+    let accepted = [json!(1), plain].map(|node| edit.push_node(&place, 1, &node).is_ok());
+    expect(
+        "refusal",
+        "whether a value and a text are accepted after XML",
+        &[false, true],
+        &accepted,
     )
 }
 

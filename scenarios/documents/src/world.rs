@@ -1,7 +1,7 @@
 //! The replicas of a document, and the steps that edit, synchronize and crash them.
 
 use crate::{
-    MARKS,
+    MARKS, compactness,
     containers::{Container, Nested},
     editor::{Checked, Editor, LOCAL_EFFECT, contents, expect, expect_json, name, pick_stably},
     foreign, invalid, malformed,
@@ -10,7 +10,7 @@ use crate::{
     ordering, reading,
     shared::Shared,
     tree::Trees,
-    views,
+    undoing, views,
 };
 use holdfast_crdt::{Document, Mutant, Order, StateVector, Undo, authors};
 use holdfast_sim::{
@@ -154,7 +154,9 @@ impl World {
         let updates = Vec::from_iter(short.chain(&foreign).map(Vec::as_slice));
         let document = &mut self.replicas[0].live.document;
         malformed::check(document, &updates, draws)?;
-        invalid::check(document, draws)
+        invalid::check(document, draws)?;
+        compactness::check(draws)?;
+        undoing::check(draws)
     }
 
     pub fn finish(mut self, broken: Option<Violation>) -> Stepped {

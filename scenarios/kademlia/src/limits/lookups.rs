@@ -20,27 +20,37 @@ const PORT: u16 = 6_881;
 const SHORTEST_TIMEOUT: u64 = 1_500 * MS;
 
 /// A query of the node.
-struct Sent {
-    at: u64,
-    peer: usize,
-    datagram: Vec<u8>,
+pub struct Sent {
+    pub at: u64,
+    pub to: SocketAddrV4,
+    pub peer: usize,
+    pub datagram: Vec<u8>,
     /// The number of responses that the node had received.
     heard: usize,
 }
 
 impl Sent {
-    fn call(&self) -> Call<'_> {
+    pub fn call(&self) -> Call<'_> {
         match Message::decode(&self.datagram).map(|message| message.body) {
             Ok(Body::Query(query)) => query.call,
             _ => panic!("the node sent an invalid query"),
         }
     }
 
-    fn is_store(&self) -> bool {
+    pub fn is_store(&self) -> bool {
         matches!(self.call(), Call::Put(_) | Call::AnnouncePeer { .. })
     }
 
-    fn answer(&self, body: Body<'_>) -> Vec<u8> {
+    /// Returns the id that the query searches for.
+    pub fn target(&self) -> Option<Id> {
+        match self.call() {
+            Call::FindNode { target, .. } => Some(target),
+            Call::GetPeers { info_hash, .. } => Some(info_hash),
+            _ => None,
+        }
+    }
+
+    pub fn answer(&self, body: Body<'_>) -> Vec<u8> {
         let query = Message::decode(&self.datagram).expect("the node sends valid queries");
         let mut bytes = Vec::new();
         Message { body, ..query }.encode(&mut bytes);
@@ -48,18 +58,19 @@ impl Sent {
     }
 }
 
-/// The traffic until the node has no lookup left. Times are relative to its start.
+/// The traffic until the requested lookup or the last one has finished. Times are relative to its start.
 #[derive(Default)]
-struct Traffic {
-    sent: Vec<Sent>,
+pub struct Traffic {
+    pub sent: Vec<Sent>,
     /// The time of each response, and the index of its query.
     received: Vec<(u64, usize)>,
-    took: u64,
-    finished: Option<Finished<SocketAddrV4>>,
+    pub took: u64,
+    pub events: Vec<Event<SocketAddrV4>>,
+    pub finished: Option<Finished<SocketAddrV4>>,
 }
 
 /// Returns peers with private addresses, closest to `target` first.
-fn draw_contacts(count: u64, target: Id, draws: &mut Draws) -> Vec<ContactV4> {
+pub fn draw_contacts(count: u64, target: Id, draws: &mut Draws) -> Vec<ContactV4> {
     let mut ids = Vec::from_iter((0..count).map(|_| Id::new(random_bytes(draws))));
     ids.sort_by_key(|id| id.distance(target));
     ids.into_iter()
@@ -71,13 +82,26 @@ fn draw_contacts(count: u64, target: Id, draws: &mut Draws) -> Vec<ContactV4> {
         .collect()
 }
 
-fn peer_address(peer: usize) -> SocketAddrV4 {
+pub fn peer_address(peer: usize) -> SocketAddrV4 {
     SocketAddrV4::new([10, 0, 0, peer as u8].into(), 1)
 }
 
 impl Subject {
-    /// Starts a lookup, if one is given, and runs all to their end. `respond` returns a latency and a response.
-    fn drive(
+    /// Removes and returns the queries in the outbox.
+    pub fn take_sent(&mut self, at: u64, heard: usize) -> Vec<Sent> {
+        let sent = Vec::from_iter(self.out.datagrams().map(|(to, datagram)| Sent {
+            at,
+            to,
+            peer: to.ip().octets()[3].into(),
+            datagram: datagram.to_vec(),
+            heard,
+        }));
+        self.out.clear();
+        sent
+    }
+
+    /// Starts a lookup, if one is given, and runs it to its end. `respond` returns a latency and a response.
+    pub fn drive(
         &mut self,
         request: Option<Request>,
         respond: impl Fn(&Sent) -> Option<(u64, Vec<u8>)>,
@@ -88,30 +112,24 @@ impl Subject {
             BTreeMap::<(u64, usize), Vec<u8>>::new(),
         );
         if let Some(request) = request {
-            self.node
-                .start(start, request, &mut self.rng, &mut self.out)
-                .expect("the request is valid");
+            self.start(request, &[]);
         }
-        for turn in 0..2_000 {
+        for turn in 0..20_000 {
             traffic.took = self.now - start;
-            for (to, datagram) in self.out.datagrams() {
-                let sent = Sent {
-                    at: traffic.took,
-                    peer: to.ip().octets()[3].into(),
-                    datagram: datagram.to_vec(),
-                    heard: traffic.received.len(),
-                };
+            for event in self.out.events.drain(..) {
+                match event {
+                    Event::Finished(finished) => traffic.finished = Some(*finished),
+                    event => traffic.events.push(event),
+                }
+            }
+            for sent in self.take_sent(traffic.took, traffic.received.len()) {
                 pending.extend(
                     respond(&sent)
                         .map(|(latency, bytes)| ((self.now + latency, traffic.sent.len()), bytes)),
                 );
                 traffic.sent.push(sent);
             }
-            if let Some(Event::Finished(finished)) = self.out.events.pop() {
-                traffic.finished = Some(*finished);
-            }
-            self.out.clear();
-            if turn > 0 && self.node.lookups() == 0 {
+            if traffic.finished.is_some() || (turn > 0 && self.node.lookups() == 0) {
                 break;
             }
             let wake_at = self.node.wake_at();
@@ -119,7 +137,7 @@ impl Subject {
                 let ((at, query), bytes) = next.remove_entry();
                 self.now = at;
                 traffic.received.push((at - start, query));
-                self.receive(peer_address(traffic.sent[query].peer), &bytes);
+                self.receive(traffic.sent[query].to, &bytes);
             } else {
                 self.now = wake_at;
                 self.node.wake(self.now, &mut self.rng, &mut self.out);
@@ -143,6 +161,8 @@ struct Peer {
 struct Store {
     k: usize,
     request: Request,
+    /// The sequence number of the node's own copy of the item.
+    own_version: Option<i64>,
     contacts: Vec<ContactV4>,
     peers: Vec<Peer>,
 }
@@ -190,7 +210,7 @@ impl Store {
                 let mut heard = traffic.received[..sent.heard]
                     .iter()
                     .map(|(_, query)| self.peers[traffic.sent[*query].peer].version);
-                let is_behind = heard.any(|version| version == cas)
+                let is_behind = (self.own_version == cas || heard.any(|version| version == cas))
                     && peer.version.is_some()
                     && peer.version < cas;
                 let expected = (
@@ -334,9 +354,9 @@ impl Store {
     }
 }
 
-fn draw_request(is_put: bool, draws: &mut Draws) -> Request {
+fn draw_request(is_put: bool, key: &SecretKey, draws: &mut Draws) -> Request {
     if is_put {
-        let (key, value) = (SecretKey::from_seed(&random_bytes(draws)), b"i1e".to_vec());
+        let value = b"i1e".to_vec();
         let signature = key
             .sign(b"", SEQUENCE, Raw::parse(&value).expect("it is bencode"))
             .expect("the item is valid");
@@ -367,7 +387,8 @@ fn draw_request(is_put: bool, draws: &mut Draws) -> Request {
 
 pub fn check_store(draws: &mut Draws) -> Checked {
     let is_put = draws.chance(0.7);
-    let request = draw_request(is_put, draws);
+    let key = SecretKey::from_seed(&random_bytes(draws));
+    let request = draw_request(is_put, &key, draws);
     let k = draws.range(2, 7) as usize;
     let contacts = draw_contacts(
         draws.range(7, 14),
@@ -409,9 +430,14 @@ pub fn check_store(draws: &mut Draws) -> Checked {
         .node
         .adopt(subject.now, contacts[contacts.len() - 1]);
 
+    let own_version = (is_put && draws.chance(0.5)).then(|| draws.range(2, 5) as i64);
+    if let Some(sequence) = own_version {
+        subject.put_version(&key, sequence);
+    }
     let store = Store {
         k,
         request,
+        own_version,
         contacts,
         peers,
     };
@@ -489,10 +515,6 @@ pub fn check_join(draws: &mut Draws) -> Checked {
     );
     let own = subject.node.id();
     let contacts = draw_contacts(draws.range(5, 30), own, draws);
-    let target = |sent: &Sent| match sent.call() {
-        Call::FindNode { target, .. } => Some(target),
-        _ => None,
-    };
     subject.node.join(
         subject.now,
         &[contacts[contacts.len() - 1].address],
@@ -510,7 +532,7 @@ pub fn check_join(draws: &mut Draws) -> Checked {
     let targets = traffic
         .sent
         .iter()
-        .filter_map(target)
+        .filter_map(Sent::target)
         .filter(|target| seen.insert(*target));
     let expected = Vec::from_iter(
         [Id::BITS]

@@ -4,18 +4,22 @@
 mod formats;
 mod items;
 mod lookups;
+mod maintenance;
 mod messages;
 mod queries;
 mod rates;
+mod resources;
+mod search;
 mod server;
 mod stores;
 mod swarms;
 mod table;
 mod terms;
+mod values;
 
 use holdfast_kademlia::{
-    Config, Id, Message, Node, Outbox, Sibling,
-    krpc::{Body, Call, ITEM_REPLY_LIMIT_BYTES, Query, Reply},
+    Config, Id, LookupId, Message, Node, Outbox, Request, Sibling,
+    krpc::{Body, Call, ContactV4, ITEM_REPLY_LIMIT_BYTES, Query, Reply},
 };
 use holdfast_sim::{
     check::Violation,
@@ -31,6 +35,7 @@ use std::{
 
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
+const MINUTE: u64 = 60 * SECOND;
 /// The number of configurations per seed.
 const ROUNDS: u64 = 4;
 /// The first [`Domain::Scenario`] entity of the rounds.
@@ -69,7 +74,11 @@ pub fn check_models(seed: u64) -> Checked {
         server::check_announces(draws)?;
         server::check_verified(draws)?;
         server::check_bootstrap(draws)
-    })
+    })?;
+    search::check(&mut stream(7))?;
+    values::check(&mut stream(8))?;
+    maintenance::check(&mut stream(9))?;
+    resources::check(&mut stream(10))
 }
 
 fn random_bytes<const N: usize>(draws: &mut Draws) -> [u8; N] {
@@ -114,6 +123,22 @@ impl Subject {
             rng,
             out: Outbox::new(),
         }
+    }
+
+    fn wake(&mut self) {
+        self.node.wake(self.now, &mut self.rng, &mut self.out);
+    }
+
+    fn join(&mut self, seeds: &[SocketAddrV4]) {
+        self.node
+            .join(self.now, seeds, &mut self.rng, &mut self.out);
+    }
+
+    /// Starts a lookup from the routing table and the contacts in `named`.
+    fn start(&mut self, request: Request, named: &[ContactV4]) -> LookupId {
+        self.node
+            .start_with(self.now, request, named, &mut self.rng, &mut self.out)
+            .expect("the request is valid")
     }
 
     fn receive(&mut self, from: SocketAddrV4, datagram: &[u8]) {

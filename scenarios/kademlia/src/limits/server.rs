@@ -1,6 +1,6 @@
 //! A dual-stack node as a server: the contacts in its responses, its write tokens, and its trust in verified addresses.
 
-use super::{Checked, SECOND, Subject, address, expect, random_bytes, reply};
+use super::{Checked, MINUTE, SECOND, Subject, address, expect, random_bytes, reply};
 use holdfast_kademlia::{
     Config, Id, MAX_SEEDS, Message, Node, Sibling,
     bloom::BloomFilter,
@@ -14,7 +14,6 @@ use std::{
     sync::Arc,
 };
 
-const MINUTE: u64 = 60 * SECOND;
 /// The number of queries in flight at which a node stops pinging unknown peers.
 const MAX_PROBES: usize = 16;
 
@@ -25,7 +24,7 @@ fn closest<A: Endpoint>(node: &Node<A>, target: Id, is_wanted: bool) -> Vec<Cont
     contacts
 }
 
-fn encode(message: Message<'_>) -> Vec<u8> {
+pub fn encode(message: Message<'_>) -> Vec<u8> {
     let mut bytes = Vec::new();
     message.encode(&mut bytes);
     bytes
@@ -280,7 +279,7 @@ pub fn check_announces(draws: &mut Draws) -> Checked {
 
 impl Subject {
     /// Makes the node ping an address, and responds. Returns whether it pinged.
-    fn verify(&mut self, from: SocketAddrV4, id: Id) -> bool {
+    pub fn verify(&mut self, from: SocketAddrV4, id: Id) -> bool {
         self.exchange(
             from,
             &encode(Message::query(b"t", Query::new(id, Call::Ping))),

@@ -38,7 +38,7 @@ fn admit(entries: &mut BTreeMap<Id, u8>, limit: usize, own: Id, (id, source): (I
     entries.contains_key(&id)
 }
 
-fn raw(value: &[u8]) -> Raw<'_> {
+pub fn raw(value: &[u8]) -> Raw<'_> {
     Raw::parse(value).expect("it was written")
 }
 
@@ -77,6 +77,33 @@ impl Subject {
                 mutable,
             }),
         )
+    }
+
+    /// Stores a version of the unsalted item of `key`.
+    pub fn put_version(&mut self, key: &SecretKey, sequence: i64) {
+        let signature = key.sign(b"", sequence, raw(b"i0e"));
+        let mutable = MutablePut {
+            key: key.public(),
+            salt: b"",
+            sequence,
+            signature: &signature.expect("the item is valid"),
+            cas: None,
+        };
+        self.put(address(0, 1), b"i0e", Some(mutable));
+        self.out.clear();
+    }
+
+    /// Announces a peer with a valid token. Returns whether it is accepted.
+    pub fn announce(&mut self, from: SocketAddrV4, info_hash: Id) -> bool {
+        let response = self.get_peers(from, info_hash);
+        let token = reply(&response).and_then(|reply| reply.token);
+        let call = Call::AnnouncePeer {
+            info_hash,
+            port: AnnouncedPort::Implied { fallback: None },
+            token: token.unwrap_or_default(),
+            is_seed: false,
+        };
+        reply(&self.call(from, call)).is_some()
     }
 
     fn get_peers(&mut self, from: SocketAddrV4, info_hash: Id) -> Vec<u8> {
@@ -234,20 +261,7 @@ pub fn check_torrents(draws: &mut Draws) -> Checked {
 
         let (info_hash, source) = (*draws.pick(&torrents), draws.range(0, SOURCES) as u8);
         let from = address(source, draws.range(1, 4) as u16);
-        let response = subject.get_peers(from, info_hash);
-        let token = reply(&response)
-            .and_then(|reply| reply.token)
-            .unwrap_or_default();
-        let port = AnnouncedPort::Implied { fallback: None };
-        let response = subject.call(
-            from,
-            Call::AnnouncePeer {
-                info_hash,
-                port,
-                token,
-                is_seed: false,
-            },
-        );
+        let is_accepted = subject.announce(from, info_hash);
 
         let is_stored = admit(
             &mut sources,
@@ -258,7 +272,7 @@ pub fn check_torrents(draws: &mut Draws) -> Checked {
         expect(
             &format!("whether an announce is taken with {limits:?}"),
             is_stored,
-            reply(&response).is_some(),
+            is_accepted,
         )?;
         let swarm = swarms.entry(info_hash).or_default();
         swarm.insert(from.into(), subject.now + LIFETIME);

@@ -43,6 +43,7 @@ impl Known {
     }
 }
 
+#[derive(Clone)]
 struct Model {
     own: Id,
     config: Config,
@@ -253,6 +254,20 @@ impl Model {
         )
     }
 
+    /// Checks, on copies, a response at the last instant at which the oldest contact of its bucket is good.
+    fn check_questionable(&self, table: &Table<SocketAddrV4>, contact: ContactV4) -> Checked {
+        let (neighbours, is_full) = self.neighbours(contact.id);
+        let oldest = neighbours.iter().map(|at| self.known[*at].answered).min();
+        oldest.filter(|_| is_full).map_or(Ok(()), |answered| {
+            let at = answered + QUARTER_HOUR;
+            expect(
+                "the effect of a response just before a contact becomes questionable",
+                self.clone().heard(at, contact, None),
+                table.clone().heard(at, contact, None, &self.config),
+            )
+        })
+    }
+
     fn check_trips(
         &self,
         table: &Table<SocketAddrV4>,
@@ -382,6 +397,7 @@ pub fn check(draws: &mut Draws) -> Checked {
             model.has_room_for(contact.id),
             table.has_room_for(contact.id, &model.config),
         )?;
+        model.check_questionable(&table, contact)?;
         if draws.chance(0.3) {
             for _ in 0..draws.range(1, 3) {
                 expect(
