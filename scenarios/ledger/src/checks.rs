@@ -23,6 +23,8 @@ impl World {
         let commands: Vec<_> = entries.iter().map(|entry| entry.command.clone()).collect();
         // A node's clock may have any value.
         let clock = UnixTime::from_nanos(self.machine.draws.bits() >> 2);
+        let expiry = books.next_expiry();
+        let deadline = *expiry.borrow();
         let responses = match books.apply(&mut self.machine.disk, clock, &commands) {
             Ok(responses) => responses,
             Err(error) => return self.stop(&error),
@@ -42,7 +44,13 @@ impl World {
                 );
             }
         }
-        Ok(())
+        let has_changed = *expiry.borrow() != deadline;
+        let is_notified = expiry.has_changed().unwrap_or(false);
+        expect(
+            "a notification of the next expiry",
+            &has_changed,
+            &is_notified,
+        )
     }
 
     pub(crate) fn check_read(&mut self, batch: &Batch) -> Checked {
@@ -201,7 +209,7 @@ fn difference(entry: &Entry, actual: Option<Response>) -> String {
     format!("expected {}, got {actual}", describe(&entry.expected))
 }
 
-fn execute<H: History>(ledger: &Ledger<H>, batch: &Batch) -> Vec<u8> {
+pub(crate) fn execute<H: History>(ledger: &Ledger<H>, batch: &Batch) -> Vec<u8> {
     match batch {
         Batch::LookupAccounts(ids) => encode!(ledger.lookup_accounts(ids)),
         Batch::LookupTransfers(ids) => encode!(ledger.lookup_transfers(ids)),

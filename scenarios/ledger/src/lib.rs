@@ -3,11 +3,14 @@
 //! The full lane shares the [`model`], the [`request`]s and their [`generate`]or.
 
 mod checks;
+mod encoding;
 pub mod frame;
 pub mod generate;
 mod marks;
 pub mod model;
 pub mod request;
+mod resources;
+mod scale;
 pub mod sessions;
 mod storage;
 mod workload;

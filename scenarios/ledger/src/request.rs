@@ -176,6 +176,9 @@ impl fmt::Display for Batch {
             Batch::CreateTransfers(all) if all.len() > SHOWN => {
                 write!(f, "CreateTransfers({} like {})", all.len(), brief(&all[0]))
             }
+            Batch::CreateAccounts(all) if all.len() > SHOWN => {
+                write!(f, "CreateAccounts({} like {})", all.len(), brief(&all[0]))
+            }
             Batch::LookupAccounts(ids) if ids.len() > SHOWN => {
                 write!(f, "LookupAccounts({} ids)", ids.len())
             }

@@ -278,6 +278,9 @@ impl World {
         let now = UnixTime::from_nanos(self.machine.now);
         let mut copy = self.receive(disk, snapshot)?;
         copy.replace(disk, now, Path::new(RECEIVED))?;
+        if disk.contents(Path::new(RECEIVED)).is_ok() {
+            return Err("the received file was not removed".into());
+        }
         Ok(copy)
     }
 

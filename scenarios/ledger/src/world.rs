@@ -1,16 +1,19 @@
 //! The state of a run, and its steps.
 
 use crate::{
+    encoding,
     generate::Generator,
     marks,
     model::{MAX_TIMESTAMP, Model, SECOND},
     request::Request,
+    resources, scale,
     sessions::{Response, Sessions},
 };
 use holdfast_ledger_service::{Books, BooksOptions, Mutant};
 use holdfast_replica::DiskCommand;
 use holdfast_sim::{
     check::Violation,
+    disk::DiskFault,
     draw::{Domain, Draws},
     plan::{DiskProfile, FaultPlan},
     steps::Steps,
@@ -24,6 +27,10 @@ const IDENTITY: u64 = 7;
 const STEP_NS: u64 = SECOND / 10;
 /// The [`Domain::Workload`] entity of the choices after the last step.
 const FINAL_CHECKS: u64 = 1;
+/// The entity of the checks that use a ledger of their own.
+const SEPARATE_CHECKS: u64 = 2;
+/// The maximum number of steps in a run with large batches, each of which makes all later steps slow.
+const BULK_STEPS: u64 = 40;
 
 pub(crate) type Checked<T = ()> = Result<T, Violation>;
 
@@ -87,15 +94,19 @@ impl World {
             mutant,
             ..BooksOptions::new(PathBuf::from(BOOKS), IDENTITY)
         };
-        let rates = Rates {
+        let mut rates = Rates {
             power_cut: *draws.pick(&[0.0, 0.05, 0.05, 0.1]),
             sessions: *draws.pick(&[0.0, 0.3, 0.9]),
             limits: *draws.pick(&[0.0, 0.03, 0.1]),
-            bulk: if draws.chance(0.06) { 0.03 } else { 0.0 },
+            bulk: if draws.chance(0.06) { 0.15 } else { 0.0 },
             crowd: if draws.chance(0.1) { 0.03 } else { 0.0 },
             expiry: *draws.pick(&[0.05, 0.3, 0.8]),
             io_error: *draws.pick(&[0.0, 0.0, 0.2]),
         };
+        // Only large files are written in several operations.
+        if rates.bulk > 0.0 {
+            rates.io_error = 0.6;
+        }
         // Only in the last of these can a timeout overflow.
         let epoch = *draws.pick(&[
             SECOND,
@@ -122,7 +133,22 @@ impl World {
     }
 
     pub(crate) fn run(&mut self, plan: &FaultPlan) -> Checked {
-        let count = self.machine.draws.magnitude(30, 400);
+        self.run_steps(plan)?;
+
+        let draws = &mut Draws::new(plan.seed, Domain::Workload, SEPARATE_CHECKS);
+        encoding::check(&self.log, draws)?;
+        match draws.range(0, 20) {
+            0 => scale::check(draws),
+            1..4 => resources::check(&self.options, draws),
+            _ => Ok(()),
+        }
+    }
+
+    fn run_steps(&mut self, plan: &FaultPlan) -> Checked {
+        let mut count = self.machine.draws.magnitude(30, 400);
+        if self.rates.bulk > 0.0 {
+            count = count.min(BULK_STEPS);
+        }
         self.create_main_accounts()?;
 
         let mut steps = Steps::new(plan, count as u32);
@@ -161,7 +187,7 @@ impl World {
 
         match draws.range(0, 40) {
             0..23 => self.with_io_error(|world| world.write(draws, number))?,
-            23..31 => self.read(draws, number)?,
+            23..31 => self.with_io_error(|world| world.read(draws, number))?,
             31..36 => self.with_io_error(|world| {
                 world.persist();
                 Ok(())
@@ -187,15 +213,16 @@ impl World {
     fn with_io_error(&mut self, action: impl FnOnce(&mut World) -> Checked) -> Checked {
         let Machine { disk, draws, .. } = &mut self.machine;
         let errors = disk.fatal_errors();
-        disk.fail_after(
-            draws
-                .chance(self.rates.io_error)
-                .then(|| draws.magnitude(1, 60) - 1),
-        );
+        if draws.chance(self.rates.io_error) {
+            disk.fail_after(Some(draws.magnitude(1, 60) - 1));
+        } else if draws.chance(self.rates.io_error / 2.0) {
+            disk.inject(DiskFault::Read);
+        }
         action(self)?;
 
         let disk = &mut self.machine.disk;
         disk.fail_after(None);
+        disk.repair();
         if disk.fatal_errors() > errors && self.books.is_some() && !disk.power_failed() {
             return violation(
                 "error-swallowed",

@@ -2,7 +2,7 @@
 
 use super::{
     full::{Checked, clocks, settings},
-    session::{PORT, Session, TIMEOUT},
+    session::{CLUSTER, PORT, Session, TIMEOUT},
 };
 use crate::cluster::name;
 use holdfast_host::Host;
@@ -280,7 +280,7 @@ impl Banker {
             .map(|node| (name(node), PORT))
             .collect();
         let lookup = async {
-            let mut client = Client::register(host, nodes, 0, 5 * TIMEOUT, client).await?;
+            let mut client = Client::register(host, nodes, CLUSTER, 5 * TIMEOUT, client).await?;
             client.lookup_transfers(&ids).await
         };
         match host.timeout(4 * RELEASE_TIME, lookup).await {

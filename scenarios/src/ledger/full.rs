@@ -3,7 +3,13 @@
 //! Each client has its own accounts and retries until it gets a response, so its model predicts every response. At the
 //! end, every node must have exactly what the models have.
 
-use super::{NAME, banker::Banker, rest::RestClient, session::PORT};
+use super::{
+    NAME,
+    banker::Banker,
+    mock_server,
+    rest::RestClient,
+    session::{CLUSTER, PORT},
+};
 use crate::{FullLane, Run, cluster, events::EventMenu, record::own_bug};
 use holdfast_ledger_scenario::model::SECOND;
 use holdfast_ledger_service::Mutant;
@@ -82,6 +88,7 @@ async fn simulate(world: World, run: Run) -> u64 {
 /// Adjusts a node's configuration for this workload.
 pub(crate) fn adapt(node: u32, config: &mut EngineConfig) {
     config.ledger.listen = Some(SocketAddr::new(World::ip(node), PORT));
+    config.ledger.cluster = CLUSTER;
 }
 
 /// Runs the clients and their checks. Returns the number of operations.
@@ -113,7 +120,9 @@ pub(crate) async fn work(world: World) -> u64 {
         for banker in bankers {
             operations += report(&own, banker.audit(&host).await)?;
         }
-        Some(operations + report(&own, rest.audit(&host).await)?)
+        operations += report(&own, rest.audit(&host).await)?;
+        report(&own, mock_server::check_client(&host, &mut draws).await)?;
+        Some(operations)
     });
     auditor.await.flatten().unwrap_or(0)
 }

@@ -5,6 +5,7 @@
 
 mod banker;
 pub(crate) mod full;
+mod mock_server;
 mod rest;
 mod session;
 

@@ -14,31 +14,34 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// The port for TigerBeetle clients.
 pub(super) const PORT: u16 = 3001;
+/// The cluster's id. It is not the default, which an unset field would equal.
+pub(super) const CLUSTER: u64 = 7;
 /// The timeout of the first attempt. Later ones wait longer, because the network may be slow.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(1);
 const BACKOFF: Duration = Duration::from_millis(100);
 
 const PING: u128 = 3;
 const PONG: u128 = 4;
-const REQUEST: u128 = 5;
-const REPLY: u128 = 8;
-const EVICTION: u128 = 18;
+pub(super) const REQUEST: u128 = 5;
+pub(super) const REPLY: u128 = 8;
+pub(super) const EVICTION: u128 = 18;
 
-const REQUEST_PARENT: Field = 128..144;
-const REQUEST_CLIENT: Field = 160..176;
-const REQUEST_SESSION: Field = 176..184;
-const REQUEST_NUMBER: Field = 192..196;
-const REQUEST_OPERATION: Field = 196..197;
-const REPLY_REQUEST_CHECKSUM: Field = 128..144;
-const REPLY_CONTEXT: Field = 160..176;
+pub(super) const REQUEST_PARENT: Field = 128..144;
+pub(super) const REQUEST_CLIENT: Field = 160..176;
+pub(super) const REQUEST_SESSION: Field = 176..184;
+pub(super) const REQUEST_NUMBER: Field = 192..196;
+pub(super) const REQUEST_OPERATION: Field = 196..197;
+pub(super) const REPLY_REQUEST_CHECKSUM: Field = 128..144;
+pub(super) const REPLY_CONTEXT: Field = 160..176;
 const REPLY_CLIENT: Field = 192..208;
 const REPLY_OP: Field = 208..216;
-const REPLY_COMMIT: Field = 216..224;
+pub(super) const REPLY_COMMIT: Field = 216..224;
 const REPLY_TIMESTAMP: Field = 224..232;
 const REPLY_NUMBER: Field = 232..236;
 const REPLY_OPERATION: Field = 236..237;
 const EVICTION_CLIENT: Field = 128..144;
-const EVICTION_REASON: Field = 255..256;
+pub(super) const EVICTION_REASON: Field = 255..256;
+const VIEW: Field = 104..108;
 const PING_TIME: Field = 144..152;
 const PONG_TIME: Field = 128..136;
 
@@ -138,6 +141,7 @@ impl Session {
     pub(super) async fn ping(&mut self, time: u64) -> Checked {
         let fields = [
             (common::RELEASE, RELEASE.into()),
+            (common::CLUSTER, CLUSTER.into()),
             (common::COMMAND, PING),
             (PING_TIME, time.into()),
         ];
@@ -151,7 +155,7 @@ impl Session {
         // A lookup of no accounts.
         let mut lookup = vec![0xff; 12];
         lookup.extend([0, 0, 1, 0]);
-        let (operation, release, body, reason) = match draws.range(0, 8) {
+        let (operation, release, body, reason) = match draws.range(0, 11) {
             0 => (REGISTER, 0x10ff, vec![0; 256], Eviction::ReleaseTooLow),
             1 => (REGISTER, 0x1200, vec![0; 256], Eviction::ReleaseTooHigh),
             2 => (REGISTER, RELEASE, vec![0; 255], Eviction::InvalidBodySize),
@@ -167,6 +171,11 @@ impl Session {
                 lookup,
                 Eviction::InvalidBody,
             ),
+            6..9 => {
+                // Any other padding, number of ids or number of batches contradicts the body's length.
+                lookup[*draws.pick(&[0, 11, 12, 13, 14, 15])] ^= 1;
+                (140, RELEASE, lookup, Eviction::InvalidBody)
+            }
             _ => (
                 140,
                 *draws.pick(&[0x1100, 0x11ff]),
@@ -223,6 +232,7 @@ impl Session {
     fn frame(&self, operation: u8, overrides: &[(Field, u128)], body: Vec<u8>) -> Frame {
         let fields = [
             (common::RELEASE, RELEASE.into()),
+            (common::CLUSTER, CLUSTER.into()),
             (common::COMMAND, REQUEST),
             (REQUEST_PARENT, self.context),
             (REQUEST_CLIENT, self.client),
@@ -264,6 +274,10 @@ impl Session {
             REPLY_OPERATION,
             request.get(REQUEST_OPERATION),
         )?;
+        if reply.get(VIEW) == 0 {
+            let message = "expected the view of an elected leader, got 0".to_owned();
+            return Err(Violation::new("register", message));
+        }
 
         self.number += 1;
         self.context = reply.get(REPLY_CONTEXT);
@@ -285,6 +299,7 @@ impl Session {
                         common::RELEASE,
                         frame.get(common::RELEASE),
                     )?;
+                    expect(&response, "cluster", common::CLUSTER, CLUSTER.into())?;
                     return Ok(response);
                 }
                 Ok(Ok(_)) => {
@@ -320,21 +335,27 @@ impl Session {
                 self.host.network.connect(*address).await?
             }
         };
-        stream
-            .write_all(&[&frame.header[..], &frame.body].concat())
-            .await?;
-
-        let mut response = Frame {
-            header: [0; HEADER_BYTES],
-            body: Vec::new(),
-        };
-        stream.read_exact(&mut response.header).await?;
-        let size = response.get(common::SIZE) as usize;
-        response.body = vec![0; size.saturating_sub(HEADER_BYTES)];
-        stream.read_exact(&mut response.body).await?;
+        stream.write_all(&to_bytes(frame)).await?;
+        let response = read_frame(&mut stream).await?;
         self.stream = Some(stream);
         Ok(response)
     }
+}
+
+pub(super) fn to_bytes(frame: &Frame) -> Vec<u8> {
+    [&frame.header[..], &frame.body].concat()
+}
+
+pub(super) async fn read_frame(stream: &mut Stream) -> io::Result<Frame> {
+    let mut frame = Frame {
+        header: [0; HEADER_BYTES],
+        body: Vec::new(),
+    };
+    stream.read_exact(&mut frame.header).await?;
+    let size = frame.get(common::SIZE) as usize;
+    frame.body = vec![0; size.saturating_sub(HEADER_BYTES)];
+    stream.read_exact(&mut frame.body).await?;
+    Ok(frame)
 }
 
 fn expect(response: &Frame, name: &str, field: Field, expected: u128) -> Checked {

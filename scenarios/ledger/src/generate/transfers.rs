@@ -66,6 +66,15 @@ impl Generator {
         } else {
             draws.magnitude(100, 3_000)
         };
+        self.bulk_of(draws, model, count)
+    }
+
+    pub(crate) fn bulk_of(
+        &mut self,
+        draws: &mut Draws,
+        model: &Model,
+        count: u64,
+    ) -> Vec<Transfer> {
         let expires = draws.chance(0.4);
         let transfer = |_| {
             let mut transfer = self.payment(draws, model);

@@ -7,7 +7,7 @@ use crate::{
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Call, Client, ClientConfig, ClientError, Effect},
-    http::ProblemKind,
+    http::{Problem, ProblemKind},
 };
 use holdfast_sim::{check::Violation, full::World};
 use http::Method;
@@ -45,6 +45,14 @@ impl Request {
             method,
             path: format!("/v1/ledger/{}", segments.join("/")),
             fields: without_nulls(fields),
+        }
+    }
+
+    /// Reads the newest entries of the audit table.
+    pub(super) fn audit() -> Request {
+        Request {
+            path: "/v1/audit".to_owned(),
+            ..Request::get(&[], Value::Null)
         }
     }
 
@@ -107,6 +115,11 @@ pub(super) struct Response {
 impl Response {
     pub(super) fn body(&self) -> &Value {
         self.outcome.as_ref().unwrap_or(&Value::Null)
+    }
+
+    pub(super) fn problem(&self) -> Option<Problem> {
+        let kind = self.outcome.as_ref().err()?;
+        Some(Problem::new(*kind, self.detail.clone()))
     }
 
     pub(super) fn expect(&self, expected: &Outcome) -> Checked {

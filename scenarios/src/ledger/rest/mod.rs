@@ -6,6 +6,7 @@
 
 mod accounts;
 mod books;
+mod cases;
 mod export;
 mod feed;
 mod http;
@@ -144,6 +145,7 @@ impl RestClient {
         }
         self.check_all().await?;
         self.check_rejections().await?;
+        self.check_cases(host).await?;
         Ok(requests + self.http.requests)
     }
 

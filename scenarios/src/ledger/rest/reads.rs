@@ -283,8 +283,11 @@ impl RestClient {
                 self.books.income_statement(CURRENCY, None, None),
             ),
         ];
+        let mut accounts = self.books.model.accounts().values();
+        let is_optional = self.is_alone && accounts.all(|account| account.ledger == CURRENCY);
         for (path, expected) in reports {
-            let request = Request::get(&[path], json!({"ledger": CURRENCY}));
+            let query = json!({"ledger": (!is_optional).then_some(CURRENCY)});
+            let request = Request::get(&[path], query);
             let response = self.http.send(&request).await?;
             response.expect(&Ok(with_currency(expected, CURRENCY)))?;
             text_output::check_report(path, &response)?;

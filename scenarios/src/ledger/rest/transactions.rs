@@ -11,6 +11,7 @@ use super::{
 use crate::ledger::full::Checked;
 use holdfast_ledger::{Account, Transfer};
 use holdfast_ledger_scenario::generate::pick_stable;
+use holdfast_ledger_service::api::is_of_closed_period;
 use holdfast_node::http::ProblemKind::{self, BadRequest, WrongStatus};
 use holdfast_sim::draw::Draws;
 use serde_json::{Value, json};
@@ -61,6 +62,12 @@ impl RestClient {
         let request = Request::put(&["transactions", &id], body);
         let response = self.http.send(&request).await?;
         response.expect_status(status)?;
+        let problem = response.problem();
+        if problem.as_ref().is_some_and(is_of_closed_period) != is_closed {
+            return response.violation(&format!(
+                "expected a closed period to be the reason: {is_closed}, got {problem:?}"
+            ));
+        }
         self.sent_bookings.push(Booking {
             step: self.step,
             id: id.clone(),
