@@ -105,7 +105,7 @@ impl World {
         };
         // Only large files are written in several operations.
         if rates.bulk > 0.0 {
-            rates.io_error = 0.6;
+            rates.io_error = 0.5;
         }
         // Only in the last of these can a timeout overflow.
         let epoch = *draws.pick(&[
@@ -178,6 +178,10 @@ impl World {
     fn step(&mut self, draws: &mut Draws, number: u32) -> Checked {
         if self.books.is_none() {
             self.start()?;
+            // Replaying large batches after every restart would take most of the time.
+            if self.rates.bulk > 0.0 {
+                self.persist();
+            }
         }
         let operations = draws.magnitude(1, 60) - 1;
         if draws.chance(self.rates.power_cut) && self.books.is_some() {

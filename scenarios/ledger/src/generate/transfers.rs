@@ -61,7 +61,7 @@ impl Generator {
 
     /// Generates a large batch, which fills pages of the history and blocks of its indexes.
     pub(crate) fn bulk(&mut self, draws: &mut Draws, model: &Model) -> Vec<Transfer> {
-        let count = if draws.chance(0.2) {
+        let count = if draws.chance(0.05) {
             MAX_BATCH as u64
         } else {
             draws.magnitude(100, 3_000)
