@@ -1,4 +1,5 @@
 //! Checks the on-disk ledger against an independent model, on a machine that can lose power at any disk operation.
+//! Shorter checks follow on ledgers of their own: of the state's encoding, of a large history, and of resource use.
 //!
 //! The full lane shares the [`model`], the [`request`]s and their [`generate`]or.
 

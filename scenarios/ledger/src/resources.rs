@@ -1,10 +1,13 @@
 //! The files, handles and disk operations that a growing ledger uses on a healthy disk.
 
 use crate::{
+    checks::execute,
     generate::{plain_account, plain_transfer},
+    request::Batch,
     world::{BOOKS, Checked, violation},
 };
 use holdfast_host::{Disk, UnixTime};
+use holdfast_ledger::{AccountFilter, QueryFilter};
 use holdfast_ledger_service::{Books, BooksOptions, Change};
 use holdfast_replica::{DiskCommand, DiskMachine, SegmentMachine};
 use holdfast_sim::{check::Violation, disk::SimDisk, draw::Draws, plan::DiskProfile};
@@ -28,7 +31,7 @@ pub(crate) fn check(options: &BooksOptions, draws: &mut Draws) -> Checked {
     apply(
         &mut books,
         disk,
-        Change::Accounts(&[1, 2].map(plain_account)),
+        Change::Accounts(&[1, 2, 3].map(plain_account)),
     )?;
 
     let transfers = draws.range(FAN_IN, 80) * part + draws.range(0, part);
@@ -59,7 +62,7 @@ pub(crate) fn check(options: &BooksOptions, draws: &mut Draws) -> Checked {
 
     let mut books = Books::open(disk, options).map_err(failed)?;
     check_files(&mut books, disk)?;
-    check_filters(&mut books, disk)
+    check_searches(&mut books, disk, transfers / part)
 }
 
 fn failed(error: impl Display) -> Violation {
@@ -108,15 +111,31 @@ fn check_files(books: &mut Books, disk: &mut SimDisk) -> Checked {
     violation("storage", message)
 }
 
-/// The filters answer a lookup of a new id, apart from rare false positives.
-fn check_filters(books: &mut Books, disk: &mut SimDisk) -> Checked {
-    let reads = disk.counts().reads;
-    let found = books.read(disk, |ledger| ledger.lookup_transfers(&[UNUSED_ID]));
-    found.map_err(failed)?;
-    let reads = disk.counts().reads - reads;
-    if reads < FAN_IN / 2 {
-        return Ok(());
+/// A search for records that do not exist reads no part of the history. A lookup by id also skips the indexes, apart from
+/// the rare false positives of their filters.
+fn check_searches(books: &mut Books, disk: &mut SimDisk, parts: u64) -> Checked {
+    let indexes = books.segments().0.current().segments.len() as u64 - 1 - parts;
+    let by_account = Batch::GetAccountTransfers(AccountFilter {
+        account_id: 3,
+        limit: 1,
+        flags: AccountFilter::DEBITS | AccountFilter::CREDITS,
+        ..AccountFilter::default()
+    });
+    let by_code = Batch::QueryTransfers(QueryFilter {
+        code: 2,
+        limit: 1,
+        ..QueryFilter::default()
+    });
+    let by_id = Batch::LookupTransfers(vec![UNUSED_ID]);
+    for (search, max_reads) in [(by_id, 3), (by_account, indexes), (by_code, indexes)] {
+        let before = disk.counts().reads;
+        let found = books.read(disk, |ledger| execute(ledger, &search));
+        found.map_err(failed)?;
+        let reads = disk.counts().reads - before;
+        if reads > max_reads {
+            let message = format!("expected at most {max_reads} reads, got {reads} for {search}");
+            return violation("storage", message);
+        }
     }
-    let message = format!("expected the lookup of a new id to skip the indexes, got {reads} reads");
-    violation("storage", message)
+    Ok(())
 }

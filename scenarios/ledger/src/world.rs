@@ -98,7 +98,7 @@ impl World {
             power_cut: *draws.pick(&[0.0, 0.05, 0.05, 0.1]),
             sessions: *draws.pick(&[0.0, 0.3, 0.9]),
             limits: *draws.pick(&[0.0, 0.03, 0.1]),
-            bulk: if draws.chance(0.06) { 0.15 } else { 0.0 },
+            bulk: if draws.chance(0.06) { 0.12 } else { 0.0 },
             crowd: if draws.chance(0.1) { 0.03 } else { 0.0 },
             expiry: *draws.pick(&[0.05, 0.3, 0.8]),
             io_error: *draws.pick(&[0.0, 0.0, 0.2]),
@@ -137,7 +137,7 @@ impl World {
 
         let draws = &mut Draws::new(plan.seed, Domain::Workload, SEPARATE_CHECKS);
         encoding::check(&self.log, draws)?;
-        match draws.range(0, 20) {
+        match draws.range(0, 30) {
             0 => scale::check(draws),
             1..4 => resources::check(&self.options, draws),
             _ => Ok(()),

@@ -335,6 +335,10 @@ impl RestClient {
     pub(super) async fn check_all(&mut self) -> Checked {
         self.catch_up().await?;
         self.check_journal(None, None, 0, ALL_PAGES).await?;
+        if let Some(time) = self.books.transactions.last().map(|last| last.booked_at()) {
+            self.check_journal(Some(time), Some(time + 1), 0, ALL_PAGES)
+                .await?;
+        }
         self.check_reservations(0, ALL_PAGES).await?;
         self.check_final_reports().await?;
         let formats = [Format::Hledger, Format::Beancount];
