@@ -315,7 +315,7 @@ fn repetitions() -> Vec<Case> {
         (Request::get(&["transactions", "deposit"], json!({})), Shows(print::<GetTransaction>, "reversed by deposit/reversal/2")),
         (atomic(2), ok()),
         (atomic(3), Fails(WrongStatus, "none of the 2")),
-        (batch(json!([transfer(2, 900_002, 2), transfer(3, 900_002, 4), transfer(4, 900_003, 1)])), Shows(print::<Transfers>, "1 of 3")),
+        (batch(json!([transfer(2, 900_002, 2), transfer(3, 900_002, 4), transfer(4, 900_003, 1), transfer(2, 900_002, 3)])), Shows(print::<Transfers>, "2 of 4")),
         (batch(json!([transfer(5, 900_002, 8)])), Shows(|body| format!("{:?}", print::<Transfers>(body).find("rejected")), "None")),
         (batch(json!([transfer(6, 0, 1)])), Fails(BadRequest, "credit_account_id")),
         balance("wallet", "15"),
