@@ -2,7 +2,7 @@
 //! a full buffer of pending updates.
 
 use crate::{
-    editor::{Checked, expect, expect_json},
+    editor::{Checked, expect, expect_json, to_json},
     foreign::{string, varint},
     views,
 };
@@ -245,9 +245,23 @@ fn check_pending(draws: &mut Draws) -> Checked {
     )
 }
 
+/// Checks that an embedded string is not merged with the text around it.
+fn check_embedded_string() -> Checked {
+    let (mut document, place) = (Document::default(), Place::from(ROOT));
+    let mut edit = document.edit(1);
+    let result = edit.write(&place, 0, "ac");
+    let result = result.and_then(|()| edit.embed(&place, 1, &json!("b")));
+    drop(edit.finish());
+    expect("refusal", "the result of embedding", &Ok(()), &result)?;
+    let got = document.read(&place, None).map(|held| to_json(&held));
+    let expected = json!({"$text": [["a", {}], ["b", {}], ["c", {}]]});
+    expect_json(PROPERTY, "an embedded string", &expected, &json!(got))
+}
+
 pub(crate) fn check(draws: &mut Draws) -> Checked {
     check_xml(draws)?;
     check_embed(draws)?;
+    check_embedded_string()?;
     check_surrogates(draws)?;
     check_number(draws)?;
     match draws.range(0, 24) {

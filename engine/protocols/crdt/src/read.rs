@@ -346,7 +346,7 @@ impl Document {
             }
             let is_text = item.kind == Kind::Text;
             self.read_item(item, how, &mut |held| {
-                let joins = is_text && std::mem::replace(&mut ends_in_text, is_text);
+                let joins = std::mem::replace(&mut ends_in_text, is_text) && is_text;
                 if let Some(last) = pieces
                     .last_mut()
                     .filter(|last| joins && last.marks == marks)
