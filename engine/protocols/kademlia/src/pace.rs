@@ -45,6 +45,8 @@ pub(crate) struct Pacer<A> {
     /// The delayed queries, ordered by send time.
     waiting: BTreeMap<(Nanos, u64), Waiting<A>>,
     next: u64,
+    /// The time at which a query was last counted or released.
+    last_used: Nanos,
 }
 
 /// A delayed query.
@@ -65,6 +67,7 @@ impl<A> Default for Pacer<A> {
             same_client: BTreeSet::new(),
             waiting: BTreeMap::new(),
             next: 0,
+            last_used: 0,
         }
     }
 }
@@ -76,12 +79,16 @@ impl<A: Endpoint> Pacer<A> {
             self.buckets.retain(|_, full_at| *full_at > now);
             self.sweep_above = SWEEP_ABOVE.max(2 * self.buckets.len());
         }
+        self.last_used = now;
         let span = self.span(to, pace);
         let full_at = self.buckets.entry(to).or_default();
         *full_at = now.max(*full_at) + span;
-        // The burst window has the same duration at both rates.
-        let burst = SECOND / u64::from(pace.per_second.max(1)) * u64::from(pace.burst.max(1));
-        full_at.saturating_sub(now + burst)
+        full_at.saturating_sub(now + Self::burst_window(pace))
+    }
+
+    /// Returns the time that an empty bucket needs to fill, which is the same at both rates.
+    fn burst_window(pace: Pace) -> Nanos {
+        SECOND / u64::from(pace.per_second.max(1)) * u64::from(pace.burst.max(1))
     }
 
     /// Returns the time that the bucket of `to` needs to refill one token.
@@ -118,9 +125,11 @@ impl<A: Endpoint> Pacer<A> {
             .map(|(_, query)| (query.to, query.transaction))
             .collect();
         for (to, _) in &cancelled {
-            let span = self.span(*to, pace);
+            // The other delayed queries keep their send times, so only the tokens after the last of them are free.
+            let last = self.waiting.iter().rfind(|(_, query)| query.to == *to);
+            let empty_at = last.map_or(0, |((at, _), _)| *at).max(self.last_used);
             if let Some(full_at) = self.buckets.get_mut(to) {
-                *full_at = full_at.saturating_sub(span);
+                *full_at = (*full_at).min(empty_at + Self::burst_window(pace));
             }
         }
         cancelled
@@ -136,6 +145,7 @@ impl<A: Endpoint> Pacer<A> {
 
     /// Takes the next delayed query that is due.
     pub fn take_due(&mut self, now: Nanos) -> Option<Waiting<A>> {
+        self.last_used = now;
         let first = self.waiting.first_entry()?;
         (first.key().0 <= now).then(|| first.remove())
     }
@@ -200,6 +210,25 @@ mod tests {
         let cancelled = (0..100).map(|n| pacer.forget(LookupId(n), pace).len());
         assert_eq!((cancelled.sum::<usize>(), pacer.due()), (97, None));
         assert_eq!(pacer.delay(SECOND, address(1), pace), SECOND / 5);
+    }
+
+    #[test]
+    fn a_cancellation_does_not_free_the_send_time_of_a_later_query() {
+        let mut pacer = Pacer::default();
+        let pace = Pace {
+            per_second: 1,
+            burst: 1,
+        };
+        for n in 0..3 {
+            let delay = pacer.delay(SECOND, address(1), pace);
+            if delay > 0 {
+                pacer.hold(SECOND + delay, query(1, n, Some(LookupId(n.into()))));
+            }
+        }
+
+        assert_eq!(pacer.forget(LookupId(1), pace), [1]);
+        assert_eq!(pacer.due(), Some(3 * SECOND));
+        assert_eq!(pacer.delay(SECOND, address(1), pace), 3 * SECOND);
     }
 
     fn query(port: u16, transaction: u32, lookup: Option<LookupId>) -> Waiting<SocketAddrV4> {

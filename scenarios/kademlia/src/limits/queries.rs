@@ -113,7 +113,7 @@ impl Network {
         Ok((lookup, target))
     }
 
-    /// Starts as many lookups as are allowed, and may cancel them. The others must finish as early as the pace allows.
+    /// Starts as many lookups as are allowed, and cancels some. The others must finish as early as the pace allows.
     fn look_up(&mut self, factor: u64, draws: &mut Draws) -> Checked {
         let mut lookups = BTreeMap::from_iter((0..LOOKUPS).flat_map(|_| self.start()));
         expect(
@@ -131,10 +131,8 @@ impl Network {
         };
 
         let early = finished(&self.events);
-        // Cancelling only some lookups refunds tokens that the delayed queries of the others still use.
-        let cancels = draws.chance(0.3);
         let cancelled = BTreeMap::from_iter(
-            lookups.extract_if(.., |lookup, _| !early.contains(lookup) && cancels),
+            lookups.extract_if(.., |lookup, _| !early.contains(lookup) && draws.chance(0.3)),
         );
         for lookup in cancelled.keys() {
             let results = [(); 2].map(|()| self.subject.node.cancel(*lookup));
