@@ -128,7 +128,7 @@ pub(crate) fn describe_hold(tables: Reader<'_>, attempt: &Attempt) -> Result<Str
     let approve = format!("`engine payouts approve {name}` releases it unchanged");
 
     Ok(match attempt.file {
-        None => format!(
+        None if attempt.status != Status::Settled => format!(
             "{name} is held and awaits an approval: {reason}. {approve}, and `engine payouts cancel {name}` cancels it"
         ),
         Some(place) if attempt.status == Status::Batched => format!(
@@ -136,7 +136,8 @@ pub(crate) fn describe_hold(tables: Reader<'_>, attempt: &Attempt) -> Result<Str
              withdrawn` fails all payouts in the file",
             store::file(tables, place)?.id
         ),
-        Some(_) => format!(
+        // After a restore, the bank may have paid an attempt that is in no file.
+        _ => format!(
             "{name} remains settled: {reason}. Unless the funds are returned, ask the bank and run `engine payouts \
              resolve {name} settled` or `failed`"
         ),

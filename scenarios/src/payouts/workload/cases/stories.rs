@@ -115,6 +115,7 @@ order fee -> approved
 status 1 ACCP -> accepted
 status 1 ACSC -> settled
 status 1 RJCT AM04 -> settled
+alarm $-A1 remains settled
 return 1 MS03 -> returned
 charged 10
 
