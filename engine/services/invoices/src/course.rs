@@ -68,7 +68,7 @@ impl Bearing {
                 "a backup was restored, or a node recovered. Look at what was issued and charged after its data end".to_owned(),
             ),
             (_, Some(last)) => Some(format!(
-                "this node's clock says {today}, and invoices were last worked on {last}. Mend the clock, unless it is right"
+                "this node's clock says {today}, and invoices were last worked on {last}. Correct the clock, unless it is right"
             )),
             (Some(Pause::Operator), None) => Some("an operator has said so".to_owned()),
             (None, None) => None,

@@ -4,14 +4,13 @@ use super::ApplyContext;
 use crate::{
     command::{Applied, conflict, not_found},
     store::{self, Placed, json},
-    stripe::{self, Lookup, Notice, Tracked, Transaction},
+    stripe::{self, Lookup, Notice, SECOND, Tracked, Transaction},
     types::{Entry, Method, Payment, Work},
 };
 use holdfast_invoice::{Currency, Date};
 use holdfast_tables::{SqlError, params};
 use std::collections::BTreeMap;
 
-const SECOND: u64 = 1_000_000_000;
 /// The time for which a charge may wait for the event of its payment intent without an alarm.
 const GRACE_PERIOD: u64 = 600 * SECOND;
 /// The maximum number of payments that one command dismisses.

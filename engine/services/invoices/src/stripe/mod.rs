@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of consecutive failed lookups that raises the alarm. They take more than two hours.
 const MAX_FAILED_LOOKUPS: u32 = 13;
-const SECOND: u64 = 1_000_000_000;
+pub(crate) const SECOND: u64 = 1_000_000_000;
 const MAX_LOOKUP_BACKOFF: u64 = 3_600 * SECOND;
 
 /// What is known about one payment. Amounts are in minor units of `currency`, and times in seconds.
