@@ -355,7 +355,7 @@ pub(super) async fn dial_peer(drills: &Drills<'_>, draws: &mut Draws) -> Checked
         shown().await,
     )?;
 
-    for (byte, is_stranger) in [(NO_MEMBER, true), (ACKNOWLEDGED, false)] {
+    for (byte, is_rejected) in [(NO_MEMBER, true), (ACKNOWLEDGED, false)] {
         drop(stream);
         stream = accept_raft(host, &mut listeners[0], soon).await?;
         stream.write_all(&[byte]).await.map_err(broken)?;
@@ -367,7 +367,7 @@ pub(super) async fn dial_peer(drills: &Drills<'_>, draws: &mut Draws) -> Checked
             .and_then(|status| status.waiting);
         expect(
             "whether a replica knows of its rejection",
-            Some(is_stranger),
+            Some(is_rejected),
             waiting.map(|it| it.is_stranger),
         )?;
     }
