@@ -143,7 +143,7 @@ impl Server<'_> {
         let calls = calls
             .iter()
             .map(|(request, reply)| (request.operation(), request.body(), reply.clone()));
-        let faulty = draws.range(0, calls.len() as u64 + 1).into();
+        let faulty = u128::from(draws.range(0, calls.len() as u64 + 1));
         for (number, (operation, body, reply)) in (0..).zip([registration].into_iter().chain(calls))
         {
             let fields = [
