@@ -17,7 +17,7 @@ const MIN_WINDOW: usize = 8;
 /// The number of probes that a follower must reject before the leader believes that it has lost entries.
 const REJECTED_PROBES: u32 = 3;
 
-/// What a follower is owed in the current step, unless it is paused.
+/// The messages that the leader must send to a follower in this step, unless replication to it is paused.
 #[derive(Debug, Default)]
 struct Due {
     /// The leader's last index at each occasion to send entries.
@@ -337,7 +337,7 @@ impl Model {
         }
     }
 
-    /// Checks that no follower is still owed a message, and that the leader reports their progress.
+    /// Checks that the leader has sent every required message, and reports its followers' progress.
     pub fn check_followers(&mut self, raft: &Raft, wants_snapshot: bool) -> Checked {
         let (log, mut lacks_snapshot) = (&self.log, false);
         for (id, follower) in &mut self.followers {

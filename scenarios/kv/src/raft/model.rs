@@ -258,7 +258,7 @@ impl Model {
     }
 
     fn receive_current(&mut self, message: &Message) {
-        // A granted pre-vote carries a term that nobody has entered.
+        // A granted pre-vote carries a term that no node has entered.
         let is_pre_vote =
             matches!(message.body, Body::VoteReply { pre, granted } if pre && granted);
         if message.term > self.term && !is_pre_vote {

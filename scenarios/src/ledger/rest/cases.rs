@@ -263,7 +263,7 @@ fn decimals() -> Vec<Case> {
         (euros("bad", "6", "5"), Fails(BadRequest, "(6)")),
         (book("bad", json!({"assets:eur": 5}), json!({"income:jpy": 5})), Fails(BadRequest, "ledger 392")),
         (book("bad", json!({"stamps": "1.0"}), json!({"income:eur": "1.0"})), Fails(BadRequest, "not a currency")),
-        (book("bad", json!({"nobody": "1.0"}), json!({"income:eur": "1.0"})), Fails(NotFound, "nobody")),
+        (book("bad", json!({"absent": "1.0"}), json!({"income:eur": "1.0"})), Fails(NotFound, "absent")),
         (euros("one", "1.5", "1.50 EUR"), ok()),
         (Request::audit(), Shows(Value::to_string, "transaction one")),
         (book("two", json!({"assets:eur": "2 EUR", "assets:jpy": "300 JPY"}), json!({"income:eur": "2.00", "income:jpy": "300JPY"})), ok()),
