@@ -10,7 +10,7 @@ use holdfast_kv::{EtcdMutant as E, Kv};
 use holdfast_node::{TestHooks, config::EngineConfig};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::{Event, Observer, Output, Replica, StateFiles};
-use holdfast_sim::{draw::Draws, full::World};
+use holdfast_sim::{draw::Draws, full::World, plan::FaultPlan};
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
@@ -111,11 +111,15 @@ impl Scenario for EtcdFiles {
     }
 }
 
-fn configure(config: &mut EngineConfig, draws: &mut Draws) {
+fn configure(plan: &FaultPlan, config: &mut EngineConfig, draws: &mut Draws) {
     config.kv.memory_bytes = match draws.chance(0.1) {
         true => 0,
         false => draws.magnitude(4 << 10, 64 << 10),
     };
+    // With the lowest limits, a few calls suffice to write and merge several files.
+    if plan.tight {
+        config.kv.memory_bytes /= 8;
+    }
 }
 
 fn equip(world: &World, hooks: &mut TestHooks) {

@@ -150,7 +150,7 @@ static FULL: FullLane = FullLane {
     simulate: |world, run| {
         let setup = Setup {
             mutant: own_bug(&run, &MUTANTS, |bug| bug as u8),
-            configure: |_, _| {},
+            configure: |_, _, _| {},
             equip: |_, _| {},
         };
         Box::pin(simulate(world, setup))
@@ -192,7 +192,7 @@ const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
 #[derive(Clone, Copy)]
 struct Setup {
     mutant: Option<E>,
-    configure: fn(&mut EngineConfig, &mut Draws),
+    configure: fn(&FaultPlan, &mut EngineConfig, &mut Draws),
     equip: fn(&World, &mut TestHooks),
 }
 
@@ -251,7 +251,7 @@ fn start_nodes(world: &World, setup: Setup) {
             config.raft.keep_entries = 1;
             config.etcd.stream_bytes = 64;
         }
-        (setup.configure)(config, &mut draws);
+        (setup.configure)(&outside.plan(), config, &mut draws);
 
         hooks.planted = cluster::plant(setup.mutant);
         hooks.observer = Some(observer(&outside, node, Snapshots(outside.clone())));

@@ -120,9 +120,10 @@ pub trait Runner: Sync {
         let failure = run.record.failure.ok_or_else(not_reproduced)?;
 
         let deadline = now() + timeout;
-        let small = shrink_plan(plan, &run.timeline.calls, failure.at_ns, &mut |plans| {
+        let (calls, has_time) = (&run.timeline.calls, || now() < deadline);
+        let small = shrink_plan(plan, calls, failure.at_ns, &has_time, &mut |plans| {
             first(plans.len(), |index| {
-                let is_due = now() < deadline && self.accepts(&plans[index], &failure);
+                let is_due = has_time() && self.accepts(&plans[index], &failure);
                 is_due.then(|| failure_time(self, &plans[index], &failure))?
             })
         });

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 ///
 /// let mut plan = FaultPlan::quiet("ping", 7, 1, 1);
 /// let mut script = Script::new(&plan);
-/// assert!(script.includes(0) && script.includes(1));
+/// assert!(script.includes(1) && script.includes(0));
 ///
 /// plan.calls = Some(script.finish(&plan, None).calls[1..].to_vec());
 /// let mut script = Script::new(&plan);
@@ -85,6 +85,8 @@ impl Script {
             });
         }
         self.timeline.events.sort_by_key(TimelineEvent::at);
+        // A plan lists a client's calls by number, whatever the order in which the steps ran.
+        self.timeline.calls.sort_by_key(|call| call.number);
         Timeline {
             lanes: (1..=self.nodes)
                 .map(|node| format!("node {node}"))

@@ -20,8 +20,6 @@ pub struct Runner {
 pub enum Source<'a> {
     /// A seed.
     Seed(u64),
-    /// A plan file.
-    File(&'a Path),
     /// A plan.
     Plan(&'a Plan),
 }
@@ -76,7 +74,6 @@ impl Runner {
         command.args(["--cpu-seconds", &seconds.max(1).to_string()]);
         match source {
             Source::Seed(seed) => command.args(["--seed", &seed.to_string()]),
-            Source::File(file) => command.arg("--replay").arg(file),
             Source::Plan(_) => command.args(["--replay", "-"]),
         };
         let wrong = |error: std::io::Error| error.to_string();

@@ -2,7 +2,7 @@
 
 use super::{
     RunArgs,
-    runner::{Runner, Source, plan_of},
+    runner::{Runner, Source, load, plan_of},
 };
 use holdfast_record::{
     Failure, SeedRecord, TimelineEvent,
@@ -33,8 +33,9 @@ fn trial_seconds(failing: &SeedRecord) -> u64 {
 pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
     let until = Instant::now() + timeout;
     let runner = Runner::new(args)?;
-    let source = match (&args.replay, args.seed) {
-        (Some(plan), _) => Source::File(plan),
+    let given = args.replay.as_deref().map(load).transpose()?;
+    let source = match (&given, args.seed) {
+        (Some(plan), _) => Source::Plan(plan),
         (None, Some(seed)) => Source::Seed(seed),
         (None, None) => return Err("specify a seed with --seed, or a plan with --replay".into()),
     };
@@ -43,7 +44,8 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
     let failure = record.failure.ok_or("this run does not fail")?;
     let (plan, calls) = (plan_of(&timeline)?, timeline.calls);
     let runs = AtomicUsize::new(0);
-    let small = shrink_plan(&plan, &calls, failure.at_ns, &mut |plans| {
+    let has_time = || Instant::now() < until;
+    let small = shrink_plan(&plan, &calls, failure.at_ns, &has_time, &mut |plans| {
         let (place, (failed_at, seconds)) = first(plans.len(), |place| {
             let left = until.checked_duration_since(Instant::now())?;
             runs.fetch_add(1, Ordering::Relaxed);

@@ -1,9 +1,11 @@
 //! Shrinks a fault plan that violates a property.
 
-use super::{
-    Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, Plan, SwarmOption, Target,
-    usual_drift_bound,
-};
+mod edits;
+#[cfg(test)]
+mod tests;
+
+use super::{FaultPlan, Plan, SwarmOption};
+use edits::{SIMPLIFICATIONS, among, calm, fewer_targets, merged};
 use holdfast_record::{Lane, PlannedCall};
 use std::collections::BTreeSet;
 
@@ -37,6 +39,15 @@ const EFFORTS: [Effort; 5] = [
         parts: usize::MAX,
     },
 ];
+/// The number of restarts after each effort level that leaves a plan long.
+const RESTARTS: usize = 4;
+/// The effort of one restart.
+const RESTART_EFFORT: Effort = Effort {
+    courses: 1,
+    parts: 32,
+};
+/// Restarts begin with the last plan that had more calls than this: it runs quickly, but still leaves many choices.
+const CHECKPOINT_CALLS: usize = 100;
 /// The time in nanoseconds that a run continues past its failure during shrinking, since a smaller plan may fail
 /// slightly later.
 const SLACK_NS: u64 = 2_000_000_000;
@@ -65,25 +76,33 @@ pub fn shrink(
         let bases: Vec<FaultPlan> = plans.iter().map(|plan| plan.base.clone()).collect();
         trial(&bases)
     };
-    shrink_plan(&plan.clone().into(), calls, failed_at, &mut trial).base
+    shrink_plan(&plan.clone().into(), calls, failed_at, &|| true, &mut trial).base
 }
 
 /// Shrinks a plan that violates a property after `failed_at` nanoseconds: fewer faults, nodes and calls, a more
 /// reliable network and disks, and less time. `calls` lists the client calls of its run, and is empty if plans cannot
-/// specify calls.
+/// specify calls. Shrinking stops once `has_time` returns false.
 ///
 /// The result is deterministic for the same trial results.
 pub fn shrink_plan(
     plan: &Plan,
     calls: &[PlannedCall],
     failed_at: u64,
+    has_time: &dyn Fn() -> bool,
     trial: &mut PlanTrial,
 ) -> Plan {
     let mut shrinker = Shrinker {
         plan: plan.clone(),
         failed_at,
+        checkpoint: None,
+        restarts: 0,
+        has_time,
         trial,
     };
+    // The set-up or the final checks may fail by themselves, and a run without load is the cheapest.
+    if !calls.is_empty() {
+        shrinker.attempt(vec![calm(plan).with(|plan| plan.calls = Some(Vec::new()))]);
+    }
     // Pin the calls first, while the run is still exactly the one that made them.
     if shrinker.plan.calls.is_none() && !calls.is_empty() {
         let mut calls = calls.to_vec();
@@ -102,7 +121,11 @@ pub fn shrink_plan(
         // Try the lowest limits, so that few calls are needed if the failure depends on a limit.
         let tight = shrinker.plan.with(|plan| plan.tight = true);
         shrinker.attempt_with(effort.courses, vec![tight]);
+        if shrinker.checkpoint.is_none() {
+            shrinker.checkpoint = Some((shrinker.plan.clone(), shrinker.failed_at));
+        }
         shrinker.settle(effort);
+        (0..RESTARTS).for_each(|_| shrinker.restart());
         if !shrinker.is_long() {
             break;
         }
@@ -126,6 +149,11 @@ struct Effort {
 struct Shrinker<'a, 'b> {
     plan: Plan,
     failed_at: u64,
+    /// The plan that a restart begins with, and its failure time.
+    checkpoint: Option<(Plan, u64)>,
+    /// The number of restarts so far, which selects the order of removal.
+    restarts: usize,
+    has_time: &'a dyn Fn() -> bool,
     trial: &'a mut PlanTrial<'b>,
 }
 
@@ -152,14 +180,40 @@ impl Shrinker<'_, '_> {
         }
     }
 
+    /// Shrinks the checkpoint in another order if the plan is still long, and keeps the better result. Early removals
+    /// decide which of several ways to fail remains, and some ways need more calls than others.
+    fn restart(&mut self) {
+        let Some((plan, failed_at)) = self.checkpoint.clone().filter(|_| self.is_long()) else {
+            return;
+        };
+        let mut other = Shrinker {
+            plan,
+            failed_at,
+            checkpoint: None,
+            restarts: self.restarts + 1,
+            has_time: self.has_time,
+            trial: &mut *self.trial,
+        };
+        other.leave_out_calls(RESTART_EFFORT);
+        other.leave_out_faults(RESTART_EFFORT);
+        other.leave_out_calls(RESTART_EFFORT);
+
+        self.restarts = other.restarts;
+        if excess(&other.plan) < excess(&self.plan) {
+            (self.plan, self.failed_at) = (other.plan, other.failed_at);
+        }
+    }
+
     /// Returns whether the plan is too long to read comfortably.
     fn is_long(&self) -> bool {
-        let calls = self.plan.calls.as_ref().map_or(0, Vec::len);
-        self.plan.fault_count() > SHORT.0 || calls > SHORT.1
+        excess(&self.plan) > 0
     }
 
     /// Adopts the first of these plans that fails in the same way. Returns its index.
     fn attempt(&mut self, plans: Vec<Plan>) -> Option<usize> {
+        if !(self.has_time)() {
+            return None;
+        }
         let is_new = |plan: &Plan| *plan != self.plan && plan.check().is_ok();
         let (indexes, mut plans): (Vec<usize>, Vec<Plan>) = plans
             .into_iter()
@@ -172,6 +226,9 @@ impl Shrinker<'_, '_> {
         let (first, failed_at) = (self.trial)(&plans)?;
         self.plan = plans.swap_remove(first);
         self.failed_at = failed_at;
+        if call_count(&self.plan) > CHECKPOINT_CALLS {
+            self.checkpoint = Some((self.plan.clone(), failed_at));
+        }
         Some(indexes[first])
     }
 
@@ -233,11 +290,7 @@ impl Shrinker<'_, '_> {
     /// Tries the run without any fault, on one node and on all. A logic bug needs no faults, and such runs are the
     /// fastest and the least sensitive to timing.
     fn remove_all_faults(&mut self) {
-        let calm = self.plan.with(|plan| {
-            plan.faults.clear();
-            plan.events.clear();
-            SIMPLIFICATIONS.iter().for_each(|simplify| simplify(plan));
-        });
+        let calm = calm(&self.plan);
         let alone = among(&calm, calm.spares + 1);
         let with_events = calm.with(|plan| plan.events.clone_from(&self.plan.events));
         self.attempt(vec![alone, calm, with_events]);
@@ -248,6 +301,15 @@ impl Shrinker<'_, '_> {
         self.leave_out(effort, |plan| plan.faults.clone(), with);
         let with = |plan: &Plan, events| plan.with(|plan| plan.events = events);
         self.leave_out(effort, |plan| plan.events.clone(), with);
+        self.merge_faults(effort.courses);
+    }
+
+    /// Replaces simultaneous faults of one kind with one fault that has all their targets.
+    fn merge_faults(&mut self, courses: u32) {
+        for second in (1..self.plan.faults.len()).rev() {
+            let plans = (0..second).flat_map(|first| merged(&self.plan, first, second));
+            self.attempt_with(courses, plans.take(WIDTH).collect());
+        }
     }
 
     /// Removes all calls of as many clients as possible.
@@ -285,11 +347,15 @@ impl Shrinker<'_, '_> {
         let mut length = list(&self.plan).len();
         while length > 0 && list(&self.plan).len() / length <= effort.parts {
             let mut at = 0;
-            loop {
+            while (self.has_time)() {
                 let all = list(&self.plan);
+                // Multiples of the golden ratio spread the first part of each restart evenly over the list.
+                let shift = all.len() * (self.restarts * 618 % 1_000) / 1_000;
                 let without = |from: usize| {
-                    let rest = all[..from].iter().chain(all.iter().skip(from + length));
-                    with(&self.plan, rest.cloned().collect())
+                    let is_kept =
+                        |index| !(from..from + length).contains(&((index + shift) % all.len()));
+                    let rest = (0..all.len()).filter(|index| is_kept(*index));
+                    with(&self.plan, rest.map(|index| all[index].clone()).collect())
                 };
                 let plans: Vec<_> = (at..all.len())
                     .step_by(length)
@@ -327,9 +393,10 @@ impl Shrinker<'_, '_> {
 
     fn leave_out_nodes(&mut self, courses: u32) {
         let least = self.plan.spares + 1;
-        let plans: Vec<_> = (least..self.plan.nodes)
-            .map(|nodes| among(&self.plan, nodes))
-            .collect();
+        let sizes = least..self.plan.nodes;
+        let step = sizes.len().div_ceil(WIDTH).max(1);
+        let plans = sizes.step_by(step);
+        let plans = plans.map(|nodes| among(&self.plan, nodes)).collect();
         self.attempt_with(courses.max(EFFORTS[1].courses), plans);
         if self.plan.spares > 0 {
             let members = self.plan.nodes - self.plan.spares;
@@ -440,92 +507,13 @@ impl Shrinker<'_, '_> {
     }
 }
 
-/// The changes that make the network, disks and clocks more reliable.
-const SIMPLIFICATIONS: [fn(&mut FaultPlan); 11] = [
-    |plan| plan.network = NetworkProfile::default(),
-    |plan| plan.disk = Default::default(),
-    |plan| plan.clocks.fill(Default::default()),
-    |plan| plan.outcasts.clear(),
-    |plan| plan.upgrade = false,
-    |plan| {
-        plan.drift_bound_ppm = plan
-            .drift_bound_ppm
-            .min(max_drift(plan).max(usual_drift_bound()))
-    },
-    |plan| plan.network.loss = 0.0,
-    |plan| plan.network.duplication = 0.0,
-    |plan| plan.network.order = PacketOrder::Sent,
-    |plan| plan.network.variation = 1.0,
-    |plan| plan.network.bytes_per_second = None,
-];
-
-/// Returns the largest drift of any clock. Nodes configured with a lower bound would fail without a bug.
-fn max_drift(plan: &FaultPlan) -> u32 {
-    let of_faults = plan.faults.iter().filter_map(|fault| match fault.kind {
-        FaultKind::ClockDrift { drift_ppm, .. } => Some(drift_ppm),
-        _ => None,
-    });
-    let all = of_faults.chain(plan.clocks.iter().map(|clock| clock.drift_ppm));
-    all.map(i32::unsigned_abs).max().unwrap_or(0)
+fn call_count(plan: &Plan) -> usize {
+    plan.calls.as_ref().map_or(0, Vec::len)
 }
 
-/// Returns the plan restricted to its first `nodes` nodes.
-fn among(plan: &Plan, nodes: u32) -> Plan {
-    let mut plan = plan.clone();
-    plan.nodes = nodes;
-    plan.clocks.truncate(nodes as usize);
-    plan.outcasts.retain(|outcast| outcast.node < nodes);
-    plan.events
-        .retain(|event| event.action.node().is_none_or(|node| node < nodes));
-    let is_there = |target: &Target| !matches!(target, Target::Node(node) if *node >= nodes);
-    for fault in &mut plan.faults {
-        for targets in targets_mut(&mut fault.kind) {
-            targets.retain(is_there);
-        }
-    }
-    plan.faults.retain(|fault| {
-        fault
-            .kind
-            .targets()
-            .iter()
-            .all(|(_, targets)| !targets.is_empty())
-    });
-    plan
-}
-
-/// Returns every variant of the fault with one target removed, or `None` if no target can be removed.
-fn fewer_targets(fault: &Fault) -> Option<Vec<Fault>> {
-    let mut fewer = Vec::new();
-    for list in 0..targets_mut(&mut fault.kind.clone()).len() {
-        let count = targets_mut(&mut fault.kind.clone())[list].len();
-        for index in (0..count).filter(|_| count > 1) {
-            let mut other = fault.clone();
-            targets_mut(&mut other.kind)[list].remove(index);
-            fewer.push(other);
-        }
-    }
-    (!fewer.is_empty()).then_some(fewer)
-}
-
-fn targets_mut(kind: &mut FaultKind) -> Vec<&mut Vec<Target>> {
-    match kind {
-        FaultKind::OneWay { from, to }
-        | FaultKind::Hold { from, to }
-        | FaultKind::Loss { from, to, .. } => vec![from, to],
-        FaultKind::Partition { side } | FaultKind::Bridge { side, .. } => vec![side],
-        FaultKind::Isolate { targets }
-        | FaultKind::Kill { targets }
-        | FaultKind::PowerCut { targets }
-        | FaultKind::Pause { targets }
-        | FaultKind::SlowDisk { targets, .. }
-        | FaultKind::SyncError { targets }
-        | FaultKind::LoseDisk { targets, .. }
-        | FaultKind::ClockStep { targets, .. }
-        | FaultKind::ClockDrift { targets, .. } => vec![targets],
-        FaultKind::Ambush { .. } | FaultKind::LateNews | FaultKind::CutCandidates { .. } => {
-            Vec::new()
-        }
-    }
+/// Returns the number of faults and calls beyond those of a short plan.
+fn excess(plan: &Plan) -> usize {
+    plan.fault_count().saturating_sub(SHORT.0) + call_count(plan).saturating_sub(SHORT.1)
 }
 
 /// Returns the times of all events, in order.
@@ -544,82 +532,4 @@ fn times(plan: &Plan) -> Vec<u64> {
     times.sort_unstable();
     times.dedup();
     times
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::plan::{Menu, Recipe};
-
-    const SECOND: u64 = 1_000_000_000;
-
-    /// Fails if the leader is killed and another node loses power later, with two certain calls in between.
-    fn fails(plan: &FaultPlan) -> Option<u64> {
-        let killed = plan.faults.iter().find(|fault| {
-            matches!(&fault.kind, FaultKind::Kill { targets } if targets.contains(&Target::Leader))
-        })?;
-        let calls = plan.calls.as_deref().unwrap_or_default();
-        let made = |number: u32| {
-            calls
-                .iter()
-                .find(|call| call.client == 1 && call.number == number)
-        };
-        let (first, second) = (made(7)?, made(9)?);
-        let cut = plan.faults.iter().find(|fault| {
-            matches!(&fault.kind, FaultKind::PowerCut { .. }) && fault.at_ns > killed.at_ns
-        })?;
-        (first.at_ns < second.at_ns).then_some(cut.at_ns + 5)
-    }
-
-    #[test]
-    fn two_faults_and_two_calls_are_left_of_a_minute() {
-        let mut menu = Menu::new("story");
-        menu.recipes = vec![
-            Recipe::Partition,
-            Recipe::LeaderHunt,
-            Recipe::CrashLoop,
-            Recipe::SlowDisk,
-        ];
-        menu.node_counts = vec![5];
-        let calls: Vec<_> = (0..3_000)
-            .map(|n| PlannedCall {
-                at_ns: u64::from(n) * SECOND / 100,
-                client: n % 3,
-                number: n / 3,
-            })
-            .collect();
-        let full = |seed| FaultPlan {
-            calls: Some(calls.clone()),
-            ..FaultPlan::draw(seed, &menu)
-        };
-        let (plan, at) = (0..)
-            .map(full)
-            .find_map(|plan| fails(&plan).map(|at| (plan, at)))
-            .expect("some seed does");
-        let mut runs = 0;
-        let small = shrink(&plan, &[], at, &mut |plans| {
-            runs += plans.len();
-            let mut ends = plans.iter().map(fails).enumerate();
-            ends.find_map(|(index, at)| Some((index, at?)))
-        });
-        assert!(fails(&small).is_some());
-        assert_eq!(small.faults.len(), 2, "{small:?}");
-        assert!(small.nodes <= 3, "{small:?}");
-        let calls = small.calls.as_deref().unwrap_or_default();
-        assert_eq!(
-            calls.iter().map(|call| call.number).collect::<Vec<_>>(),
-            [7, 9]
-        );
-        assert!(small.horizon_ns < SECOND, "{small:?}");
-        let json = small.to_short_json();
-        assert!(json.lines().count() < 30, "{json}");
-        assert_eq!(FaultPlan::from_json("small", &json).ok(), Some(small));
-        assert!(runs < 1_500, "{runs}");
-    }
-
-    #[test]
-    fn a_plan_stays_as_it_is_without_time() {
-        let plan = FaultPlan::draw(7, &Menu::new("story"));
-        assert_eq!(shrink(&plan, &[], 5, &mut |_| None), plan);
-    }
 }
