@@ -65,6 +65,12 @@ impl<'a> Change<'a> {
         id
     }
 
+    /// Records that the command needs a later data version than its service's, so that no older member joins. Its
+    /// proposer must have [checked](crate::TablesHandle::require) that all members support that version.
+    pub fn require_version(&self, version: u32) -> Result<(), SqlError> {
+        self.reader.need_version(version)
+    }
+
     /// Executes a statement and returns the number of rows changed.
     pub fn execute(&self, sql: &'static str, values: impl Params) -> Result<usize, SqlError> {
         self.reader.execute(sql, values)

@@ -142,6 +142,7 @@ impl Row {
             line: self.line(),
             format: self.reports[0].format,
             is_provisional: self.is_provisional(),
+            is_repeated: false,
         }
     }
 

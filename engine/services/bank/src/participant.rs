@@ -125,6 +125,8 @@ pub struct Offer<'a> {
     pub format: Option<Format>,
     /// Whether only a notification has reported the line.
     pub is_provisional: bool,
+    /// Whether the line is offered again only because another file was imported.
+    pub is_repeated: bool,
 }
 
 /// A participant's decision about a line.

@@ -14,6 +14,9 @@ use std::collections::BTreeSet;
 pub use holdfast_tables::rejection::CommandError;
 pub(crate) use holdfast_tables::rejection::{Applied, conflict, invalid, not_found, separated};
 
+/// The data version from which a mismatched debit does not undo [`Order::Resolve`].
+pub(crate) const OVERRULES_SINCE: u32 = 27;
+
 /// An operation, with the time and the timetable of the node that proposed it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Command {
@@ -106,6 +109,10 @@ pub enum Order {
         payout: String,
         outcome: Outcome,
         note: String,
+        /// Whether the decision also holds against the mismatched debits imported so far. Set once every member has
+        /// data version [`OVERRULES_SINCE`].
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        overrules_debits: bool,
     },
     /// Puts the approved payouts of a rail that are due by `until` into files.
     Cut {

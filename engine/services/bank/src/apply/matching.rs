@@ -5,7 +5,7 @@ use crate::{
     Account, Imported, Row, State, account,
     entries::book_line,
     line,
-    participant::{Match, Participant, Review, Verdict},
+    participant::{Match, Offer, Participant, Review, Verdict},
     text::{folded_key, key},
 };
 use holdfast_statement::Line;
@@ -65,7 +65,7 @@ impl ApplyContext<'_, '_> {
         }
 
         for participant in self.participants {
-            self.offer(&**participant, account, &mut open)?;
+            self.offer(&**participant, account, &mut open, false)?;
             open.retain(|row| row.state == State::Unmatched);
         }
         Ok(())
@@ -76,6 +76,7 @@ impl ApplyContext<'_, '_> {
         participant: &dyn Participant,
         account: &Account,
         rows: &mut [&mut Row],
+        is_repeated: bool,
     ) -> Result<(), SqlError> {
         let service = participant.name();
         let is_allowed =
@@ -85,7 +86,10 @@ impl ApplyContext<'_, '_> {
             return Ok(());
         }
 
-        let offers = Vec::from_iter(rows.iter().map(|row| row.offer()));
+        let offers = Vec::from_iter(rows.iter().map(|row| Offer {
+            is_repeated,
+            ..row.offer()
+        }));
         let verdicts = self.delegate(participant, account, |change, context| {
             participant.match_lines(change, context, &offers)
         })?;
@@ -207,7 +211,7 @@ impl ApplyContext<'_, '_> {
                 rows.extend(self.tables().all(sql, values, line::from_row)?);
             }
             rows.retain(|row| !row.is_manual);
-            self.offer(participant, &account, &mut Vec::from_iter(&mut rows))?;
+            self.offer(participant, &account, &mut Vec::from_iter(&mut rows), true)?;
 
             for row in rows.iter_mut().filter(|row| row.state == State::Matched) {
                 book_line(self.change, &mut account, row)?;

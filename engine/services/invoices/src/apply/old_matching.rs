@@ -167,6 +167,7 @@ impl ApplyContext<'_, '_> {
             line: &booking,
             format: None,
             is_provisional: true,
+            is_repeated: false,
         };
         let shares = self.share(&offer, invoices)?;
 

@@ -191,7 +191,7 @@ impl ApplyContext<'_, '_> {
         Ok(match self.match_line(account, &line)? {
             Found::Foreign => Verdict::Unrelated,
             Found::Suspect(why) => {
-                self.suspect(&line)?;
+                self.suspect(&line, offer.is_repeated)?;
                 Verdict::Contradiction(why)
             }
             found => Verdict::Matched(self.record_match(account, &line, found)?),

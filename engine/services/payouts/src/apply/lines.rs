@@ -138,7 +138,9 @@ impl ApplyContext<'_, '_> {
             statements.lines = statements.lines.saturating_add(line.amount);
         }
         let (state, why) = match found {
-            Match::Suspect(why) => self.suspect(&line).map(|()| (line_state::SUSPECT, why))?,
+            Match::Suspect(why) => self
+                .suspect(&line, false)
+                .map(|()| (line_state::SUSPECT, why))?,
             Match::Foreign => (line_state::FOREIGN, "it names no payout".to_owned()),
             found => {
                 let is_new = self.settle_line(&account, &line, found, (Step::Line, Book::Bank))?;
@@ -161,10 +163,14 @@ impl ApplyContext<'_, '_> {
         Ok(Effect::Unmatched)
     }
 
-    /// Marks the attempts that a mismatched debit refers to, so that none of them is retried.
-    pub(super) fn suspect(&mut self, line: &Line) -> Result<(), SqlError> {
+    /// Marks the attempts that a mismatched debit refers to, so that none of them is retried. A repeated line
+    /// does not undo an operator's decision.
+    pub(super) fn suspect(&mut self, line: &Line, is_repeated: bool) -> Result<(), SqlError> {
         for end in line.ends.iter().filter(|_| line.amount < 0) {
-            if let Some(mut attempt) = store::attempt_by_end_to_end(self.tables(), end)? {
+            if let Some(mut attempt) = store::attempt_by_end_to_end(self.tables(), end)?
+                && !(is_repeated && attempt.is(Mark::Overruled))
+            {
+                attempt.unmark(Mark::Overruled);
                 attempt.mark(Mark::Suspect);
                 attempt.update(self.change)?;
                 self.doubt(&attempt)?;

@@ -205,12 +205,13 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 payout,
                 outcome,
                 note,
+                overrules_debits,
             } => {
                 // An end-to-end id may identify an attempt other than the current one.
                 let named = store::attempt_by_end_to_end(self.tables(), &payout)?
                     .filter(|it| it.is_in_doubt() || it.more.rejection.is_some());
                 self.with(&payout, |context, it| {
-                    context.resolve(named.unwrap_or(it), outcome, note)
+                    context.resolve(named.unwrap_or(it), outcome, note, overrules_debits)
                 })
             }
             Order::Cut {

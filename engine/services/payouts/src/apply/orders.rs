@@ -3,7 +3,9 @@
 use super::{AT_ONCE, ApplyContext};
 use crate::{
     Mutant,
-    command::{Applied, Done, PayoutSpec, Targets, conflict, not_found, separated},
+    command::{
+        Applied, Done, OVERRULES_SINCE, PayoutSpec, Targets, conflict, not_found, separated,
+    },
     fact::{News, Refused},
     health,
     ids::{self, SPAN},
@@ -317,9 +319,14 @@ impl ApplyContext<'_, '_> {
         mut attempt: Attempt,
         outcome: Outcome,
         note: String,
+        overrules_debits: bool,
     ) -> Applied<bool> {
         let reason = Reason::words(format!("resolved by {}: {note}", self.actor));
         if attempt.status.is_unpaid() && attempt.is_in_doubt() {
+            if overrules_debits && attempt.is(Mark::Suspect) {
+                self.change.require_version(OVERRULES_SINCE)?;
+                attempt.mark(Mark::Overruled);
+            }
             return self.end_doubt(attempt, outcome);
         }
         if attempt.more.rejection.is_some() {

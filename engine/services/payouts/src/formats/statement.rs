@@ -48,6 +48,7 @@ pub(crate) fn old_facts(files: &[File]) -> Option<Vec<Fact>> {
                 line,
                 format: None,
                 is_provisional: statement.is_provisional,
+                is_repeated: false,
             };
             facts.push(Fact::Line(to_line(&offer, &account, statement.currency)));
         }

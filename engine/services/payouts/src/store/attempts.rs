@@ -58,6 +58,8 @@ pub(crate) enum Mark {
     Suspect = 1024,
     /// The attempt is waiting for an operator: it failed the check, or has a `rejection`.
     Held = 2048,
+    /// An operator has resolved the attempt since the last debit that made it `Suspect`.
+    Overruled = 4096,
 }
 
 /// Rarely set fields of an attempt.

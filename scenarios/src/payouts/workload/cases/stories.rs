@@ -225,5 +225,9 @@ status 1 RJCT TM01 -> failed
 finding $-A1 is failed, and the bank also reports it as paid
 retry -> error could pay it twice
 resolve 1 failed -> failed
+debit 1 800 -> failed
+retry -> error could pay it twice
+resolve 1 failed -> failed
 retry -> failed approved
+status 2 ACSC -> failed settled
 ";
