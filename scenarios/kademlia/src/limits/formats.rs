@@ -1,6 +1,7 @@
 //! Checks the parsing of magnet links (BEP 46), ids, key files and saved tables, and ids derived from addresses (BEP 42).
 
 use super::{Checked, expect, random_bytes, swarms, terms::Term};
+use crc32c::crc32c;
 use holdfast_kademlia::{
     Id, Saved, SavedError,
     bencode::Raw,
@@ -225,13 +226,6 @@ fn check_ids(rng: &mut Chance, draws: &mut Draws) -> Checked {
             id.shared_bits(id),
         ),
     )
-}
-
-fn crc32c(bytes: &[u8]) -> u32 {
-    let shift = |crc: u32, _| (crc >> 1) ^ ((crc & 1) * 0x82f6_3b78);
-    !bytes.iter().fold(u32::MAX, |crc, byte| {
-        (0..8).fold(crc ^ u32::from(*byte), shift)
-    })
 }
 
 fn check_secure_id(rng: &mut Chance, draws: &mut Draws) -> Checked {

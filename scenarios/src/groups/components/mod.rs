@@ -62,11 +62,3 @@ pub(super) async fn run(drills: &Drills<'_>) -> Checked {
 fn directory() -> &'static Path {
     Path::new("/replica")
 }
-
-/// Computes the checksum of frames and snapshots (RFC 3720, appendix B.4).
-fn crc32c(bytes: &[u8]) -> u32 {
-    let shift = |crc: u32, _| (crc >> 1) ^ ((crc & 1) * 0x82f6_3b78);
-    !bytes
-        .iter()
-        .fold(!0, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), shift))
-}

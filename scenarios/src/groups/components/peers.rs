@@ -3,13 +3,14 @@
 use super::{
     CLUSTER,
     bench::{Bench, MOMENT},
-    crc32c, ensure,
+    ensure,
     member::{ELECTION_TIMEOUT, Member, address, cannot_start, config, empty_disk, folder},
 };
 use crate::{
     expect::Checked,
     groups::drills::{Drills, expect, violation},
 };
+use crc32c::crc32c;
 use futures_util::future::join;
 use holdfast_host::{Host, Listener, Stream};
 use holdfast_raft::Body;

@@ -1,7 +1,7 @@
 //! A store that receives snapshots in chunks that are reordered, repeated, corrupt or interrupted by a crash.
 
 use super::{
-    CLUSTER, crc32c, directory, ensure,
+    CLUSTER, directory, ensure,
     store::{Stored, open, options, state_at},
 };
 use crate::{
@@ -9,6 +9,7 @@ use crate::{
     groups::drills::{expect, violation},
 };
 use bytes::Bytes;
+use crc32c::crc32c;
 use holdfast_host::write_durably;
 use holdfast_replica::{KnownParts, SharedFiles, SnapshotFile, StoreCommand, StoreDone};
 use holdfast_sim::{disk::SECTOR, draw::Draws};
