@@ -17,6 +17,10 @@ impl<T: Any + Send + Sync> Tasks for Extended<T> {
         self.tasks.blocking(job)
     }
 
+    fn inline(&self, job: Job) -> BoxFuture<'static, ()> {
+        self.tasks.inline(job)
+    }
+
     fn parallelism(&self) -> usize {
         self.tasks.parallelism()
     }

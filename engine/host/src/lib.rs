@@ -57,11 +57,14 @@ pub use network::{
 };
 pub use probe::{InjectedError, Injection, Probe};
 pub use supervisor::{Owner, Supervisor};
-pub use tasks::{BoxFuture, Job, TaskControl, TaskEnd, TaskHandle, Tasks};
+pub use tasks::{BoxFuture, Execution, Job, TaskControl, TaskEnd, TaskHandle, Tasks};
 pub use tokio_host::yield_thread;
 
 use rand_chacha::ChaCha8Rng;
 use std::{future::Future, sync::Arc, time::Duration};
+use tokio::sync::oneshot;
+
+const RESULT_SENT: &str = "a job that has returned has sent its result";
 
 /// A handle to the clock, network, disk, tasks and randomness, shared by all services of a process.
 ///
@@ -124,16 +127,24 @@ impl Host {
         &self,
         job: impl FnOnce(&mut dyn Disk) -> T + Send + 'static,
     ) -> T {
-        let (send, receive) = tokio::sync::oneshot::channel();
-        self.tasks
-            .blocking(Box::new(move |disk| {
-                // The caller may have been dropped, in which case the result is discarded.
-                let _ = send.send(job(disk));
-            }))
-            .await;
-        receive
-            .await
-            .expect("a blocking job that has returned has sent its result")
+        let (job, result) = with_result(job);
+        self.tasks.blocking(job).await;
+        result.await.expect(RESULT_SENT)
+    }
+
+    /// Like [`blocking`](Host::blocking), but on the thread that `execution` selects.
+    pub async fn execute<T: Send + 'static>(
+        &self,
+        execution: Execution,
+        job: impl FnOnce(&mut dyn Disk) -> T + Send + 'static,
+    ) -> T {
+        let (job, result) = with_result(job);
+        let running = match execution {
+            Execution::Blocking => self.tasks.blocking(job),
+            Execution::Inline => self.tasks.inline(job),
+        };
+        running.await;
+        result.await.expect(RESULT_SENT)
     }
 
     /// Returns the number of blocking jobs that can compute at the same time.
@@ -146,4 +157,13 @@ impl Host {
     pub fn rng(&self, purpose: &str) -> ChaCha8Rng {
         self.entropy.rng(purpose)
     }
+}
+
+/// Boxes a job, and returns the receiver of its result.
+fn with_result<T: Send + 'static>(
+    job: impl FnOnce(&mut dyn Disk) -> T + Send + 'static,
+) -> (Job, oneshot::Receiver<T>) {
+    let (send, receive) = oneshot::channel();
+    // The caller may have been dropped, in which case the result is discarded.
+    (Box::new(move |disk| drop(send.send(job(disk)))), receive)
 }

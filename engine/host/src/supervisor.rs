@@ -126,14 +126,11 @@ impl Tasks for Supervisor {
     }
 
     fn blocking(&self, job: Job) -> BoxFuture<'static, ()> {
-        if !is_contained() {
-            return self.tasks.blocking(job);
-        }
+        self.tasks.blocking(contained_like_caller(job))
+    }
 
-        // The job runs on another thread, and its panic propagates to the caller.
-        self.tasks.blocking(Box::new(|disk| {
-            contained(|| job(disk)).unwrap_or_else(|panic| resume_panic(panic));
-        }))
+    fn inline(&self, job: Job) -> BoxFuture<'static, ()> {
+        self.tasks.inline(contained_like_caller(job))
     }
 
     fn parallelism(&self) -> usize {
@@ -155,6 +152,14 @@ impl Tasks for Supervisor {
     fn probe(&self) -> Option<&dyn Probe> {
         self.tasks.probe()
     }
+}
+
+/// Contains a job's panic if the caller's are contained. The job may run on another thread, and its panic propagates.
+fn contained_like_caller(job: Job) -> Job {
+    if !is_contained() {
+        return job;
+    }
+    Box::new(|disk| contained(|| job(disk)).unwrap_or_else(|panic| resume_panic(panic)))
 }
 
 /// A task whose panics are contained, including those in its destructors.

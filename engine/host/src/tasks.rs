@@ -13,6 +13,26 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// A closure that runs on the blocking pool with access to the disk.
 pub type Job = Box<dyn FnOnce(&mut dyn Disk) + Send>;
 
+/// The thread on which a [`Job`] runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Execution {
+    /// The blocking pool. Switching threads and back costs more than a few lookups do.
+    Blocking,
+    /// The calling thread, whose other tasks wait. The job must take microseconds, and may only open and read files.
+    Inline,
+}
+
+impl Execution {
+    /// Returns the execution for a job that looks up this many small records by key.
+    pub fn for_lookups(count: usize) -> Execution {
+        match count {
+            ..=32 => Execution::Inline,
+            _ => Execution::Blocking,
+        }
+    }
+}
+
 /// Spawns concurrent tasks and blocking jobs.
 pub trait Tasks: Send + Sync + 'static {
     /// Spawns a task. It runs until it returns, panics or is aborted, or the host shuts down.
@@ -21,6 +41,11 @@ pub trait Tasks: Send + Sync + 'static {
     /// Runs a job that may block. The future completes when the job has returned and, in simulation, its device time
     /// has elapsed. Dropping the future does not stop a started job.
     fn blocking(&self, job: Job) -> BoxFuture<'static, ()>;
+
+    /// Like [`blocking`](Tasks::blocking), for a job that qualifies for [`Execution::Inline`].
+    fn inline(&self, job: Job) -> BoxFuture<'static, ()> {
+        self.blocking(job)
+    }
 
     /// Runs a long computation on the calling thread, while the other tasks continue elsewhere.
     fn compute(&self, work: &mut dyn FnMut()) {

@@ -53,18 +53,21 @@ impl Clock for TokioClock {
     /// The runtime's timers pause during system suspend, so a sleep may complete late by the suspended time.
     fn sleep_until(&self, deadline: Moment) -> Sleep {
         let clock = self.clone();
-        let left = deadline.since(clock.now());
-        let at = Instant::now() + left;
-        let mut timer = {
-            let _entered = self.runtime.enter();
-            Box::pin(tokio::time::sleep_until(at.into()))
-        };
+        // Most timeouts are never polled, so the timer is created at the first poll.
+        let mut timer = None;
         Box::pin(std::future::poll_fn(move |cx| {
             // Check the clock first: the timer wheel has millisecond granularity, and the timer returns `Pending` past
             // its deadline if the task has exhausted its cooperative budget.
-            if clock.now() >= deadline {
+            let now = clock.now();
+            if now >= deadline {
                 return Poll::Ready(());
             }
+            let timer = timer.get_or_insert_with(|| {
+                let _entered = clock.runtime.enter();
+                Box::pin(tokio::time::sleep_until(
+                    (Instant::now() + deadline.since(now)).into(),
+                ))
+            });
             timer.as_mut().poll(cx)
         }))
     }

@@ -1,4 +1,5 @@
-use crate::{Disk, Entry, FileId, FrozenFile, OpenMode, UnixTime};
+use super::reclaim::Reclaimer;
+use crate::{Disk, Entry, Execution, FileId, FrozenFile, OpenMode, UnixTime};
 use std::{
     collections::{BTreeMap, BTreeSet},
     ffi::OsString,
@@ -9,6 +10,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
     time::UNIX_EPOCH,
 };
+use tokio::task::block_in_place;
 
 /// The effect of a sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +29,7 @@ pub(super) struct Files {
     /// Directories whose sync has ever failed. Linux reports a write-back error only once, so a second sync would
     /// report lost entries as durable.
     failed_directories: Mutex<BTreeSet<PathBuf>>,
+    reclaimer: Reclaimer,
 }
 
 #[derive(Default)]
@@ -50,6 +53,7 @@ impl Files {
             durability,
             open: Mutex::default(),
             failed_directories: Mutex::default(),
+            reclaimer: Reclaimer::default(),
         }
     }
 
@@ -119,12 +123,13 @@ impl Files {
 /// A handle to the operating system's files.
 pub(super) struct OsDisk {
     files: Arc<Files>,
+    execution: Execution,
 }
 
 impl OsDisk {
-    /// Creates another handle to the same files.
-    pub(super) fn new(files: Arc<Files>) -> Self {
-        OsDisk { files }
+    /// Creates another handle to the same files, for a job that runs in this way.
+    pub(super) fn new(files: Arc<Files>, execution: Execution) -> Self {
+        OsDisk { files, execution }
     }
 }
 
@@ -176,7 +181,14 @@ impl Disk for OsDisk {
 
     fn read_at(&mut self, file: FileId, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
         let open = self.files.get(file)?;
-        uninterrupted(|| open.file.read_at(buffer, offset))
+        if self.execution == Execution::Blocking {
+            return uninterrupted(|| open.file.read_at(buffer, offset));
+        }
+        match read_cached(&open.file, offset, buffer) {
+            Some(read) => Ok(read),
+            // The runtime continues on another thread while this one waits for the device.
+            None => block_in_place(|| uninterrupted(|| open.file.read_at(buffer, offset))),
+        }
     }
 
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<usize> {
@@ -225,7 +237,7 @@ impl Disk for OsDisk {
     }
 
     fn remove(&mut self, path: &Path) -> io::Result<()> {
-        fs::remove_file(self.files.locate(path)?)
+        self.files.reclaimer.remove(&self.files.locate(path)?)
     }
 
     fn list(&mut self, directory: &Path) -> io::Result<Vec<String>> {
@@ -321,6 +333,22 @@ impl Disk for OsDisk {
             _ => Entry::Other,
         })
     }
+}
+
+/// Reads from the page cache only. Returns `None` if it lacks the first byte.
+#[cfg(target_os = "linux")]
+fn read_cached(file: &File, offset: u64, buffer: &mut [u8]) -> Option<usize> {
+    use rustix::io::{ReadWriteFlags, preadv2};
+    // This offset would mean the descriptor's position.
+    let offset = Some(offset).filter(|offset| *offset != u64::MAX)?;
+    let buffers = &mut [io::IoSliceMut::new(buffer)];
+    let read = preadv2(file, buffers, offset, ReadWriteFlags::NOWAIT);
+    read.ok().filter(|read| *read > 0)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn read_cached(_: &File, _: u64, _: &mut [u8]) -> Option<usize> {
+    None
 }
 
 /// Whether `path` is a directory. Returns false if it does not exist, and an error if it is something else.

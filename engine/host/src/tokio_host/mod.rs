@@ -10,6 +10,7 @@ mod clock;
 mod disk;
 mod limits;
 mod network;
+mod reclaim;
 mod tasks;
 
 use crate::{Entropy, Host};

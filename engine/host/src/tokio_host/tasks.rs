@@ -1,10 +1,10 @@
 use super::disk::{Durability, Files, OsDisk};
-use crate::{BoxFuture, Job, TaskControl, TaskEnd, TaskHandle, Tasks};
+use crate::{BoxFuture, Execution, Job, TaskControl, TaskEnd, TaskHandle, Tasks};
 use std::{
     future::Future,
     path::PathBuf,
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     task::{Context, Poll},
 };
 use tokio::{
@@ -16,6 +16,8 @@ use tokio::{
 pub(super) struct TokioTasks {
     runtime: Handle,
     files: Arc<Files>,
+    /// Finding this number reads several files.
+    cores: OnceLock<usize>,
 }
 
 impl TokioTasks {
@@ -24,6 +26,7 @@ impl TokioTasks {
         TokioTasks {
             runtime,
             files: Arc::new(Files::new(root, durability)),
+            cores: OnceLock::new(),
         }
     }
 }
@@ -41,8 +44,9 @@ impl Tasks for TokioTasks {
         let runtime = self.runtime.clone();
         let files = self.files.clone();
         Box::pin(async move {
+            let mut disk = OsDisk::new(files, Execution::Blocking);
             // Dropping tokio's handle detaches the job, as the contract requires.
-            let job = runtime.spawn_blocking(move || job(&mut OsDisk::new(files)));
+            let job = runtime.spawn_blocking(move || job(&mut disk));
             match job.await.map_err(JoinError::try_into_panic) {
                 Ok(()) => {}
                 Err(Ok(panic)) => std::panic::resume_unwind(panic),
@@ -52,16 +56,29 @@ impl Tasks for TokioTasks {
         })
     }
 
+    fn inline(&self, job: Job) -> BoxFuture<'static, ()> {
+        if !can_block_in_place() {
+            return self.blocking(job);
+        }
+        let mut disk = OsDisk::new(self.files.clone(), Execution::Inline);
+        Box::pin(async move { job(&mut disk) })
+    }
+
     fn parallelism(&self) -> usize {
-        super::available_cores() as usize
+        *self.cores.get_or_init(|| super::available_cores() as usize)
     }
 
     fn compute(&self, work: &mut dyn FnMut()) {
-        match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-            Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
-            _ => work(),
+        match can_block_in_place() {
+            true => tokio::task::block_in_place(work),
+            false => work(),
         }
     }
+}
+
+fn can_block_in_place() -> bool {
+    Handle::try_current()
+        .is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)
 }
 
 /// Logs the name of a task that panics, because tokio identifies it only by number.

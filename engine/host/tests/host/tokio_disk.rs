@@ -1,7 +1,9 @@
 //! What the tokio host's disk promises beyond the conformance suite: where files lie, who shares locks, and that a
 //! failed sync is not forgotten.
 
-use holdfast_host::{Disk, Host, OpenMode, read_file, tokio_host, write_all_at};
+use holdfast_host::{
+    Disk, Execution, Host, OpenMode, read_file, tokio_host, write_all_at, write_durably,
+};
 use std::{
     io,
     path::{Path, PathBuf},
@@ -104,4 +106,25 @@ fn a_name_that_is_not_utf_8_is_reported() {
         let listed = disk.list(Path::new("")).expect_err("no string is its name");
         assert_eq!(listed.kind(), io::ErrorKind::InvalidData);
     });
+}
+
+#[test]
+fn an_inline_job_reads_files_on_the_calling_thread_where_the_runtime_allows_it() {
+    let temporary = tempfile::tempdir().expect("a directory");
+    let content: [u8; 10_000] = std::array::from_fn(|at| at as u8);
+    let multi_thread = Builder::new_multi_thread().worker_threads(1).build();
+
+    for (runtime, is_inline) in [(multi_thread.expect("a runtime"), true), (runtime(), false)] {
+        let host = host(&runtime, temporary.path());
+        with(&runtime, &host, move |disk| {
+            write_durably(disk, Path::new(""), "file", &content).expect("write");
+        });
+
+        let caller = std::thread::current().id();
+        let done = runtime.block_on(host.execute(Execution::Inline, move |disk| {
+            let read = read_file(disk, Path::new("file"), u64::MAX).expect("read");
+            (read, std::thread::current().id() == caller)
+        }));
+        assert_eq!(done, (content.to_vec(), is_inline));
+    }
 }
