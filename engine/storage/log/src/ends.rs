@@ -105,13 +105,10 @@ impl Log {
             .retain(|segment| segment.first >= floor && segment.first < cut.from);
         self.layout.segments.push(Segment::new(cut.from, cut.chain));
         let path = self.layout.path(cut.from);
-        self.active = Active {
-            file: disk
-                .open(&path, OpenMode::Write)
-                .map_err(io_error("open", &path))?,
-            first: cut.from,
-            written: end,
-        };
+        let file = disk
+            .open(&path, OpenMode::Write)
+            .map_err(io_error("open", &path))?;
+        self.active = Active::new(file, cut.from, end);
         self.names_dirty = false;
         self.tail = Cursor {
             offset: end,

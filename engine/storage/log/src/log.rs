@@ -21,6 +21,15 @@ use std::{
 pub const WRITE_BUFFER_BYTES: usize = 64 * 1024 * 1024;
 /// The buffer capacity that is retained after a flush.
 const KEPT_BUFFER_BYTES: usize = 1024 * 1024;
+/// Larger writes do not preallocate: writing their bytes twice would cost more than it saves.
+const SMALL_WRITE_BYTES: usize = 64 * 1024;
+
+/// Returns the maximum number of zeros that follow a write that ends at `offset`. A sync is much faster if the file's
+/// blocks and length stay the same.
+pub(crate) fn preallocated_bytes(offset: u64) -> u64 {
+    const PAGE_BYTES: u64 = 4096;
+    (offset / 4).min(64 * PAGE_BYTES) / PAGE_BYTES * PAGE_BYTES
+}
 
 /// Storage options for a [`Log`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +90,19 @@ pub(crate) struct Active {
     pub first: u64,
     /// The file offset of the next flush. A multiple of the sector size.
     pub written: u64,
+    /// The end of the zeros that have been written beyond `written`, if it is greater.
+    preallocated: u64,
+}
+
+impl Active {
+    pub fn new(file: FileId, first: u64, written: u64) -> Active {
+        Active {
+            file,
+            first,
+            written,
+            preallocated: 0,
+        }
+    }
 }
 
 /// A segment boundary: the buffer from byte `at` onwards belongs to a new segment.
@@ -218,11 +240,7 @@ impl Log {
                 .open(&path, OpenMode::CreateNew)
                 .map_err(io_error("create", &path))?;
             self.names_dirty = true;
-            let active = Active {
-                file,
-                first: split.first,
-                written: 0,
-            };
+            let active = Active::new(file, split.first, 0);
             self.retired
                 .push(std::mem::replace(&mut self.active, active).file);
             let end = splits.get(index + 1).map_or(padded, |next| next.at);
@@ -239,12 +257,21 @@ impl Log {
     fn write_portion(
         &mut self,
         disk: &mut dyn Disk,
-        portion: Range<usize>,
+        mut portion: Range<usize>,
     ) -> Result<(), LogError> {
+        let end = self.active.written + portion.len() as u64;
+        let is_last = portion.end == self.buffer.len();
+        if is_last && portion.len() <= SMALL_WRITE_BYTES && end > self.active.preallocated {
+            let room = self.layout.options.segment_bytes.saturating_sub(end);
+            let zeros = preallocated_bytes(end).min(room / SECTOR_BYTES * SECTOR_BYTES);
+            self.active.preallocated = end + zeros;
+            portion.end += zeros as usize;
+            self.buffer.resize(portion.end, 0);
+        }
         let bytes = &self.buffer[portion];
         write_all_at(disk, self.active.file, self.active.written, bytes)
             .map_err(|error| self.active_error("write", error))?;
-        self.active.written += bytes.len() as u64;
+        self.active.written = end;
         Ok(())
     }
 
@@ -285,6 +312,10 @@ impl Log {
     pub fn close(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
         self.sync(disk)?;
         self.guarded(|log| {
+            if log.active.preallocated > log.active.written {
+                disk.set_len(log.active.file, log.active.written)
+                    .map_err(|error| log.active_error("truncate", error))?;
+            }
             let state = log.manifest_state();
             log.manifest.write(disk, &state)
         })?;

@@ -6,6 +6,7 @@ use crate::{
         BadSegmentHeader, RECORD_ALIGNMENT, RECORD_HEADER_BYTES, RecordHeader, SECTOR_BYTES,
         SEGMENT_HEADER_BYTES, SegmentHeader, record_bytes, round_up,
     },
+    log::preallocated_bytes,
 };
 use crc32c::crc32c;
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at};
@@ -246,6 +247,13 @@ impl SegmentReader {
             offset += record_bytes(header.length);
         }
         Ok(evidence)
+    }
+
+    /// Returns whether only preallocated zeros follow the write that ends at `offset`.
+    pub fn is_preallocated_from(&mut self, disk: &mut dyn Disk, offset: u64) -> io::Result<bool> {
+        let end = round_up(offset, SECTOR_BYTES);
+        let possible = end + 1..=end + preallocated_bytes(end);
+        Ok(possible.contains(&self.len) && self.all_zero(disk, offset, self.len)?)
     }
 
     fn all_zero(&mut self, disk: &mut dyn Disk, from: u64, to: u64) -> io::Result<bool> {

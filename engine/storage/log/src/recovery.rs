@@ -188,11 +188,7 @@ fn recover(
         .open(&path, OpenMode::Write)
         .map_err(io_error("open", &path))?;
     Ok(Recovered {
-        active: Active {
-            file,
-            first: last.first,
-            written: end,
-        },
+        active: Active::new(file, last.first, end),
         tail: Cursor {
             offset: end,
             ..scan.cursor
@@ -414,7 +410,7 @@ impl Scan {
                 },
             });
         }
-        if hole.reason.is_none() && is_last {
+        if is_last && (hole.reason.is_none() || self.is_preallocated(disk, firsts, &hole)?) {
             return Ok(None);
         }
         if planted!(self.layout.options.mutant, TornTailIsFatal) {
@@ -432,6 +428,19 @@ impl Scan {
             offset: hole.offset,
             bytes_cut,
         }))
+    }
+
+    /// Returns whether the file ends at a hole with zeros that the last write has preallocated.
+    fn is_preallocated(
+        &self,
+        disk: &mut dyn Disk,
+        firsts: &[u64],
+        hole: &Hole,
+    ) -> Result<bool, LogError> {
+        let mut reader = self.layout.reader(disk, firsts[hole.file])?;
+        let is_preallocated = reader.is_preallocated_from(disk, hole.offset);
+        reader.close(disk);
+        is_preallocated.map_err(io_error("read", &self.layout.path(firsts[hole.file])))
     }
 
     /// Collects the evidence about durable positions in a segment, starting at `offset`.

@@ -69,10 +69,15 @@ impl Verifier {
         let (bytes, gap) = self.read(disk, first, |disk, reader| {
             Ok((reader.len(), find_gap(disk, reader, first, next)?))
         })?;
-        let Some(gap) = gap else {
-            return Ok(Some(bytes));
-        };
+        if let Some(gap) = gap {
+            self.check_gap(disk, first, &gap)?;
+        }
+        Ok(Some(bytes))
+    }
 
+    /// Fails if a segment's gap is not the end of the log.
+    fn check_gap(&self, disk: &mut dyn Disk, first: u64, gap: &Gap) -> Result<(), LogError> {
+        let (position, next) = (gap.cursor.position, self.remaining.last().copied());
         let mut durable_next = self.durable_next;
         for (segment, offset) in [(first, gap.offset)]
             .into_iter()
@@ -80,20 +85,26 @@ impl Verifier {
         {
             durable_next = durable_next.max(self.read(disk, segment, |disk, reader| {
                 let header = reader.header(disk)?.map_or(0, |header| header.durable_next);
-                let records = reader.search(disk, offset, gap.position..u64::MAX)?;
+                let records = reader.search(disk, offset, position..u64::MAX)?;
                 Ok(header.max(records.durable_next))
             })?);
         }
-        match gap.position < durable_next {
-            true => Err(LogError::Damaged {
-                segment: segment_name(first),
-                first: gap.position,
-                last: gap.position,
-                offset: gap.offset,
-                reason: gap.reason,
-            }),
-            false => Ok(Some(bytes)),
+        if position >= durable_next {
+            return Ok(());
         }
+
+        // An open log may have appended the record, and the evidence with it, after the gap was found.
+        let step = self.read(disk, first, |disk, reader| reader.step(disk, &gap.cursor))?;
+        if gap.offset > 0 && matches!(step, Step::Record { .. }) {
+            return Ok(());
+        }
+        Err(LogError::Damaged {
+            segment: segment_name(first),
+            first: position,
+            last: position,
+            offset: gap.offset,
+            reason: gap.reason,
+        })
     }
 
     fn read<T>(
@@ -111,7 +122,7 @@ impl Verifier {
 
 /// The first record of a segment that cannot be read.
 struct Gap {
-    position: u64,
+    cursor: Cursor,
     offset: u64,
     reason: DamageReason,
 }
@@ -123,29 +134,69 @@ fn find_gap(
     first: u64,
     next: Option<u64>,
 ) -> io::Result<Option<Gap>> {
-    let gap = |position, offset, reason| {
+    let gap = |cursor, offset, reason| {
         Ok(Some(Gap {
-            position,
+            cursor,
             offset,
             reason,
         }))
     };
-    let Ok(header) = reader.header(disk)? else {
-        return gap(first, 0, DamageReason::SegmentHeader);
-    };
+    let header = reader.header(disk)?;
     let mut cursor = Cursor {
         offset: SEGMENT_HEADER_BYTES as u64,
         position: first,
-        chain: header.chain,
+        chain: header.as_ref().map_or(0, |header| header.chain),
     };
+    if header.is_err() {
+        return gap(cursor, 0, DamageReason::SegmentHeader);
+    }
     while Some(cursor.position) != next {
         match reader.step(disk, &cursor)? {
             Step::Record { offset, header } => cursor = after(offset, &header),
-            Step::Hole { offset, reason } => return gap(cursor.position, offset, reason),
+            Step::Hole { offset, reason } => return gap(cursor, offset, reason),
             Step::End | Step::TooLarge { .. } => {
-                return gap(cursor.position, cursor.offset, DamageReason::Short);
+                return gap(cursor, cursor.offset, DamageReason::Short);
             }
         }
     }
     Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Log;
+    use holdfast_host::tokio_host;
+
+    #[test]
+    fn records_that_are_appended_during_a_verification_are_not_corruption() {
+        let root = tempfile::tempdir().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .build()
+            .unwrap();
+        let host = tokio_host::scratch_host(root.path().into(), runtime.handle().clone());
+        runtime.block_on(host.blocking(|disk| {
+            let options = Options {
+                segment_bytes: 1 << 20,
+                max_record_bytes: 100,
+                identity: 7,
+                mutant: None,
+            };
+            let directory = Path::new("log");
+            let (mut log, _) = Log::open(disk, directory, options, 1, 0, &mut |_| {}).unwrap();
+            let mut verifier = Verifier::new(disk, directory, options, 0).unwrap();
+            let first = verifier.remaining.pop().unwrap();
+            let gap = verifier.read(disk, first, |disk, reader| {
+                find_gap(disk, reader, first, None)
+            });
+
+            for _ in 0..2 {
+                log.append(1, &[b"record"]).unwrap();
+                log.sync(disk).unwrap();
+            }
+            verifier
+                .check_gap(disk, first, &gap.unwrap().unwrap())
+                .unwrap();
+        }));
+    }
 }

@@ -7,6 +7,7 @@ mod document;
 mod fuzz;
 mod life;
 mod model;
+mod preallocation;
 mod register;
 mod torn;
 
