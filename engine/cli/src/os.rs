@@ -31,23 +31,34 @@ const STACK_BYTES: usize = 32 << 20;
 
 /// Runs `program` on a new runtime, with a host that resolves relative paths against the working directory.
 pub fn run<F: Future<Output = ExitCode>>(program: impl FnOnce(Host) -> F) -> ExitCode {
-    run_on(tokio_host::host, program)
+    run_on(Builder::new_multi_thread(), tokio_host::host, program)
+}
+
+/// Like [`run`], for a node. Only half of the cores run its tasks; the others are left to the threads that write logs
+/// and apply commands. Each further worker is woken whenever two tasks are ready, which costs more than most tasks do.
+pub fn run_server<F: Future<Output = ExitCode>>(program: impl FnOnce(Host) -> F) -> ExitCode {
+    let mut runtime = Builder::new_multi_thread();
+    if environment("TOKIO_WORKER_THREADS").is_none() {
+        runtime.worker_threads((tokio_host::available_cores() as usize / 2).max(1));
+    }
+    run_on(runtime, tokio_host::host, program)
 }
 
 /// Like [`run`], for a program whose files need not outlive it: nothing is synced.
 pub fn run_scratch<F: Future<Output = ExitCode>>(program: impl FnOnce(Host) -> F) -> ExitCode {
-    run_on(tokio_host::scratch_host, program)
+    run_on(
+        Builder::new_multi_thread(),
+        tokio_host::scratch_host,
+        program,
+    )
 }
 
 fn run_on<F: Future<Output = ExitCode>>(
+    mut runtime: Builder,
     host: fn(PathBuf, Handle) -> Host,
     program: impl FnOnce(Host) -> F,
 ) -> ExitCode {
-    let runtime = match Builder::new_multi_thread()
-        .thread_stack_size(STACK_BYTES)
-        .enable_all()
-        .build()
-    {
+    let runtime = match runtime.thread_stack_size(STACK_BYTES).enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
             eprintln!("error: cannot start the runtime: {error}");

@@ -14,7 +14,7 @@ pub fn run_node<F: Future<Output = ExitCode>>(
     #[cfg(feature = "neural")]
     holdfast_runtimes::switch_telemetry_off();
     stop_on_panic(format);
-    os::run(program)
+    os::run_server(program)
 }
 
 /// Returns the configuration settings given by environment variables. Warns about variables that look like settings but
