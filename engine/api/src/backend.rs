@@ -4,7 +4,7 @@ use crate::{
     Listeners, Problem, ProblemKind, Scope, audit::LogAudit, auth::Authenticator,
     consistency::Consistency, metrics::Metrics,
 };
-use holdfast_host::Host;
+use holdfast_host::{Execution, Host};
 use holdfast_replica::{Rejection, RequestError};
 use holdfast_tables::{CallError, Caller, Proposed, Reader, Service, SqlError, TablesHandle};
 use std::{
@@ -84,7 +84,18 @@ impl Backend {
         consistency: Consistency,
         read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
     ) -> Result<T, Problem> {
-        let read = self.tables.read(consistency.into(), read);
+        self.read_tables_as(Execution::Blocking, consistency, read)
+            .await
+    }
+
+    /// Like [`read_tables`](Self::read_tables), but may run inline if `execution` allows it.
+    pub async fn read_tables_as<T: Send + 'static>(
+        &self,
+        execution: Execution,
+        consistency: Consistency,
+        read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
+    ) -> Result<T, Problem> {
+        let read = self.tables.read_as(execution, consistency.into(), read);
         read.await.map_err(|error| match error {
             CallError::Request(error) => unread(error),
             other => failed(&other),

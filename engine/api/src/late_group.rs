@@ -5,7 +5,7 @@ use crate::{
     backend::{Carried, unread},
 };
 use bytes::Bytes;
-use holdfast_host::{BoxFuture, Host};
+use holdfast_host::{BoxFuture, Execution, Host};
 use holdfast_replica::{DiskAccess, DiskHandle, Rejection, RequestError};
 use holdfast_tables::{CallError, Caller, Reader, Service, SqlError, Tables, TablesHandle};
 use std::{any::Any, sync::Arc, time::Duration};
@@ -46,6 +46,18 @@ impl LateGroup {
         consistency: Consistency,
         call: impl FnOnce(DiskAccess<'_>) -> T + Clone + Send + 'static,
     ) -> Result<Option<T>, Problem> {
+        self.call_as(host, Execution::Blocking, consistency, call)
+            .await
+    }
+
+    /// Like [`call`](Self::call), but may run inline if `execution` allows it.
+    pub async fn call_as<T: Send + 'static>(
+        &self,
+        host: &Host,
+        execution: Execution,
+        consistency: Consistency,
+        call: impl FnOnce(DiskAccess<'_>) -> T + Clone + Send + 'static,
+    ) -> Result<Option<T>, Problem> {
         if !self.founder.is_founded().await? {
             return Ok(None);
         }
@@ -55,7 +67,7 @@ impl LateGroup {
         };
         let attempt = move || {
             let (replica, call): (DiskHandle, _) = (replica.clone(), call.clone());
-            async move { replica.call(consistency.into(), call).await }
+            async move { replica.call_as(execution, consistency.into(), call).await }
         };
         with_retries(host, attempt).await.map(Some).map_err(unread)
     }

@@ -4,7 +4,7 @@ use crate::{
 };
 use bytes::Bytes;
 use http::{HeaderValue, Method, header};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Matches request paths against the route table.
 ///
@@ -71,6 +71,14 @@ impl Router {
             router.add(path);
         }
         router.patterns.sort_by(|(a, _), (b, _)| a.cmp(b));
+        let mut shapes = BTreeSet::new();
+        for (segments, path) in &router.patterns {
+            assert!(
+                shapes.insert(shape(segments)),
+                "duplicate route {}",
+                path.template
+            );
+        }
         router
     }
 
@@ -91,11 +99,6 @@ impl Router {
         assert!(
             rest.is_none_or(|at| at + 1 == segments.len()),
             "{template} has segments after its catch-all parameter"
-        );
-        let is_same = |(other, _): &(Vec<Segment>, _)| shape(other) == shape(&segments);
-        assert!(
-            !self.patterns.iter().any(is_same),
-            "duplicate route {template}"
         );
         self.patterns.push((segments, path));
     }

@@ -7,7 +7,7 @@ use crate::{
     storage::Done,
 };
 use bytes::Bytes;
-use holdfast_host::{Disk, Host, UnixTime, contained, resume_panic};
+use holdfast_host::{Disk, Execution, Host, UnixTime, contained, resume_panic};
 use holdfast_raft::{Index, NodeId, SnapshotMeta, Term};
 use std::{
     path::{Path, PathBuf},
@@ -65,6 +65,7 @@ pub(crate) enum DiskRequest {
     },
     Call {
         consistency: Consistency,
+        execution: Execution,
         work: CallWork,
     },
 }
@@ -99,6 +100,16 @@ impl DiskHandle {
         consistency: Consistency,
         call: impl FnOnce(DiskAccess<'_>) -> T + Send + 'static,
     ) -> Result<T, RequestError> {
+        self.call_as(Execution::Blocking, consistency, call).await
+    }
+
+    /// Like [`call`](Self::call), but may run inline if `execution` allows it.
+    pub async fn call_as<T: Send + 'static>(
+        &self,
+        execution: Execution,
+        consistency: Consistency,
+        call: impl FnOnce(DiskAccess<'_>) -> T + Send + 'static,
+    ) -> Result<T, RequestError> {
         let (reply, response) = oneshot::channel();
         let contains_panics = self.contains_panics;
         let work: CallWork = Box::new(move |access| {
@@ -109,7 +120,12 @@ impl DiskHandle {
                 Ok(run())
             });
         });
-        try_send(&self.requests, DiskRequest::Call { consistency, work })?;
+        let request = DiskRequest::Call {
+            consistency,
+            execution,
+            work,
+        };
+        try_send(&self.requests, request)?;
         let result = response.await.map_err(|_| RequestError::Stopped)?;
         let result = result.unwrap_or_else(|panic| resume_panic(panic))?;
         after_read(&self.host, consistency).await?;
@@ -135,7 +151,7 @@ pub(crate) enum Work<S> {
     /// Releases the held file.
     Release,
     Install(SnapshotFile),
-    Call(CallWork),
+    Call(Execution, CallWork),
     Close,
 }
 
@@ -204,7 +220,14 @@ impl<S: StateMachine> DiskTask<S> {
             let work = std::mem::take(&mut waiting);
             let host = self.host.clone();
             host.delay_point("apply").await;
-            let (task, end) = host.blocking(move |disk| self.work(disk, work)).await;
+            let is_inline = |work: &Work<S>| matches!(work, Work::Call(Execution::Inline, _));
+            let execution = match work.iter().all(is_inline) {
+                true => Execution::Inline,
+                false => Execution::Blocking,
+            };
+            let (task, end) = host
+                .execute(execution, move |disk| self.work(disk, work))
+                .await;
             self = task;
             if let Some(why) = self.machine.damage() {
                 self.starts_again.store(true, Ordering::Relaxed);
@@ -271,7 +294,7 @@ impl<S: StateMachine> DiskTask<S> {
                     }
                     Work::Release => self.release(disk)?,
                     Work::Install(file) => self.install(disk, &file)?,
-                    Work::Call(call) => call(Ok(DiskAccess {
+                    Work::Call(_, call) => call(Ok(DiskAccess {
                         machine: &mut *self.machine,
                         disk,
                         now: self.host.unix_time(),

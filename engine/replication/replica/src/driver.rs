@@ -1,3 +1,4 @@
+mod acks;
 mod cluster;
 mod files;
 mod handle;
@@ -21,12 +22,13 @@ use crate::{
     storage::{Done, Stored},
     transport::{Arrival, Gossip, Last, Outboxes, PeerPort},
 };
+use acks::AckFilter;
 use bytes::Bytes;
 pub use cluster::Cluster;
 use cluster::Followed;
 use files::FileWork;
 pub(crate) use handle::{after_read, propose, try_send};
-use holdfast_host::{Host, Moment, Sleep, TaskHandle, race::yield_now};
+use holdfast_host::{Execution, Host, Moment, Sleep, TaskHandle, race::yield_now};
 use holdfast_raft::{Configuration, Index, NodeId};
 pub(crate) use integrity::Findings;
 use integrity::VersionCheck;
@@ -88,7 +90,7 @@ enum Waiter<S> {
         Moment,
     ),
     Read(oneshot::Sender<Result<S, RequestError>>),
-    Call(CallWork),
+    Call(Execution, CallWork),
     Capture(Capture<S>),
 }
 
@@ -167,6 +169,7 @@ struct Driver<S> {
     done: mpsc::UnboundedReceiver<Done<S>>,
     done_sender: mpsc::UnboundedSender<Done<S>>,
     outboxes: Outboxes,
+    acks: AckFilter,
     store: mpsc::UnboundedSender<Stored<S>>,
     storage: Option<TaskHandle>,
     /// The task that accepts peer connections for all groups. Only the first group has one.

@@ -5,7 +5,7 @@ use crate::{
     service::encode,
 };
 use bytes::Bytes;
-use holdfast_host::BoxFuture;
+use holdfast_host::{BoxFuture, Execution};
 use holdfast_raft::Index;
 use holdfast_replica::{Consistency, DiskHandle, Rejection, RequestError, Standing};
 use holdfast_sqlite::Error;
@@ -206,11 +206,22 @@ impl TablesHandle {
         consistency: Consistency,
         read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
     ) -> Result<T, CallError> {
+        self.read_as(Execution::Blocking, consistency, read).await
+    }
+
+    /// Like [`read`](Self::read), but may run inline if `execution` allows it.
+    pub async fn read_as<T: Send + 'static>(
+        &self,
+        execution: Execution,
+        consistency: Consistency,
+        read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
+    ) -> Result<T, CallError> {
         // This future is dropped when the client disconnects or its deadline passes, and the read is then skipped.
         let waiting = Arc::new(());
         let waiter = Arc::downgrade(&waiting);
-        let response = self.with_tables(consistency, move |tables, disk, now| {
-            (waiter.strong_count() > 0).then(|| tables.read(disk, now, read))
+        let response = self.disk.call_as(execution, consistency, move |access| {
+            let is_wanted = waiter.strong_count() > 0;
+            is_wanted.then(|| tables_of(access.machine).read(access.disk, access.now, read))
         });
         Ok(response.await?.expect("the caller is waiting")?)
     }
@@ -225,10 +236,7 @@ impl TablesHandle {
     ) -> Result<T, RequestError> {
         self.disk
             .call(consistency, move |access| {
-                let machine: &mut dyn Any = access.machine;
-                let tables = machine.downcast_mut::<Tables>();
-                let tables = tables.expect("the replica's disk machine is its tables");
-                call(tables, access.disk, access.now)
+                call(tables_of(access.machine), access.disk, access.now)
             })
             .await
     }
@@ -242,4 +250,9 @@ impl TablesHandle {
     pub fn standing(&self) -> watch::Receiver<Standing> {
         self.disk.standing()
     }
+}
+
+fn tables_of(machine: &mut dyn Any) -> &mut Tables {
+    let tables = machine.downcast_mut();
+    tables.expect("the replica's disk machine is its tables")
 }

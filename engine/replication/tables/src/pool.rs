@@ -8,7 +8,7 @@ use crate::{
     call::{Call, Reply, Settled},
     outbox,
 };
-use holdfast_host::{BoxFuture, Host, Moment, TaskHandle};
+use holdfast_host::{BoxFuture, Execution, Host, Moment, TaskHandle};
 use holdfast_planted::planted;
 use holdfast_replica::{
     Consistency, Standing,
@@ -178,12 +178,14 @@ impl Worker {
     /// Tries to acquire the lease, if there is work and the lease is free or has expired.
     async fn contend(&mut self) -> Result<Option<Held>, CallError> {
         let service = self.service;
-        let query = self.tables.read(Consistency::Stale, move |reader| {
-            Ok((
-                outbox::has_rows(reader, service)?,
-                outbox::lease(reader, service)?,
-            ))
-        });
+        let query = self
+            .tables
+            .read_as(Execution::Inline, Consistency::Stale, move |reader| {
+                Ok((
+                    outbox::has_rows(reader, service)?,
+                    outbox::lease(reader, service)?,
+                ))
+            });
         let (has_rows, lease) = query.await?;
         let now = (self.host.now(), self.host.unix_time());
         self.contender.observe(now.0, now.1, lease);

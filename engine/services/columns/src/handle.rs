@@ -12,8 +12,9 @@ use holdfast_columnar::{
     Catalog, Command, Done, File, Mutant, Sizes, Store, Transaction,
     sql::{Budget, Error, ErrorKind, Field, Result, Value},
 };
-use holdfast_host::{BoxFuture, Disk, Host};
+use holdfast_host::{BoxFuture, Disk, Execution, Host};
 use holdfast_planted::planted;
+use holdfast_replica::DiskAccess;
 use holdfast_segments::SegmentsError;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use std::{
@@ -112,6 +113,10 @@ impl Deref for Columns {
 
 fn tables_of(machine: &mut dyn Any) -> &mut Tables {
     machine.downcast_mut().expect("the group keeps tables")
+}
+
+fn catalog_of(access: DiskAccess<'_>) -> Catalog {
+    tables_of(access.machine).store.catalog().clone()
 }
 
 /// Converts a problem from the node into an SQL error.
@@ -242,10 +247,7 @@ impl Columns {
 
     /// Returns the tables of this node's replica, if it is running.
     pub(crate) async fn local_catalog(&self) -> Option<Catalog> {
-        let read = self.group.peek(|access| {
-            tables_of(access.machine).work(access.disk, |store, _| Ok(store.catalog().clone()))
-        });
-        read.await?.ok()
+        self.group.peek(catalog_of).await
     }
 
     /// Returns a snapshot of the tables. Unless the read is stale, it includes every previously acknowledged
@@ -256,10 +258,11 @@ impl Columns {
         } else {
             consistency
         };
-        Ok(self
-            .with_store(consistency, |store, _| Ok(store.catalog().clone()))
-            .await?
-            .unwrap_or_default())
+        self.group.check().map_err(error_of)?;
+        let catalog = self
+            .group
+            .call_as(self.host(), Execution::Inline, consistency, catalog_of);
+        Ok(catalog.await.map_err(error_of)?.unwrap_or_default())
     }
 
     pub(crate) async fn propose(&self, command: &Command) -> Result<Done> {

@@ -9,6 +9,7 @@ use crate::{
 };
 use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_crdt::Document;
+use holdfast_host::Execution;
 
 /// The memory that a request needs per stored byte: for the decoded document and its JSON.
 pub(crate) const DECODED: u64 = 10;
@@ -89,7 +90,9 @@ pub(crate) async fn stored_size(
     let name = name.to_owned();
     let size = ctx
         .backend
-        .read_tables(consistency, move |reader| store::size(reader, &name));
+        .read_tables_as(Execution::Inline, consistency, move |reader| {
+            store::size(reader, &name)
+        });
     Ok(size.await? as u64)
 }
 

@@ -9,6 +9,7 @@ use crate::{
 };
 use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_crdt::{ApplyError, Document};
+use holdfast_host::Execution;
 use holdfast_journal::{Journal, Ticket, merged};
 
 pub(crate) struct Replica {
@@ -72,13 +73,22 @@ impl Replica {
         journal: Option<&Journal>,
     ) -> Result<Fetched, Problem> {
         let was_empty = self.number < 0;
+        let mut is_far_behind = was_empty;
         loop {
             let mut pending = journal.map_or(Vec::new(), |journal| {
                 journal.pending(&self.name, self.position)
             });
             let position = pending.last().map_or(self.position, |last| last.position);
             let (name, after) = (self.name.clone(), self.number);
-            let read = backend.read_tables(Consistency::Stale, move |reader| {
+            let execution = match is_far_behind {
+                true => Execution::Blocking,
+                false => Execution::for_lookups(pending.len()),
+            };
+            let read = backend.read_tables_as(execution, Consistency::Stale, move |reader| {
+                if execution == Execution::Inline && !store::is_little_after(reader, &name, after)?
+                {
+                    return Ok(None);
+                }
                 let mut unmerged = Vec::new();
                 for pending in pending.drain(..) {
                     if pending.entry.sequence > merged(reader, SERVICE_NAME, pending.entry.actor)? {
@@ -86,15 +96,14 @@ impl Replica {
                     }
                 }
                 let stored = store::read_after(reader, &name, after)?;
-                Ok((
-                    store::grave(reader, &name)?,
-                    stored,
-                    store::last(reader)?,
-                    unmerged,
-                ))
+                let (grave, last) = (store::grave(reader, &name)?, store::last(reader)?);
+                Ok(Some((grave, stored, last, unmerged)))
             });
 
-            let (grave, stored, number, unmerged) = read.await?;
+            let Some((grave, stored, number, unmerged)) = read.await? else {
+                is_far_behind = true;
+                continue;
+            };
             if after >= 0 && grave.number > after {
                 *self = Replica::new(&self.name);
                 continue;

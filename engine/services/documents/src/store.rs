@@ -143,6 +143,23 @@ pub fn read_after(reader: Reader<'_>, name: &str, after: i64) -> Result<Option<E
     }))
 }
 
+/// Returns whether [`read_after`] reads only a few small rows.
+pub(crate) fn is_little_after(
+    reader: Reader<'_>,
+    name: &str,
+    after: i64,
+) -> Result<bool, SqlError> {
+    const MAX_UPDATES: usize = 16;
+    const MAX_UPDATE_BYTES: i64 = 4 << 10;
+
+    let sql = "SELECT length(bytes) FROM document_updates WHERE name = ?1 AND number > ?2 LIMIT ?3";
+    let limit = MAX_UPDATES as i64 + 1;
+    let sizes: Vec<i64> = reader.all(sql, params![name, after, limit], |row| row.get(0))?;
+    Ok(sizes.len() <= MAX_UPDATES
+        && sizes.iter().all(|bytes| *bytes <= MAX_UPDATE_BYTES)
+        && stored(reader, name)?.is_none_or(|known| known.dropped <= after))
+}
+
 /// Returns the number of the latest update across all documents.
 pub fn last(reader: Reader<'_>) -> Result<i64, SqlError> {
     let sql = "SELECT seq FROM sqlite_sequence WHERE name = 'document_updates'";

@@ -8,7 +8,7 @@ use crate::{
 };
 use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
 use holdfast_flags::{Answer, AttributeTypes, Flag, FlagSet, Format, LeftOut, Library, Step};
-use holdfast_host::Moment;
+use holdfast_host::{Execution, Moment};
 use holdfast_planted::planted;
 use serde_json::Value;
 use std::{
@@ -427,29 +427,35 @@ impl LiveFlags {
     /// Loads new changes from the tables.
     async fn look(&self, consistency: Consistency) -> Result<(), Problem> {
         let known = self.0.sets.borrow().clone();
+        let last = self
+            .0
+            .backend
+            .read_tables_as(Execution::Inline, consistency, changes);
+        if last.await? == known.change {
+            return Ok(());
+        }
+
         let versions: BTreeMap<String, u64> = known
             .sets
             .iter()
             .map(|(name, set)| (name.clone(), set.version))
             .collect();
-        let change = known.change;
-        let read = self.0.backend.read_tables(consistency, move |reader| {
-            let now = changes(reader)?;
-            if now == change {
-                return Ok(None);
-            }
-            let mut new = Vec::new();
-            for (name, version) in sets(reader)? {
-                if versions.get(&name) != Some(&version) {
-                    let holds = holds::of_set(reader, &name)?;
-                    new.extend(definition_of(reader, &name, None)?.map(|set| (name, set, holds)));
+        let read = self
+            .0
+            .backend
+            .read_tables(Consistency::Stale, move |reader| {
+                let mut new = Vec::new();
+                for (name, version) in sets(reader)? {
+                    if versions.get(&name) != Some(&version) {
+                        let holds = holds::of_set(reader, &name)?;
+                        new.extend(
+                            definition_of(reader, &name, None)?.map(|set| (name, set, holds)),
+                        );
+                    }
                 }
-            }
-            Ok(Some((now, new)))
-        });
-        let Some((change, new)) = read.await? else {
-            return Ok(());
-        };
+                Ok((changes(reader)?, new))
+            });
+        let (change, new) = read.await?;
         let mut all = known.sets.clone();
         for (name, set, holds) in new {
             let flags = match FlagSet::read(&set.definition) {

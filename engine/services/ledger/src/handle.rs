@@ -1,7 +1,7 @@
 use crate::{Books, Change, Mutant, Whole};
 use bytes::Bytes;
 use holdfast_api::DiskGroup;
-use holdfast_host::Host;
+use holdfast_host::{Execution, Host};
 use holdfast_ledger::Ledger;
 use holdfast_replica::{Consistency, DiskMachineError, RequestError};
 use std::any::Any;
@@ -44,8 +44,19 @@ impl LedgerHandle {
         consistency: Consistency,
         read: impl FnOnce(&Ledger<Whole<'_>>) -> T + Send + 'static,
     ) -> Result<Result<T, DiskMachineError>, RequestError> {
+        self.read_as(host, Execution::Blocking, consistency, read)
+            .await
+    }
+
+    pub(crate) async fn read_as<T: Send + 'static>(
+        &self,
+        host: &Host,
+        execution: Execution,
+        consistency: Consistency,
+        read: impl FnOnce(&Ledger<Whole<'_>>) -> T + Send + 'static,
+    ) -> Result<Result<T, DiskMachineError>, RequestError> {
         let books = self.group.replica(host).await?;
-        let found = books.call(consistency, move |access| {
+        let found = books.call_as(execution, consistency, move |access| {
             let machine: &mut dyn Any = access.machine;
             let books = machine.downcast_mut::<Books>();
             books

@@ -6,6 +6,7 @@ use crate::{
     disk_task::{Due, OnDisk, Work},
     storage::Stored,
 };
+use holdfast_host::Execution;
 use holdfast_raft::{Index, NodeId};
 
 impl<S: StateMachine> Driver<S> {
@@ -79,9 +80,14 @@ impl<S: StateMachine> Driver<S> {
                         let _ = reply.send(Ok(self.replica.state().machine().clone()));
                     }
                     // The call is queued after all commands that it must observe.
-                    Some(Waiter::Call(call)) => self.on_disk(Work::Call(call)),
+                    Some(Waiter::Call(execution, call)) => {
+                        self.on_disk(Work::Call(execution, call))
+                    }
                     Some(Waiter::Capture(capture)) => {
-                        self.on_disk(Work::Call(capture(self.replica.state())));
+                        self.on_disk(Work::Call(
+                            Execution::Blocking,
+                            capture(self.replica.state()),
+                        ));
                     }
                     Some(Waiter::Command(..)) | None => {}
                 },
@@ -89,7 +95,7 @@ impl<S: StateMachine> Driver<S> {
                     Some(Waiter::Read(reply)) => {
                         let _ = reply.send(Err(rejection.into()));
                     }
-                    Some(Waiter::Call(call)) => call(Err(rejection.into())),
+                    Some(Waiter::Call(_, call)) => call(Err(rejection.into())),
                     Some(Waiter::Capture(capture)) => {
                         capture(self.replica.state())(Err(rejection.into()));
                     }
@@ -124,6 +130,9 @@ impl<S: StateMachine> Driver<S> {
     }
 
     fn send(&mut self, to: NodeId, message: Message) {
+        if self.acks.is_redundant(&message) {
+            return;
+        }
         if self.may_send(to, &message) && !self.outboxes.send(to, message) {
             *self.counters.entry("messages_dropped").or_default() += 1;
         }

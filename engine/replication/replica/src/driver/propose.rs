@@ -72,9 +72,14 @@ impl<S: StateMachine> Driver<S> {
                     proposals.push((Target::Disk, payload, reply));
                 }
             }
-            DiskRequest::Call { consistency, work } => match self.replica.read(now, consistency) {
+            DiskRequest::Call {
+                consistency,
+                execution,
+                work,
+            } => match self.replica.read(now, consistency) {
                 Ok(request) => {
-                    self.waiters.insert(request.number, Waiter::Call(work));
+                    self.waiters
+                        .insert(request.number, Waiter::Call(execution, work));
                 }
                 Err(rejection) => work(Err(self.explained(rejection).into())),
             },

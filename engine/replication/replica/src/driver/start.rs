@@ -329,6 +329,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             done,
             done_sender: done_send,
             outboxes,
+            acks: Default::default(),
             store: store_send,
             storage: Some(storage),
             acceptor,

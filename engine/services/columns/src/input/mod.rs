@@ -272,7 +272,9 @@ impl Input {
         report: &mut Report,
     ) -> Result<Source<'a>> {
         let spool = unpacked.unwrap_or(&self.spool);
-        let reader = || BufReader::with_capacity(READ_BYTES, spool.reader(job.disk, self.start));
+        // A buffer is zeroed before its first use.
+        let capacity = spool.len().clamp(1, READ_BYTES as u64) as usize;
+        let reader = || BufReader::with_capacity(capacity, spool.reader(job.disk, self.start));
         let begin = spool.read(*job.disk.borrow_mut(), self.start, READ_BYTES)?;
         let (format, budget) = (self.options.format.as_str(), &job.columns.budget);
         let is_exchange = matches!(format, "" | "parquet" | "arrow" | "arrowstream");

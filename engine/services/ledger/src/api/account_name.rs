@@ -1,9 +1,9 @@
 //! Account references in client requests.
 
-use super::{read, tables};
+use super::read_as;
 use crate::journal::id_of;
 use holdfast_api::{Consistency, Problem, RequestContext};
-use holdfast_host::BoxFuture;
+use holdfast_host::{BoxFuture, Execution};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, de};
 use std::{borrow::Cow, collections::BTreeMap, fmt};
@@ -138,12 +138,15 @@ impl Ids {
                 break;
             }
             let wanted = missing.clone();
-            let found = tables(asked, consistency, move |reader| {
-                let found = wanted
-                    .into_iter()
-                    .map(|name| Ok((id_of(reader, &name)?, name)));
-                found.collect::<Result<Vec<_>, _>>()
-            });
+            let execution = Execution::for_lookups(wanted.len());
+            let found = asked
+                .backend
+                .read_tables_as(execution, consistency, move |reader| {
+                    let found = wanted
+                        .into_iter()
+                        .map(|name| Ok((id_of(reader, &name)?, name)));
+                    found.collect::<Result<Vec<_>, _>>()
+                });
             for (id, name) in found.await? {
                 ids.extend(id.map(|id| (name, id)));
             }
@@ -181,7 +184,8 @@ impl Ids {
                 break;
             }
             let wanted = missing.clone();
-            let found = read(asked, consistency, move |ledger| {
+            let execution = Execution::for_lookups(wanted.len());
+            let found = read_as(asked, execution, consistency, move |ledger| {
                 ledger.lookup_accounts(&wanted)
             });
             let found = found.await?.into_iter();

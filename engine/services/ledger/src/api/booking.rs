@@ -6,6 +6,7 @@ use crate::{
     journal::{DAY, Description, Journal, JournalError, Named, described, names},
 };
 use holdfast_api::{Consistency, Problem, ProblemKind as P, RequestContext};
+use holdfast_host::Execution;
 use holdfast_ledger::{CreateResult, Event, Found, History, Ledger, Transfer, TransferStatus};
 use holdfast_planted::planted;
 use std::collections::{BTreeMap, BTreeSet};
@@ -357,13 +358,16 @@ impl Words {
         let transactions: BTreeSet<u128> = transfers()
             .map(|transfer| description_of(&transfer))
             .collect();
-        tables(asked, consistency, move |reader| {
-            Ok(Words {
-                accounts: names(reader, accounts)?,
-                transactions: described(reader, transactions)?,
+        let execution = Execution::for_lookups(accounts.len() + transactions.len());
+        asked
+            .backend
+            .read_tables_as(execution, consistency, move |reader| {
+                Ok(Words {
+                    accounts: names(reader, accounts)?,
+                    transactions: described(reader, transactions)?,
+                })
             })
-        })
-        .await
+            .await
     }
 
     /// Returns the name of an account, if it has one.

@@ -57,6 +57,7 @@ use holdfast_api::{
     table::Service,
     time, typed_paths,
 };
+use holdfast_host::Execution;
 use holdfast_ledger::Ledger;
 use holdfast_tables::{Reader, SqlError};
 
@@ -136,8 +137,17 @@ async fn read<T: Send + 'static>(
     consistency: Consistency,
     read: impl FnOnce(&Ledger<Whole<'_>>) -> T + Send + 'static,
 ) -> Result<T, Problem> {
-    let ledger = ledger(asked)?;
-    let found = ledger.read(&asked.backend.host, consistency.into(), read);
+    read_as(asked, Execution::Blocking, consistency, read).await
+}
+
+async fn read_as<T: Send + 'static>(
+    context: &RequestContext<'_>,
+    execution: Execution,
+    consistency: Consistency,
+    read: impl FnOnce(&Ledger<Whole<'_>>) -> T + Send + 'static,
+) -> Result<T, Problem> {
+    let ledger = ledger(context)?;
+    let found = ledger.read_as(&context.backend.host, execution, consistency.into(), read);
     let found = found.await.map_err(unread)?;
     found.map_err(|error| Problem::new(P::Internal, error.to_string()))
 }

@@ -10,7 +10,7 @@ use super::{
     },
     day, first_code, ledger,
     money::{self, Amount},
-    read, tables,
+    read, read_as, tables,
     transfers::event_of,
 };
 use crate::{
@@ -22,6 +22,7 @@ use holdfast_api::{
     table::{Operation, Reply},
     time::Exact,
 };
+use holdfast_host::Execution;
 use holdfast_ledger::{Event, History, Ledger, Transfer, TransferStatus};
 use holdfast_planted::planted;
 use http::Method;
@@ -522,8 +523,21 @@ async fn book_resolved(
     ids: &Ids,
 ) -> HandlerResult<TransactionReply> {
     let (description, transfers) = request.prepare(ids)?;
-    if let Err(cause) = booking::book(&asked, description, transfers).await? {
-        return Err(refused_cause(&asked, &format!("`{}`", request.id), &cause).await);
+    let (number, execution) = (description.id, Execution::for_lookups(transfers.len()));
+    let is_new = match booking::book(&asked, description, transfers).await? {
+        Ok(is_new) => is_new,
+        Err(cause) => return Err(refused_cause(&asked, &format!("`{}`", request.id), &cause).await),
+    };
+    if is_new {
+        // It had no reversal when it was booked.
+        let events = read_as(&asked, execution, Consistency::Stale, move |ledger| {
+            parts(ledger, number)
+        });
+        let events = events.await?;
+        if !events.is_empty() {
+            let words = Words::of(&asked, Consistency::Stale, &events).await?;
+            return Ok(TransactionReply::of(&events, &words).into());
+        }
     }
     let booked = transaction(&asked, &request.id, Consistency::Stale);
     booked.await.map(|(reply, _)| reply.into())
