@@ -3,7 +3,7 @@ use crate::{
     format::{SEGMENT_MAGIC, corrupt},
 };
 use holdfast_host::{Disk, FileId, read_exact_at};
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, Digest, SHA256, digest};
 use std::{io, ops::Deref, path::Path};
 
 pub(crate) const CHECKSUM: usize = 4;
@@ -92,7 +92,7 @@ impl SegmentReader {
                 ));
             }
             if self.segment.length <= HASHED_BYTES {
-                self.check_hash(Sha256::new_with_prefix(&bytes[start..checksum]))?;
+                self.check_hash(digest(&SHA256, &bytes[start..checksum]))?;
             }
             let range = start + std::mem::take(&mut skipped)..checksum;
             bytes.copy_within(range.clone(), filled);
@@ -108,15 +108,15 @@ impl SegmentReader {
 
     /// Reads the whole segment and verifies it against the hash in its name.
     pub fn check(&self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
-        let mut hash = Sha256::new();
+        let mut hash = Context::new(&SHA256);
         for number in 0..self.segment.length.div_ceil(BLOCK_BYTES as u64) {
-            hash.update(self.block(disk, number)?);
+            hash.update(&self.block(disk, number)?);
         }
-        self.check_hash(hash)
+        self.check_hash(hash.finish())
     }
 
-    fn check_hash(&self, hash: Sha256) -> Result<(), SegmentsError> {
-        match self.segment.hash[..] == hash.finalize()[..] {
+    fn check_hash(&self, hash: Digest) -> Result<(), SegmentsError> {
+        match self.segment.hash[..] == *hash.as_ref() {
             true => Ok(()),
             false => Err(corrupt(
                 self.segment.file_name(),

@@ -1,13 +1,12 @@
 use crate::{BLOCK_BYTES, Segment, format::SEGMENT_MAGIC};
 use holdfast_host::{Disk, FileId, write_all_at};
-use sha2::{Digest, Sha256};
-use std::{io, path::PathBuf};
+use ring::digest::{Context, SHA256};
+use std::{fmt, io, path::PathBuf};
 
 /// The number of bytes written between syncs of a growing file, so that no single sync takes long.
 const SYNC_BYTES: u64 = 16 << 20;
 
 /// A segment that is being written. It becomes available after [`Segments::finish`](crate::Segments::finish).
-#[derive(Debug)]
 pub struct Writer {
     pub(crate) path: PathBuf,
     pub(crate) file: FileId,
@@ -16,8 +15,17 @@ pub struct Writer {
     /// The length of the synced prefix of the file.
     synced: u64,
     block: Vec<u8>,
-    hash: Sha256,
+    hash: Context,
     length: u64,
+}
+
+impl fmt::Debug for Writer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Writer")
+            .field("path", &self.path)
+            .field("length", &self.length)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Writer {
@@ -28,7 +36,7 @@ impl Writer {
             at: 0,
             synced: 0,
             block: SEGMENT_MAGIC.to_vec(),
-            hash: Sha256::new(),
+            hash: Context::new(&SHA256),
             length: 0,
         }
     }
@@ -69,8 +77,9 @@ impl Writer {
         if !self.block.is_empty() {
             self.end_block(disk)?;
         }
+        let hash = self.hash.clone().finish();
         Ok(Segment {
-            hash: self.hash.finalize_reset().into(),
+            hash: hash.as_ref().try_into().expect("SHA-256 has 32 bytes"),
             length: self.length,
         })
     }

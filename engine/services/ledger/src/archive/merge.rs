@@ -1,7 +1,7 @@
 //! Incremental merging of indexes, so that no request waits for a whole merge.
 
 use super::{
-    pairs::Pair,
+    pairs::{Pair, rank},
     run::{Builder, READ_AT_ONCE, Run},
 };
 use crate::Mutant;
@@ -110,14 +110,22 @@ impl Merge {
         runs: &[Run],
         pairs: usize,
     ) -> Result<bool, SegmentsError> {
+        // An input's number takes the unused low bits, so that finding the smallest pair needs no branch.
+        let head = |number: usize, input: &Input| {
+            input
+                .next
+                .map_or(u128::MAX, |pair| rank(pair) | number as u128)
+        };
+        let mut heads: [u128; JOINED] = std::array::from_fn(|at| head(at, &self.inputs[at]));
         for _ in 0..pairs {
-            let next = self.inputs.iter().enumerate();
-            let next = next.filter_map(|(number, input)| Some((input.next?, number)));
-            let Some((pair, number)) = next.min() else {
+            let number = heads.into_iter().fold(u128::MAX, u128::min) as usize % JOINED;
+            let input = &mut self.inputs[number];
+            let Some(pair) = input.next else {
                 return Ok(true);
             };
             self.builder.add(disk, pair)?;
-            self.inputs[number].advance(disk, segments, &runs[number])?;
+            input.advance(disk, segments, &runs[number])?;
+            heads[number] = head(number, input);
         }
         Ok(false)
     }

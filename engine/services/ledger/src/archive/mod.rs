@@ -2,6 +2,7 @@
 //!
 //! Parts are immutable. Indexes are merged as they accumulate, so that a lookup by id or account searches only a few.
 
+mod filter;
 mod merge;
 mod pairs;
 mod part;
@@ -145,7 +146,7 @@ impl Archive {
             }
             place += 1;
         }
-        pairs.sort_unstable();
+        pairs.sort_unstable_by_key(|pair| pairs::rank(*pair));
         if planted!(self.mutant, LastOfPartNotFound) {
             pairs.retain(|pair| pair.1 + 1 != place);
         }

@@ -10,6 +10,11 @@ pub(super) const BLOCK: usize = 4 << 10;
 /// Maximum encoded size of a pair, in bytes.
 const MOST: usize = 15;
 
+/// Returns a number with the order of the pair, which compares without a branch. Its low 32 bits are zero.
+pub(super) fn rank((key, place): Pair) -> u128 {
+    u128::from(key) << 64 | u128::from(place) << 32
+}
+
 /// Packs ascending pairs into blocks.
 #[derive(Debug, Default)]
 pub(super) struct Packer {

@@ -1,7 +1,9 @@
 //! An index over a contiguous range of records. Maps each queryable value to the positions of the records that have it.
 
-use super::pairs::{self, BLOCK, Packer, Pair};
-use fastbloom::BloomFilter;
+use super::{
+    filter::IdFilter,
+    pairs::{self, BLOCK, Packer, Pair},
+};
 use holdfast_host::Disk;
 use holdfast_ledger::{Order, Packed};
 use holdfast_segments::{Segment, Segments, SegmentsError, Writer};
@@ -9,9 +11,6 @@ use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Bloom filter bits per id, for a false positive rate below 1%.
-const FILTER_BITS: usize = 12;
-const FILTER_HASHES: u32 = 6;
 /// The number of hash bits in a key.
 const HASH_BITS: u32 = 44;
 /// The size of a pair in the block directory, in bytes.
@@ -45,7 +44,7 @@ pub(super) fn key(kind: Kind, field: usize, value: u128) -> u64 {
 }
 
 /// Shifts the hash bits of an id's key to the top of the 64-bit hash that the Bloom filter expects.
-fn spread(key: u64) -> u64 {
+pub(super) fn spread(key: u64) -> u64 {
     key << (u64::BITS - HASH_BITS)
 }
 
@@ -69,7 +68,7 @@ pub(super) struct Run {
     pub segment: Segment,
     /// The first pair of each block.
     firsts: Vec<Pair>,
-    ids: BloomFilter,
+    ids: IdFilter,
 }
 
 /// A search cursor for one key. Caches the most recently read block.
@@ -113,7 +112,7 @@ impl Run {
             info,
             segment,
             firsts: firsts.collect(),
-            ids: filter(info.ids as usize),
+            ids: IdFilter::new(info.ids as usize),
         };
         let is_id = |(key, _): &Pair| key >> HASH_BITS == Kind::Id as u64;
         let mut from = 0;
@@ -124,7 +123,7 @@ impl Run {
                 .iter()
                 .take_while(|pair| is_id(pair))
             {
-                run.ids.insert_hash(spread(pair.0));
+                run.ids.insert(spread(pair.0));
             }
             from += READ_AT_ONCE;
         }
@@ -134,7 +133,7 @@ impl Run {
     /// Returns false if the id is definitely absent.
     pub fn may_have(&self, id: u128, key: u64) -> bool {
         let known = self.info.smallest_id..=self.info.largest_id;
-        known.contains(&id) && self.ids.contains_hash(spread(key))
+        known.contains(&id) && self.ids.may_contain(spread(key))
     }
 
     /// Reads the pairs of several blocks, starting at `block`.
@@ -151,9 +150,8 @@ impl Run {
         reader.close(disk);
         let blocks = blocks?;
         let blocks = blocks.chunks_exact(BLOCK).zip(firsts);
-        Ok(blocks
-            .flat_map(|(block, first)| pairs::unpack(block, *first))
-            .collect())
+        let pairs = Vec::from_iter(blocks.map(|(block, first)| pairs::unpack(block, *first)));
+        Ok(pairs.concat())
     }
 
     /// Returns the next position of a key in the given order, starting at `from`, inclusive.
@@ -198,19 +196,12 @@ impl Run {
     }
 }
 
-fn filter(ids: usize) -> BloomFilter {
-    let bits = (ids * FILTER_BITS).max(64);
-    BloomFilter::with_num_bits(bits)
-        .seed(&0)
-        .hashes(FILTER_HASHES)
-}
-
 /// An index that is being written.
 #[derive(Debug)]
 pub(super) struct Builder {
     writer: Writer,
     packer: Packer,
-    ids: BloomFilter,
+    ids: IdFilter,
     info: RunInfo,
 }
 
@@ -226,7 +217,7 @@ impl Builder {
         Ok(Builder {
             writer: segments.create(disk)?,
             packer: Packer::default(),
-            ids: filter(ids),
+            ids: IdFilter::new(ids),
             info: RunInfo {
                 base,
                 parts,
@@ -256,7 +247,7 @@ impl Builder {
     /// Adds the next pair.
     pub fn add(&mut self, disk: &mut dyn Disk, pair: Pair) -> Result<(), SegmentsError> {
         if pair.0 >> HASH_BITS == Kind::Id as u64 {
-            self.ids.insert_hash(spread(pair.0));
+            self.ids.insert(spread(pair.0));
         }
         if let Some(block) = self.packer.add(pair) {
             self.writer.write(disk, &block)?;
