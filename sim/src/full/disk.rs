@@ -118,7 +118,8 @@ impl Disk for NodeDisk<'_> {
         self.admit()?;
         let result = self.disk.read_at(file, offset, buffer);
         let read = *result.as_ref().unwrap_or(&0);
-        self.trace(DiskOperation::Read, file.0, offset, &buffer[..read]);
+        // The bytes follow from earlier events.
+        self.trace(DiskOperation::Read, file.0, offset, &read.to_le_bytes());
         result
     }
 

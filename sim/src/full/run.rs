@@ -244,11 +244,14 @@ async fn pump(world: World) {
 }
 
 impl World {
-    /// Advances time to the next event and dispatches everything due then. Returns `None` when the run is over.
+    /// Dispatches events until the end of an instant at which one affects a task. Returns `None` when the run is over.
     fn advance(&self, effects: &mut super::core::Effects) -> Option<u64> {
         self.quietly(|core| {
             std::mem::swap(&mut core.effects, effects);
-            let next = core.step();
+            let mut next = core.step();
+            while next.is_some() && core.effects.is_empty() {
+                next = core.step();
+            }
             std::mem::swap(&mut core.effects, effects);
             next
         })
