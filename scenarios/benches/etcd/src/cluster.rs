@@ -5,8 +5,10 @@ use holdfast_fixtures::free_ports;
 use holdfast_host::Host;
 use holdfast_http::grpc::Channel;
 use std::{
+    collections::BTreeMap,
     fs,
     net::{Ipv4Addr, SocketAddr},
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
@@ -183,10 +185,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns the mean size of the members' data directories.
+    /// Returns the mean size of the members' data directories, with the removed files that are not freed yet.
     pub async fn disk_megabytes(&self) -> Result<f64> {
         let folder = self.folder.path().to_owned();
-        let bytes = tokio::task::spawn_blocking(move || bytes_in(&folder)).await?;
+        let members = Vec::from_iter(self.members.iter().map(Child::id));
+        let measure =
+            move || bytes_in(&folder) + members.into_iter().map(removed_bytes).sum::<u64>();
+        let bytes = tokio::task::spawn_blocking(measure).await?;
         Ok(bytes as f64 / 1e6 / MEMBERS as f64)
     }
 
@@ -239,4 +244,15 @@ fn bytes_in(folder: &Path) -> u64 {
         found => found.map_or(0, |found| found.len()),
     });
     bytes.sum()
+}
+
+/// Returns the total size of the removed files that a process still has open.
+fn removed_bytes(process: u32) -> u64 {
+    let descriptors = fs::read_dir(format!("/proc/{process}/fd"));
+    let descriptors = descriptors.into_iter().flatten().flatten();
+    let files = descriptors.filter_map(|descriptor| fs::metadata(descriptor.path()).ok());
+    let removed = files.filter(|file| file.is_file() && file.nlink() == 0);
+    BTreeMap::from_iter(removed.map(|file| (file.ino(), file.len())))
+        .values()
+        .sum()
 }
