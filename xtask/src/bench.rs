@@ -171,15 +171,12 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         );
         return Err(XtaskError::Usage(problem.trim_end().to_string()));
     }
-    if name == "links" && arguments.record {
-        return Err(XtaskError::Usage(
-            "--record cannot update `links`, whose table has a row per checker".to_owned(),
-        ));
-    }
     let recorded = arguments.record.then(|| record::Rows::find(root, name));
     let recorded = recorded.transpose()?;
     if name == "links" {
-        return links::run(root, output);
+        let rows = links::run(root, output)?;
+        recorded.map_or(Ok(()), |recorded| recorded.replace(&rows))?;
+        return Ok(Verdict::Passed);
     }
     let programs = programs(root, name, output)?;
     let libtorrent = match name.as_str() {

@@ -1,13 +1,13 @@
 //! The benchmark that compares link checkers.
 
 use crate::worker::Worker;
-use crate::{Output, Verdict, XtaskError, clients, tools};
-use holdfast_record::worker::CheckerRow;
+use crate::{Output, XtaskError, clients, tools};
+use holdfast_record::worker::{BenchRow, CheckerRow};
 use holdfast_reports::table::{Align, Table, wrapped};
 use std::path::{Path, PathBuf};
 
-/// Runs the benchmark with the available checkers and prints the results.
-pub fn run(root: &Path, output: Output) -> Result<Verdict, XtaskError> {
+/// Runs the benchmark with the available checkers and prints the results. Returns a summary of each.
+pub fn run(root: &Path, output: Output) -> Result<Vec<BenchRow>, XtaskError> {
     let mut programs = super::build(root, &["benches", "engine"], output)?;
     let mut take = |name: &str| programs.remove(name).expect("the build checks");
     let worker = Worker::new(take("benches"));
@@ -33,7 +33,27 @@ pub fn run(root: &Path, output: Output) -> Result<Verdict, XtaskError> {
         Output::Json => println!("{}", crate::json(&rows)),
         Output::Text => print!("{}", table(&rows)),
     }
-    Ok(Verdict::Passed)
+    let measured = rows.iter().filter(|row| row.skipped.is_none());
+    Ok(measured.map(summary).collect())
+}
+
+fn summary(row: &CheckerRow) -> BenchRow {
+    BenchRow {
+        name: row.name.clone(),
+        value: row.wall_seconds,
+        unit: "s".into(),
+        rival: None,
+        rival_value: None,
+        ratio: None,
+        note: format!(
+            "{:.1} s of CPU, {:.0} MB; {} of {} defects found, {} false positives",
+            row.cpu_seconds,
+            row.peak_bytes / 1e6,
+            row.faults - row.missed.len() as u64,
+            row.faults,
+            row.false_alarms.len()
+        ),
+    }
 }
 
 /// Locates linkchecker, preferring the system package. When started as root it switches to the user `nobody`, which may

@@ -5,26 +5,31 @@ use holdfast_record::worker::BenchRow;
 use holdfast_reports::table::short;
 use std::path::{Path, PathBuf};
 
-/// The rows of one benchmark: those that have a measurement, a result and its command.
+const HEADER: &str = "| Measurement | Result | Command |\n|---|---|---|\n";
+
+/// The place of one benchmark's results: the tables that follow its marker, or else the rows that have a measurement, a
+/// result and its command.
 pub(super) struct Rows {
     page: PathBuf,
+    marker: String,
     last_cell: String,
 }
 
 impl Rows {
-    /// Fails if the benchmark has no such rows.
+    /// Fails if the benchmark has no such place.
     pub fn find(root: &Path, name: &str) -> Result<Rows, XtaskError> {
         let rows = Rows {
             page: root.join("reports/README.md"),
+            marker: format!("<!-- bench {name} -->"),
             last_cell: format!("| `bench {name}` |"),
         };
         if !crate::read_text(&rows.page)?
             .lines()
-            .any(|line| rows.includes(line))
+            .any(|line| line == rows.marker || rows.includes(line))
         {
             return Err(XtaskError::Usage(format!(
-                "--record cannot update `{name}`: reports/README.md has no row `| Measurement | Result {}`",
-                rows.last_cell
+                "--record cannot update `{name}`: reports/README.md has no row `| Measurement | Result {}` and no line `{}`",
+                rows.last_cell, rows.marker
             )));
         }
         Ok(rows)
@@ -47,15 +52,24 @@ impl Rows {
         format!("| {name} | {result} {}\n", self.last_cell)
     }
 
-    /// Puts `results` in the place of the first row, and removes the others.
+    /// Puts `results` in the place of the first table or row, and removes the others.
     pub fn replace(&self, results: &[BenchRow]) -> Result<(), XtaskError> {
-        let (mut page, mut results) = (String::new(), results.iter());
-        for line in crate::read_text(&self.page)?.lines() {
-            if self.includes(line) {
-                page.extend(results.by_ref().map(|row| self.line(row)));
-            } else {
+        let old = crate::read_text(&self.page)?;
+        let mut new = String::from_iter(results.iter().map(|row| self.line(row)));
+        let has_marker = old.lines().any(|line| line == self.marker);
+        if has_marker {
+            new = format!("{}\n{HEADER}{new}\n", self.marker);
+        }
+
+        let (mut page, mut lines) = (String::new(), old.lines());
+        while let Some(line) = lines.next() {
+            if line == self.marker {
+                lines.find(|line| line.is_empty());
+            } else if has_marker || !self.includes(line) {
                 page.extend([line, "\n"]);
+                continue;
             }
+            page += &std::mem::take(&mut new);
         }
         std::fs::write(&self.page, page).map_err(XtaskError::io("write reports/README.md"))
     }
@@ -87,5 +101,34 @@ mod tests {
         );
         assert_eq!(std::fs::read_to_string(&page).unwrap(), row + others);
         assert!(Rows::find(root.path(), "cost").is_err());
+    }
+
+    #[test]
+    fn marked_tables_of_any_shape_become_one_table() {
+        let root = tempfile::tempdir().unwrap();
+        let page = root.path().join("reports/README.md");
+        std::fs::create_dir(root.path().join("reports")).unwrap();
+        let table = "<!-- bench cost -->\n| A | B |\n|---|---|\n| 1 | 2 |\n\n";
+        std::fs::write(&page, format!("Before\n\n{table}{table}After\n")).unwrap();
+
+        let results: Vec<BenchRow> =
+            serde_json::from_str(r#"[{"name": "put", "value": 12, "unit": "ms"}]"#).unwrap();
+        let row = format!("| put | {} ms | `bench cost` |\n", short(12.0));
+        for _ in 0..2 {
+            let rows = Rows::find(root.path(), "cost").unwrap();
+            rows.replace(&results).unwrap();
+            assert_eq!(
+                std::fs::read_to_string(&page).unwrap(),
+                format!("Before\n\n<!-- bench cost -->\n{HEADER}{row}\nAfter\n")
+            );
+        }
+    }
+
+    #[test]
+    fn every_benchmark_has_a_place_in_the_report() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+        for (name, _) in crate::bench::BENCHES {
+            assert!(Rows::find(&root, name).is_ok(), "{name}");
+        }
     }
 }
