@@ -151,7 +151,10 @@ pub(crate) enum Work<S> {
     /// Releases the held file.
     Release,
     Install(SnapshotFile),
+    /// A call that must see the commands before it, and may see later ones.
     Call(Execution, CallWork),
+    /// A call that must see exactly the commands before it.
+    Capture(CallWork),
     Close,
 }
 
@@ -271,7 +274,7 @@ impl<S: StateMachine> DiskTask<S> {
         let mut commands = Vec::new();
         let mut closes = false;
         let result = (|| {
-            for work in work {
+            for work in with_commands_together(work) {
                 if let Work::Apply { command, request } = work {
                     commands.push((command, request));
                     continue;
@@ -294,7 +297,7 @@ impl<S: StateMachine> DiskTask<S> {
                     }
                     Work::Release => self.release(disk)?,
                     Work::Install(file) => self.install(disk, &file)?,
-                    Work::Call(_, call) => call(Ok(DiskAccess {
+                    Work::Call(_, call) | Work::Capture(call) => call(Ok(DiskAccess {
                         machine: &mut *self.machine,
                         disk,
                         now: self.host.unix_time(),
@@ -367,6 +370,16 @@ impl<S: StateMachine> DiskTask<S> {
     }
 }
 
+/// Moves the calls between commands behind the last of those commands, which then share one commit.
+fn with_commands_together<S>(mut work: Vec<Work<S>>) -> Vec<Work<S>> {
+    let is_call = |work: &Work<S>| matches!(work, Work::Call(..));
+    for run in work.split_mut(|work| !matches!(work, Work::Call(..) | Work::Apply { .. })) {
+        let leading_calls = run.iter().take_while(|work| is_call(work)).count();
+        run[leading_calls..].sort_by_key(is_call);
+    }
+    work
+}
+
 /// Returns the number of leading commands that the state machine has already applied, which happens after a restart.
 fn count_applied(commands: &[DiskCommand], applied: Index) -> usize {
     for pair in commands.windows(2) {
@@ -425,6 +438,33 @@ fn remove_if_there(disk: &mut dyn Disk, path: &Path) -> Result<(), DiskMachineEr
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn calls_move_behind_commands_but_never_across_a_capture() {
+        let work = "rwrwrwcwrw".chars().map(|kind| match kind {
+            'r' => Work::<()>::Call(Execution::Inline, Box::new(|_| {})),
+            'c' => Work::Capture(Box::new(|_| {})),
+            _ => Work::Apply {
+                command: DiskCommand {
+                    index: 1,
+                    time: 0,
+                    payload: Bytes::new(),
+                },
+                request: RequestId {
+                    origin: 1,
+                    number: 1,
+                },
+            },
+        });
+        let kinds = with_commands_together(work.collect())
+            .into_iter()
+            .map(|work| match work {
+                Work::Call(..) => 'r',
+                Work::Capture(_) => 'c',
+                _ => 'w',
+            });
+        assert_eq!(String::from_iter(kinds), "rwwwrrcwwr");
+    }
 
     #[test]
     #[should_panic(expected = "in log order, each once: 5 after 5")]

@@ -8,7 +8,6 @@ use crate::{
     meet, snapshot,
     storage::Done,
 };
-use holdfast_host::Execution;
 use holdfast_raft::{Body, Index, NodeId, Role};
 use std::{
     sync::{
@@ -122,26 +121,23 @@ impl<S: StateMachine> Driver<S> {
     /// Hashes the state as of `index`, once the disk state machine has applied the commands before it.
     fn hash_state(&self, index: Index, state: crate::State<S>) {
         let done = self.done_sender.clone();
-        self.on_disk(Work::Call(
-            Execution::Blocking,
-            Box::new(move |access| {
-                // After a restart, the disk state machine may be past this entry.
-                let Some(access) = access
-                    .ok()
-                    .filter(|access| access.machine.applied() <= index)
-                else {
-                    return;
-                };
-                let in_memory = holdfast_host::contained(|| state.digest());
-                // Corruption is reported by the state machine that has found it.
-                if let (Ok(in_memory), Ok(on_disk)) = (
-                    in_memory,
-                    access.machine.content_hash(access.disk, access.now),
-                ) {
-                    let _ = done.send(Done::Hashed(index, in_memory.rotate_left(32) ^ on_disk));
-                }
-            }),
-        ));
+        self.on_disk(Work::Capture(Box::new(move |access| {
+            // After a restart, the disk state machine may be past this entry.
+            let Some(access) = access
+                .ok()
+                .filter(|access| access.machine.applied() <= index)
+            else {
+                return;
+            };
+            let in_memory = holdfast_host::contained(|| state.digest());
+            // Corruption is reported by the state machine that has found it.
+            if let (Ok(in_memory), Ok(on_disk)) = (
+                in_memory,
+                access.machine.content_hash(access.disk, access.now),
+            ) {
+                let _ = done.send(Done::Hashed(index, in_memory.rotate_left(32) ^ on_disk));
+            }
+        })));
     }
 
     pub(super) fn handle_hashed(&mut self, now: u64, index: Index, hash: u64) {

@@ -6,7 +6,6 @@ use crate::{
     disk_task::{Due, OnDisk, Work},
     storage::Stored,
 };
-use holdfast_host::Execution;
 use holdfast_raft::{Index, NodeId};
 
 impl<S: StateMachine> Driver<S> {
@@ -84,10 +83,7 @@ impl<S: StateMachine> Driver<S> {
                         self.on_disk(Work::Call(execution, call))
                     }
                     Some(Waiter::Capture(capture)) => {
-                        self.on_disk(Work::Call(
-                            Execution::Blocking,
-                            capture(self.replica.state()),
-                        ));
+                        self.on_disk(Work::Capture(capture(self.replica.state())));
                     }
                     Some(Waiter::Command(..)) | None => {}
                 },
