@@ -215,6 +215,7 @@ async fn join(
         .await?;
     let tables = open_tables(host, data_dir, hooks).await?;
     let changed = tables.changed();
+    let watches = tables.watches();
     let extras = Extras {
         disk_machine: Some(Box::new(tables)),
         observer: Some(pulse.clone()),
@@ -257,7 +258,9 @@ async fn join(
             }
         };
 
-    let tables = TablesHandle::new(replica.disk(), changed).asking(version_query(&replica));
+    let tables = TablesHandle::new(replica.disk(), changed)
+        .with_watches(watches)
+        .asking(version_query(&replica));
     let starter = Starter {
         host: host.clone(),
         first: replica,

@@ -90,7 +90,9 @@ pub(crate) fn apply_one(
         // This error is deterministic, because the statement and the tables are the same on every replica.
         Err(error) => (Reply::Failed(error.to_string()), false),
     };
-    if !keeps {
+    if keeps {
+        services.changed.insert(service);
+    } else {
         reader.execute("ROLLBACK TO command", [])?;
     }
     reader.execute("RELEASE command", [])?;

@@ -1,5 +1,5 @@
 use crate::{
-    Reader, Service, SqlError, Tables,
+    Reader, Service, ServiceWatches, SqlError, Tables,
     apply::{LAST_UNREPORTED_VERSION, remembered},
     call::{Call, Caller, Reply},
     service::encode,
@@ -59,6 +59,7 @@ pub struct Proposed<T> {
 pub struct TablesHandle {
     disk: DiskHandle,
     changed: watch::Receiver<Index>,
+    watches: ServiceWatches,
     ask_version: Option<AskVersion>,
     /// The highest data version that all members are known to support.
     version: Arc<AtomicU32>,
@@ -74,6 +75,7 @@ impl TablesHandle {
         TablesHandle {
             disk,
             changed,
+            watches: ServiceWatches::default(),
             ask_version: None,
             version: Arc::default(),
         }
@@ -84,6 +86,13 @@ impl TablesHandle {
     #[must_use]
     pub fn asking(mut self, query_version: AskVersion) -> Self {
         self.ask_version = Some(query_version);
+        self
+    }
+
+    /// Sets the result of [`Tables::watches`]. Without it, [`changed_for`](Self::changed_for) reports every commit.
+    #[must_use]
+    pub fn with_watches(mut self, watches: ServiceWatches) -> Self {
+        self.watches = watches;
         self
     }
 
@@ -244,6 +253,12 @@ impl TablesHandle {
     /// Returns a watch on the index of the last command applied to the local tables.
     pub fn changed(&self) -> watch::Receiver<Index> {
         self.changed.clone()
+    }
+
+    /// Like [`changed`](Self::changed), but only for the commands of a service and of those
+    /// [coupled](crate::Services::coupled) with it.
+    pub fn changed_for(&self, service: &str) -> watch::Receiver<Index> {
+        self.watches.get(service).unwrap_or_else(|| self.changed())
     }
 
     /// Returns a watch on this replica's role status.

@@ -25,6 +25,7 @@ mod service;
 mod services;
 mod sql;
 mod tables;
+mod watches;
 mod witness;
 
 pub use call::{Caller, End, Idempotency};
@@ -45,4 +46,5 @@ pub use service::{Fault, Service};
 pub use services::Services;
 pub use sql::{Reader, SqlError};
 pub use tables::{Tables, TablesOptions};
+pub use watches::ServiceWatches;
 pub use witness::{When, Witness};

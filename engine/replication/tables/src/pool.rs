@@ -94,7 +94,7 @@ impl Pool {
         let replica = tables.replica().clone();
         let schedule = Schedule::on_leader(performer.service(), settings.lease)
             .instance("outbox")
-            .woken_by(tables.changed(), Duration::ZERO)
+            .woken_by(tables.changed_for(performer.service()), Duration::ZERO)
             .backoff(MIN_BACKOFF, MAX_BACKOFF)
             .uncancellable();
         let worker = Worker {
@@ -211,7 +211,7 @@ impl Worker {
         let (events, mut queue) = mpsc::unbounded_channel();
         let bounds = self.settings.bounds;
         let watcher = self.host.spawn(self.service, {
-            let (events, mut changed) = (events.clone(), self.tables.changed());
+            let (events, mut changed) = (events.clone(), self.tables.changed_for(self.service));
             async move {
                 // There is one event per observed change, so at most one per command.
                 while changed.changed().await.is_ok() && events.send(Event::Changed).is_ok() {}

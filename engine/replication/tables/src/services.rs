@@ -27,6 +27,8 @@ pub struct Services {
     probed_host: Option<Host>,
     /// The services whose commands are [deferred](crate::deferred).
     pub(crate) stopped: BTreeSet<String>,
+    /// The services that have had a command since their watches were last notified.
+    pub(crate) changed: BTreeSet<String>,
     pub(crate) is_replaying: bool,
     pub(crate) is_partial: bool,
 }
@@ -51,7 +53,8 @@ impl Services {
         self
     }
 
-    /// Declares that the commands of these services read or change the same tables, so that a panic in one stops them all.
+    /// Declares that the commands of these services read or change the same tables. A command of one wakes the tasks of all,
+    /// and a panic in one stops them all.
     #[must_use]
     pub fn coupled(mut self, names: &'static [&'static str]) -> Self {
         self.coupled.push(names);
@@ -97,13 +100,21 @@ impl Services {
         Err(io::Error::new(io::ErrorKind::Unsupported, message).into())
     }
 
+    /// Returns the service and those that share its tables, possibly with duplicates.
+    pub(crate) fn coupled_with<'a>(&'a self, service: &'a str) -> impl Iterator<Item = &'a str> {
+        let coupled = self
+            .coupled
+            .iter()
+            .filter(move |names| names.contains(&service));
+        coupled.copied().flatten().copied().chain([service])
+    }
+
     pub(crate) fn stop(&mut self, service: &str, reason: &str) {
-        let coupled = self.coupled.iter().filter(|names| names.contains(&service));
-        for name in coupled.copied().flatten().copied().chain([service]) {
-            self.stopped.insert(name.to_owned());
+        for name in Vec::from_iter(self.coupled_with(service).map(str::to_owned)) {
             if let Some(supervisor) = &self.supervisor {
-                supervisor.stop(name, reason);
+                supervisor.stop(&name, reason);
             }
+            self.stopped.insert(name);
         }
     }
 }

@@ -5,6 +5,7 @@ use crate::{
     deferred, outbox,
     service::encode,
     services::BASE,
+    watches::{Notifier, ServiceWatches},
 };
 use bytes::Bytes;
 use holdfast_host::{Disk, UnixTime};
@@ -52,6 +53,7 @@ pub struct Tables {
     rng: ChaCha8Rng,
     applied: Index,
     changed: watch::Sender<Index>,
+    notifier: Notifier,
     revocations: u64,
     /// The database file, while it is being sent to another replica.
     held: Option<HeldFile>,
@@ -70,6 +72,7 @@ impl Tables {
     ) -> Result<Self, Error> {
         let mut tables = Tables {
             database: None,
+            notifier: Notifier::new(&services),
             services,
             options,
             rng,
@@ -103,6 +106,7 @@ impl Tables {
         }
         self.database = Some(database);
         self.changed.send_replace(self.applied);
+        self.notifier.notify_all(self.applied);
         self.show(disk, now, When::Opened)
     }
 
@@ -162,6 +166,11 @@ impl Tables {
     /// Returns a watch on the index of the last applied command.
     pub fn changed(&self) -> watch::Receiver<Index> {
         self.changed.subscribe()
+    }
+
+    /// Returns a watch for each service.
+    pub fn watches(&self) -> ServiceWatches {
+        self.notifier.subscribe()
     }
 
     /// Returns an upper bound on the number of outbox rows revoked since the tables were opened. A worker reloads its
@@ -310,6 +319,7 @@ impl DiskMachine for Tables {
         self.revocations += revoked.get();
         self.show(disk, now, When::Applied).map_err(fatal)?;
         self.changed.send_replace(last.index);
+        self.notifier.notify_changed(&mut self.services, last.index);
         if self.held.is_some() {
             let log = self.database().log_bytes(disk);
             if log.map_err(|error| fatal(error.into()))? > HELD_LOG_BYTES {

@@ -70,7 +70,7 @@ pub(crate) fn spawn(
         last_retry: None,
     };
     Schedule::on_leader("bank-booking", RETRY_INTERVAL)
-        .woken_by(tables.changed(), MIN_INTERVAL)
+        .woken_by(tables.changed_for("bank"), MIN_INTERVAL)
         .backoff(Duration::from_millis(250), Duration::from_secs(5))
         .spawn(&host, tables.replica(), booking)
 }

@@ -179,7 +179,7 @@ impl Rooms {
     /// Forwards stored updates to the rooms until none is open.
     async fn forward_tables(&self) {
         let backend = &self.0.backend;
-        let mut changed = backend.tables.changed();
+        let mut changed = backend.tables.changed_for(SERVICE_NAME);
         let mut position = None;
         loop {
             changed.mark_unchanged();

@@ -498,7 +498,7 @@ impl LiveFlags {
         let own = self.clone();
         self.0.backend.host.spawn("flags-follow", async move {
             let backend = &own.0.backend;
-            let mut changed = backend.tables.changed();
+            let mut changed = backend.tables.changed_for("flags");
             loop {
                 changed.mark_unchanged();
                 // On failure, the next change or cluster read catches up.

@@ -146,6 +146,28 @@ fn coupled_services_stop_together() {
 }
 
 #[test]
+fn a_commit_notifies_only_its_services_and_those_coupled_with_them() {
+    on_disk(|disk, host| {
+        for (path, services, expected) in [
+            ("apart.db", fixed(), [1, 2]),
+            ("coupled.db", fixed().coupled(&["list", "tally"]), [2, 2]),
+        ] {
+            let (mut tables, _) = open(disk, host, path, services);
+            let watches = ["list", "tally"].map(|name| tables.watches().get(name).unwrap());
+            // The last command is a replay, which changes nothing.
+            for entry in [
+                append(1, 1, "a"),
+                command(2, &add("word"), None),
+                append(3, 1, "a"),
+            ] {
+                apply(&mut tables, disk, &[entry]);
+            }
+            assert_eq!(watches.map(|watch| *watch.borrow()), expected);
+        }
+    });
+}
+
+#[test]
 fn a_partial_build_rejects_the_commands_and_tables_of_a_missing_service() {
     on_disk(|disk, host| {
         let (mut partial, _) = open(disk, host, "a.db", Services::new().partial());

@@ -30,7 +30,7 @@ pub(super) async fn links_events(call: Call<'_>) -> Result<Response<ReplyBody>, 
     let id = job_id(&call)?;
     Query::parse(call.head.uri.query())?.finish()?;
     let slot = call.backend.listeners.admit()?;
-    let mut changed = call.backend.tables.changed();
+    let mut changed = call.backend.tables.changed_for("links");
     changed.mark_unchanged();
     let found = find_job(call.backend, Consistency::Linearizable, id).await?;
     let job = found.ok_or_else(|| no_job(id))?;

@@ -53,7 +53,7 @@ pub(super) async fn run(context: WorkerContext, instance: String, outbox: Place,
     };
     let schedule = Schedule::on_every_node("payouts-outbox", LOOK)
         .instance(&instance)
-        .woken_by(context.backend.tables.changed(), BREATH);
+        .woken_by(context.backend.tables.changed_for("payouts"), BREATH);
     context.run(schedule, &subject, &mut handover).await;
 }
 

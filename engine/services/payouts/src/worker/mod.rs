@@ -305,7 +305,7 @@ impl WorkerContext {
 
     /// Returns the schedule for a leader-only task that wakes on table changes.
     fn on_leader(&self, name: &'static str) -> Schedule {
-        Schedule::on_leader(name, LOOK).woken_by(self.backend.tables.changed(), BREATH)
+        Schedule::on_leader(name, LOOK).woken_by(self.backend.tables.changed_for("payouts"), BREATH)
     }
 
     /// Drives a task. Its repeated failures raise an alarm about `subject`.
