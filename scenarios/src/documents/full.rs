@@ -13,11 +13,14 @@ use crate::{
     record::own_bug,
 };
 use bytes::Bytes;
-use futures_util::{SinkExt, StreamExt, future::join};
+use futures_util::{
+    SinkExt, StreamExt,
+    future::{join, join_all},
+};
 use holdfast_crdt::{Document, Malformed, Place, Reader, StateVector, put_buffer, put_number};
 use holdfast_documents::{
-    Change, Mutant,
-    api::{Edit, EditRequest, Get, GetRequest},
+    Mutant,
+    api::{Get, GetRequest},
     content,
 };
 use holdfast_host::{
@@ -25,7 +28,7 @@ use holdfast_host::{
     race::{First, first},
 };
 use holdfast_node::{
-    client::{Client, ClientConfig},
+    client::{Call, Client, ClientConfig, Effect},
     http::ProblemKind,
 };
 use holdfast_sim::{
@@ -33,7 +36,8 @@ use holdfast_sim::{
     full::World,
     plan::FaultPlan,
 };
-use serde_json::{Map, Value};
+use http::{HeaderName, Method};
+use serde_json::{Map, Value, json};
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
@@ -58,6 +62,8 @@ pub(super) const MARKS: &[&str] = &[
 const SECOND: u64 = 1_000_000_000;
 const EDITORS: u32 = 6;
 const PROGRAMS: u32 = 2;
+/// The number of requests that a program sometimes sends at once, so that its node commits them together.
+const MAX_BURST: u64 = 6;
 /// The time allowed for convergence after the last fault. Longer than the timeout for a silent node.
 const SETTLING: Duration = Duration::from_secs(45);
 /// The timeout for one connection attempt or request.
@@ -385,31 +391,60 @@ async fn change(world: World, host: Host, number: u32) -> BTreeMap<u64, bool> {
 
     let mut inserts = BTreeMap::new();
     let mut steps = world.steps(10..2_000);
-    while steps.next().await.is_some() {
-        let value = u64::from(steps.number() * PROGRAMS + number);
-        let request = EditRequest {
-            name: NOTES.to_owned(),
-            changes: vec![
-                Change::Insert {
-                    to: "array".to_owned(),
-                    at: None,
-                    values: vec![value.into()],
-                },
-                Change::Count {
-                    counter: "array".to_owned(),
-                    by: 1,
-                },
-            ],
-        };
-        let is_acknowledged = client.ask::<Edit>(&request).await.is_ok();
-        inserts.insert(value, is_acknowledged);
-        world.mark(if is_acknowledged {
-            "change-acknowledged"
-        } else {
-            "change-unknown"
-        });
+    while let Some(mut draws) = steps.next().await {
+        let first = u64::from(steps.number() * PROGRAMS + number) * MAX_BURST;
+        let count = if draws.chance(0.3) { MAX_BURST } else { 1 };
+        let mut values = Vec::from_iter(first..first + count);
+        if draws.chance(0.2) {
+            // This repeats a request, with the same idempotency key.
+            values.push(*draws.pick(&values));
+        }
+        let invalid = first + draws.range(0, 3 * MAX_BURST);
+        let is_invalid = |value| value == invalid;
+        let calls = Vec::from_iter(
+            values
+                .iter()
+                .map(|value| insert(*value, is_invalid(*value))),
+        );
+        let responses = join_all(calls.iter().map(|call| client.send(call))).await;
+
+        for (value, response) in values.into_iter().zip(responses) {
+            *inserts.entry(value).or_default() |= response.is_ok();
+            match response.map_err(|error| error.problem_kind()) {
+                Ok(_) => world.mark("change-acknowledged"),
+                Err(Some(ProblemKind::BadRequest)) if is_invalid(value) => {}
+                Err(Some(ProblemKind::BadRequest)) => {
+                    world.fail(
+                        "refusal",
+                        format!("the valid insert of {value} was rejected"),
+                        None,
+                    );
+                }
+                Err(_) => world.mark("change-unknown"),
+            }
+        }
     }
     inserts
+}
+
+/// Builds a request that inserts a value and counts it. An invalid one fails after the insert, which must be undone.
+fn insert(value: u64, is_invalid: bool) -> Call {
+    let second = if is_invalid {
+        json!({"delete": {"from": "array", "at": 1_000_000, "length": 1}})
+    } else {
+        json!({"count": {"counter": "array"}})
+    };
+    let mut call = Call::new(
+        Method::POST,
+        format!("/v1/documents/{NOTES}"),
+        Effect::Command,
+    )
+    .json(&json!({"changes": [{"insert": {"values": [value]}}, second]}));
+    call.headers.push((
+        HeaderName::from_static("idempotency-key"),
+        format!("insert-{value}"),
+    ));
+    call
 }
 
 /// Reads a document after the last fault.

@@ -24,7 +24,7 @@ const REQUESTS: u64 = 320;
 /// Builds the request with a number.
 type Request = fn(u64) -> Call;
 
-const OPERATIONS: [(&str, Request); 4] = [
+const OPERATIONS: [(&str, Request); 6] = [
     ("put", |number| {
         change(Method::PUT, &format!("/v1/kv/keys/{number}")).json(&"x".repeat(98))
     }),
@@ -38,6 +38,14 @@ const OPERATIONS: [(&str, Request); 4] = [
         let transfer = |at| json!({"id": number * 100 + at, "debit_account_id": 1, "credit_account_id": 2, "amount": 1});
         change(Method::POST, "/v1/ledger/transfers")
             .json(&json!({"transfers": Vec::from_iter((1..=100).map(transfer))}))
+    }),
+    ("ledger transaction", |number| {
+        change(Method::PUT, &format!("/v1/ledger/transactions/t{number}"))
+            .json(&json!({"debit": {"1": "5"}, "credit": {"2": "5"}}))
+    }),
+    ("edit of one document", |_| {
+        change(Method::POST, "/v1/documents/notes")
+            .json(&json!({"changes": [{"write": {"text": "x"}}]}))
     }),
 ];
 

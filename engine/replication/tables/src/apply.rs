@@ -2,13 +2,14 @@
 
 use crate::{
     Change, Fault, Reader, Services, SqlError,
-    call::{Call, Caller, Reply},
+    call::{Batch, Call, Caller, Reply, ServiceCall},
     deferred,
     monitor::{Monitor, is_local},
     outbox,
     service::{AnyService, encode},
     services::BASE,
 };
+use bytes::Bytes;
 use holdfast_host::{Probe, UnixTime, contained};
 use holdfast_replica::DiskCommand;
 use holdfast_sqlite::rusqlite::params;
@@ -53,14 +54,12 @@ pub(crate) fn apply_one(
     let service = deferred::service_of(&call).to_owned();
     if services.stopped.contains(&service) {
         // Another service's command may expire the idempotency key before this one is applied.
-        let known = match &call {
-            Call::Service {
-                caller: Some(caller),
-                ..
-            } => remembered(reader, caller)?,
-            _ => None,
-        };
-        return Ok(known.unwrap_or(Reply::Deferred));
+        for caller in call.callers() {
+            if let Some(reply) = remembered(reader, caller)? {
+                return Ok(reply);
+            }
+        }
+        return Ok(Reply::Deferred);
     }
 
     reader.execute("SAVEPOINT command", [])?;
@@ -148,16 +147,20 @@ fn dispatch(
 ) -> Result<ApplyResult, SqlError> {
     let time = UnixTime::from_nanos(command.time);
     let change = |service: &'static str| Change::new(reader, service, command.index, time, revoked);
+    let serve_call = |call: ServiceCall| match services.get_key_value(call.service.as_str()) {
+        Some((&name, service)) => serve(change(name), name, &**service, call.caller, &call.command),
+        None => Ok(ApplyResult::Undone(Reply::Unknown)),
+    };
     match call {
-        Call::Service {
-            service,
-            caller,
-            command,
-        } => {
-            let Some((&name, service)) = services.get_key_value(service.as_str()) else {
-                return Ok(ApplyResult::Undone(Reply::Unknown));
-            };
-            serve(change(name), name, &**service, caller, &command)
+        Call::Service(call) => serve_call(call),
+        Call::Batch(calls) => {
+            for call in calls {
+                if let undone @ ApplyResult::Undone(_) = serve_call(call)? {
+                    return Ok(undone);
+                }
+            }
+            reader.need_version(Batch::SINCE)?;
+            Ok(ApplyResult::Done(Reply::Done(Bytes::new())))
         }
         Call::Acquire {
             service,

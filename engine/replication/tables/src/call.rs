@@ -1,5 +1,6 @@
 //! The log commands for the tables and their responses, encoded with postcard.
 
+use crate::{Service, service::encode};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -28,11 +29,7 @@ pub struct Idempotency {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Call {
     /// A service's command.
-    Service {
-        service: String,
-        caller: Option<Caller>,
-        command: Bytes,
-    },
+    Service(ServiceCall),
     /// Acquires a service's lease. The proposer has observed the lease unchanged as `seen` for long enough to know that
     /// its holder has stopped.
     Acquire {
@@ -54,6 +51,56 @@ pub(crate) enum Call {
     Revive { id: i64, caller: Option<Caller> },
     /// Used by a planted bug: deletes outbox rows before their results are recorded.
     Forget { ids: Vec<i64> },
+    /// See [`Batch`].
+    Batch(Vec<ServiceCall>),
+}
+
+impl Call {
+    /// Returns the callers of the service commands in this call.
+    pub fn callers(&self) -> impl Iterator<Item = &Caller> {
+        let calls: &[ServiceCall] = match self {
+            Call::Service(call) => std::slice::from_ref(call),
+            Call::Batch(calls) => calls,
+            _ => &[],
+        };
+        calls.iter().filter_map(|call| call.caller.as_ref())
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ServiceCall {
+    pub service: String,
+    pub caller: Option<Caller>,
+    pub command: Bytes,
+}
+
+impl ServiceCall {
+    pub fn new<V: Service>(caller: Option<Caller>, command: &V::Command) -> ServiceCall {
+        ServiceCall {
+            service: V::SCHEMA.name.to_owned(),
+            caller,
+            command: encode(command).into(),
+        }
+    }
+}
+
+/// Commands that build on each other, in one log entry. Each has its own idempotency key and audit entry. If one is
+/// rejected or replayed, none has an effect.
+///
+/// Their services must be the same or [coupled](crate::Services::coupled). They share an index, so they must not use
+/// [`new_id`](crate::Change::new_id).
+#[derive(Debug, Default)]
+pub struct Batch(pub(crate) Vec<ServiceCall>);
+
+impl Batch {
+    /// The data version that introduced batches.
+    pub const SINCE: u32 = 28;
+
+    /// Appends a command.
+    pub fn push<V: Service>(&mut self, caller: Caller, command: &V::Command) {
+        const { assert!(V::SINCE <= Batch::SINCE, "a batch checks no later version") };
+        self.0.push(ServiceCall::new::<V>(Some(caller), command));
+    }
 }
 
 /// An observed state of a lease. All fields are zero for a lease that has never been held.

@@ -5,7 +5,7 @@
 //! Services that write the same tables are [coupled](crate::Services::coupled) and stop together, so the delay does not
 //! change the result.
 
-use crate::{Reader, SqlError, call::Call};
+use crate::{Reader, SqlError, call::Call, services::BASE};
 use holdfast_raft::Index;
 use holdfast_replica::DiskCommand;
 use holdfast_sqlite::{TEMPORARY_MIGRATION, rusqlite::params};
@@ -17,8 +17,9 @@ pub const OUTBOX: &str = "outbox";
 /// Returns the service whose state a call reads or changes.
 pub(crate) fn service_of(call: &Call) -> &str {
     match call {
-        Call::Service { service, .. }
-        | Call::Acquire { service, .. }
+        Call::Service(call) => &call.service,
+        Call::Batch(calls) => calls.first().map_or(BASE.name, |call| &call.service),
+        Call::Acquire { service, .. }
         | Call::Renew { service, .. }
         | Call::Release { service, .. }
         | Call::Settle { service, .. } => service,

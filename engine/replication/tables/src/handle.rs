@@ -1,7 +1,7 @@
 use crate::{
     Reader, Service, ServiceWatches, SqlError, Tables,
     apply::{LAST_UNREPORTED_VERSION, remembered},
-    call::{Call, Caller, Reply},
+    call::{Batch, Call, Caller, Reply, ServiceCall},
     service::encode,
 };
 use bytes::Bytes;
@@ -101,6 +101,12 @@ impl TablesHandle {
         &self.disk
     }
 
+    /// Returns whether [`require`](Self::require) would succeed at once.
+    pub fn is_supported(&self, version: u32) -> bool {
+        self.ask_version.is_none()
+            || version <= LAST_UNREPORTED_VERSION.max(self.version.load(Ordering::Relaxed))
+    }
+
     /// Checks that all members support a data version. Once a command has required a version, it is recorded in the
     /// tables.
     ///
@@ -110,7 +116,7 @@ impl TablesHandle {
         let Some(query_version) = &self.ask_version else {
             return Ok(());
         };
-        if version <= LAST_UNREPORTED_VERSION || version <= self.version.load(Ordering::Relaxed) {
+        if self.is_supported(version) {
             return Ok(());
         }
         let mut known = self.required_version().await?;
@@ -146,11 +152,7 @@ impl TablesHandle {
             });
         }
         self.require(V::SINCE).await?;
-        let call = Call::Service {
-            service: V::SCHEMA.name.to_owned(),
-            caller,
-            command: encode(command).into(),
-        };
+        let call = Call::Service(ServiceCall::new::<V>(caller, command));
         let (index, reply) = self.call(&call).await?;
         let decoded = |bytes: &Bytes| postcard::from_bytes(bytes).ok();
         let (replayed, outcome) = match &reply {
@@ -170,6 +172,17 @@ impl TablesHandle {
             replayed,
             outcome,
         })
+    }
+
+    /// Replicates a batch and waits until this replica has applied it. Returns false if it had no effect; proposing its
+    /// commands one by one then gives the reason.
+    pub async fn propose_batch(&self, Batch(calls): Batch) -> Result<bool, CallError> {
+        if calls.is_empty() {
+            return Ok(true);
+        }
+        self.require(Batch::SINCE).await?;
+        let (_, reply) = self.call(&Call::Batch(calls)).await?;
+        Ok(matches!(reply, Reply::Done(_)))
     }
 
     /// Returns the stored outcome of an earlier request with the caller's idempotency key, if there is one.

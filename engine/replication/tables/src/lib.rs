@@ -28,7 +28,7 @@ mod tables;
 mod watches;
 mod witness;
 
-pub use call::{Caller, End, Idempotency};
+pub use call::{Batch, Caller, End, Idempotency};
 pub use change::Change;
 pub use compat::*;
 pub use deferred::OUTBOX;

@@ -317,7 +317,7 @@ async fn edit(ctx: RequestContext<'_>, request: EditRequest, quorum: Quorum) -> 
     if request.changes.is_empty() {
         return Err(Problem::bad_request("changes: must not be empty"));
     }
-    let changes = |edit: &mut holdfast_crdt::Edit<'_>| {
+    let changes = move |edit: &mut holdfast_crdt::Edit<'_>| {
         request
             .changes
             .iter()
@@ -328,7 +328,7 @@ async fn edit(ctx: RequestContext<'_>, request: EditRequest, quorum: Quorum) -> 
                     .map_err(|error| Problem::bad_request(format!("changes[{index}]: {error}")))
             })
     };
-    let is_replayed = crate::edit::edit(&ctx, &request.name, quorum, &changes).await?;
+    let is_replayed = crate::edit::edit(&ctx, &request.name, quorum, Box::new(changes)).await?;
     Ok(Answer::from(()).replayed(is_replayed))
 }
 

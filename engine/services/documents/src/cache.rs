@@ -76,6 +76,11 @@ impl Cache {
         self.slots.lock().expect("no panic under this lock")
     }
 
+    /// Returns whether a document is cached or leased.
+    pub fn contains(&self, name: &str, view: View) -> bool {
+        self.slots().contains_key(&(name.to_owned(), view))
+    }
+
     pub async fn lease(&self, name: &str, view: View) -> Lease<'_> {
         let used_at = self.host.now();
         let copy = {

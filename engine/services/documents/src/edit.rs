@@ -1,12 +1,12 @@
 //! Edits that arrive as requests.
 
 use crate::{
-    Command, Documents, DocumentsError, Rooms,
+    DocumentsError, Rooms,
     access::user_of,
     api::to_problem,
     cache::View,
     command::{MAX_DOCUMENT_BYTES, MAX_UPDATE_BYTES, check_name},
-    extended::{Extended, ExtendedCommand},
+    commit::submit,
     load::{DECODED, current, stored_size},
     room::Event,
 };
@@ -15,13 +15,12 @@ use holdfast_crdt::{Document, Edit, authors};
 use holdfast_host::Host;
 use holdfast_journal::Quorum;
 use rand_chacha::rand_core::RngCore;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 /// An author id is replaced beyond this clock value, so that no change overflows the clock's 32 bits.
-const MAX_CLOCK: u32 = u32::MAX / 2;
+pub(crate) const MAX_CLOCK: u32 = u32::MAX / 2;
 
 /// Makes a request's changes.
-pub(crate) type Changes<'a> = &'a (dyn Fn(&mut Edit<'_>) -> Result<(), Problem> + Sync);
+pub(crate) type Changes = Box<dyn Fn(&mut Edit<'_>) -> Result<(), Problem> + Send + Sync>;
 
 /// Generates a new random author id.
 pub(crate) fn new_author(host: &Host) -> u64 {
@@ -33,7 +32,7 @@ pub(crate) async fn edit(
     ctx: &RequestContext<'_>,
     name: &str,
     quorum: Quorum,
-    changes: Changes<'_>,
+    changes: Changes,
 ) -> Result<bool, Problem> {
     check_name(name).map_err(to_problem)?;
     let has_key = ctx
@@ -48,10 +47,10 @@ pub(crate) async fn edit(
 }
 
 /// Applies the changes. Returns their update, if they have an effect.
-fn apply(
+pub(crate) fn apply(
     document: &mut Document,
     author: u64,
-    changes: Changes<'_>,
+    changes: &Changes,
 ) -> Result<Option<Vec<u8>>, Problem> {
     let size = document.size();
     let mut edit = document.edit(author);
@@ -78,76 +77,19 @@ fn apply(
 async fn edit_through_log(
     ctx: &RequestContext<'_>,
     name: &str,
-    changes: Changes<'_>,
+    changes: Changes,
 ) -> Result<bool, Problem> {
-    let (rooms, host) = (Rooms::of(ctx.parts), &ctx.backend.host);
+    let rooms = Rooms::of(ctx.parts);
     let user = match user_of(&ctx.identity) {
         Some(user) if rooms.journal().is_active().await => Some(user),
         _ => None,
     };
     let size = stored_size(ctx, name, Consistency::Linearizable).await?;
-    loop {
-        let mut lease = current(ctx, name, View::Committed, size * DECODED).await?;
-        let mut cached = lease.take().expect("it was loaded");
-        let document = &mut cached.replica.document;
-        if document
-            .state_vector()
-            .get(rooms.author().load(Ordering::Relaxed))
-            > MAX_CLOCK
-        {
-            rooms.author().store(new_author(host), Ordering::Relaxed);
-        }
-        let Some(update) = apply(document, rooms.author().load(Ordering::Relaxed), changes)? else {
-            *lease = Some(cached);
-            return Ok(false);
-        };
-
-        let mut proposal = Proposal {
-            host,
-            author: rooms.author(),
-            is_applied: false,
-        };
-        let name = name.to_owned();
-        let proposed = match user.clone() {
-            Some(user) => {
-                ctx.propose::<Extended>(&ExtendedCommand::Edit { name, update, user })
-                    .await?
-            }
-            None => {
-                ctx.propose::<Documents>(&Command::Append {
-                    name,
-                    updates: vec![update],
-                })
-                .await?
-            }
-        };
-        proposal.is_applied = proposed.outcome.is_ok();
-        match proposed.outcome {
-            Ok(_) => {
-                *lease = (!proposed.replayed).then_some(cached);
-                return Ok(proposed.replayed);
-            }
-            // The previous author id had written to the deleted document; retry with the new one.
-            Err(DocumentsError::Deleted) => {}
-            Err(error) => return Err(to_problem(error)),
-        }
+    if !rooms.cache().contains(name, View::Committed) {
+        ctx.reserve(size * DECODED).await?;
     }
-}
-
-/// A change in flight. Unless it is known to be applied, the node takes a new author id: the command may be applied
-/// later, even after its request was cancelled, and another change with the same clock values would be ignored.
-struct Proposal<'a> {
-    host: &'a Host,
-    author: &'a AtomicU64,
-    is_applied: bool,
-}
-
-impl Drop for Proposal<'_> {
-    fn drop(&mut self) {
-        if !self.is_applied {
-            self.author.store(new_author(self.host), Ordering::Relaxed);
-        }
-    }
+    let caller = ctx.caller().expect("changes have a caller");
+    submit(rooms, name, caller, user, changes).await
 }
 
 /// Returns a document's stored size. A write that needs a majority fails here, without an effect, if there is none.
@@ -166,7 +108,7 @@ async fn edit_locally(
     ctx: &RequestContext<'_>,
     name: &str,
     quorum: Quorum,
-    changes: Changes<'_>,
+    changes: Changes,
 ) -> Result<(), Problem> {
     let rooms = Rooms::of(ctx.parts);
     let size = prepare(ctx, name, quorum).await?;
@@ -180,7 +122,7 @@ async fn edit_locally(
         .author
         .insert(author.unwrap_or_else(|| new_author(&ctx.backend.host)));
 
-    let update = apply(document, author, changes)?;
+    let update = apply(document, author, &changes)?;
     if let Some(update) = &update {
         cached
             .replica

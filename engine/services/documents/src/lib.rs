@@ -10,6 +10,7 @@ mod awareness;
 mod cache;
 mod change;
 mod command;
+mod commit;
 mod compat;
 mod consumers;
 pub mod content;

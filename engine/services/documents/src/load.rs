@@ -108,7 +108,17 @@ pub(crate) async fn current<'a>(
     if lease.is_none() {
         ctx.reserve(bytes_to_load).await?;
     }
+    refresh(rooms, &mut lease, name, view).await?;
+    Ok(lease)
+}
 
+/// Loads a leased document, or the updates that it lacks.
+pub(crate) async fn refresh(
+    rooms: &Rooms,
+    lease: &mut Lease<'_>,
+    name: &str,
+    view: View,
+) -> Result<(), Problem> {
     let cached = lease.get_or_insert_with(|| Cached {
         replica: Replica::new(name),
         author: None,
@@ -117,7 +127,7 @@ pub(crate) async fn current<'a>(
     let journal = (view == View::Local).then(|| rooms.journal());
     // The author may have written to a document that has been deleted since.
     let author = cached.author.take();
-    cached.replica.catch_up(ctx.backend, journal).await?;
+    cached.replica.catch_up(rooms.backend(), journal).await?;
     cached.author = author.filter(|_| cached.replica.grave.number == deletion);
-    Ok(lease)
+    Ok(())
 }

@@ -4,6 +4,7 @@ use crate::{
     Mutant, SERVICE_NAME,
     awareness::Told,
     cache::{Cache, MEMORY_FACTOR},
+    commit::EditQueues,
     edit::new_author,
     merge::JournalWrites,
     room::{Event, Room},
@@ -50,6 +51,7 @@ struct Shared {
     gossip: Gossip,
     journal: Journal,
     cache: Cache,
+    edits: EditQueues,
     open: Mutex<Open>,
     /// The total encoded size of the open documents.
     open_size: AtomicUsize,
@@ -75,6 +77,7 @@ impl Rooms {
         Rooms(Arc::new(Shared {
             journal: Journal::new::<JournalWrites>(backend.clone(), gossip.clone()),
             cache: Cache::new(&backend.host),
+            edits: EditQueues::default(),
             author: AtomicU64::new(new_author(&backend.host)),
             gossip,
             backend,
@@ -112,6 +115,10 @@ impl Rooms {
 
     pub(crate) fn cache(&self) -> &Cache {
         &self.0.cache
+    }
+
+    pub(crate) fn edits(&self) -> &EditQueues {
+        &self.0.edits
     }
 
     pub(crate) fn author(&self) -> &AtomicU64 {

@@ -1,5 +1,6 @@
 //! Tables without and with a replica around them, on the operating system's files.
 
+mod batch;
 mod deferred;
 mod errors;
 mod log;

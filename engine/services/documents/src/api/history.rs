@@ -3,7 +3,7 @@
 use super::{READS, VersionRequest, VersionsRequest, WRITES, in_one_line, versions::list};
 use crate::{
     edit::edit,
-    load::{DECODED, Wanted},
+    load::{DECODED, Loaded, Wanted},
     versions::{Origin, Version},
 };
 use holdfast_api::{
@@ -99,12 +99,13 @@ async fn restore(
         version: Some(version),
         consistency: Consistency::Linearizable,
     };
-    let earlier = wanted.load(&ctx, DECODED).await?;
-    let changes = |edit: &mut Edit<'_>| {
+    let Loaded::Version(earlier) = wanted.load(&ctx, DECODED).await? else {
+        unreachable!("a version was requested");
+    };
+    let changes = move |edit: &mut Edit<'_>| {
         // The document may have been deleted since the version was read.
         let current = edit.document().state_vector();
         if !earlier
-            .document()
             .state_vector()
             .0
             .iter()
@@ -112,9 +113,9 @@ async fn restore(
         {
             return Err(super::to_problem(crate::DocumentsError::NoVersion));
         }
-        edit.restore_from(earlier.document());
+        edit.restore_from(&earlier);
         Ok(())
     };
-    let is_replayed = edit(&ctx, &name, Quorum::Majority, &changes).await?;
+    let is_replayed = edit(&ctx, &name, Quorum::Majority, Box::new(changes)).await?;
     Ok(Answer::from(()).replayed(is_replayed))
 }
