@@ -505,7 +505,7 @@ impl SimDisk {
         let mut alive = self.names.reachable();
         alive.extend(self.handles.iter().flatten().map(|handle| handle.inode));
         for (number, inode) in self.inodes.iter_mut().enumerate() {
-            if !alive.contains(&(number as u32)) {
+            if inode.is_some() && !alive.contains(&(number as u32)) {
                 *inode = None;
             }
         }

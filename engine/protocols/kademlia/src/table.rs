@@ -578,13 +578,12 @@ impl<A: Endpoint> Table<A> {
             self.entries.len(),
             "buckets do not cover all entries"
         );
-        for (index, entry) in self.entries.iter().enumerate() {
-            let twin = self.entries[..index].iter().any(|other| {
-                other.contact.id == entry.contact.id
-                    || other.contact.address == entry.contact.address
-            });
-            assert!(!twin, "duplicate contact");
-        }
+        let contacts = || self.entries.iter().map(|entry| &entry.contact);
+        assert!(
+            are_distinct(contacts().map(|contact| contact.id))
+                && are_distinct(contacts().map(|contact| contact.address)),
+            "duplicate contact"
+        );
         assert!(
             self.replacements.len() <= MAX_REPLACEMENTS,
             "replacement cache exceeds its limit"
@@ -597,4 +596,10 @@ impl<A: Endpoint> Table<A> {
             + self.buckets.capacity() * size_of::<Bucket>()
             + self.replacements.capacity() * size_of::<Contact<A>>()
     }
+}
+
+fn are_distinct<T: Ord>(values: impl Iterator<Item = T>) -> bool {
+    let mut values = Vec::from_iter(values);
+    values.sort_unstable();
+    values.is_sorted_by(|a, b| a < b)
 }

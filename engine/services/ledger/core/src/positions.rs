@@ -7,8 +7,9 @@ const PARTS: usize = 256;
 
 /// A hash index of record positions. The keys are stored only in the records.
 ///
-/// An entry holds a position and 32 bits of the key's hash, so a miss usually costs one memory access.
-#[derive(Clone, Debug)]
+/// An entry holds a position and 32 bits of the key's hash, so a miss usually costs one memory access. The shards are
+/// allocated by the first insertion.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Positions(Vec<Part>);
 
 /// A hash table with open addressing and linear probing.
@@ -20,12 +21,6 @@ struct Part {
     taken: usize,
 }
 
-impl Default for Positions {
-    fn default() -> Self {
-        Positions(vec![Part::default(); PARTS])
-    }
-}
-
 impl Positions {
     pub(crate) fn heap_bytes(&self) -> usize {
         self.0.iter().map(|part| size_of_val(&*part.slots)).sum()
@@ -35,7 +30,7 @@ impl Positions {
     #[inline]
     pub(crate) fn find(&self, key: u128, holds: impl Fn(u32) -> bool) -> Option<u32> {
         let (part, short) = place(key);
-        let part = &self.0[part];
+        let part = self.0.get(part)?;
         let slot = part.find(short, holds)?;
         Some(position(part.slots[slot]))
     }
@@ -43,6 +38,9 @@ impl Positions {
     /// Inserts a key, which must not be present.
     #[inline]
     pub(crate) fn insert(&mut self, key: u128, position: u32) {
+        if self.0.is_empty() {
+            self.0.resize_with(PARTS, Part::default);
+        }
         let (part, short) = place(key);
         let part = &mut self.0[part];
         if (part.taken + 1) * 8 > part.slots.len() * 5 {
@@ -72,7 +70,7 @@ impl Positions {
     #[inline]
     pub(crate) fn touch(&self, key: u128) -> u64 {
         let (part, short) = place(key);
-        let slots = &self.0[part].slots;
+        let slots = self.0.get(part).map_or(&[][..], |part| &part.slots);
         let home = short as usize & slots.len().wrapping_sub(1);
         slots.get(home).copied().unwrap_or_default()
     }

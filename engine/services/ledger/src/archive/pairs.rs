@@ -1,6 +1,7 @@
 //! Sorted pairs, stored in independently readable blocks.
 
 use holdfast_varint as varint;
+use std::ops::RangeInclusive;
 
 /// A record's key and position. Both are non-negative, and the key has at most 62 bits.
 pub(super) type Pair = (u64, u32);
@@ -59,18 +60,30 @@ impl Packer {
 /// Unpacks a block, given its first pair.
 pub(super) fn unpack(block: &[u8], first: Pair) -> Vec<Pair> {
     let mut pairs = Vec::with_capacity(block.len() / 4);
-    pairs.push(first);
+    unpack_into(&mut pairs, block, first, 0..=u64::MAX);
+    pairs
+}
+
+/// Returns the pairs of a block that have this key.
+pub(super) fn unpack_key(block: &[u8], first: Pair, key: u64) -> Vec<Pair> {
+    let mut pairs = Vec::new();
+    unpack_into(&mut pairs, block, first, key..=key);
+    pairs
+}
+
+fn unpack_into(pairs: &mut Vec<Pair>, mut block: &[u8], first: Pair, keys: RangeInclusive<u64>) {
     let mut last = first;
-    let mut bytes = block;
-    let mut take = || varint::read(&mut bytes).unwrap_or(0);
-    loop {
+    let mut take = || varint::read(&mut block).unwrap_or(0);
+    while last.0 <= *keys.end() {
+        if last.0 >= *keys.start() {
+            pairs.push(last);
+        }
         let step = take();
         match (step, step & 1) {
-            (0, _) => return pairs,
+            (0, _) => return,
             (_, 0) => last.1 = last.1.wrapping_add((step >> 1) as u32),
             _ => last = (last.0.wrapping_add(step >> 1), take() as u32),
         }
-        pairs.push(last);
     }
 }
 

@@ -71,7 +71,7 @@ pub(super) struct Run {
     ids: IdFilter,
 }
 
-/// A search cursor for one key. Caches the most recently read block.
+/// A search cursor for one key. Caches its pairs in the most recently read block.
 pub(super) struct Cursor {
     key: u64,
     block: Option<(usize, Vec<Pair>)>,
@@ -178,7 +178,10 @@ impl Run {
             _ => {
                 let at = (number * BLOCK) as u64;
                 let bytes = segments.piece(disk, self.segment, at, BLOCK)?;
-                (number, pairs::unpack(&bytes, self.firsts[number]))
+                (
+                    number,
+                    pairs::unpack_key(&bytes, self.firsts[number], cursor.key),
+                )
             }
         };
         let pairs = &cursor.block.insert(block).1;
