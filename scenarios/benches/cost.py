@@ -10,6 +10,7 @@ import selectors
 import shutil
 import signal
 import socket
+import statistics
 import struct
 import subprocess
 import sys
@@ -22,6 +23,7 @@ from pathlib import Path
 from served import Node, Row, row
 
 CLIENTS = [1, 16]
+ROUNDS = 3
 NUMBERS = itertools.count(1)
 Counts = dict[str, float]
 Build = Callable[[], bytes]
@@ -51,6 +53,19 @@ OPERATIONS: dict[str, tuple[Build, int]] = {
     "table command": (lambda: request("POST /v1/keys", {"scopes": ["kv:read"]}), 800),
     "100 ledger transfers": (ledger_batch, 320),
 }
+# The smallest durable write of other services.
+SMALL_WRITES: dict[str, Build] = {
+    "clocks put": lambda: request(f"PUT /v1/clocks/keys/{next(NUMBERS)}", {"value": "milk"}),
+    "document edit": lambda: request("POST /v1/documents/notes", {"changes": [{"write": {"text": "a word"}}]}),
+    "ledger transaction": lambda: request(
+        f"PUT /v1/ledger/transactions/t{next(NUMBERS)}", {"debit": {"assets:bank": 5}, "credit": {"income:sales": 5}}
+    ),
+    "search document": lambda: request(f"PUT /elasticsearch/shop/_doc/{next(NUMBERS)}", {"text": "a brass lamp"}),
+    "SQL insert": lambda: request("POST /v1/columns/sql", {"sql": f"INSERT INTO t VALUES ('a', {next(NUMBERS)})"}),
+    "experiment event": lambda: request(
+        "POST /v1/experiments/events", [{"time": "2026-12-04T09:30:00Z", "unit": f"u{next(NUMBERS)}", "event": "click"}]
+    ),
+}
 
 
 def send(port: int, requests: list[bytes], clients: int) -> None:
@@ -64,8 +79,9 @@ def send(port: int, requests: list[bytes], clients: int) -> None:
             for key, _ in selector.select():
                 connection, received = key.data
                 received += connection.recv(1 << 16) or sys.exit("the server has closed a connection")
-                head, _, body = received.partition(b"\r\n\r\n")
-                if not body or len(body) < int(head.lower().split(b"content-length: ")[1].split()[0]):
+                head, separator, body = received.partition(b"\r\n\r\n")
+                length = head.lower().partition(b"content-length: ")[2].partition(b"\r")[0]
+                if not separator or len(body) < int(length or 0):
                     continue
                 assert head.startswith(b"HTTP/1.1 20"), received
                 received.clear()
@@ -132,6 +148,28 @@ def measure_node(wrapper: list[str], counters: Callable[[int], list[Counter]]) -
     return results
 
 
+def small_writes() -> list[Row]:
+    """Compares the CPU time of each small write with that of a put, in alternating rounds."""
+    writes = {"put": put} | SMALL_WRITES
+    times: dict[str, list[float]] = {name: [] for name in writes}
+    with tempfile.TemporaryDirectory() as directory, Node(Path(directory), "--set", "ledger.enabled=true") as node:
+        for words in [("status", "--ready"), ("ledger", "open", "assets:bank"), ("ledger", "open", "income:sales")]:
+            node.command(*words, "--timeout", "5m")
+        node.request("/v1/columns/sql", {"sql": "CREATE TABLE t (id text, n int)"})
+        port = int(node.address.rsplit(":", 1)[1])
+        send(port, [build() for build in writes.values()], 1)
+        for _, (name, build) in itertools.product(range(ROUNDS), writes.items()):
+            times[name] += per_request(port, build, 1600, CLIENTS[-1], partial(cpu_time, node.process.pid)).values()
+
+    medians = {name: statistics.median(values) for name, values in times.items()}
+    baseline = medians.pop("put")
+    return [
+        row(f"{name}, concurrency {CLIENTS[-1]}", value, "µs of CPU")
+        | {"rival": "put", "rival_value": baseline, "ratio": value / baseline}
+        for name, value in medians.items()
+    ]
+
+
 def native_counters(process: int) -> list[Counter]:
     counters = [cpu_time, kernel_events] if shutil.which("perf") else [cpu_time]
     return [partial(count, process) for count in counters]
@@ -170,7 +208,7 @@ def main() -> None:
             rows.append(row(f"{operation}, concurrency {clients}", value, unit))
             if operation == "put" and (least := floor[clients].get(unit)):
                 rows[-1] |= {"rival": "bare server", "rival_value": least, "ratio": value / least}
-    print(json.dumps(rows))
+    print(json.dumps(rows + small_writes()))
 
 
 if __name__ == "__main__":
