@@ -45,7 +45,10 @@ use std::{
     time::Duration,
 };
 use tokio::sync::mpsc;
-use tokio_tungstenite::{WebSocketStream, client_async, tungstenite::Message};
+use tokio_tungstenite::{
+    WebSocketStream, client_async_with_config,
+    tungstenite::{Message, protocol::WebSocketConfig},
+};
 
 pub(super) const MARKS: &[&str] = &[
     "acknowledged-without-leader",
@@ -256,10 +259,10 @@ impl Editor {
             let target = format!("ws://{address}/v1/documents/{NOTES}");
             let connected = host.timeout(ATTEMPT, async {
                 let stream = host.network.connect(address).await.ok()?;
-                client_async(target, stream).await.ok()
+                open_socket(target, stream).await
             });
 
-            if let Ok(Some((socket, _))) = connected.await {
+            if let Ok(Some(socket)) = connected.await {
                 // The initial synchronization includes the updates that the last connection did not send.
                 while updates.try_recv().is_ok() {}
                 connections += 1;
@@ -354,6 +357,15 @@ impl Editor {
         }
         Ok(None)
     }
+}
+
+async fn open_socket(url: String, stream: Stream) -> Option<WebSocketStream<Stream>> {
+    // The buffer is zeroed before every read, and has 128 KiB by default.
+    let config = WebSocketConfig::default().read_buffer_size(4 << 10);
+    let (socket, _) = client_async_with_config(url, stream, Some(config))
+        .await
+        .ok()?;
+    Some(socket)
 }
 
 /// Draws a position in a text of this length, the number of units to delete there, and the text to insert.

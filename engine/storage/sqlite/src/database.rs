@@ -480,9 +480,11 @@ fn content_hash(connection: &Connection) -> Result<u64, rusqlite::Error> {
         hash.text(&table);
         hash.text(&sql);
         let quoted = table.replace('"', "\"\"");
-        let columns = connection
-            .prepare(&format!("SELECT * FROM \"{quoted}\" LIMIT 0"))?
-            .column_count();
+        let mut unsorted = connection.prepare(&format!("SELECT * FROM \"{quoted}\""))?;
+        if !unsorted.exists([])? {
+            continue;
+        }
+        let columns = unsorted.column_count();
         // Sort by all columns, so that the order does not depend on insertion history.
         let order: Vec<String> = (1..=columns).map(|column| column.to_string()).collect();
         let order = order.join(", ");

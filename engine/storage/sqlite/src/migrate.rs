@@ -34,9 +34,10 @@ impl Migration {
     }
 }
 
-/// Applies the missing migrations, each atomically in its own transaction.
+/// Applies the missing migrations, all in one transaction.
 pub(crate) fn migrate(connection: &mut Connection, schemas: &[Schema]) -> Result<(), Error> {
-    connection.execute_batch(
+    let transaction = connection.transaction()?;
+    transaction.execute_batch(
         "CREATE TABLE IF NOT EXISTS migrations (
             owner TEXT NOT NULL,
             number INTEGER NOT NULL,
@@ -46,7 +47,7 @@ pub(crate) fn migrate(connection: &mut Connection, schemas: &[Schema]) -> Result
         ) STRICT, WITHOUT ROWID",
     )?;
     for schema in schemas {
-        let newest: u32 = connection.query_row(
+        let newest: u32 = transaction.query_row(
             "SELECT coalesce(max(number), 0) FROM migrations WHERE owner = ?1 AND number < ?2",
             params![schema.name, TEMPORARY_MIGRATION],
             |row| row.get(0),
@@ -64,12 +65,10 @@ pub(crate) fn migrate(connection: &mut Connection, schemas: &[Schema]) -> Result
                 index + 1,
                 "migrations are numbered from 1"
             );
-            let transaction = connection.transaction()?;
             apply(&transaction, schema.name, step)?;
-            transaction.commit()?;
         }
     }
-    Ok(())
+    Ok(transaction.commit()?)
 }
 
 fn apply(
