@@ -1,6 +1,6 @@
 //! The node-local state of the service, and the analysis of stored rows.
 
-use crate::{Experiments, FlagTables, witness::Pending};
+use crate::{Experiments, FlagTables, combine::Combiner, witness::Pending};
 use holdfast_api::{Backend, Problem, ProblemKind as P, units};
 use holdfast_experiment::{
     ALIAS_EVENT, EVENTS, EXPOSURES, Exposed, Join, Mutant,
@@ -189,6 +189,7 @@ pub struct Shared {
     pub(crate) pending: Mutex<Pending>,
     /// Held while exposures from flags are stored.
     pub(crate) flushing: tokio::sync::Mutex<()>,
+    pub(crate) uploads: Combiner,
     store: Option<Box<dyn Store>>,
     /// Serializes analyses, to bound their memory use.
     pub(crate) analysing: tokio::sync::Mutex<()>,
@@ -217,6 +218,7 @@ impl ExperimentsHandle {
             flags,
             mutant,
             store,
+            uploads: Combiner::default(),
             pending: Mutex::default(),
             flushing: tokio::sync::Mutex::default(),
             analysing: tokio::sync::Mutex::default(),

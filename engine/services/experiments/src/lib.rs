@@ -11,6 +11,7 @@
 mod analysis;
 pub mod api;
 mod apply;
+mod combine;
 mod compat;
 mod guard;
 mod handle;

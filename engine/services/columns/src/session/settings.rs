@@ -4,7 +4,11 @@ use holdfast_columnar::sql::{
     Dialect, Error, ErrorKind, Name, Result, SessionZone, Type, Value, excerpt, statement::Modes,
     time::Interval,
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 /// The settings that PostgreSQL reports to every client, with its capitalization.
 pub(crate) const REPORTED: [(&str, &str); 10] = [
@@ -87,6 +91,18 @@ pub(crate) struct Settings {
 
 impl Settings {
     pub fn new(dialect: Dialect) -> Settings {
+        // Every HTTP request starts a session.
+        static POSTGRES: LazyLock<Settings> =
+            LazyLock::new(|| Settings::defaults(Dialect::Postgres));
+        static CLICK_HOUSE: LazyLock<Settings> =
+            LazyLock::new(|| Settings::defaults(Dialect::ClickHouse));
+        match dialect {
+            Dialect::Postgres => POSTGRES.clone(),
+            Dialect::ClickHouse => CLICK_HOUSE.clone(),
+        }
+    }
+
+    fn defaults(dialect: Dialect) -> Settings {
         let version = match dialect {
             Dialect::Postgres => {
                 format!("PostgreSQL 15.0 (Holdfast {})", env!("CARGO_PKG_VERSION"))

@@ -194,8 +194,10 @@ async fn keep(
         .flat_map(|(table, rows)| rows.0.into_iter().map(move |piece| (table, piece)))
         .collect();
     for (number, (table, piece)) in pieces.into_iter().enumerate() {
+        let store = |csv: Vec<u8>| async move { handle.append(table, &csv).await };
         handle
-            .append(table, &piece)
+            .uploads
+            .append(table, piece, store)
             .await
             .map_err(|problem| match number {
                 0 => problem,
