@@ -22,7 +22,8 @@ pub const BENCHES: [(&str, &str); 33] = [
     ),
     (
         "cost",
-        "CPU time, system calls, allocations and instructions of one request, vs. a bare server that only syncs and replies",
+        "CPU time, system calls, allocations and instructions of one request, vs. a bare server that only syncs and replies; \
+         a small write of each service, vs. a put",
     ),
     (
         "sim",
