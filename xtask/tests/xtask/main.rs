@@ -3,6 +3,7 @@
 mod bugs;
 mod dist;
 mod lint;
+mod mirror;
 mod public_api;
 mod shards;
 mod simulate;
