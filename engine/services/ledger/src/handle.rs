@@ -1,4 +1,4 @@
-use crate::{Books, Change, Mutant, Whole};
+use crate::{Books, Change, Mutant, Whole, account_cache::AccountCache};
 use bytes::Bytes;
 use holdfast_api::DiskGroup;
 use holdfast_host::{Execution, Host};
@@ -10,6 +10,7 @@ use std::any::Any;
 #[derive(Clone)]
 pub struct LedgerHandle {
     group: DiskGroup,
+    pub(crate) accounts: AccountCache,
     /// A planted bug in the API operations.
     pub(crate) mutant: Option<Mutant>,
 }
@@ -17,7 +18,11 @@ pub struct LedgerHandle {
 impl LedgerHandle {
     /// Creates a handle to a ledger that is starting.
     pub fn new(group: DiskGroup, mutant: Option<Mutant>) -> Self {
-        LedgerHandle { group, mutant }
+        LedgerHandle {
+            group,
+            accounts: AccountCache::default(),
+            mutant,
+        }
     }
 
     /// Returns the reason that the ledger is unavailable, if any.

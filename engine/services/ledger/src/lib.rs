@@ -9,6 +9,7 @@
 //!
 //! The accounting rules are in the `holdfast-ledger` crate.
 
+mod account_cache;
 mod answer;
 pub mod api;
 mod archive;

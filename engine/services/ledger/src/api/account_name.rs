@@ -1,7 +1,10 @@
 //! Account references in client requests.
 
-use super::read_as;
-use crate::journal::id_of;
+use super::{ledger, read_as};
+use crate::{
+    account_cache::{AccountCache, CachedAccount},
+    journal::id_of,
+};
 use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_host::{BoxFuture, Execution};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -163,8 +166,37 @@ impl Ids {
         context: &RequestContext<'_>,
         names: impl Iterator<Item = &'n AccountName> + Clone,
     ) -> Result<Ids, Problem> {
+        if names.clone().next().is_none() {
+            return Ok(Ids::default());
+        }
+        let cache = &ledger(context)?.accounts;
+        if let Some(ids) = Ids::cached(cache, names.clone()) {
+            return Ok(ids);
+        }
+
         let ids = Ids::of(context, names.clone()).await?;
-        ids.with_ledgers(context, names).await
+        let ids = ids.with_ledgers(context, names.clone()).await?;
+        for name in names.filter(|name| ids.is_known(name)) {
+            let id = ids.get(name);
+            if let Some(ledger) = ids.ledger(id) {
+                cache.insert(&name.0, CachedAccount { id, ledger });
+            }
+        }
+        Ok(ids)
+    }
+
+    /// Returns the ids and the ledgers of accounts, if all are cached.
+    fn cached<'n>(
+        cache: &AccountCache,
+        names: impl Iterator<Item = &'n AccountName>,
+    ) -> Option<Ids> {
+        let mut found = Ids::default();
+        for name in names {
+            let account = cache.get(&name.0)?;
+            found.ids.insert(name.0.clone(), account.id);
+            found.ledgers.insert(account.id, account.ledger);
+        }
+        Some(found)
     }
 
     /// Returns whether the reference is a number, or a name that an account has.

@@ -104,10 +104,10 @@ fn describe(
     new: &Description,
 ) -> Result<Option<u32>, Fault<JournalError>> {
     change.concerns(format!("transaction {}", new.name));
-    let closed = closed_until(**change)?.filter(|closed| {
-        let is_inside = new.day.is_some_and(|day| day <= *closed);
-        is_inside && !new.ends_period
-    });
+    let closed = match new.day {
+        Some(day) if !new.ends_period => closed_until(**change)?.filter(|closed| day <= *closed),
+        _ => None,
+    };
     if let Some(old) = described(**change, [new.id])?.remove(&new.id) {
         let booked_on = |at: i64| (at.cast_unsigned() / DAY) as u32;
         let day = match old.day {
