@@ -4,7 +4,7 @@
 use crate::{Columns, activity::Activity, query_files::QueryFiles};
 use holdfast_api::Consistency;
 use holdfast_columnar::sql::{Batch, Context, Cursor, ErrorKind, Files, Result, Scanned};
-use holdfast_host::{Disk, Moment, contained};
+use holdfast_host::{Disk, Execution, Moment, contained};
 use holdfast_segments::SegmentsError;
 use std::{
     cell::{Cell, RefCell},
@@ -18,6 +18,8 @@ pub(crate) struct JobLimits {
     pub deadline: Option<Moment>,
     /// The number of threads besides the job's own.
     pub workers: usize,
+    /// Whether the job qualifies for [`Execution::Inline`].
+    pub is_inline: bool,
 }
 
 pub(crate) struct Job<'a, 'd> {
@@ -86,9 +88,14 @@ impl Columns {
             self.jobs.clone().acquire_owned().await,
         );
         let waiter = Arc::downgrade(&waiting);
+        let execution = if limits.is_inline {
+            Execution::Inline
+        } else {
+            Execution::Blocking
+        };
         let (done, failure) = self
             .host()
-            .blocking(move |disk| {
+            .execute(execution, move |disk| {
                 let disk = RefCell::new(disk);
                 let job = Job {
                     columns: &columns,

@@ -3,7 +3,7 @@
 //! A statement is a series of jobs. Each sees the effects of the earlier ones, and may add followups, such as the check of
 //! a key. Nothing is committed until all have succeeded.
 
-use super::{Reply, Request, Session, alter, define, drop, followups, rows, views};
+use super::{Reply, Request, Session, alter, define, drop, followups, inline, rows, views};
 use crate::{
     answer::{Answer, Returned},
     catalog::{Names, Scene},
@@ -137,6 +137,21 @@ fn of_followup(job: &Job<'_, '_>, scene: &Scene, followup: &Followup) -> Result<
     Ok(Changes::default())
 }
 
+/// Returns the limits of one job of a statement.
+fn limits_of(followup: &Followup, scene: &Scene, statement: &JobLimits) -> JobLimits {
+    let mut limits = statement.clone();
+    if let Followup::Run(request) = followup
+        && request.is_literal_insert
+        && let Command::Write(write) = &*request.command
+        && let Ok((_, table)) = scene.storage(&write.table)
+        && inline::is_plain_table(table.schema())
+    {
+        limits.is_inline = true;
+        limits.workers = 0;
+    }
+    limits
+}
+
 impl Session {
     /// Runs a statement that writes.
     pub(super) async fn change(&mut self, first: Followup) -> Result<Reply> {
@@ -196,8 +211,9 @@ impl Session {
                 self.scene(parameters, is_own, latest.clone()),
                 followup.clone(),
             );
+            let limits = limits_of(&work, &scene, limits);
             let (mut changes, scene, _) = self
-                .in_scene(scene, limits, move |job, scene| {
+                .in_scene(scene, &limits, move |job, scene| {
                     of_followup(job, scene, &work)
                 })
                 .await?;

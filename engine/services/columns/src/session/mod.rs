@@ -9,6 +9,7 @@ mod control;
 mod define;
 mod drop;
 mod followups;
+mod inline;
 mod optimize;
 mod query;
 mod rows;
@@ -65,6 +66,8 @@ pub(crate) struct Request {
     pub parameters: Parameters,
     /// The rows of a [`Statement::CopyIn`].
     pub input: Option<Arc<Input>>,
+    /// See [`inline::is_literal_insert`].
+    pub is_literal_insert: bool,
 }
 
 impl<C: Into<Command>> From<C> for Request {
@@ -74,6 +77,7 @@ impl<C: Into<Command>> From<C> for Request {
             assignments: Vec::new(),
             parameters: Vec::new(),
             input: None,
+            is_literal_insert: false,
         }
     }
 }
@@ -284,8 +288,12 @@ impl Session {
         self.reserve_for(&text).await?;
         let dialect = self.dialect;
         let database = self.settings.get("database").to_owned();
+        let limits = JobLimits {
+            is_inline: inline::is_literal_insert(&text),
+            ..JobLimits::default()
+        };
         self.columns
-            .job(JobLimits::default(), move |_| {
+            .job(limits, move |_| {
                 holdfast_columnar::sql::parse_in(&text, dialect, Some(&database))
             })
             .await
@@ -293,6 +301,7 @@ impl Session {
 
     /// Parses statements for a protocol that does not implement ClickHouse's `FORMAT` and `SETTINGS`.
     pub async fn parse(&self, text: String) -> Result<Vec<Request>> {
+        let is_literal_insert = inline::is_literal_insert(&text);
         let request = |parsed: Parsed| {
             if let Some(format) = parsed.format {
                 return Err(ErrorKind::Unsupported.because(format!(
@@ -304,6 +313,7 @@ impl Session {
             }
             Ok(Request {
                 assignments: parsed.assignments,
+                is_literal_insert,
                 ..parsed.command.into()
             })
         };
@@ -510,6 +520,7 @@ impl Session {
                 .current_settings()
                 .timeout()
                 .map(|timeout| self.columns.host().now().saturating_add(timeout)),
+            is_inline: false,
         }
     }
 
