@@ -1,6 +1,8 @@
 //! The harness of the full lane: turns a scenario's declaration into plans, runs and records.
 
-use crate::{Outcome, Run, Source, cluster, events::EventMenu, info::lane, record::cpu_ns};
+use crate::{
+    Outcome, Run, SCENARIOS, Source, cluster, events::EventMenu, info::lane, record::cpu_ns,
+};
 use futures_util::future::{LocalBoxFuture, join};
 use holdfast_record::{
     Lane,
@@ -9,7 +11,7 @@ use holdfast_record::{
 };
 use holdfast_sim::{
     full::{self, Settings, World},
-    plan::{Event, FaultPlan, Plan},
+    plan::{Event, FaultKind, FaultPlan, Plan},
 };
 use std::{
     sync::atomic::{AtomicU64, Ordering},
@@ -72,7 +74,7 @@ impl FullLane {
     /// Runs a seed, or a fault plan with these events.
     pub fn run(&'static self, run: &Run, events: &[Event]) -> Outcome {
         let began = cpu_ns();
-        let plan = match &run.source {
+        let mut plan = match &run.source {
             Source::Seed(seed) => self.plan(*seed),
             Source::Plan(base) => Plan::from(base.clone()).with(|plan| {
                 plan.lane = Lane::Full;
@@ -83,6 +85,16 @@ impl FullLane {
                 }
             }),
         };
+        let max_clock_error = SCENARIOS
+            .iter()
+            .filter(|scenario| {
+                scenario
+                    .full_lane()
+                    .is_some_and(|lane| lane.name == self.name)
+            })
+            .find_map(|scenario| scenario.max_clock_error_ns());
+        let limited = max_clock_error.map_or(0, |max| limit_clock_errors(&mut plan.base, max));
+
         let mut settings = Settings::new(plan.base.clone(), self.clients());
         settings.timeline = run.timeline;
         settings.marks = self.marks;
@@ -105,6 +117,9 @@ impl FullLane {
 
         let mut record = ended.record();
         record.scenario = self.name.into();
+        if limited > 0 {
+            record.marks.insert("clock-error-limited".into(), limited);
+        }
         if let Some((operations, unknown, coverage)) = ended.output {
             record.operations = operations;
             record.unknown = unknown;
@@ -125,4 +140,26 @@ impl FullLane {
             timeline: ended.timeline,
         }
     }
+}
+
+/// Reduces the clock offsets and steps that exceed `max_ns`, and returns their number. Plans of earlier releases have them.
+fn limit_clock_errors(plan: &mut FaultPlan, max_ns: u64) -> u64 {
+    let offsets = plan.clocks.iter_mut().map(|clock| &mut clock.offset_ns);
+    let steps = plan
+        .faults
+        .iter_mut()
+        .filter_map(|fault| match &mut fault.kind {
+            FaultKind::ClockStep { delta_ns, .. } => Some(delta_ns),
+            _ => None,
+        });
+
+    let mut count = 0;
+    for error in offsets
+        .chain(steps)
+        .filter(|error| error.unsigned_abs() > max_ns)
+    {
+        *error = error.signum() * max_ns.cast_signed();
+        count += 1;
+    }
+    count
 }

@@ -108,6 +108,11 @@ pub trait Scenario: Sync {
         None
     }
 
+    /// Returns the largest clock offset or step under which the full lane's model can predict results, if there is one.
+    fn max_clock_error_ns(&self) -> Option<u64> {
+        None
+    }
+
     /// Executes a run. In the full lane, a process executes only one run.
     fn run(&self, run: &Run) -> Outcome;
 }

@@ -35,6 +35,8 @@ pub struct Invoices;
 
 const NAME: &str = "invoices";
 const SECOND: u64 = 1_000_000_000;
+/// The model must know the date on every node's clock.
+const MAX_CLOCK_ERROR: u64 = 3_600 * SECOND;
 /// The entities of the workload's RNG streams for the external services and for the choices of a seed.
 const OUTSIDE: u64 = 1 << 50;
 const SWARM: u64 = 1 << 51;
@@ -135,13 +137,19 @@ impl Scenario for Invoices {
         Some(&FULL)
     }
 
+    fn max_clock_error_ns(&self) -> Option<u64> {
+        Some(MAX_CLOCK_ERROR)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
         FULL.run(run, &[])
     }
 }
 
 fn plan(seed: u64) -> FaultPlan {
-    let mut plan = cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 400 * SECOND));
+    let mut menu = cluster::menu(NAME, 25 * SECOND, 400 * SECOND);
+    menu.max_step_ns = MAX_CLOCK_ERROR;
+    let mut plan = cluster::faults(seed, &menu);
     cluster::spare_clients(&mut plan);
     plan
 }

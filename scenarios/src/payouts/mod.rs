@@ -36,6 +36,8 @@ use workload::Workload;
 pub struct Payouts;
 
 const NAME: &str = "payouts";
+/// The model must know on which side of a cut-off every node's clock is.
+const MAX_CLOCK_ERROR: u64 = 10 * SECOND;
 const SECOND: u64 = 1_000_000_000;
 
 const MARKS: &[&str] = &[
@@ -137,6 +139,10 @@ impl Scenario for Payouts {
         Some(&FULL)
     }
 
+    fn max_clock_error_ns(&self) -> Option<u64> {
+        Some(MAX_CLOCK_ERROR)
+    }
+
     fn run(&self, run: &Run) -> Outcome {
         FULL.run(run, &[])
     }
@@ -144,8 +150,7 @@ impl Scenario for Payouts {
 
 fn plan(seed: u64) -> FaultPlan {
     let mut menu = cluster::menu(NAME, 30 * SECOND, 600 * SECOND);
-    // The model must know on which side of a cut-off every node's clock is.
-    menu.max_step_ns = 10 * SECOND;
+    menu.max_step_ns = MAX_CLOCK_ERROR;
     let mut plan = cluster::faults(seed, &menu);
     cluster::spare_clients(&mut plan);
     plan
