@@ -64,7 +64,7 @@ def main() -> None:
         print(f"{lane} {scenario:12} {len(runs):3} plans: speed {1 / cpu:.2f}, operations {operations:.2f}", flush=True)
 
     for lane, values in speeds.items():
-        print(f"{lane}: speed {statistics.geometric_mean(values):.2f}, the geometric mean of {len(values)} scenarios")
+        print(f"{lane}: speed {statistics.median(values):.2f}, the median of {len(values)} scenarios")
 
 
 if __name__ == "__main__":
