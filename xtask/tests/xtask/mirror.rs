@@ -28,6 +28,10 @@ test ! -e ../copy/ignored
 test ../copy/changed -nt ../built
 test ../copy/same -ot ../built
 git diff --cached --exit-code
+
+# A directory that the script did not create is left alone.
+if "$0" ../clone; then exit 1; fi
+test -e ../clone/uncommitted
 "#;
 
 #[test]
