@@ -1,16 +1,26 @@
 //! Caches the id and the ledger of accounts. Neither can change, and accounts are never deleted, so no entry goes stale.
 
+use fnv::FnvBuildHasher;
+use lru::LruCache;
 use std::{
-    collections::BTreeMap,
+    num::NonZeroUsize,
     sync::{Arc, Mutex, MutexGuard},
 };
 
-/// About a megabyte for names of ordinary length. A full cache is emptied.
-const MAX_ACCOUNTS: usize = 8192;
+const MAX_ACCOUNTS: NonZeroUsize = NonZeroUsize::new(8192).unwrap();
+
+type Accounts = LruCache<String, CachedAccount, FnvBuildHasher>;
 
 /// Clones share their entries.
-#[derive(Clone, Default)]
-pub(crate) struct AccountCache(Arc<Mutex<BTreeMap<String, CachedAccount>>>);
+#[derive(Clone)]
+pub(crate) struct AccountCache(Arc<Mutex<Accounts>>);
+
+impl Default for AccountCache {
+    fn default() -> Self {
+        let accounts = Accounts::with_hasher(MAX_ACCOUNTS, FnvBuildHasher::default());
+        AccountCache(Arc::new(Mutex::new(accounts)))
+    }
+}
 
 #[derive(Clone, Copy)]
 pub(crate) struct CachedAccount {
@@ -19,7 +29,7 @@ pub(crate) struct CachedAccount {
 }
 
 impl AccountCache {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, CachedAccount>> {
+    fn lock(&self) -> MutexGuard<'_, Accounts> {
         self.0.lock().expect("no panic under this lock")
     }
 
@@ -29,10 +39,6 @@ impl AccountCache {
 
     /// Records an account whose creation and name are committed.
     pub fn insert(&self, name: &str, account: CachedAccount) {
-        let mut accounts = self.lock();
-        if accounts.len() == MAX_ACCOUNTS {
-            accounts.clear();
-        }
-        accounts.insert(name.to_owned(), account);
+        self.lock().put(name.to_owned(), account);
     }
 }
