@@ -1,4 +1,4 @@
-//! Recognises inserts that cost less than a switch to the blocking pool and back.
+//! Recognises inserts that are cheap enough to skip the blocking pool.
 //!
 //! They run on the thread of the node's other tasks, so their cost must be bounded. A short text is not enough: parsing
 //! nested expressions can take exponential time, and a default value can call any function.
@@ -65,7 +65,7 @@ pub(super) fn is_plain_table(schema: &Schema) -> bool {
     schema.columns.len() <= MAX_COLUMNS
         && schema.details.checks.is_empty()
         && schema.columns.iter().all(|column| {
-            let subtype = schema.details.column(column.id).subtype;
+            let subtype = schema.type_of(column).subtype;
             column.default.is_none() && matches!(subtype, Subtype::None | Subtype::Varchar(_))
         })
 }
@@ -73,6 +73,30 @@ pub(super) fn is_plain_table(schema: &Schema) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use holdfast_columnar::sql::{Field, Type, Value};
+
+    #[test]
+    fn tables_that_add_work_to_an_insert_are_not_plain() {
+        let table = |width: usize| {
+            let mut schema = Schema::default();
+            for number in 0..width {
+                let name = format!("c{number}");
+                schema
+                    .add(Field::new(&name, Type::Text), None, Value::Null, None)
+                    .unwrap();
+            }
+            schema
+        };
+        assert!(is_plain_table(&table(MAX_COLUMNS)));
+
+        let [mut default, mut check, mut json] = [2; 3].map(table);
+        default.columns[1].default = Some("f()".into());
+        check.details.checks.push(("valid".into(), "f(c1)".into()));
+        json.retype(1, Type::Text.with(Subtype::Jsonb));
+        for schema in [default, check, json, table(MAX_COLUMNS + 1)] {
+            assert!(!is_plain_table(&schema), "{schema:?}");
+        }
+    }
 
     #[test]
     fn inserts_of_literals_are_recognised() {
