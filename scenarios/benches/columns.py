@@ -111,7 +111,7 @@ def compare(suite, files, queries, cores):
     rows, where = [], f"{len(cores)} core" + "s" * (len(cores) > 1)
 
     def add(name, unit, values, note=""):
-        rows.append({"name": f"{SUITES[suite]}, {name}, {where}", "unit": unit, "value": values[0], "rival": "DuckDB", "rival_value": values[1], "ratio": values[0] / values[1], "note": note})
+        rows.append({"name": f"{SUITES[suite]}, {name}", "unit": f"{unit} on {where}", "value": values[0], "rival": "DuckDB", "rival_value": values[1], "ratio": values[0] / values[1], "note": note})
 
     with tempfile.TemporaryDirectory() as scratch:
         sides = [kind(Path(scratch), cores) for kind in (Ours, Theirs)]
@@ -120,7 +120,7 @@ def compare(suite, files, queries, cores):
             first = [timed(side, lambda: side.load(files[0]))[0] for side in sides]
             add(f"{files[0].stem} on disk", "MB", [side.bytes() / 1e6 for side in sides])
             add("loading", "CPU s", [took + timed(side, lambda: [side.load(file) for file in files[1:]])[0] for side, took in zip(sides, first)], "all tables, from Parquet")
-            add("resident while loading", "MB", [most_resident(side.pid) for side in sides])
+            add("peak RSS while loading", "MB", [most_resident(side.pid) for side in sides])
             [side.close() for side in sides]
             sides = [kind(Path(scratch), cores) for kind in (Ours, Theirs)]
             runs = {number: [[timed(side, lambda: side.ask(sql)) for side in sides] for _ in range(ROUNDS)] for number, sql in queries.items()}
@@ -133,7 +133,7 @@ def compare(suite, files, queries, cores):
                 add(f"query {number}", "CPU s", best(number, 0), "one of the five that lose most time")
             for what, unit in enumerate(["CPU s", "s"]):
                 add(f"{len(queries)} queries", unit, [sum(times) for times in zip(*(best(number, what) for number in queries))], f"the best of {ROUNDS} runs each" * (what == 0))
-            add("resident during queries", "MB", [most_resident(side.pid) for side in sides], "after a restart; DuckDB's includes Python")
+            add("peak RSS during queries", "MB", [most_resident(side.pid) for side in sides], "after a restart; DuckDB's includes Python")
             if suite == "tpch" and len(cores) > 1:
                 sides[0].close()
                 sides[0] = Ours(Path(scratch), cores, "--set", "columns.query_bytes=256MiB")

@@ -70,7 +70,7 @@ def false_alarms():
     lines = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True).stdout.splitlines()
     assert lines, "the example has not run"
     cases = [line.rsplit(maxsplit=5) for line in lines]
-    return [row(f"false alarms: {name}", 100 * float(rate), "%", f"of {count}; {float(promise):.0%} are promised; power {power}") for name, count, rate, promise, _, power in cases]
+    return [row(f"false positives: {name}", 100 * float(rate), "%", f"power {power}; {count} experiments, nominal rate {float(promise):.0%}") for name, count, rate, promise, _, power in cases]
 
 
 def main(count):
@@ -85,7 +85,7 @@ def main(count):
         assert np.allclose([one["value"] for one in metric["variants"]], [one[metric["name"]] for one in theirs], rtol=1e-9), metric["name"]
     return [
         row("analysis, CPU time", seconds, "s", f"{seconds / their_seconds:.2f} of polars {pl.__version__}, which takes {their_seconds:.1f} s"),
-        row("analysis, most resident memory", memory, "MB", f"{memory / their_memory:.2f} of polars, which takes {their_memory:.0f} MB"),
+        row("analysis, peak RSS", memory, "MB", f"{memory / their_memory:.2f} of polars, which takes {their_memory:.0f} MB"),
     ]
 
 

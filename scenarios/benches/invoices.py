@@ -122,13 +122,13 @@ def million(node, folder):
     began = time.monotonic()
     node.issue(range(PDFS, INVOICES), 2)
     node.wait_for_the_ledger()
-    rows = [row(f"{INVOICES} invoices finalised and booked", (INVOICES - PDFS) / (time.monotonic() - began), "invoices/s", "over HTTP, one a request, synced")]
+    rows = [row(f"{INVOICES} invoices finalised and booked", (INVOICES - PDFS) / (time.monotonic() - began), "invoices/s", "over HTTP, one per request, synced")]
     for name, queries in {
-        "a page of 100 of the list": lambda n: "?limit=100",
-        "the same of one customer": lambda n: f"?customer=c{n * 7}",
-        "the same of those that are unpaid": lambda n: "?unpaid=true",
-        "the same of a search for a name": lambda n: f"?search=customer%20{n * 7}%20",
-        "a page of a filter that nothing passes": lambda n: "?until=2000-01-01",
+        "listing 100 invoices": lambda n: "?limit=100",
+        "listing by customer": lambda n: f"?customer=c{n * 7}",
+        "listing the unpaid ones": lambda n: "?unpaid=true",
+        "searching for a name": lambda n: f"?search=customer%20{n * 7}%20",
+        "listing with a filter that matches nothing": lambda n: "?until=2000-01-01",
     }.items():
         times, cursor = [], ""
         for n in range(100):

@@ -269,15 +269,15 @@ def measure(node: Node, name: str, seconds: float) -> list[Row]:
     note = f"{len(body) / MIB:.1f} MiB each: {results} results, {retries} retryable errors"
     return [
         {
-            "name": f"{name}: peak heap",
+            "name": name,
             "value": node.peak_mib,
-            "unit": "MiB",
+            "unit": "MiB of heap",
             "note": f"{note}, others {others or 'none'}",
         },
         {
-            "name": f"{name}: p99 of kv reads",
+            "name": name,
             "value": loaded,
-            "unit": "ms",
+            "unit": "ms per kv read (p99)",
             "rival": "idle",
             "rival_value": idle,
             "ratio": loaded / idle,

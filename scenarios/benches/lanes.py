@@ -1,4 +1,4 @@
-"""Compares two builds of the simulator on the same fault plans: lanes.py BASELINE_SEEDS CURRENT_SEEDS
+"""Compares two builds of the simulator on the same fault plans.
 
 The baseline generates the plans, and both binaries replay them in turn. Lanes without plans are skipped, because a seed
 means different work in different versions.
@@ -8,6 +8,7 @@ import argparse
 import json
 import statistics
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -40,12 +41,20 @@ def replay(program: str, command: list[str], plan: str) -> Any:
     return record
 
 
+def summary(lane: str, speeds: dict[str, float]) -> dict[str, str | float]:
+    each = ", ".join(f"{scenario} {speed:.2f}" for scenario, speed in speeds.items())
+    median = statistics.median(speeds.values())
+    return {"name": f"{lane} lane", "value": median, "unit": "times the baseline's speed", "note": f"median of {each}"}
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("programs", nargs=2, metavar="SEEDS")
-    programs = parser.parse_args().programs
+    parser.add_argument("baseline", metavar="BASELINE_SEEDS")
+    parser.add_argument("--current", metavar="SEEDS", required=True)
+    arguments = parser.parse_args()
+    programs = [arguments.baseline, arguments.current]
 
-    speeds: dict[str, list[float]] = {}
+    speeds: dict[str, dict[str, float]] = {}
     for lane, scenario in sorted(lanes(programs[0]) & lanes(programs[1])):
         command = ["run", scenario, "--lane", lane]
         runs: list[list[Any]] = []
@@ -60,11 +69,10 @@ def main() -> None:
             sum(current[field] for _, current in runs) / max(1, sum(baseline[field] for baseline, _ in runs))
             for field in ("cpu_ns", "operations")
         )
-        speeds.setdefault(lane, []).append(1 / cpu)
-        print(f"{lane} {scenario:12} {len(runs):3} plans: speed {1 / cpu:.2f}, operations {operations:.2f}", flush=True)
+        speeds.setdefault(lane, {})[scenario] = 1 / cpu
+        print(f"{lane} {scenario}: {len(runs)} plans, CPU time {cpu:.2f}, operations {operations:.2f}", file=sys.stderr)
 
-    for lane, values in speeds.items():
-        print(f"{lane}: speed {statistics.median(values):.2f}, the median of {len(values)} scenarios")
+    print(json.dumps([summary(lane, values) for lane, values in speeds.items()]))
 
 
 if __name__ == "__main__":

@@ -125,7 +125,7 @@ def measure(node):
                 row(f"{after}: from CSV to reserved", ordered, "s"),
                 row(f"{after}: from there to the outbox", sent, "s", f"{sent / parsed[0]:.1f} times lxml's parsing of the {len(files)} files"),
                 row(f"{after}: reconciled and booked", reconciled, "s", f"{reconciled / parsed[1]:.1f} times lxml's parsing of the {len(text) / 1e6:.0f} MB"),
-                row(f"{after}: most memory", peak, "MB"),
+                row(f"{after}: peak RSS", peak, "MB"),
             ]
     disk = sum(file.stat().st_size for file in (node.folder / "data").rglob("*") if file.is_file())
     ordered, sent, _ = node.pay(table("Routing number,Account number", lambda number: f"231380104,{number + 1000}"))

@@ -134,7 +134,9 @@ async fn durable(host: &Host, folder: &Path, nodes: usize) -> Result<f64> {
             let mut done = 0;
             while began.elapsed() < TIME {
                 let transfers = batch(&mut rng, done * CLIENTS + number);
-                client.create_transfers(&transfers).await?;
+                let results = client.create_transfers(&transfers).await?;
+                let mut statuses = results.iter().map(|result| result.status);
+                assert!(statuses.all(|status| status == TransferStatus::Created));
                 done += 1;
             }
             Ok(done)

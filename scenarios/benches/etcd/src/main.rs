@@ -94,9 +94,9 @@ impl Measure {
 
     fn note(self, options: &Options) -> String {
         match self {
-            Measure::Puts => "256 clients on 16 connections, 256-byte values, 20,000 keys; target: 3 times etcd's throughput at 0.7 times its p99"
+            Measure::Puts => "256 clients on 16 connections, 256-byte values, 20,000 keys; target: 3 times etcd's throughput at half its p99"
                 .into(),
-            Measure::Reads => "linearizable, 64 clients on 16 connections; target: 2 times etcd's throughput"
+            Measure::Reads => "linearizable, 64 clients on 16 connections; target: 2.5 times etcd's throughput"
                 .into(),
             Measure::Watchers => "10,000 watchers on 100 connections, 1,000 events per second, each delivered to 50 watchers, none missed; \
              target: 300 MB"

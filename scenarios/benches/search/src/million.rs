@@ -66,7 +66,7 @@ pub fn rows(entries: &[String]) -> Result<Vec<BenchRow>> {
         .ok_or("peak memory not found in the process status")?
         .parse()?;
     let note = format!(
-        "peak of a development build with default settings: {} documents with eight glosses and four other fields, {} \
+        "peak RSS with default settings: {} documents with eight glosses and four other fields, {} \
          MB of JSON, indexed in {seconds:.0} s by `engine search index`, then {count} searches with highlights and a \
          facet",
         indexed["created"],

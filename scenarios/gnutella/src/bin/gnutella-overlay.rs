@@ -132,7 +132,12 @@ fn bench(seed: u64, nodes: u32) -> Vec<BenchRow> {
             100.0 * ours.satisfied,
             100.0 * flooding.satisfied,
         ),
-        ("a question", "messages", ours.messages, flooding.messages),
+        (
+            "cost per query",
+            "messages",
+            ours.messages,
+            flooding.messages,
+        ),
         (
             "cost per query, excluding hits",
             "messages",
