@@ -1,17 +1,17 @@
 //! `cargo xtask bench`: performance measurements, compared with a baseline where one exists.
 
 mod links;
+mod programs;
 mod record;
 
-use crate::worker::Worker;
-use crate::{Output, Verdict, XtaskError, cargo, clients, tools};
+use crate::{Output, Verdict, XtaskError};
 use holdfast_record::worker::BenchRow;
 use holdfast_reports::table::{Align, Table, short, wrapped};
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use programs::Builder;
+use std::path::Path;
 
 /// The name and description of each benchmark.
-pub const BENCHES: [(&str, &str); 33] = [
+pub const BENCHES: [(&str, &str); 34] = [
     (
         "together",
         "all services on one cluster: idle memory and CPU; each service under mixed load and alone",
@@ -28,6 +28,10 @@ pub const BENCHES: [(&str, &str); 33] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
+    ),
+    (
+        "lanes",
+        "the simulator, vs. another build of `seeds` on that build's fault plans",
     ),
     (
         "echo",
@@ -142,6 +146,21 @@ pub const BENCHES: [(&str, &str); 33] = [
     ),
 ];
 
+/// The options that may follow `--`, for the benchmarks that have any.
+const OPTIONS: [(&str, &str); 8] = [
+    ("together", "[REQUESTS_PER_SECOND]"),
+    ("isolation", "[SECONDS [LOAD]...]"),
+    ("lanes", "BASELINE_SEEDS"),
+    (
+        "etcd",
+        "[puts|reads|watchers|compaction]... [--rounds N] [--seconds N] [--history-megabytes N]",
+    ),
+    ("large", "[--store-megabytes N]"),
+    ("invoices", "[INVOICES]"),
+    ("payouts", "[PAYOUTS]"),
+    ("experiments", "[EXPOSURES]"),
+];
+
 /// Run a benchmark against its baselines, or list the benchmarks if no name is given
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
@@ -150,9 +169,12 @@ pub struct Arguments {
     /// Print one JSON document instead of a table
     #[arg(long)]
     pub json: bool,
-    /// Also replace the benchmark's rows in reports/README.md
+    /// Also replace the benchmark's results in reports/README.md
     #[arg(long, requires = "name")]
     pub record: bool,
+    /// The benchmark's own options, as shown in the list
+    #[arg(last = true, requires = "name")]
+    pub options: Vec<String>,
 }
 
 /// Runs the command.
@@ -172,199 +194,73 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         );
         return Err(XtaskError::Usage(problem.trim_end().to_string()));
     }
-    let recorded = arguments.record.then(|| record::Rows::find(root, name));
-    let recorded = recorded.transpose()?;
-    if name == "links" {
-        let rows = links::run(root, output)?;
-        recorded.map_or(Ok(()), |recorded| recorded.replace(&rows))?;
-        return Ok(Verdict::Passed);
-    }
-    let programs = programs(root, name, output)?;
-    let libtorrent = match name.as_str() {
-        "kademlia" => clients::ensure(root, &clients::LIBTORRENT, output)?,
-        _ => None,
+    let options = &arguments.options;
+    check_options(name, options)?;
+    let destination = if arguments.record {
+        let block = record::Block::find(root, name)?;
+        Some((block, record::caption(root, name, options)?))
+    } else {
+        None
     };
-    let libtorrent = libtorrent.map(|home| home.to_string_lossy().into_owned());
-    let openfeature = match name.as_str() {
-        "flags" => declared_client(root, "openfeature-node", output)?,
-        _ => None,
+
+    let rows = match name.as_str() {
+        "links" => links::run(root, output)?,
+        _ => measure(root, name, options, output)?,
     };
-    let openfeature = openfeature.map(|home| home.to_string_lossy().into_owned());
-    let etcd = match name.as_str() {
-        "etcd" => declared_client(root, "etcd", output)?,
-        _ => None,
-    };
-    let etcd = etcd.map(|home| home.to_string_lossy().into_owned());
-    let script = root.join(format!("scenarios/benches/{}.py", name.replace('-', "_")));
-    let comparison = root.join("engine/services/search/conformance/bench.py");
-    let mut arguments = match name.as_str() {
-        "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" | "together"
-        | "isolation" | "cost" | "embeddings" | "site-search" => {
-            vec![
-                "-B",
-                script.to_str().expect("the workspace's path is UTF-8"),
-            ]
-        }
-        "opensearch" => vec![
-            "-B",
-            comparison.to_str().expect("the workspace's path is UTF-8"),
-        ],
-        "gnutella" => vec!["bench"],
-        "etcd" => vec!["--json"],
-        "large" => vec!["large", "--json"],
-        _ => vec![name.as_str(), "--json"],
-    };
-    if let Some(home) = &libtorrent {
-        arguments.extend(["--libtorrent", home]);
-    }
-    if let Some(home) = &openfeature {
-        arguments.extend(["--openfeature", home]);
-    }
-    if let Some(home) = &etcd {
-        arguments.extend(["--etcd", home]);
-    }
-    output.note(&format!(
-        "measuring {name}; keep the machine otherwise idle"
-    ));
-    let spinner = output.spinner(&format!("measuring {name}"));
-    let mut rows: Vec<BenchRow> = Vec::new();
-    for program in programs {
-        rows.extend(program.query::<Vec<BenchRow>>(&arguments)?);
-    }
-    spinner.finish_and_clear();
-    match output {
-        Output::Json => println!("{}", crate::json(&rows)),
-        Output::Text => print!("{}", table(&rows)),
-    }
-    if let Some(recorded) = recorded {
-        recorded.replace(&rows)?;
+    if let Some((block, caption)) = destination {
+        block.replace(&caption, &rows)?;
     }
     Ok(Verdict::Passed)
 }
 
-/// Installs a client that a service declares, and returns its location.
-fn declared_client(root: &Path, name: &str, output: Output) -> Result<Option<PathBuf>, XtaskError> {
-    let declared = clients::declared(root)?;
-    let client = declared.iter().find(|client| client.program == name);
-    clients::ensure(root, client.expect("a service declares it"), output)
+fn usage(name: &str) -> Option<&'static str> {
+    let entry = OPTIONS.iter().find(|(known, _)| *known == name);
+    entry.map(|(_, usage)| *usage)
 }
 
-/// Builds the programs of a benchmark. All are release builds, so that our code and the baselines are optimised alike.
-fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, XtaskError> {
-    if name == "echo" {
-        let options = ["--features", "rivals", "--release"];
-        let echo = cargo::build_alone(root, "holdfast-echo-bench", "echo", &options, output)?;
-        return Ok(vec![Worker::new(echo)]);
-    }
-    if name == "gnutella" {
-        let overlay = cargo::build_release(
-            root,
-            "holdfast-gnutella-scenario",
-            "gnutella-overlay",
-            output,
-        )?;
-        return Ok(vec![Worker::new(overlay)]);
-    }
-    if name == "etcd" || name == "large" {
-        let load = cargo::build_release(root, "holdfast-etcd-bench", "etcd-bench", output)?;
-        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
-        return Ok(vec![Worker::new(load).with_engine(engine)]);
-    }
-    let python = match name {
-        "columns" => Some((declared_client(root, "sql", output)?, "DuckDB")),
-        "crawl" => Some((clients::ensure(root, &clients::SCRAPY, output)?, "Scrapy")),
-        "experiments" => Some((clients::ensure(root, &clients::POLARS, output)?, "polars")),
-        "invoices" => Some((declared_client(root, "saxonche", output)?, "Saxon")),
-        "models" => Some((
-            declared_client(root, "onnxruntime", output)?,
-            "ONNX Runtime",
-        )),
-        "embeddings" => Some((declared_client(root, "openai", output)?, "ONNX Runtime")),
-        "site-search" => Some((
-            clients::ensure(root, &clients::PAGEFIND, output)?,
-            "Pagefind",
-        )),
-        "payouts" => Some((declared_client(root, "wsgidav", output)?, "lxml")),
-        _ => None,
+/// Rejects missing and surplus options before the long build. The benchmark checks their values.
+fn check_options(name: &str, options: &[String]) -> Result<(), XtaskError> {
+    let problem = match (usage(name), options.len()) {
+        (None, 1..) => "has no options".to_owned(),
+        (Some(usage), 0) if !usage.starts_with('[') => format!("needs `-- {usage}`"),
+        (Some(usage), 2..) if !usage.contains(' ') => format!("takes only `-- {usage}`"),
+        _ => return Ok(()),
     };
-    if let Some((home, baseline)) = python {
-        let home = home.ok_or_else(|| {
-            XtaskError::Usage(format!("this benchmark requires Python to run {baseline}"))
-        })?;
-        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
-        return Ok(vec![
-            Worker::new(home.join("bin/python3")).with_engine(engine),
-        ]);
-    }
-    if ["together", "isolation", "cost"].contains(&name) {
-        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
-        return Ok(vec![Worker::new("python3".into()).with_engine(engine)]);
-    }
-    if name == "opensearch" {
-        let python = clients::require(root, &clients::FAISS, output)?.join("bin/python3");
-        let opensearch = clients::require(root, &clients::OPENSEARCH, output)?;
-        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
-        return Ok(vec![
-            Worker::new(python)
-                .with_engine(engine)
-                .with_variable(clients::OPENSEARCH.variable, opensearch),
-        ]);
-    }
-    if name == "search" {
-        tools::provide(&[tools::WORDNET], output)?;
-        let wordnet = cargo::build_release(root, "holdfast-search-bench", "wordnet", output)?;
-        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
-        return Ok(vec![Worker::new(wordnet).with_engine(engine)]);
-    }
-    let binaries: &[&str] = match name {
-        "kademlia" => &["dht"],
-        // These benchmarks start a node.
-        "documents" | "job" | "flags" | "operations" => &["benches", "engine"],
-        _ => &["benches"],
-    };
-    let mut programs = Vec::new();
-    if name == "documents" {
-        let (package, options) = (
-            "holdfast-documents-bench",
-            ["--features", "rivals", "--release"],
-        );
-        let traces = cargo::build_alone(root, package, "traces", &options, output)?;
-        programs.push(Worker::new(traces));
-    }
-    let mut built = build(root, binaries, output)?;
-    let program = built.remove(binaries[0]).expect("the build checks");
-    let mut worker = Worker::new(program);
-    if name == "documents" {
-        let server = &clients::Y_WEBSOCKET_SERVER;
-        let home = clients::ensure(root, server, output)?;
-        let home = home.ok_or_else(|| {
-            XtaskError::Usage("this benchmark requires Node.js to run y-websocket".to_owned())
-        })?;
-        worker = worker.with_variable(server.variable, home);
-    }
-    programs.push(worker);
-    Ok(programs)
+    Err(XtaskError::Usage(format!("benchmark `{name}` {problem}")))
 }
 
-/// Builds binaries of `holdfast-benches`, and the engine if requested, into one directory.
-fn build(
+/// Runs a benchmark's programs and prints their results.
+fn measure(
     root: &Path,
-    binaries: &[&str],
+    name: &str,
+    options: &[String],
     output: Output,
-) -> Result<BTreeMap<String, PathBuf>, XtaskError> {
-    let mut command = cargo::command(root);
-    command.args([
-        "build",
-        "--release",
-        "--package=holdfast-benches",
-        "--package=holdfast-node",
-    ]);
-    command.args(binaries.iter().flat_map(|name| ["--bin", name]));
-    cargo::built(&mut command, binaries, output)
+) -> Result<Vec<BenchRow>, XtaskError> {
+    let programs = Builder { root, output }.programs(name)?;
+    output.note(&format!(
+        "measuring {name}; keep the machine otherwise idle"
+    ));
+    let mut rows: Vec<BenchRow> = Vec::new();
+    for program in programs {
+        let arguments = Vec::from_iter(program.arguments.iter().chain(options).map(String::as_str));
+        // Standard error has the progress, and any baseline that was skipped.
+        rows.append(&mut program.worker.query_with_progress(&arguments)?);
+    }
+    match output {
+        Output::Json => println!("{}", crate::json(&rows)),
+        Output::Text => print!("{}", table(&rows)),
+    }
+    Ok(rows)
 }
 
 fn list() -> String {
-    let lines = BENCHES.map(|(name, what)| format!("  {name:<9} {what}\n"));
+    let lines = BENCHES.map(|(name, description)| {
+        let options = usage(name).map(|usage| format!("{:14}-- {usage}\n", ""));
+        format!(
+            "  {name:<11} {description}\n{}",
+            options.unwrap_or_default()
+        )
+    });
     lines.concat()
 }
 
@@ -405,6 +301,16 @@ pub fn table(rows: &[BenchRow]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn missing_and_surplus_options_are_rejected() {
+        let accepts =
+            |name| [0, 1, 2].map(|count| check_options(name, &vec!["1".to_owned(); count]).is_ok());
+        assert_eq!(accepts("log"), [true, false, false]);
+        assert_eq!(accepts("lanes"), [false, true, false]);
+        assert_eq!(accepts("payouts"), [true, true, false]);
+        assert_eq!(accepts("isolation"), [true, true, true]);
+    }
 
     #[test]
     fn a_row_without_a_baseline_has_dashes() {

@@ -8,9 +8,8 @@ use std::path::{Path, PathBuf};
 
 /// Runs the benchmark with the available checkers and prints the results. Returns a summary of each.
 pub fn run(root: &Path, output: Output) -> Result<Vec<BenchRow>, XtaskError> {
-    let mut programs = super::build(root, &["benches", "engine"], output)?;
-    let mut take = |name: &str| programs.remove(name).expect("the build checks");
-    let worker = Worker::new(take("benches"));
+    let builder = super::Builder { root, output };
+    let worker = Worker::new(builder.release("benches")?);
     let mut arguments = vec!["links".to_string(), "--json".to_string()];
     let mut give = |name: &str, program: Option<PathBuf>| match program {
         Some(program) => {
@@ -21,7 +20,7 @@ pub fn run(root: &Path, output: Output) -> Result<Vec<BenchRow>, XtaskError> {
             "SKIPPED: {name} was not found and cannot be installed"
         )),
     };
-    give("engine", Some(take("engine")));
+    give("engine", Some(builder.release("engine")?));
     give("lychee", clients::ensure(root, &clients::LYCHEE, output)?);
     give("linkchecker", linkchecker(root, output)?);
     output.note("measuring links; keep the machine otherwise idle");

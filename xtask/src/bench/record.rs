@@ -1,134 +1,216 @@
-//! Writes a benchmark's results into its rows of `reports/README.md`.
+//! Writes a benchmark's results into its block of `reports/README.md`.
 
-use crate::XtaskError;
+use crate::{XtaskError, cargo};
 use holdfast_record::worker::BenchRow;
 use holdfast_reports::table::short;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-const HEADER: &str = "| Measurement | Result | Command |\n|---|---|---|\n";
+const END: &str = "<!-- end -->";
 
-/// The place of one benchmark's results: the tables that follow its marker, or else the rows that have a measurement, a
-/// result and its command.
-pub(super) struct Rows {
+/// The text between a benchmark's marker and [`END`].
+pub(super) struct Block {
     page: PathBuf,
     marker: String,
-    last_cell: String,
 }
 
-impl Rows {
-    /// Fails if the benchmark has no such place.
-    pub fn find(root: &Path, name: &str) -> Result<Rows, XtaskError> {
-        let rows = Rows {
+impl Block {
+    /// Fails if the benchmark has no block.
+    pub fn find(root: &Path, name: &str) -> Result<Block, XtaskError> {
+        let block = Block {
             page: root.join("reports/README.md"),
             marker: format!("<!-- bench {name} -->"),
-            last_cell: format!("| `bench {name}` |"),
         };
-        if !crate::read_text(&rows.page)?
-            .lines()
-            .any(|line| line == rows.marker || rows.includes(line))
-        {
-            return Err(XtaskError::Usage(format!(
-                "--record cannot update `{name}`: reports/README.md has no row `| Measurement | Result {}` and no line `{}`",
-                rows.last_cell, rows.marker
-            )));
-        }
-        Ok(rows)
+        block.range_in(&crate::read_text(&block.page)?)?;
+        Ok(block)
     }
 
-    fn includes(&self, line: &str) -> bool {
-        line.ends_with(&self.last_cell) && line.matches(" | ").count() == 2
+    fn range_in(&self, page: &str) -> Result<Range<usize>, XtaskError> {
+        let range = page.find(&self.marker).and_then(|position| {
+            let start = position + self.marker.len();
+            let end = start + page[start..].find("<!--")?;
+            page[end..].starts_with(END).then_some(start..end)
+        });
+        range.ok_or_else(|| {
+            let marker = &self.marker;
+            XtaskError::Usage(format!(
+                "--record needs the lines `{marker}` and `{END}` in reports/README.md"
+            ))
+        })
     }
 
-    fn line(&self, row: &BenchRow) -> String {
-        let mut result = format!("{} {}", short(row.value), row.unit);
-        if let (Some(ratio), Some(baseline)) = (row.ratio, &row.rival) {
-            result += &format!(", {ratio:.2}× {baseline}");
-        }
-        if !row.note.is_empty() {
-            result += &format!("; {}", row.note);
-        }
-        let [name, result] =
-            [&row.name, &result].map(|cell| cell.replace('|', "\\|").replace('\n', " "));
-        format!("| {name} | {result} {}\n", self.last_cell)
-    }
-
-    /// Puts `results` in the place of the first table or row, and removes the others.
-    pub fn replace(&self, results: &[BenchRow]) -> Result<(), XtaskError> {
-        let old = crate::read_text(&self.page)?;
-        let mut new = String::from_iter(results.iter().map(|row| self.line(row)));
-        let has_marker = old.lines().any(|line| line == self.marker);
-        if has_marker {
-            new = format!("{}\n{HEADER}{new}\n", self.marker);
-        }
-
-        let (mut page, mut lines) = (String::new(), old.lines());
-        while let Some(line) = lines.next() {
-            if line == self.marker {
-                lines.find(|line| line.is_empty());
-            } else if has_marker || !self.includes(line) {
-                page.extend([line, "\n"]);
-                continue;
-            }
-            page += &std::mem::take(&mut new);
-        }
+    pub fn replace(&self, caption: &str, rows: &[BenchRow]) -> Result<(), XtaskError> {
+        let mut page = crate::read_text(&self.page)?;
+        let block = format!("\n{caption}\n\n{}", markdown(rows));
+        page.replace_range(self.range_in(&page)?, &block);
         std::fs::write(&self.page, page).map_err(XtaskError::io("write reports/README.md"))
     }
+}
+
+/// States the command, commit and processor of a run.
+pub(super) fn caption(root: &Path, name: &str, options: &[String]) -> Result<String, XtaskError> {
+    let git = |arguments: &[&str]| {
+        crate::stdout_of(Command::new("git").current_dir(root).args(arguments))
+    };
+    let commit = git(&["rev-parse", "--short=8", "HEAD"])?;
+    let changes = match git(&["status", "--porcelain", "--", ":!*.md"])?.as_str() {
+        "" => "",
+        _ => " with uncommitted changes",
+    };
+    let command = match options {
+        [] => name.to_owned(),
+        _ => format!("{name} -- {}", options.join(" ")),
+    };
+    let processors = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let model = processors
+        .lines()
+        .find_map(|line| line.strip_prefix("model name")?.split_once(": "))
+        .map_or(std::env::consts::ARCH, |(_, model)| model);
+    Ok(format!(
+        "`bench {command}` at `{}`{changes}, on {} cores of {}:",
+        commit.trim(),
+        cargo::processors(),
+        model.replace("(R)", "")
+    ))
+}
+
+/// Formats a table with one line per name. A clause that is in the notes of several lines is stated once, below the table.
+fn markdown(rows: &[BenchRow]) -> String {
+    let lines = group_by(rows, |row| &row.name);
+    let notes = Vec::from_iter(lines.iter().map(|line| {
+        let clauses = line.iter().flat_map(|row| row.note.split("; "));
+        distinct(clauses.filter(|clause| !clause.is_empty()))
+    }));
+    let users = |clause: &&str| {
+        Vec::from_iter((0..notes.len()).filter(|&line| notes[line].contains(clause)))
+    };
+    let mut shared = distinct(notes.concat());
+    shared.retain(|clause| users(clause).len() > 1);
+    let footnotes = group_by(shared.iter().copied(), users);
+
+    let mut text = "| Measurement | Result | Notes |\n|---|---|---|\n".to_owned();
+    for (line, clauses) in lines.iter().zip(&notes) {
+        let note = distinct(clauses.iter().map(|clause| {
+            let footnote = footnotes.iter().position(|group| group.contains(clause));
+            footnote.map_or_else(|| escaped(clause), |index| format!("({})", index + 1))
+        }));
+        let (name, result) = (escaped(&line[0].name), escaped(&result(line)));
+        text += &format!("| {name} | {result} | {} |\n", note.join("; "));
+    }
+    text.push('\n');
+    for (number, clauses) in (1..).zip(&footnotes) {
+        text += &format!("{number}. {}\n", escaped(&clauses.join("; ")));
+    }
+    text
+}
+
+/// Formats each value once, with its ratios to the baselines.
+fn result(rows: &[&BenchRow]) -> String {
+    let values = group_by(rows, |row| (row.value, &row.unit));
+    let values = values.iter().map(|rows| {
+        let value = format!("{} {}", short(rows[0].value), rows[0].unit);
+        let ratios = rows
+            .iter()
+            .filter_map(|row| Some(format!(", {:.2}× {}", row.ratio?, row.rival.as_ref()?)));
+        value.trim_end().to_owned() + &String::from_iter(ratios)
+    });
+    Vec::from_iter(values).join("; ")
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('|', "\\|")
+        .replace('<', "&lt;")
+        .replace('\n', " ")
+}
+
+/// Groups the items that have equal keys, in the order of their first occurrence.
+fn group_by<T, K: PartialEq>(
+    items: impl IntoIterator<Item = T>,
+    key: impl Fn(&T) -> K,
+) -> Vec<Vec<T>> {
+    let mut groups: Vec<Vec<T>> = Vec::new();
+    for item in items {
+        match groups.iter_mut().find(|group| key(&group[0]) == key(&item)) {
+            Some(group) => group.push(item),
+            None => groups.push(vec![item]),
+        }
+    }
+    groups
+}
+
+fn distinct<T: Clone + PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
+    let groups = group_by(items, T::clone).into_iter();
+    groups.map(|mut group| group.swap_remove(0)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
-    #[test]
-    fn only_the_rows_of_the_benchmark_are_replaced() {
+    fn report(text: &str) -> tempfile::TempDir {
         let root = tempfile::tempdir().unwrap();
-        let page = root.path().join("reports/README.md");
         std::fs::create_dir(root.path().join("reports")).unwrap();
-        let others = "| Other | 2 | `bench raft` |\n| Wide | 3 | 4 | `bench log` |\n";
-        let old = format!("| First | 1 | `bench log` |\n{others}| Second | 5 | `bench log` |\n");
-        std::fs::write(&page, old).unwrap();
-
-        let result =
-            r#"[{"name": "a|b", "value": 12, "unit": "ms", "rival": "SQLite", "ratio": 0.5}]"#;
-        let results: Vec<BenchRow> = serde_json::from_str(result).unwrap();
-        Rows::find(root.path(), "log")
-            .unwrap()
-            .replace(&results)
-            .unwrap();
-        let row = format!(
-            "| a\\|b | {} ms, 0.50× SQLite | `bench log` |\n",
-            short(12.0)
-        );
-        assert_eq!(std::fs::read_to_string(&page).unwrap(), row + others);
-        assert!(Rows::find(root.path(), "cost").is_err());
+        std::fs::write(root.path().join("reports/README.md"), text).unwrap();
+        root
     }
 
     #[test]
-    fn marked_tables_of_any_shape_become_one_table() {
-        let root = tempfile::tempdir().unwrap();
-        let page = root.path().join("reports/README.md");
-        std::fs::create_dir(root.path().join("reports")).unwrap();
-        let table = "<!-- bench cost -->\n| A | B |\n|---|---|\n| 1 | 2 |\n\n";
-        std::fs::write(&page, format!("Before\n\n{table}{table}After\n")).unwrap();
-
-        let results: Vec<BenchRow> =
-            serde_json::from_str(r#"[{"name": "put", "value": 12, "unit": "ms"}]"#).unwrap();
-        let row = format!("| put | {} ms | `bench cost` |\n", short(12.0));
+    fn only_the_block_of_the_benchmark_is_replaced() {
+        let page = |block: &str| {
+            format!(
+                "Before\n<!-- bench log -->\n{block}\n{END}\n<!-- bench raft -->\nOther\n{END}\n"
+            )
+        };
+        let root = report(&page("Old"));
+        let row = json!({"name": "a|b", "value": 12, "unit": "ms", "note": END});
+        let rows = [serde_json::from_value(row).unwrap()];
         for _ in 0..2 {
-            let rows = Rows::find(root.path(), "cost").unwrap();
-            rows.replace(&results).unwrap();
+            let block = Block::find(root.path(), "log").unwrap();
+            block.replace("Caption", &rows).unwrap();
             assert_eq!(
-                std::fs::read_to_string(&page).unwrap(),
-                format!("Before\n\n<!-- bench cost -->\n{HEADER}{row}\nAfter\n")
+                std::fs::read_to_string(&block.page).unwrap(),
+                page(
+                    "Caption\n\n| Measurement | Result | Notes |\n|---|---|---|\n| a\\|b | 12.0 ms | &lt;!-- end --> |\n"
+                )
             );
         }
     }
 
     #[test]
-    fn every_benchmark_has_a_place_in_the_report() {
+    fn a_block_without_an_end_does_not_extend_into_the_next() {
+        let root = report("<!-- bench log -->\nText\n<!-- bench raft -->\n<!-- end -->\n");
+        assert!(Block::find(root.path(), "log").is_err());
+        assert!(Block::find(root.path(), "cost").is_err());
+        assert!(Block::find(root.path(), "raft").is_ok());
+    }
+
+    #[test]
+    fn names_values_and_notes_are_stated_once() {
+        let rows: Vec<BenchRow> = serde_json::from_value(json!([
+            {"name": "put", "value": 2, "unit": "ms", "rival": "disk", "ratio": 2, "note": "median; warm; synced"},
+            {"name": "get", "value": 1, "unit": "ms", "note": "median; warm"},
+            {"name": "put", "value": 2, "unit": "ms", "rival": "SQLite", "ratio": 0.5, "note": "synced"},
+            {"name": "put", "value": 9, "unit": "calls"},
+        ]))
+        .unwrap();
+        assert_eq!(
+            Vec::from_iter(markdown(&rows).lines().skip(2)),
+            [
+                "| put | 2.00 ms, 2.00× disk, 0.50× SQLite; 9.00 calls | (1); synced |",
+                "| get | 1.00 ms | (1) |",
+                "",
+                "1. median; warm",
+            ]
+        );
+    }
+
+    #[test]
+    fn every_benchmark_has_a_block_in_the_report() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         for (name, _) in crate::bench::BENCHES {
-            assert!(Rows::find(&root, name).is_ok(), "{name}");
+            assert!(Block::find(&root, name).is_ok(), "{name}");
         }
     }
 }
