@@ -151,12 +151,15 @@ def main():
     for suite in SUITES:
         path = SHARED / suite / "queries.json"
         if not path.exists():
-            sys.exit(f"the queries are missing: shared/data/{suite} is not beside the checkout")
+            print(f"SKIPPED: {SUITES[suite]}, because shared/data/{suite} is not beside the checkout", file=sys.stderr)
+            continue
         # Query 90 of TPC-DS divides by zero at this scale.
         queries = {query["query"]: query["sql"] for query in json.loads(path.read_text()) if (suite, query["query"]) != ("tpcds", "90")}
         with tempfile.TemporaryDirectory() as data:
             files = generate(suite, Path(data) / suite, lambda sql: duckdb.connect().execute(sql).close())
             rows += [row for count in (1, 2)[:len(cores)] for row in compare(suite, files, queries, set(cores[:count]))]
+    if not rows:
+        sys.exit("the queries of all suites are missing")
     print(json.dumps(rows))
 
 

@@ -140,7 +140,7 @@ def speed(node, name, label, feeds, idle, *options):
         theirs.append(timed(feeds))
         calls.append(idle())
     ours, theirs, call = statistics.median(ours), statistics.median(theirs), min(calls)
-    note = f"{theirs / ours:.2f} times the speed of ONNX Runtime ({theirs:.1f} µs); {(theirs - call) / ours:.2f} without Python's call"
+    note = f"{theirs / ours:.2f} times the speed of ONNX Runtime ({theirs:.1f} µs), {(theirs - call) / ours:.2f} without Python's call"
     return row(f"{name}, {label}", ours, "µs", note)
 
 

@@ -29,13 +29,17 @@ const SNAPSHOT_ENTRIES: u64 = 1_000;
 const CLIENTS: usize = 4;
 /// The duration of the measurement without a new member.
 const QUIET: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Runs the benchmark.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let folder = crate::scratch::folder()?;
     let runtime = tokio::runtime::Runtime::new()?;
     let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-    runtime.block_on(measured(&host, folder.path()))
+    let run = async { tokio::time::timeout(TIMEOUT, measured(&host, folder.path())).await };
+    runtime
+        .block_on(run)
+        .map_err(|_| format!("the benchmark timed out after {TIMEOUT:?}"))?
 }
 
 async fn measured(host: &Host, folder: &Path) -> Result<Vec<BenchRow>> {
@@ -136,6 +140,8 @@ fn fill(tables: &Path) -> Result<()> {
         change.execute("INSERT INTO ballast VALUES (?1)", [&row])?;
     }
     change.commit()?;
+    // The node would report these changes as corruption. Without the file, it computes the checksums again.
+    std::fs::remove_file(tables.with_extension("db-checksums"))?;
     Ok(())
 }
 
