@@ -63,7 +63,10 @@ impl Frames {
     /// Verifies a completed read. The error is the number of the corrupt frame.
     pub fn check(&mut self, offset: u64, bytes: &[u8]) -> Result<(), usize> {
         let Some((frame, _)) = locate(offset) else {
-            self.salt = salt_of(bytes);
+            // A transaction that overwrites the first frame reads only the header's checksum.
+            if offset == 0 {
+                self.salt = salt_of(bytes);
+            }
             return Ok(());
         };
         let Some(page) = bytes.last_chunk::<PAGE_BYTES>() else {

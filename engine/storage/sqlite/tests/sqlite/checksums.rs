@@ -146,3 +146,25 @@ fn a_shrunk_database_verifies_and_grows_again() {
         assert_eq!(total(disk).expect("it reads"), ROWS * 1000);
     });
 }
+
+#[test]
+fn transactions_larger_than_the_cache_can_rewrite_their_first_frame() {
+    on_disk(|disk, _| {
+        let mut database = open(disk).expect("it opens");
+        let pad =
+            "ALTER TABLE amounts ADD padding BLOB; UPDATE amounts SET padding = zeroblob(1000)";
+        // The first update spills its pages to the log, and the second overwrites them there.
+        let update_twice = "UPDATE amounts SET amount = amount + 1;".repeat(2);
+        for sql in [pad, &update_twice, &update_twice, &update_twice] {
+            database.hold(disk, NOW).expect("a checkpoint");
+            let updated = database.transaction(disk, NOW, |transaction| {
+                Ok::<_, Error>(transaction.execute_batch(sql)?)
+            });
+            updated.expect("it is written");
+        }
+
+        database.close(disk, NOW).expect("it closes");
+        assert!(verify(disk, Path::new(FILE)).expect("no page is corrupt"));
+        assert_eq!(total(disk).expect("it reads"), ROWS * 1006);
+    });
+}
