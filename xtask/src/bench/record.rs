@@ -109,13 +109,23 @@ fn markdown(rows: &[BenchRow]) -> String {
 fn result(rows: &[&BenchRow]) -> String {
     let values = group_by(rows, |row| (row.value, &row.unit));
     let values = values.iter().map(|rows| {
-        let value = format!("{} {}", short(rows[0].value), rows[0].unit);
+        let value = format!("{} {}", number(rows[0].value), rows[0].unit);
         let ratios = rows
             .iter()
             .filter_map(|row| Some(format!(", {:.2}× {}", row.ratio?, row.rival.as_ref()?)));
         value.trim_end().to_owned() + &String::from_iter(ratios)
     });
     Vec::from_iter(values).join("; ")
+}
+
+/// Like [`short`], but writes thousands out, because many units have a prefix of their own.
+fn number(value: f64) -> String {
+    let text = short(value);
+    let Some(thousands) = text.strip_suffix(" k") else {
+        return text;
+    };
+    let (whole, fraction) = thousands.split_once('.').unwrap_or((thousands, ""));
+    format!("{whole},{fraction:0<3}")
 }
 
 fn escaped(text: &str) -> String {
@@ -192,13 +202,13 @@ mod tests {
             {"name": "put", "value": 2, "unit": "ms", "rival": "disk", "ratio": 2, "note": "median; warm; synced"},
             {"name": "get", "value": 1, "unit": "ms", "note": "median; warm"},
             {"name": "put", "value": 2, "unit": "ms", "rival": "SQLite", "ratio": 0.5, "note": "synced"},
-            {"name": "put", "value": 9, "unit": "calls"},
+            {"name": "put", "value": 14_620, "unit": "calls"},
         ]))
         .unwrap();
         assert_eq!(
             Vec::from_iter(markdown(&rows).lines().skip(2)),
             [
-                "| put | 2.00 ms, 2.00× disk, 0.50× SQLite; 9.00 calls | (1); synced |",
+                "| put | 2.00 ms, 2.00× disk, 0.50× SQLite; 14,600 calls | (1); synced |",
                 "| get | 1.00 ms | (1) |",
                 "",
                 "1. median; warm",
