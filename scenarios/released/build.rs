@@ -10,6 +10,8 @@ fn main() -> io::Result<()> {
         println!("cargo::rerun-if-changed={program}");
         let source = match fs::read_to_string(&program) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                // Cargo would miss a program that appears with an old modification time. A missing path always reruns.
+                println!("cargo::rerun-if-changed={out}/missing");
                 format!("fn main() {{ panic!(\"{program} not found\") }}")
             }
             source => source?,
