@@ -24,7 +24,7 @@ const BATCH: (usize, usize) = (100, 64 << 10);
 /// The minimum time for which puts are measured after compaction starts, so that their p99 is meaningful.
 const SHORTEST: Duration = Duration::from_secs(1);
 /// The timeout for a compaction to free disk space.
-const TIMEOUT: Duration = Duration::from_secs(3_600);
+const TIMEOUT: Duration = Duration::from_secs(1_200);
 /// The maximum number of times that a busy cluster may reject a transaction.
 const MAX_REJECTIONS: usize = 20;
 
