@@ -7,7 +7,9 @@ use holdfast_sim::{
     draw::{Domain, Draws, bytes_hash, node_rng},
     plan::{DiskProfile, PowerCutProfile},
 };
-use holdfast_sqlite::{Database, Error, Migration, Mutant, Options, Schema, forget_randomness};
+use holdfast_sqlite::{
+    Database, Error, Migration, Mutant, Options, Schema, forget_randomness, rusqlite::Connection,
+};
 use std::path::Path;
 
 const PATH: &str = "/data/bank.db";
@@ -84,12 +86,31 @@ fn anything() -> DiskProfile {
     }
 }
 
+/// Moves a random amount between random accounts.
+fn transfer(connection: &Connection, number: i64, draws: &mut Draws) -> Result<(), Error> {
+    let source = draws.range(1, ACCOUNTS as u64 + 1) as i64;
+    let target = draws.range(1, ACCOUNTS as u64 + 1) as i64;
+    let amount = draws.range(1, 50) as i64;
+    let note = vec![number as u8; draws.magnitude(1, 6_000) as usize];
+    for (id, change) in [(source, -amount), (target, amount)] {
+        connection
+            .prepare_cached("UPDATE accounts SET balance = balance + ?2 WHERE id = ?1")?
+            .execute([id, change])?;
+    }
+    connection
+        .prepare_cached("INSERT INTO transfers VALUES (?1, ?2, ?3, ?4, ?5)")?
+        .execute((number, source, target, amount, &note))?;
+    Ok(())
+}
+
 struct Bank {
     disk: SimDisk,
     seed: u64,
     starts: u32,
     draws: Draws,
     mutant: Option<Mutant>,
+    /// Whether transactions have many transfers and exceed the page cache, so that pages reach the log before the commit.
+    spills: bool,
     /// Transfers that were acknowledged.
     acknowledged: i64,
     /// Transfers that were begun.
@@ -106,6 +127,7 @@ impl Bank {
             starts: 0,
             draws: Draws::new(seed, Domain::Scenario, 0),
             mutant,
+            spills: seed % 4 == 3,
             acknowledged: 0,
             begun: 0,
         }
@@ -120,36 +142,38 @@ impl Bank {
         let rng = node_rng(self.seed, 0, self.starts, "sqlite", 0);
         let options = Options {
             schemas: vec![SCHEMA],
-            cache_kib: 256,
+            cache_kib: if self.spills { 16 } else { 256 },
             mutant: self.mutant,
         };
         let now = self.now();
         Database::open(&mut self.disk, now, Path::new(PATH), rng, &options)
     }
 
-    /// Moves money until something fails, or so many times.
-    fn work(&mut self, database: &mut Database, times: u64) -> Result<(), Error> {
-        for _ in 0..times {
-            let number = self.acknowledged + 1;
-            self.begun = number;
-            let source = self.draws.range(1, ACCOUNTS as u64 + 1) as i64;
-            let target = self.draws.range(1, ACCOUNTS as u64 + 1) as i64;
-            let amount = self.draws.range(1, 50) as i64;
-            let note = vec![number as u8; self.draws.magnitude(1, 6_000) as usize];
+    /// Makes `count` transfers, or fails.
+    fn work(&mut self, database: &mut Database, count: u64) -> Result<(), Error> {
+        let last = self.acknowledged + count as i64;
+        while self.acknowledged < last {
+            let size = if self.spills {
+                self.draws.range(1, 20)
+            } else {
+                1
+            };
+            self.begun = last.min(self.acknowledged + size as i64);
             let now = self.now();
             database.transaction(&mut self.disk, now, |transaction| -> Result<(), Error> {
-                for (id, change) in [(source, -amount), (target, amount)] {
-                    transaction
-                        .prepare_cached("UPDATE accounts SET balance = balance + ?2 WHERE id = ?1")?
-                        .execute([id, change])?;
+                for number in self.acknowledged + 1..=self.begun {
+                    if self.spills && self.draws.chance(0.2) {
+                        transaction.execute_batch("SAVEPOINT rejected")?;
+                        transfer(transaction, number, &mut self.draws)?;
+                        transaction.execute_batch("ROLLBACK TO rejected; RELEASE rejected")?;
+                    }
+                    transfer(transaction, number, &mut self.draws)?;
                 }
-                transaction
-                    .prepare_cached("INSERT INTO transfers VALUES (?1, ?2, ?3, ?4, ?5)")?
-                    .execute((number, source, target, amount, &note))?;
                 Ok(())
             })?;
-            self.acknowledged = number;
-            if self.draws.chance(0.03) {
+            self.acknowledged = self.begun;
+
+            if self.draws.chance(0.03 * size as f64) {
                 database.hold(&mut self.disk, now)?;
                 database.release(&mut self.disk, now)?;
             }
@@ -200,7 +224,11 @@ impl Bank {
             self.learn(&mut database)?;
             self.work(&mut database, times)?;
             self.disk.inject(DiskFault::Sync);
-            self.work(&mut database, 1)
+            match self.work(&mut database, 1) {
+                // A statement that spills has met the failure, and returns SQLite's error. The next call must be rejected.
+                Err(Error::Sqlite(_)) if self.spills => self.learn(&mut database),
+                result => result,
+            }
         });
         self.disk.kill();
         self.disk.repair();
@@ -233,7 +261,7 @@ impl Bank {
         if sum != ACCOUNTS * EACH {
             return Err(format!("a transfer was torn: the accounts hold {sum}"));
         }
-        if count != last || last < self.acknowledged || last > self.begun {
+        if count != last || ![self.acknowledged, self.begun].contains(&last) {
             return Err(format!(
                 "{count} transfers, the last is {last}; {} were acknowledged, {} begun",
                 self.acknowledged, self.begun
