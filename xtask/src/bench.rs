@@ -197,6 +197,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let options = &arguments.options;
     check_options(name, options)?;
     let destination = if arguments.record {
+        check_complete(name, options)?;
         let block = record::Block::find(root, name)?;
         Some((block, record::caption(root, name, options)?))
     } else {
@@ -227,6 +228,17 @@ fn check_options(name: &str, options: &[String]) -> Result<(), XtaskError> {
         _ => return Ok(()),
     };
     Err(XtaskError::Usage(format!("benchmark `{name}` {problem}")))
+}
+
+/// Rejects options that select a part of a benchmark or change its size: such a run must not replace the recorded one.
+fn check_complete(name: &str, options: &[String]) -> Result<(), XtaskError> {
+    let is_optional = usage(name).is_some_and(|usage| usage.starts_with('['));
+    if is_optional && !options.is_empty() {
+        return Err(XtaskError::Usage(format!(
+            "--record needs a complete run of `{name}`: omit the options after `--`"
+        )));
+    }
+    Ok(())
 }
 
 /// Runs a benchmark's programs and prints their results.
@@ -310,6 +322,13 @@ mod tests {
         assert_eq!(accepts("lanes"), [false, true, false]);
         assert_eq!(accepts("payouts"), [true, true, false]);
         assert_eq!(accepts("isolation"), [true, true, true]);
+    }
+
+    #[test]
+    fn only_complete_runs_are_recorded() {
+        assert!(check_complete("etcd", &[]).is_ok());
+        assert!(check_complete("etcd", &["puts".into()]).is_err());
+        assert!(check_complete("lanes", &["old/seeds".into()]).is_ok());
     }
 
     #[test]

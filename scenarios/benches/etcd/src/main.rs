@@ -16,7 +16,7 @@ mod load;
 mod measure;
 mod watchers;
 
-use clap::{Parser, ValueEnum};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, ValueEnum, parser::ValueSource};
 use cluster::{Cluster, History, Server};
 use holdfast_host::{Host, tokio_host};
 use holdfast_record::worker::BenchRow;
@@ -62,6 +62,36 @@ struct Options {
     /// Print a JSON array instead of a table.
     #[arg(long)]
     json: bool,
+}
+
+impl Options {
+    fn selects(&self, measure: Measure) -> bool {
+        match self.measures[..] {
+            [] => measure != Measure::Large,
+            _ => self.measures.contains(&measure),
+        }
+    }
+
+    /// Rejects an option that none of the selected benchmarks uses.
+    fn from_matches(matches: &ArgMatches) -> Result<Options> {
+        use Measure::{Compaction, Large, Puts, Reads, Watchers};
+        let options = Options::from_arg_matches(matches)?;
+        let users: [(&str, &[Measure]); 4] = [
+            ("rounds", &[Puts, Reads, Watchers, Compaction]),
+            ("history_megabytes", &[Compaction]),
+            ("history_value_bytes", &[Compaction]),
+            ("store_megabytes", &[Large]),
+        ];
+        for (id, measures) in users {
+            let is_set = matches.value_source(id) == Some(ValueSource::CommandLine);
+            if is_set && !measures.iter().any(|measure| options.selects(*measure)) {
+                let names = Vec::from_iter(measures.iter().map(|measure| measure.name()));
+                let flag = id.replace('_', "-");
+                return Err(format!("--{flag} applies only to: {}", names.join(", ")).into());
+            }
+        }
+        Ok(options)
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -167,12 +197,9 @@ async fn rows(host: &Host, options: &Options) -> Result<Vec<BenchRow>> {
     if servers.is_empty() {
         return Err("specify --engine, --etcd or both".into());
     }
-    let is_asked = |one: &&Measure| match options.measures.is_empty() {
-        true => **one != Measure::Large,
-        false => options.measures.contains(one),
-    };
+    let is_selected = |measure: &&Measure| options.selects(**measure);
     let mut rows = Vec::new();
-    for measure in Measure::value_variants().iter().filter(is_asked) {
+    for measure in Measure::value_variants().iter().filter(is_selected) {
         let sides = rounds(host, &servers, *measure, options).await;
         let sides = sides.map_err(|error| format!("{}: {error}", measure.name()))?;
         let mut note = measure.note(options);
@@ -210,7 +237,8 @@ fn run(options: &Options) -> Result<()> {
 }
 
 fn main() -> ExitCode {
-    match run(&Options::parse()) {
+    let options = Options::from_matches(&Options::command().get_matches());
+    match options.and_then(|options| run(&options)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("etcd-bench: {error}");
