@@ -1,7 +1,7 @@
 //! Clients insert batches with idempotency keys, delete them, and count them on other nodes. They also race for the
 //! same unique keys and sequence values.
 
-use super::NAME;
+use super::{NAME, expiry};
 use crate::{
     FullLane, Run, cluster, events::EventMenu, machine::mismatch, person::Person, record::own_bug,
 };
@@ -37,8 +37,8 @@ pub(super) static FULL: FullLane = FullLane {
     name: NAME,
     default_seeds: 40,
     marks: MARKS,
-    // One more for the checker.
-    clients: WRITERS + 1,
+    // Two more for the final checks.
+    clients: WRITERS + 2,
     faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 90 * SECOND)),
     events: EventMenu::cluster(&["columns"]),
     simulate: |world, run| Box::pin(simulate(world, run)),
@@ -48,9 +48,17 @@ async fn simulate(world: World, run: Run) -> u64 {
     cluster::start(
         &world,
         cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8)),
-        adapt,
+        |node, config| {
+            adapt(node, config);
+            expiry::listen(config);
+        },
     );
-    work(world).await
+    let operations = work(world.clone()).await;
+
+    let outside = world.clone();
+    let check = move |host| expiry::check(outside, host, u64::from(WRITERS) + 1);
+    world.client("optimizer", check).await;
+    operations
 }
 
 /// Adjusts a node's configuration for this workload.
@@ -92,8 +100,8 @@ pub(crate) async fn work(world: World) -> u64 {
 type Batches = BTreeMap<u32, u64>;
 
 #[derive(Deserialize)]
-struct Rows {
-    rows: Vec<(u32, u64)>,
+pub(super) struct Rows {
+    pub rows: Vec<(u32, u64)>,
 }
 
 /// The batches of one writer. No other client changes them, and each change is retried until it gets a response.

@@ -1,20 +1,29 @@
 //! `OPTIMIZE TABLE` and `VACUUM`.
 
-use super::{Reply, Session, changes::Followup};
+use super::{ATTEMPTS, Reply, Session, changes::Followup};
 use crate::{Columns, catalog::user_tables, handle::WRITES};
-use holdfast_api::auth::Identity;
 use holdfast_columnar::{
     Draft, Urge,
-    sql::{Dialect, Name, Result, Statement},
+    sql::{ErrorKind, Name, Result, Statement},
 };
 
 impl Session {
-    /// Deletes the expired and the replaced rows of a table, in a transaction of its own.
+    /// Deletes the expired and the replaced rows of a table, in a transaction of its own. It is retried on conflict,
+    /// because the background task and other clients may delete the same rows.
     pub async fn expire(columns: &Columns, table: Name) -> Result<()> {
-        let mut session = Session::new(columns, Identity::of_the_node(), Dialect::Postgres);
-        session.begin(&Statement::Optimize(None).into()).await?;
-        session.change(Followup::Expire(table)).await?;
-        session.end().await
+        let mut session = columns.own_session();
+        for attempt in 1.. {
+            session.begin(&Statement::Optimize(None).into()).await?;
+            session.change(Followup::Expire(table.clone())).await?;
+            match session.end().await {
+                Err(error) if error.kind == ErrorKind::Conflict && attempt < ATTEMPTS => {
+                    tracing::debug!(%error, attempt, "retrying the deletion of expired rows");
+                    columns.back_off(attempt).await;
+                }
+                result => return result,
+            }
+        }
+        unreachable!("the last attempt returns")
     }
 
     pub(super) async fn optimize(&mut self, name: Option<&Name>) -> Result<Reply> {
