@@ -325,9 +325,9 @@ impl Drop for Theirs {
 }
 
 fn theirs(home: &Path) -> Result<Measured> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/mixed/libtorrent_nodes.py");
+    let script = include_str!("../../tests/scenarios/mixed/libtorrent_nodes.py");
     let mut process = Command::new(home.join("bin/python3"))
-        .arg(script)
+        .args(["-c", script])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()?;
