@@ -496,17 +496,12 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         "events per CPU second",
         "",
     ));
+    // RSS would not grow: this process reuses the memory of the larger networks above.
     rows.push(alone(
         "churn, memory",
         churned.bytes_per_node,
         "bytes per node",
         "cores and in-flight messages",
-    ));
-    rows.push(alone(
-        "churn, resident memory",
-        churned.resident_per_node,
-        "bytes per node",
-        "including the simulation harness and allocator overhead",
     ));
     Ok(rows)
 }
