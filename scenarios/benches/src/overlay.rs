@@ -9,10 +9,11 @@ use holdfast_sim::{
     draw::{Domain, Draws},
     overlay::{BEGIN, Honest, Ids, Links, Overlay, Setup},
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddrV4,
+    process::{Command, Stdio},
     sync::Arc,
 };
 
@@ -71,7 +72,7 @@ pub struct Arguments {
 }
 
 /// One row of the table.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Row {
     nodes: u32,
     dead_percent: u32,
@@ -99,7 +100,7 @@ struct Row {
 }
 
 /// Summary statistics of a distribution.
-#[derive(Clone, Copy, Debug, Default, Serialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct Spread {
     mean: f64,
     p50: f64,
@@ -351,6 +352,28 @@ fn churn(case: &Case, minutes: u64) -> Result<Churned> {
     })
 }
 
+/// Returns the number of nodes and the percentage of dead ones in each case.
+fn reference_cases() -> impl Iterator<Item = (u32, u32)> {
+    let sizes = [1_000, 10_000, 100_000].into_iter();
+    sizes.flat_map(|nodes| [0, 20, 50].map(|dead| (nodes, dead)))
+}
+
+/// Runs the current command again for a single case. In this process, RSS would not grow while it reuses the memory of
+/// earlier cases.
+fn measure_in_child(nodes: u32, dead: u32, arguments: &Arguments) -> Result<Row> {
+    let output = Command::new(std::env::current_exe()?)
+        .args(std::env::args_os().skip(1))
+        .args([format!("--nodes={nodes}"), format!("--dead={dead}")])
+        .args((!arguments.json).then_some("--json"))
+        .stderr(Stdio::inherit())
+        .output()?;
+    if !output.status.success() {
+        return Err(format!("the case with {nodes} nodes failed: {}", output.status).into());
+    }
+    let [row] = serde_json::from_slice(&output.stdout)?;
+    Ok(row)
+}
+
 /// Runs the command.
 pub fn print(arguments: &Arguments) -> Result<()> {
     if let (Some(nodes), Some(minutes)) = (arguments.nodes, arguments.churn_minutes) {
@@ -358,16 +381,16 @@ pub fn print(arguments: &Arguments) -> Result<()> {
         println!("{}", serde_json::to_string_pretty(&churn(&case, minutes)?)?);
         return Ok(());
     }
-    let cases: Vec<Case> = match arguments.nodes {
-        Some(nodes) => vec![Case::new(nodes, arguments.dead, arguments)],
-        None => [1_000, 10_000, 100_000]
-            .into_iter()
-            .flat_map(|nodes| [0, 20, 50].map(|dead| Case::new(nodes, dead, arguments)))
-            .collect(),
+    let cases = match arguments.nodes {
+        Some(nodes) => vec![(nodes, arguments.dead)],
+        None => reference_cases().collect(),
     };
     let mut rows = Vec::new();
-    for case in cases {
-        let row = case.measure()?;
+    for (nodes, dead) in cases {
+        let row = match arguments.nodes {
+            Some(_) => Case::new(nodes, dead, arguments).measure()?,
+            None => measure_in_child(nodes, dead, arguments)?,
+        };
         if !arguments.json {
             if rows.is_empty() {
                 println!("{HEAD}");
@@ -435,36 +458,24 @@ pub fn rows() -> Result<Vec<BenchRow>> {
         json: false,
     };
     let mut rows = Vec::new();
-    for nodes in [1_000, 10_000, 100_000] {
-        for dead in [0, 20, 50] {
-            let row = Case::new(nodes, dead, &arguments).measure()?;
-            let name = format!("{nodes} nodes, {dead} % of all contacts dead");
-            let note = format!(
-                "{} lookups of random ids, routing tables filled from global knowledge, one-way latency 20 to 100 ms, \
-                 closest node found in {:.2} %, recall of the closest eight {:.3}, hops {:.2} mean and {} max, {:.0} \
-                 queries and replies, nearest-to-path ratio {:.2} median and {:.2} p99",
-                row.lookups,
-                row.found_closest * 100.0,
-                row.recall,
-                row.hops.mean,
-                row.hops.max,
-                row.messages,
-                row.ratio.p50,
-                row.ratio.p99
-            );
-            rows.push(alone(
-                &format!("{name}, median"),
-                row.lookup_ms.p50,
-                "ms",
-                &note,
-            ));
-            rows.push(alone(
-                &format!("{name}, 99 % within"),
-                row.lookup_ms.p99,
-                "ms",
-                "",
-            ));
-        }
+    for (nodes, dead) in reference_cases() {
+        let row = Case::new(nodes, dead, &arguments).measure()?;
+        let name = format!("{nodes} nodes, {dead} % of all contacts dead");
+        let note = format!(
+            "{} lookups of random ids, routing tables filled from global knowledge, one-way latency 20 to 100 ms; \
+             closest node found in {:.2} %, recall of the closest eight {:.3}, hops {:.2} mean and {} max, {:.0} \
+             queries and replies, nearest-to-path ratio {:.2} median and {:.2} p99",
+            row.lookups,
+            row.found_closest * 100.0,
+            row.recall,
+            row.hops.mean,
+            row.hops.max,
+            row.messages,
+            row.ratio.p50,
+            row.ratio.p99
+        );
+        rows.push(alone(&name, row.lookup_ms.p50, "ms (median)", &note));
+        rows.push(alone(&name, row.lookup_ms.p99, "ms (p99)", ""));
     }
     for (percent, paths) in [(10, 1), (10, 4), (25, 1), (25, 4)] {
         let misled = holdfast_scenarios::kademlia::among_sybils(2_000, percent, paths, 2_000, 1);
