@@ -54,8 +54,9 @@ def measure(node: Node, model: Path) -> Iterator[Row]:
             seconds = node.cpu_seconds() - start
             ours.append(seconds / runs)
             ratios.append(seconds / theirs)
-        note = f"{statistics.median(ratios):.2f} times ONNX Runtime's"
-        yield row(f"{name}, {runtime}", 1000 * statistics.median(ours), "CPU ms", note)
+        milliseconds, ratio = 1000 * statistics.median(ours), statistics.median(ratios)
+        baseline: Row = {"rival": "ONNX Runtime", "rival_value": milliseconds / ratio, "ratio": ratio}
+        yield row(f"{name}, {runtime}", milliseconds, "CPU ms") | baseline
 
 
 def main() -> Iterator[Row]:

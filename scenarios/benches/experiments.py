@@ -22,6 +22,10 @@ def row(name, value, unit, note=""):
     return {"name": name, "value": value, "unit": unit, "note": note}
 
 
+def baseline(ours: float, theirs: float) -> dict[str, str | float]:
+    return {"rival": f"polars {pl.__version__}", "rival_value": theirs, "ratio": ours / theirs}
+
+
 def write(folder, count):
     """Writes the files. Units come in no order; one exposure in fifty is a repeat, and a few of these are in the other variant."""
     chance, units = np.random.default_rng(1), count * 49 // 50
@@ -67,10 +71,11 @@ def measured(*command):
 
 def false_alarms():
     command = ["cargo", "run", "--quiet", "--package", "holdfast-experiment", "--example", "false_alarms"]
-    lines = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True).stdout.splitlines()
-    assert lines, "the example has not run"
-    cases = [line.rsplit(maxsplit=5) for line in lines]
-    return [row(f"false positives: {name}", 100 * float(rate), "%", f"power {power}; {count} experiments, nominal rate {float(promise):.0%}") for name, count, rate, promise, _, power in cases]
+    for line in subprocess.check_output(command, cwd=ROOT, text=True).splitlines():
+        name, count, rate, promise, _, power = line.rsplit(maxsplit=5)
+        yield row(name, 100 * float(rate), "% false positives", f"{int(count):,} experiments, nominal rate {100 * float(promise):.0f} %")
+        if power != "-":
+            yield row(name, 100 * float(power), "% power")
 
 
 def main(count):
@@ -84,8 +89,8 @@ def main(count):
     for metric in report["metrics"][:3]:
         assert np.allclose([one["value"] for one in metric["variants"]], [one[metric["name"]] for one in theirs], rtol=1e-9), metric["name"]
     return [
-        row("analysis, CPU time", seconds, "s", f"{seconds / their_seconds:.2f} of polars {pl.__version__}, which takes {their_seconds:.1f} s"),
-        row("analysis, peak RSS", memory, "MB", f"{memory / their_memory:.2f} of polars, which takes {their_memory:.0f} MB"),
+        row("analysis, CPU time", seconds, "s") | baseline(seconds, their_seconds),
+        row("analysis, peak RSS", memory, "MB") | baseline(memory, their_memory),
     ]
 
 
@@ -97,4 +102,4 @@ match sys.argv[1:]:
     case [count]:
         print(json.dumps(main(int(count))))
     case _:
-        print(json.dumps(main(10_000_000) + false_alarms()))
+        print(json.dumps([*main(10_000_000), *false_alarms()]))

@@ -54,11 +54,9 @@ def validation():
 
     official()
     rounds = [(rate(ours, 200 * len(files)), rate(official, len(files))) for _ in range(ROUNDS)]
-    return [
-        row("our validator", statistics.median(one for one, _ in rounds), "invoices/s", f"the {len(files)} official examples"),
-        row("the official rules in Saxon", statistics.median(one for _, one in rounds), "invoices/s", "compiled beforehand"),
-        row("ours as a multiple of them", statistics.median(one / other for one, other in rounds), "times"),
-    ]
+    value, baseline = map(statistics.median, zip(*rounds))
+    note = f"the {len(files)} official examples, from file to verdict; Saxon runs the official rules, compiled beforehand"
+    return [row("validation", value, "invoices/s", note) | {"rival": "Saxon", "rival_value": baseline, "ratio": value / baseline}]
 
 
 def logo():
