@@ -25,6 +25,8 @@ pub(super) struct Contents {
     /// A value that is added to the hash.
     pub divergence: u64,
     pub is_closed: bool,
+    /// The number of copies made for followers.
+    pub copies: u32,
     /// Whether commands panic.
     pub panics: bool,
     /// The time for which the next batch of commands keeps the journal busy.
@@ -97,6 +99,7 @@ impl DiskMachine for Journal {
     }
 
     fn copy_to(&mut self, disk: &mut dyn Disk, _: UnixTime, target: &Path) -> Result {
+        self.lock().copies += 1;
         self.save("copy_to", disk, FILE.as_ref())?;
         self.save("copy_to", disk, target)
     }

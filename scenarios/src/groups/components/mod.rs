@@ -50,7 +50,8 @@ pub(super) async fn run(drills: &Drills<'_>) -> Checked {
     // Each seed runs half of the expensive checks.
     if plan.seed.is_multiple_of(2) {
         Box::pin(peers::accept_connections(drills, &mut draws)).await?;
-        Box::pin(replicas::compare_states(drills, &mut draws)).await
+        Box::pin(replicas::compare_states(drills, &mut draws)).await?;
+        Box::pin(replicas::interrupt_transfer(drills)).await
     } else {
         Box::pin(replicas::gossip(drills)).await?;
         Box::pin(replicas::fetch_files(drills, &mut draws)).await?;

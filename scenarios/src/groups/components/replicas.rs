@@ -311,6 +311,33 @@ pub(super) async fn fail_machines(drills: &Drills<'_>, draws: &mut Draws) -> Che
     Ok(())
 }
 
+/// A follower that is down for a while during a snapshot transfer needs no second snapshot, although writes continue.
+pub(super) async fn interrupt_transfer(drills: &Drills<'_>) -> Checked {
+    let (mut bench, [leader, absent, _]) = Bench::start(drills).await?;
+    bench.members[absent].kill();
+    bench.write(leader, 12 * SNAPSHOT_ENTRIES).await?;
+    bench.restart_in_place(absent).await?;
+
+    let is_receiving = || {
+        let files = bench.members[absent].disk().inner.files();
+        files.iter().any(|(path, _)| path.ends_with(".part"))
+    };
+    // The transfer takes less time than `Bench::until` waits between attempts.
+    let deadline = drills.world.now() + 20 * ELECTION_TIMEOUT;
+    while !is_receiving() {
+        ensure!(drills.world.now() < deadline, "no snapshot is sent");
+        drills.host.sleep(Duration::from_millis(1)).await;
+    }
+    bench.members[absent].kill();
+    drills.host.sleep(3 * ELECTION_TIMEOUT).await;
+    bench.write(leader, 2 * SNAPSHOT_ENTRIES).await?;
+
+    bench.restart_in_place(absent).await?;
+    catch_up(&bench, leader, absent).await?;
+    let copies = bench.members[leader].journal.lock().copies;
+    expect("the snapshots made for an interrupted transfer", 1, copies)
+}
+
 async fn catch_up(bench: &Bench<'_>, leader: usize, follower: usize) -> Checked {
     let commands = |index: usize| bench.members[index].journal.lock().commands.clone();
     bench

@@ -2,7 +2,7 @@
 
 use super::{Output, Replica};
 use crate::{SnapshotFile, StateMachine, StoreCommand};
-use holdfast_raft::{Entry, Index, LogRead, Nanos};
+use holdfast_raft::{Entry, Index, LogRead, Mode, Nanos};
 
 /// Payload bytes of log that may be retained after a snapshot, even if the snapshot is smaller.
 const KEPT_BYTES: u64 = 16 << 20;
@@ -37,10 +37,8 @@ impl<S: StateMachine> Replica<S> {
 
         // Keep the entries that a lagging replica needs, including one that is receiving a snapshot. Otherwise it would
         // need another snapshot.
-        let needed = self
-            .raft
-            .needed_from()
-            .map_or(unneeded, |needed| needed.min(unneeded));
+        let needs = [self.raft.needed_from(), self.needed_to_finish_catch_up()];
+        let needed = needs.into_iter().flatten().fold(unneeded, Index::min);
         let is_affordable = if self.evicts {
             self.raft.compact(needed);
             self.raft.evict(unneeded);
@@ -56,13 +54,32 @@ impl<S: StateMachine> Replica<S> {
         self.raft.first_retained().min(last_removed + 1)
     }
 
+    /// Returns the index after which a catch-up in progress needs the stored log, even if its follower is unresponsive.
+    /// Otherwise a stall of one election timeout would waste a transfer that takes minutes.
+    fn needed_to_finish_catch_up(&self) -> Option<Index> {
+        if !self.evicts {
+            return None;
+        }
+        let base = self.raft.first_retained() - 1;
+        if self.is_lending {
+            return Some(base);
+        }
+        let evicted = base..self.raft.first_index() - 1;
+        let positions = self.raft.progress().iter().map(|it| match it.mode() {
+            Mode::Replicate => it.matched(),
+            Mode::Probe | Mode::Snapshot(_) => it.next() - 1,
+        });
+        let replays = positions.filter(|index| evicted.contains(index));
+        replays.chain(self.transfer_index()).min()
+    }
+
     /// Removes the stored log before an index, and the snapshots that are neither the latest nor being sent.
     pub(super) fn compact_files(&mut self, before: Index) {
         let latest = self.raft.snapshot_index();
-        let sent = self.raft.oldest_snapshot_sent();
+        let sent = [self.raft.oldest_snapshot_sent(), self.transfer_index()];
         self.outputs.push_back(Output::Store(StoreCommand::Compact {
             before,
-            snapshots_before: sent.map_or(latest, |sent| sent.min(latest)),
+            snapshots_before: sent.into_iter().flatten().fold(latest, Index::min),
         }));
     }
 
@@ -78,3 +95,6 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -118,6 +118,13 @@ impl<S: StateMachine> Replica<S> {
         self.update_sendable();
     }
 
+    /// Returns the index of the full snapshot in transfer, if the log after it is still retained.
+    pub(super) fn transfer_index(&self) -> Option<Index> {
+        let file = &self.lent.as_ref()?.file;
+        let has_log = file.meta.index + 1 >= self.raft.first_retained();
+        (self.evicts && has_log && self.transfers.is_sending(file)).then_some(file.meta.index)
+    }
+
     /// Returns the snapshot to send to followers.
     pub(super) fn sendable(&self) -> Option<SnapshotFile> {
         let lent = self.lent.as_ref().map(|lent| &lent.file);
@@ -149,6 +156,20 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
+    /// Drops a full snapshot whose recipients are unresponsive, once the log after it is gone. It would keep obsolete
+    /// files on disk, and prevent a newer snapshot for another follower.
+    fn take_back_if_abandoned(&mut self) {
+        let Some(Lent { file, .. }) = &self.lent else {
+            return;
+        };
+        let is_stale = file.meta.index + 1 < self.raft.first_retained();
+        let is_stalled =
+            self.transfers.is_sending(file) && self.raft.oldest_snapshot_sent().is_none();
+        if self.evicts && is_stale && is_stalled {
+            self.take_back();
+        }
+    }
+
     pub(super) fn take_back(&mut self) {
         if self.lent.take().is_some() {
             self.update_sendable();
@@ -169,6 +190,7 @@ impl<S: StateMachine> Replica<S> {
         self.raft.handle_snapshot_durable(file.meta.clone());
         let before = self.compact_log(&file);
         self.snapshot = Some(file);
+        self.take_back_if_abandoned();
         self.update_sendable();
         self.compact_files(before);
         self.outputs
