@@ -97,8 +97,8 @@ function show(main, signal, id) {
   const summary = loader(async () => {
     /** @type {Job} */
     const job = await get(path`/v1/crawl/jobs/${id}`);
-    // The list stays in place while the job runs.
-    if (lastStatus && lastStatus !== job.status) pages.refresh();
+    // The list stays in place while the job runs. Its first load may be older than the first status.
+    if (lastStatus !== job.status) pages.refresh();
     lastStatus = job.status;
     const done = job.pages + job.failed + job.forbidden + job.redirects;
     return [
