@@ -23,8 +23,8 @@ const KEYS: usize = 20_000;
 const BATCH: (usize, usize) = (100, 64 << 10);
 /// The minimum time for which puts are measured after compaction starts, so that their p99 is meaningful.
 const SHORTEST: Duration = Duration::from_secs(1);
-/// The maximum time for which a compaction may free no disk space.
-const STALL_TIMEOUT: Duration = Duration::from_secs(600);
+/// The timeout for a compaction to free disk space.
+const TIMEOUT: Duration = Duration::from_secs(1_200);
 /// The maximum number of times that a busy cluster may reject a transaction.
 const MAX_REJECTIONS: usize = 20;
 
@@ -107,28 +107,15 @@ async fn compact(cluster: &Cluster, channel: &Channel, freed: Option<f64>) -> Re
     };
     let (before, began) = (cluster.disk_megabytes().await?, Instant::now());
     ask(channel, Call::COMPACT, request).await?;
-    if let Some(freed) = freed {
-        wait_for_disk_usage(cluster, before - 0.9 * freed).await?;
-    }
-    Ok(began.elapsed())
-}
-
-/// Waits until a member's files take at most `megabytes`.
-async fn wait_for_disk_usage(cluster: &Cluster, megabytes: f64) -> Result<()> {
-    let (mut lowest, mut last_progress) = (f64::INFINITY, Instant::now());
-    loop {
-        let usage = cluster.disk_megabytes().await?;
-        if usage <= megabytes {
-            return Ok(());
-        }
-        if usage < lowest {
-            (lowest, last_progress) = (usage, Instant::now());
-        } else if last_progress.elapsed() > STALL_TIMEOUT {
-            let message = format!("compaction stalled at {lowest:.0} MB, above {megabytes:.0} MB");
-            return Err(message.into());
+    while let Some(freed) = freed
+        && cluster.disk_megabytes().await? > before - 0.9 * freed
+    {
+        if began.elapsed() > TIMEOUT {
+            return Err("timed out waiting for compaction to free disk space".into());
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
+    Ok(began.elapsed())
 }
 
 /// Measures puts on an idle cluster, then during a compaction.
