@@ -16,12 +16,14 @@ use std::{
     collections::BTreeMap,
     future::Future,
     io::{self, BufWriter, IsTerminal, Write},
+    mem,
     os::unix::fs::OpenOptionsExt,
     path::{Component, Path, PathBuf},
     process::ExitCode,
+    thread,
 };
 use tokio::{
-    runtime::{Builder, Handle},
+    runtime::{Builder, Handle, Runtime},
     signal::unix::{SignalKind, signal},
 };
 use tracing_subscriber::{EnvFilter, fmt::writer::BoxMakeWriter};
@@ -67,9 +69,16 @@ fn run_on<F: Future<Output = ExitCode>>(
     };
     let host = host(PathBuf::from("."), runtime.handle().clone());
     let code = runtime.block_on(program(host));
-    // Detached tasks have no further output, so do not wait for blocking jobs in flight.
-    runtime.shutdown_background();
+    shut_down_in_background(runtime);
     code
+}
+
+/// Stops a runtime without waiting for its blocking jobs, and without detaching a thread.
+///
+/// `Runtime::shutdown_background` detaches the threads while they exit. glibc's `pthread_detach` can then read a stack
+/// that is already unmapped (its bug 19951), and a command that has succeeded ends with SIGSEGV.
+fn shut_down_in_background(runtime: Runtime) {
+    mem::forget(thread::Builder::new().spawn(move || drop(runtime)));
 }
 
 /// Resolves every `..` in a path. A host's disk rejects `..` because it confines files to a root. User-supplied paths
