@@ -253,6 +253,7 @@ impl SimDisk {
     }
 
     /// Returns whether the error that [`fail_after`](SimDisk::fail_after) scheduled is still to come.
+    #[cfg(feature = "engine")]
     pub(crate) fn awaits_error(&self) -> bool {
         self.error_after.is_some()
     }

@@ -18,9 +18,10 @@ pub struct Settings {
     pub snapshot_bytes: u64,
     /// The number of entries retained in the log after a snapshot, for slightly lagging followers.
     pub keep_entries: u64,
-    /// The payload bytes up to which a leader retains entries that a responsive follower still needs. This avoids sending
-    /// a follower one snapshot after another. Above this size, only `keep_entries` applies. A started replica keeps them on
-    /// disk, and adds the size of the last snapshot that it sent; a bare [`Replica`](crate::Replica) keeps them in memory.
+    /// The payload bytes up to which a leader retains entries that a follower still needs. This avoids sending a follower
+    /// one snapshot after another. Above this size, only `keep_entries` applies. A started replica keeps them on disk, also
+    /// for a follower that stalls while catching up, and adds the size of the last snapshot that it sent. A bare
+    /// [`Replica`](crate::Replica) keeps them in memory, and only for responsive followers.
     pub hold_bytes: u64,
     /// The timeout after which an unacknowledged snapshot chunk is resent.
     pub snapshot_retry: Nanos,

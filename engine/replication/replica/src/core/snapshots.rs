@@ -121,8 +121,12 @@ impl<S: StateMachine> Replica<S> {
     /// Returns the index of the full snapshot in transfer, if the log after it is still retained.
     pub(super) fn transfer_index(&self) -> Option<Index> {
         let file = &self.lent.as_ref()?.file;
-        let has_log = file.meta.index + 1 >= self.raft.first_retained();
-        (self.evicts && has_log && self.transfers.is_sending(file)).then_some(file.meta.index)
+        (self.evicts && self.has_log_after(file) && self.transfers.is_sending(file))
+            .then_some(file.meta.index)
+    }
+
+    fn has_log_after(&self, snapshot: &SnapshotFile) -> bool {
+        snapshot.meta.index + 1 >= self.raft.first_retained()
     }
 
     /// Returns the snapshot to send to followers.
@@ -162,10 +166,9 @@ impl<S: StateMachine> Replica<S> {
         let Some(Lent { file, .. }) = &self.lent else {
             return;
         };
-        let is_stale = file.meta.index + 1 < self.raft.first_retained();
         let is_stalled =
             self.transfers.is_sending(file) && self.raft.oldest_snapshot_sent().is_none();
-        if self.evicts && is_stale && is_stalled {
+        if self.evicts && !self.has_log_after(file) && is_stalled {
             self.take_back();
         }
     }
