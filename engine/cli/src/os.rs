@@ -298,3 +298,38 @@ pub fn stop_signal() -> impl Future<Output = &'static str> {
         }
     }
 }
+
+#[cfg(all(test, target_os = "linux", target_env = "gnu"))]
+mod tests {
+    use super::*;
+    use std::{cell::Cell, ffi::c_int, os::unix::thread::RawPthread, sync::mpsc};
+
+    thread_local! {
+        static DETACHED: Cell<usize> = const { Cell::new(0) };
+    }
+
+    /// Replaces glibc's function in this test binary. The thread stays joinable, which only leaks its stack.
+    #[allow(unsafe_code, reason = "nothing else reveals a detached thread")]
+    // SAFETY: the signature is that of the replaced function.
+    #[unsafe(no_mangle)]
+    extern "C" fn pthread_detach(_: RawPthread) -> c_int {
+        DETACHED.set(DETACHED.get() + 1);
+        0
+    }
+
+    #[test]
+    fn a_program_ends_without_detaching_threads_or_waiting_for_blocking_jobs() {
+        let (release, blocked) = mpsc::channel();
+        run(async |_| {
+            let (start, started) = mpsc::channel();
+            tokio::task::spawn_blocking(move || (start.send(()), blocked.recv()));
+            started.recv().unwrap();
+            ExitCode::SUCCESS
+        });
+        assert_eq!(DETACHED.get(), 0);
+        release.send(()).unwrap();
+
+        drop(thread::spawn(|| ()));
+        assert_eq!(DETACHED.get(), 1, "the replacement is not in use");
+    }
+}
