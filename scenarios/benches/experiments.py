@@ -70,12 +70,16 @@ def measured(*command):
 
 
 def false_alarms():
-    command = ["cargo", "run", "--quiet", "--package", "holdfast-experiment", "--example", "false_alarms"]
-    for line in subprocess.check_output(command, cwd=ROOT, text=True).splitlines():
+    command = ["cargo", "run", "--quiet", "--release", "--package", "holdfast-experiment", "--example", "false_alarms"]
+    process = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True)
+    for line in process.stdout:
+        print(line, end="", file=sys.stderr)
         name, count, rate, promise, _, power = line.rsplit(maxsplit=5)
         yield row(name, 100 * float(rate), "% false positives", f"{int(count):,} experiments, nominal rate {100 * float(promise):.0f} %")
         if power != "-":
             yield row(name, 100 * float(power), "% power")
+    if process.wait():
+        raise subprocess.CalledProcessError(process.returncode, command)
 
 
 def main(count):

@@ -290,6 +290,7 @@ def main() -> None:
     seconds = float(sys.argv[1]) if sys.argv[1:] else 60
     rows: list[Row] = []
     for name in sys.argv[2:] or LOADS:
+        print(f"flooding {name}", file=sys.stderr)
         with tempfile.TemporaryDirectory() as directory:
             node = Node(directory)
             try:
