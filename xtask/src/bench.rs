@@ -55,7 +55,7 @@ pub const BENCHES: [(&str, &str); 34] = [
     ),
     (
         "large",
-        "the key-value store with 10 GB of data and 1 GB of memory per member; needs 45 GB of disk, and root to set the limit",
+        "the key-value store with 10 GB of data and 1 GB of memory per member; needs 50 GB of disk, and root to set the limit",
     ),
     ("groups", "the cost of 100 idle Raft groups on three nodes"),
     (
