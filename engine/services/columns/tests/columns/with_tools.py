@@ -11,6 +11,7 @@ import deltalake
 import pandas
 import sqlalchemy as sa
 from node import POSTGRES, engine, same
+from pyarrow import fs
 
 URL = f"postgresql://ada@127.0.0.1:{POSTGRES}/shop"
 database = sa.create_engine(URL.replace(":", "+psycopg:", 1))
@@ -62,7 +63,11 @@ with tempfile.TemporaryDirectory() as folder:
         "zip,price,n\n01067,0.0049,8\n",
     )
 
-    engine("columns", "publish", "months", folder + "/lake")
+    lake = folder + "/lake"
+    engine("columns", "publish", "months", lake)
     engine("sql", "alter table months drop late, add late bigint")
-    engine("columns", "publish", "months", folder + "/lake")
-    same(deltalake.DeltaTable(folder + "/lake").to_pyarrow_dataset().to_table()["late"].to_pylist(), [None, None])
+    engine("columns", "publish", "months", lake)
+    # deltalake's own file system is a Python object. Arrow's threads release it after the read has returned, and abort
+    # the process if the interpreter is exiting by then.
+    dataset = deltalake.DeltaTable(lake).to_pyarrow_dataset(filesystem=fs.SubTreeFileSystem(lake, fs.LocalFileSystem()))
+    same(dataset.to_table()["late"].to_pylist(), [None, None])
