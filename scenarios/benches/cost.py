@@ -1,7 +1,7 @@
 """Counts what one request costs a single node, beside a bare server that only receives, syncs and replies.
 
-Each kind of count has a run of its own, so that counting does not inflate the CPU time. System calls, context
-switches and instructions need `perf` and the permission to trace; instructions also need hardware counters.
+Each kind of count has a run of its own, so that counting does not inflate the CPU time. System calls and
+context switches need `perf` and the permission to trace. Instructions need Valgrind, which counts those in user space.
 """
 
 import itertools
@@ -28,7 +28,8 @@ NUMBERS = itertools.count(1)
 Counts = dict[str, float]
 Build = Callable[[], bytes]
 Load = Callable[[], None]
-Counter = Callable[[Load], Counts]
+# Counts what a process does during a load.
+Counter = Callable[[int, Load], Counts]
 
 
 def request(line: str, body: object = None) -> bytes:
@@ -100,11 +101,7 @@ def cpu_time(process: int, load: Load) -> Counts:
 
 
 def kernel_events(process: int, load: Load) -> Counts:
-    events = {
-        "raw_syscalls:sys_enter": "system calls",
-        "context-switches": "context switches",
-        "instructions": "instructions",
-    }
+    events = {"raw_syscalls:sys_enter": "system calls", "context-switches": "context switches"}
     command = ["perf", "stat", "-x,", "-e", ",".join(events), "-p", str(process)]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as perf:
         time.sleep(0.5)
@@ -114,19 +111,38 @@ def kernel_events(process: int, load: Load) -> Counts:
     return {events[line[2]]: float(line[0]) for line in lines if line[0].isdigit() and line[2] in events}
 
 
-def memory_events(counters: Path, load: Load) -> Counts:
+def memory_events(counters: Path, _process: int, load: Load) -> Counts:
     before = struct.unpack("QQ", counters.read_bytes())
     load()
     after = struct.unpack("QQ", counters.read_bytes())
     return {"allocations": after[0] - before[0], "bytes copied": after[1] - before[1]}
 
 
-def per_request(port: int, build: Build, total: int, clients: int, count: Counter) -> Counts:
+def callgrind(profile: Path) -> list[str]:
+    return ["valgrind", "--tool=callgrind", f"--callgrind-out-file={profile}", f"--vgdb-prefix={profile}-pipe", "-q"]
+
+
+def instructions(profile: Path, process: int, load: Load) -> Counts:
+    def since_last_dump() -> int:
+        subprocess.run(
+            ["vgdb", f"--vgdb-prefix={profile}-pipe", f"--pid={process}", "dump"], check=True, capture_output=True
+        )
+        (dump,) = profile.parent.glob(f"{profile.name}.*")
+        total = int(dump.read_text().rpartition("\ntotals:")[2])
+        dump.unlink()
+        return total
+
+    since_last_dump()
+    load()
+    return {"instructions": since_last_dump()}
+
+
+def per_request(port: int, build: Build, total: int, clients: int, count: Callable[[Load], Counts]) -> Counts:
     requests = [build() for _ in range(total)]
     return {unit: value / total for unit, value in count(lambda: send(port, requests, clients)).items()}
 
 
-def measure_node(wrapper: list[str], counters: Callable[[int], list[Counter]]) -> dict[tuple[str, int], Counts]:
+def measure_node(wrapper: list[str], counters: list[Counter]) -> dict[tuple[str, int], Counts]:
     """Runs every operation on a new node, once for each of its counters."""
     results: dict[tuple[str, int], Counts] = {}
     with (
@@ -143,8 +159,9 @@ def measure_node(wrapper: list[str], counters: Callable[[int], list[Counter]]) -
         port = int(node.address.rsplit(":", 1)[1])
         for (name, (build, total)), clients in itertools.product(OPERATIONS.items(), CLIENTS):
             send(port, [build() for _ in range(clients)], clients)
-            for count in counters(node.process.pid):
-                results.setdefault((name, clients), {}).update(per_request(port, build, total, clients, count))
+            counts = results[name, clients] = {}
+            for count in counters:
+                counts |= per_request(port, build, total, clients, partial(count, node.process.pid))
     return results
 
 
@@ -170,9 +187,11 @@ def small_writes() -> list[Row]:
     ]
 
 
-def native_counters(process: int) -> list[Counter]:
-    counters = [cpu_time, kernel_events] if shutil.which("perf") else [cpu_time]
-    return [partial(count, process) for count in counters]
+def is_installed(program: str) -> bool:
+    path = shutil.which(program)
+    if not path:
+        print(f"SKIPPED: the counts that need {program}, which is not installed", file=sys.stderr)
+    return bool(path)
 
 
 def compile_c(name: str, directory: Path, *options: str) -> Path:
@@ -180,14 +199,14 @@ def compile_c(name: str, directory: Path, *options: str) -> Path:
     return directory / name
 
 
-def measure_floor(directory: Path) -> dict[int, Counts]:
+def measure_floor(program: Path, wrapper: list[str], counters: list[Counter]) -> dict[int, Counts]:
     results: dict[int, Counts] = {clients: {} for clients in CLIENTS}
-    with subprocess.Popen([compile_c("cost_floor", directory), directory / "log"], stdout=subprocess.PIPE) as server:
+    with subprocess.Popen([*wrapper, str(program), f"{program}.log"], stdout=subprocess.PIPE) as server:
         try:
             assert server.stdout
             port = int(server.stdout.readline())
-            for clients, count in itertools.product(CLIENTS, native_counters(server.pid)):
-                results[clients].update(per_request(port, *OPERATIONS["put"], clients, count))
+            for clients, count in itertools.product(CLIENTS, counters):
+                results[clients] |= per_request(port, *OPERATIONS["put"], clients, partial(count, server.pid))
         finally:
             server.kill()
     return results
@@ -196,18 +215,27 @@ def measure_floor(directory: Path) -> dict[int, Counts]:
 def main() -> None:
     with tempfile.TemporaryDirectory() as name:
         directory = Path(name)
-        floor, counters = measure_floor(directory), directory / "counters"
-        counters.write_bytes(bytes(16))
+        shared, profile = directory / "counters", directory / "profile"
+        shared.write_bytes(bytes(16))
         library = compile_c("cost_counters", directory, "-shared", "-fPIC", "-fno-builtin")
-        preload = ["env", f"LD_PRELOAD={library}", f"COUNTERS={counters}"]
-        runs = [measure_node([], native_counters), measure_node(preload, lambda _: [partial(memory_events, counters)])]
+        # Each method is a wrapper around the server's command, and the counters that work with it.
+        methods: list[tuple[list[str], list[Counter]]] = [
+            ([], [cpu_time, kernel_events] if is_installed("perf") else [cpu_time]),
+            (["env", f"LD_PRELOAD={library}", f"COUNTERS={shared}"], [partial(memory_events, shared)]),
+        ]
+        if is_installed("valgrind"):
+            methods.append((callgrind(profile), [partial(instructions, profile)]))
+        bare_server = compile_c("cost_floor", directory)
+        floors = [measure_floor(bare_server, *method) for method in methods]
+        runs = [measure_node(*method) for method in methods]
 
     rows: list[Row] = []
     for operation, clients in runs[0]:
-        for unit, value in (pair for run in runs for pair in run[operation, clients].items()):
-            rows.append(row(f"{operation}, concurrency {clients}", value, unit))
-            if operation == "put" and (least := floor[clients].get(unit)):
-                rows[-1] |= {"rival": "bare server", "rival_value": least, "ratio": value / least}
+        for run, floor in zip(runs, floors, strict=True):
+            for unit, value in run[operation, clients].items():
+                rows.append(row(f"{operation}, concurrency {clients}", value, unit))
+                if operation == "put" and (least := floor[clients].get(unit)):
+                    rows[-1] |= {"rival": "bare server", "rival_value": least, "ratio": value / least}
     print(json.dumps(rows + small_writes()))
 
 
