@@ -8,11 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Matches request paths against the route table.
 ///
-/// Templates without parameters are looked up directly. The others are tried in order, most specific first.
+/// Templates without parameters are looked up directly. Of the others, the most specific match wins.
 pub struct Router {
     exact: BTreeMap<&'static str, &'static Path>,
-    patterns: Vec<(Vec<Segment>, &'static Path)>,
+    /// Sorted by their segments.
+    patterns: Vec<Pattern>,
 }
+
+/// A template with at least one parameter, and its route.
+type Pattern = (Vec<Segment>, &'static Path);
+/// The undecoded values of a template's parameters.
+type RawValues<'p> = Vec<(&'static str, &'p str)>;
 
 /// The decoded values of a template's parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -103,32 +109,16 @@ impl Router {
         self.patterns.push((segments, path));
     }
 
-    /// Returns the patterns that start with the first segment of `path`, followed by those that start with a parameter.
-    fn candidates(&self, path: &str) -> impl Iterator<Item = &(Vec<Segment>, &'static Path)> {
-        let first = path.split('/').nth(1).unwrap_or_default();
-        let end = |is_before: &dyn Fn(&str) -> bool| {
-            self.patterns.partition_point(
-                |(segments, _)| matches!(segments[0], Segment::Literal(text) if is_before(text)),
-            )
-        };
-        let own = &self.patterns[end(&|text| text < first)..end(&|text| text <= first)];
-        own.iter().chain(&self.patterns[end(&|_| true)..])
-    }
-
     /// Returns the route that matches `path`, and its parameter values.
     pub fn find(&self, path: &str) -> Result<(&'static Path, PathValues), Problem> {
         if let Some(found) = self.exact.get(path) {
             return Ok((found, PathValues::default()));
         }
-        for (segments, found) in self.candidates(path) {
-            let Some(values) = matched(segments, path) else {
-                continue;
-            };
-            let decode = |(name, text)| Ok((name, percent_decode(text)?));
-            let values = values.into_iter().map(decode);
-            return Ok((found, PathValues(values.collect::<Result<_, Problem>>()?)));
-        }
-        Err(self.not_found(path))
+        let (found, values) = first_match(&self.patterns, path, 0, path.split('/').skip(1))
+            .ok_or_else(|| self.not_found(path))?;
+        let decode = |(name, text)| Ok((name, percent_decode(text)?));
+        let values = values.into_iter().map(decode);
+        Ok((found, PathValues(values.collect::<Result<_, Problem>>()?)))
     }
 
     /// Returns the 404 for `path`, with the most similar route if one is close.
@@ -199,8 +189,33 @@ fn shape(segments: &[Segment]) -> Vec<Segment> {
     nameless.collect()
 }
 
-/// Returns the undecoded parameter values in `path`, or `None` if it does not match.
-fn matched<'p>(segments: &[Segment], path: &'p str) -> Option<Vec<(&'static str, &'p str)>> {
+/// Returns the first of the sorted `patterns` that matches `path`, by a binary search for each literal segment.
+///
+/// Every pattern starts with the first `depth` segments of `path` as literals. `rest` yields the path's other segments.
+fn first_match<'p>(
+    patterns: &[Pattern],
+    path: &'p str,
+    depth: usize,
+    mut rest: impl Iterator<Item = &'p str>,
+) -> Option<(&'static Path, RawValues<'p>)> {
+    if patterns.is_empty() {
+        return None;
+    }
+    let next = rest.next()?;
+    let end = |is_before: &dyn Fn(&str) -> bool| {
+        patterns.partition_point(
+            |(segments, _)| matches!(segments[depth], Segment::Literal(text) if is_before(text)),
+        )
+    };
+    let literals = &patterns[end(&|text| text < next)..end(&|text| text <= next)];
+    first_match(literals, path, depth + 1, rest).or_else(|| {
+        let mut parameters = patterns[end(&|_| true)..].iter();
+        parameters.find_map(|(segments, route)| Some((*route, matched(segments, path)?)))
+    })
+}
+
+/// Returns the parameter values in `path`, or `None` if it does not match.
+fn matched<'p>(segments: &[Segment], path: &'p str) -> Option<RawValues<'p>> {
     let mut values = Vec::new();
     let mut left = Some(path.strip_prefix('/')?);
     for segment in segments {
@@ -350,7 +365,30 @@ mod tests {
         Router::new(&[&TWICE]);
     }
 
+    static NESTED: Service = Service {
+        paths: &[
+            path("/{x}/b"),
+            path("/{+rest}"),
+            path("/a/a/{x}"),
+            path("/a/b/{x}:c"),
+            path("/a/b/{x}/a"),
+            path("/a/{x}/b"),
+            path("/ab/{x}"),
+            path("/b/a/b/{+rest}"),
+            path("/b//{x}"),
+        ],
+        ..Service::BARE
+    };
+
     proptest! {
+        #[test]
+        fn the_search_agrees_with_a_linear_scan(path in "a?(/(a|b|ab|a:c|c|)){0,5}") {
+            let patterns = Router::new(&[&NESTED]).patterns;
+            let expected = patterns.iter().find_map(|(segments, route)| Some((route.template, matched(segments, &path)?)));
+            let found = first_match(&patterns, &path, 0, path.split('/').skip(1));
+            prop_assert_eq!(found.map(|(route, values)| (route.template, values)), expected);
+        }
+
         #[test]
         fn no_path_makes_the_router_panic(path in "/?(v1/kv/keys/|v1|kv|healthz)?[/%a-z0-9.+ \\PC]{0,40}") {
             let _ = Router::new(&[&KEYS, &MADE_UP]).find(&path);
