@@ -10,27 +10,41 @@ pub fn is_invisible(c: char) -> bool {
 
 /// Splits text into lower-case words without accents, for comparison with a vocabulary. `%` and `#` count as words.
 pub fn words(text: &str) -> Vec<String> {
-    let mut plain = String::with_capacity(text.len());
-    for c in text.nfkd().flat_map(char::to_lowercase) {
-        match c {
-            'ß' => plain += "ss",
-            '%' | '#' => plain.extend([' ', c, ' ']),
-            c if is_combining_mark(c) => {}
-            c if c.is_alphanumeric() => plain.push(c),
-            _ => plain.push(' '),
-        }
-    }
-    let without_umlauts = |word: &str| {
-        word.replace("ae", "a")
-            .replace("oe", "o")
-            .replace("ue", "u")
-    };
-    plain.split_whitespace().map(without_umlauts).collect()
+    let plain = normalize(text);
+    plain.split_whitespace().map(str::to_owned).collect()
 }
 
 /// Joins the [`words`] of a text, so that `Stück-Preis`, `STUECKPREIS` and `stuck_preis` are equal.
 pub fn key(text: &str) -> String {
-    words(text).concat()
+    let mut plain = normalize(text);
+    plain.retain(|c| c != ' ');
+    plain
+}
+
+/// Returns the [`words`] of a text, separated by one or more spaces.
+fn normalize(text: &str) -> String {
+    let mut plain = String::with_capacity(text.len());
+    let mut previous = ' ';
+    let push = |c: char| {
+        if !c.is_ascii() && is_combining_mark(c) {
+            return;
+        }
+        match c {
+            // `ae`, `oe` and `ue` stand for umlauts.
+            'e' if matches!(previous, 'a' | 'o' | 'u') => {}
+            'ß' => plain += "ss",
+            '%' | '#' => plain.extend([' ', c, ' ']),
+            c if c.is_alphanumeric() => plain.push(c),
+            _ => plain.push(' '),
+        }
+        previous = c;
+    };
+    if text.is_ascii() {
+        text.chars().map(|c| c.to_ascii_lowercase()).for_each(push);
+    } else {
+        text.nfkd().flat_map(char::to_lowercase).for_each(push);
+    }
+    plain
 }
 
 /// A map from phrases to values, looked up by [`key`].
@@ -56,5 +70,26 @@ impl<T: Copy> Vocabulary<T> {
     /// Returns the value, and the phrase's index among the phrases for that value.
     pub fn ranked(&self, key: &str) -> Option<(T, usize)> {
         self.0.get(key).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{key, words};
+
+    #[test]
+    fn case_accents_umlauts_and_punctuation_are_ignored() {
+        for (text, expected) in [
+            ("STUECKPREIS", &["stuckpreis"][..]),
+            (" Stück-Preis ", &["stuck", "preis"]),
+            ("Größe, Groesse", &["grosse", "grosse"]),
+            ("VAT% #1", &["vat", "%", "#", "1"]),
+            ("queue aee a_e", &["quu", "ae", "a", "e"]),
+            ("Üe Ｎｏ²", &["u", "no2"]),
+            ("-", &[]),
+        ] {
+            assert_eq!(words(text), expected, "{text}");
+            assert_eq!(key(text), expected.concat(), "{text}");
+        }
     }
 }
