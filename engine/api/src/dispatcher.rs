@@ -265,12 +265,12 @@ impl Handler for Dispatcher {
             auth::take_from_query(&mut request);
             let switch = socket::asked(&mut request);
             let (head, body) = request.into_parts();
-            let is_call = grpc::is_call(&head.headers);
-            let found = self.router.find(head.uri.path());
-            let label = match (&found, is_call) {
-                (_, true) => "grpc",
-                (Ok((path, _)), _) => path.label,
-                (Err(_), _) => "unknown",
+            // A gRPC call has no route, and a failed lookup is slow: it searches for a similar route to suggest.
+            let route = (!grpc::is_call(&head.headers)).then(|| self.router.find(head.uri.path()));
+            let label = match &route {
+                None => "grpc",
+                Some(Ok((path, _))) => path.label,
+                Some(Err(_)) => "unknown",
             };
             let host = &self.backend.host;
             let mut guard = AuditGuard {
@@ -285,10 +285,7 @@ impl Handler for Dispatcher {
                 rate_status: None,
                 status: None,
             };
-            let mut response = if is_call {
-                let result = self.call(body, &mut guard).await;
-                result.unwrap_or_else(|problem| grpc::refused(&problem))
-            } else {
+            let mut response = if let Some(found) = route {
                 let mut body = Upload::new(&head.headers, body);
                 let result = self.answer(found, &mut body, &mut guard).await;
                 let response = result.unwrap_or_else(|problem| {
@@ -300,6 +297,9 @@ impl Handler for Dispatcher {
                     body.drain(host).await;
                 }
                 response
+            } else {
+                let result = self.call(body, &mut guard).await;
+                result.unwrap_or_else(|problem| grpc::refused(&problem))
             };
             if guard.actor != Actor::Anonymous {
                 let end = refused(self.backend.clone(), head.headers.clone());
