@@ -52,7 +52,8 @@ OPERATIONS: dict[str, tuple[Build, int]] = {
     "put": (put, 3200),
     "linearizable read": (lambda: request("GET /v1/kv/keys/read"), 3200),
     "table command": (lambda: request("POST /v1/keys", {"scopes": ["kv:read"]}), 800),
-    "100 ledger transfers": (ledger_batch, 320),
+    # The ledger flushes its history every 65,536 transfers. A measurement includes two flushes.
+    "100 ledger transfers": (ledger_batch, 1311),
 }
 # The smallest durable write of other services.
 SMALL_WRITES: dict[str, Build] = {
