@@ -190,6 +190,14 @@ class Life(Case):
     def test_the_queries_give_the_same_values_from_the_published_tables(self):
         import duckdb
         from deltalake import DeltaTable
+        from pyarrow import fs
+
+        def register_published_tables():
+            for table in "experiment_exposures", "experiment_events":
+                self.engine("columns", "publish", table, table)
+                # With deltalake's own file system, Arrow's threads can abort the exiting interpreter.
+                files = fs.SubTreeFileSystem(str(self.folder / table), fs.LocalFileSystem())
+                duck.register(table, DeltaTable(self.folder / table).to_pyarrow_table(filesystem=files))
 
         self.serve()
         of = lambda kind, **more: {"name": kind, "kind": kind, "event": "buy", **more}
@@ -199,9 +207,7 @@ class Life(Case):
         self.history("c", metrics=metrics + [of("mean")], cluster="company")
         duck = duckdb.connect()
         duck.sql("SET TimeZone = 'UTC'; CREATE MACRO approx_percentile(value, share) AS quantile_cont(value, share)")
-        for table in "experiment_exposures", "experiment_events":
-            self.engine("columns", "publish", table, table)
-            duck.register(table, DeltaTable(self.folder / table).to_pyarrow_table())
+        register_published_tables()
         for metric in self.report("u")["metrics"] + self.report("c")["metrics"]:
             found = {variant: value for variant, _, value, *_ in duck.sql(metric["sql"]).fetchall()}
             for one in metric["variants"]:
@@ -212,9 +218,7 @@ class Life(Case):
         for name, plan in ("su", {"metrics": metrics + [of("mean", cuped="1d")]}), ("sc", {"metrics": metrics + [of("mean")], "cluster": "company"}):
             plan |= {"method": "fixed", "duration": "8d"}
             self.history(name, **plan)
-            for table in "experiment_exposures", "experiment_events":
-                self.engine("columns", "publish", table, table)
-                duck.register(table, DeltaTable(self.folder / table).to_pyarrow_table())
+            register_published_tables()
             self.write(f"{name}/plan.json", {"id": name, "variants": ["old", "new"], "window": "2d", **plan})
             ours = self.report(name)
             (self.folder / name / "sums").mkdir()
