@@ -188,11 +188,14 @@ def small_writes() -> list[Row]:
     ]
 
 
-def is_installed(program: str) -> bool:
-    path = shutil.which(program)
-    if not path:
-        print(f"SKIPPED: the counts that need {program}, which is not installed", file=sys.stderr)
-    return bool(path)
+def can_run(program: str, *arguments: str) -> bool:
+    if (
+        shutil.which(program)
+        and subprocess.run([program, *arguments], capture_output=True, check=False).returncode == 0
+    ):
+        return True
+    print(f"SKIPPED: the counts that need {program}, which is not installed or not permitted", file=sys.stderr)
+    return False
 
 
 def compile_c(name: str, directory: Path, *options: str) -> Path:
@@ -219,12 +222,13 @@ def main() -> None:
         shared, profile = directory / "counters", directory / "profile"
         shared.write_bytes(bytes(16))
         library = compile_c("cost_counters", directory, "-shared", "-fPIC", "-fno-builtin")
+        can_trace = can_run("perf", "stat", "-e", "raw_syscalls:sys_enter", "true")
         # Each method is a wrapper around the server's command, and the counters that work with it.
         methods: list[tuple[list[str], list[Counter]]] = [
-            ([], [cpu_time, kernel_events] if is_installed("perf") else [cpu_time]),
+            ([], [cpu_time, kernel_events] if can_trace else [cpu_time]),
             (["env", f"LD_PRELOAD={library}", f"COUNTERS={shared}"], [partial(memory_events, shared)]),
         ]
-        if is_installed("valgrind"):
+        if can_run("valgrind", "--version"):
             methods.append((callgrind(profile), [partial(instructions, profile)]))
         bare_server = compile_c("cost_floor", directory)
         floors = [measure_floor(bare_server, *method) for method in methods]
