@@ -341,11 +341,11 @@ impl Handler for Dispatcher {
     }
 
     fn is_probe(&self, path: &str) -> bool {
-        let access = match self.router.find(path) {
-            Ok((path, _)) => path
+        let access = match self.router.route(path) {
+            Some(route) => route
                 .operation(&Method::GET)
                 .map(|operation| operation.access),
-            Err(_) => self.grpc.find(path).ok().map(|found| found.access),
+            None => self.grpc.find(path).ok().map(|found| found.access),
         };
         matches!(
             access,

@@ -4,14 +4,14 @@ use crate::{
 };
 use bytes::Bytes;
 use http::{HeaderValue, Method, header};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Matches request paths against the route table.
 ///
 /// Templates without parameters are looked up directly. Of the others, the most specific match wins.
 pub struct Router {
     exact: BTreeMap<&'static str, &'static Path>,
-    /// Sorted by their segments.
+    /// Sorted by their shapes.
     patterns: Vec<Pattern>,
 }
 
@@ -76,13 +76,13 @@ impl Router {
         for path in services.iter().flat_map(|service| service.all_paths()) {
             router.add(path);
         }
-        router.patterns.sort_by(|(a, _), (b, _)| a.cmp(b));
-        let mut shapes = BTreeSet::new();
-        for (segments, path) in &router.patterns {
+        let patterns = &mut router.patterns;
+        patterns.sort_by_cached_key(|(segments, _)| shape(segments));
+        for [(previous, _), (segments, path)] in patterns.array_windows() {
+            let template = path.template;
             assert!(
-                shapes.insert(shape(segments)),
-                "duplicate route {}",
-                path.template
+                shape(previous) != shape(segments),
+                "duplicate route {template}"
             );
         }
         router
@@ -111,14 +111,22 @@ impl Router {
 
     /// Returns the route that matches `path`, and its parameter values.
     pub fn find(&self, path: &str) -> Result<(&'static Path, PathValues), Problem> {
-        if let Some(found) = self.exact.get(path) {
-            return Ok((found, PathValues::default()));
-        }
-        let (found, values) = first_match(&self.patterns, path, 0, path.split('/').skip(1))
-            .ok_or_else(|| self.not_found(path))?;
+        let (found, values) = self.lookup(path).ok_or_else(|| self.not_found(path))?;
         let decode = |(name, text)| Ok((name, percent_decode(text)?));
         let values = values.into_iter().map(decode);
         Ok((found, PathValues(values.collect::<Result<_, Problem>>()?)))
+    }
+
+    /// Returns the route that matches `path`. Unlike [`Router::find`], a miss is cheap: it suggests no similar route.
+    pub fn route(&self, path: &str) -> Option<&'static Path> {
+        self.lookup(path).map(|(route, _)| route)
+    }
+
+    fn lookup<'p>(&self, path: &'p str) -> Option<(&'static Path, RawValues<'p>)> {
+        match self.exact.get(path) {
+            Some(route) => Some((route, RawValues::new())),
+            None => first_match(&self.patterns, path, 0, path.split('/').skip(1)),
+        }
     }
 
     /// Returns the 404 for `path`, with the most similar route if one is close.
@@ -350,6 +358,19 @@ mod tests {
             let values: Vec<_> = values.iter().map(|(n, v)| (*n, Bytes::from(*v))).collect();
             assert_eq!(told.0, values, "{asked}");
         }
+    }
+
+    #[test]
+    fn parameter_names_do_not_affect_precedence() {
+        static NAMED: Service = Service {
+            paths: &[path("/a/{id}/{x}"), path("/a/{name}/b")],
+            ..Service::BARE
+        };
+        let router = Router::new(&[&NAMED]);
+        let template = |path| router.route(path).map(|route| route.template);
+        assert_eq!(template("/a/7/b"), Some("/a/{name}/b"));
+        assert_eq!(template("/a/7/c"), Some("/a/{id}/{x}"));
+        assert_eq!(template("/b/7/c"), None);
     }
 
     static TWICE: Service = Service {

@@ -42,13 +42,13 @@ pub(crate) fn rejection(host: &Host, router: &Router, path: &str) -> Option<Prob
         return None;
     }
 
-    let service = match router.find(path) {
-        Ok((route, _)) => {
+    let service = match router.route(path) {
+        Some(route) => {
             let mut services = OFFERED.iter();
             let found = services.find(|one| one.all_paths().any(|own| std::ptr::eq(own, route)));
             found?.name
         }
-        Err(_) => service_named(path.strip_prefix('/')?)?,
+        None => service_named(path.strip_prefix('/')?)?,
     };
     stopped.contains_key(service).then(|| {
         let detail = format!(
