@@ -63,7 +63,7 @@ pub(crate) enum Answer {
     Reply {
         commit: u64,
         timestamp: u64,
-        body: Vec<u8>,
+        body: Bytes,
     },
 }
 
@@ -99,13 +99,13 @@ impl Sessions {
             let (commit, timestamp) = last.map_or((stamp.index, stamp.time.max(1)), |last| {
                 (last.commit, last.timestamp)
             });
-            self.remember(request, commit, timestamp, Vec::new());
+            self.remember(request, commit, timestamp, Bytes::new());
             let mut body = vec![0; 64];
             body[..4].copy_from_slice(&(MAX_BODY_BYTES as u32).to_le_bytes());
             return Answer::Reply {
                 commit,
                 timestamp,
-                body,
+                body: body.into(),
             };
         }
         let operation = Operation::from_number(request.operation);
@@ -127,12 +127,12 @@ impl Sessions {
             false => 0,
         };
         let time = ledger.request_time(stamp.time, events);
-        let body = operation.run(ledger, time, request.body);
+        let body = Bytes::from(operation.run(ledger, time, request.body));
         let (commit, timestamp) =
             last.map_or((stamp.index, time), |last| (last.commit, last.timestamp));
         let kept = match operation.creates() {
             true => body.clone(),
-            false => Vec::new(),
+            false => Bytes::new(),
         };
         self.remember(request, commit, timestamp, kept);
         Answer::Reply {
@@ -142,7 +142,7 @@ impl Sessions {
         }
     }
 
-    fn remember(&mut self, request: &Request<'_>, commit: u64, timestamp: u64, body: Vec<u8>) {
+    fn remember(&mut self, request: &Request<'_>, commit: u64, timestamp: u64, body: Bytes) {
         let last = Last {
             request: request.number,
             checksum: request.checksum,

@@ -256,7 +256,7 @@ impl Books {
         Ok(Answer::Reply {
             commit: stamp.index,
             timestamp,
-            body,
+            body: body.into(),
         })
     }
 

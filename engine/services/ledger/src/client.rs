@@ -157,7 +157,8 @@ impl Client {
         events: impl ExactSizeIterator<Item = [u8; N]>,
     ) -> Result<Vec<u8>, Evicted> {
         let count = events.len();
-        let mut body: Vec<u8> = events.flatten().collect();
+        let mut body = Vec::with_capacity(count * N + batches::trailer_bytes(1, N));
+        events.for_each(|event| body.extend(event));
         batches::seal(&mut body, N, &[count]);
         let (_, mut reply) = self.ask(operation as u8, &body).await?;
         let results = batches::split(&reply, operation.result_bytes());

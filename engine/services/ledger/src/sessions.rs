@@ -1,6 +1,7 @@
 //! Client sessions, which deduplicate retried requests.
 
 use crate::{answer::Request, operation::REGISTER};
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -61,7 +62,7 @@ pub(crate) struct Last {
     pub commit: u64,
     pub timestamp: u64,
     /// The reply body. Empty for a read-only request, which can simply be executed again.
-    pub body: Vec<u8>,
+    pub body: Bytes,
 }
 
 /// The decision about a request.
@@ -138,7 +139,7 @@ mod tests {
             checksum: 0,
             commit: 1,
             timestamp: 1,
-            body: Vec::new(),
+            body: Bytes::new(),
         };
         let mut session = Session {
             number: 1,

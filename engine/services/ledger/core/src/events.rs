@@ -270,19 +270,24 @@ impl<'a> Packed<'a> {
     }
 
     /// Unpacks the event. `account` maps an account number to its id.
+    #[inline]
     pub fn unpack(self, account: impl Fn(u32) -> u128) -> Event {
         unpack(self.0, account)
     }
 }
 
 /// Returns the size of a packed event, given its header.
+#[inline]
 fn packed_length(head: &[u8; HEAD]) -> usize {
+    const LOW_BITS: u32 = 0x5555_5555 >> (32 - 2 * VALUES);
     let lengths = u32::from_le_bytes(*head.last_chunk().expect("4 bytes"));
-    let length = |place: usize| LENGTHS[(lengths >> (2 * place) & 3) as usize];
-    HEAD + (0..VALUES).map(length).sum::<usize>()
+    let (low, high) = (lengths & LOW_BITS, lengths >> 1 & LOW_BITS);
+    // The low bit of a code counts 4 bytes, the high bit 8, and both together another 4.
+    HEAD + 4 * (low.count_ones() + 2 * high.count_ones() + (low & high).count_ones()) as usize
 }
 
 /// Unpacks an event. `account` maps an account number to its id.
+#[inline]
 pub(crate) fn unpack(bytes: &[u8], account: impl Fn(u32) -> u128) -> Event {
     let (head, mut rest) = bytes.split_first_chunk::<HEAD>().expect("it has a head");
     let number = |from: usize, to: usize| {
@@ -294,9 +299,13 @@ pub(crate) fn unpack(bytes: &[u8], account: impl Fn(u32) -> u128) -> Event {
     let values: [u128; VALUES] = std::array::from_fn(|place| {
         let (value, after) = rest.split_at(LENGTHS[(lengths >> (2 * place) & 3) as usize]);
         rest = after;
-        let mut number = [0; 16];
-        number[..value.len()].copy_from_slice(value);
-        u128::from_le_bytes(number)
+        // A copy of a variable length would be a function call.
+        match value.len() {
+            0 => 0,
+            4 => u32::take(value).into(),
+            8 => u64::take(value).into(),
+            _ => u128::take(value),
+        }
     });
     let [
         amount,

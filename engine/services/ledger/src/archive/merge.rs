@@ -54,6 +54,7 @@ struct Input {
 }
 
 impl Input {
+    #[inline]
     fn advance(
         &mut self,
         disk: &mut dyn Disk,
@@ -117,15 +118,23 @@ impl Merge {
                 .map_or(u128::MAX, |pair| rank(pair) | number as u128)
         };
         let mut heads: [u128; JOINED] = std::array::from_fn(|at| head(at, &self.inputs[at]));
+        let smallest = |heads: &[u128; JOINED]| heads.iter().copied().fold(u128::MAX, u128::min);
+        let (mut number, mut others) = (0, 0);
         for _ in 0..pairs {
-            let number = heads.into_iter().fold(u128::MAX, u128::min) as usize % JOINED;
+            // Equal keys are adjacent in an input, so it often stays the smallest.
+            let own = head(number, &self.inputs[number]);
+            if own >= others {
+                heads[number] = own;
+                number = smallest(&heads) as usize % JOINED;
+                heads[number] = u128::MAX;
+                others = smallest(&heads);
+            }
             let input = &mut self.inputs[number];
             let Some(pair) = input.next else {
                 return Ok(true);
             };
             self.builder.add(disk, pair)?;
             input.advance(disk, segments, &runs[number])?;
-            heads[number] = head(number, input);
         }
         Ok(false)
     }

@@ -8,6 +8,7 @@ mod pairs;
 mod part;
 mod query;
 mod run;
+mod unsorted;
 mod whole;
 
 use crate::Mutant;
@@ -26,6 +27,7 @@ use std::{
     io::{self, Read, Write},
     path::Path,
 };
+use unsorted::Unsorted;
 pub use whole::Whole;
 
 /// The number of pairs that each merge copies per new record. Every record adds fewer, so a merge finishes before the
@@ -125,34 +127,31 @@ impl Archive {
             .last()
             .map_or(0, |part| part.info.base + part.len());
         let part = Part::write(disk, &mut self.segments, base, history)?;
-        let (mut pairs, mut place) = (Vec::new(), 0);
+        let (mut pairs, mut place) = (Unsorted::with_capacity(part.len() as usize), 0);
         let (mut ids, mut smallest, mut largest) = (0, u128::MAX, 0);
         let mut note = |id: u128| {
             (smallest, largest) = (id.min(smallest), id.max(largest));
             ids += 1;
         };
         for event in history.packed_transfers() {
-            note(run::keys_of(event, place, &mut pairs));
+            note(pairs.add_event(event, place));
             place += 1;
         }
         for event in history.packed_expiries() {
-            run::keys_of(event, place, &mut pairs);
+            pairs.add_event(event, place);
             place += 1;
         }
         for id in history.burnt() {
             note(*id);
             if !planted!(self.mutant, BurntIdsForgotten) {
-                pairs.push((run::key(Kind::Id, 0, *id), place));
+                pairs.add(Kind::Id, 0, *id, place);
             }
             place += 1;
         }
-        pairs.sort_unstable_by_key(|pair| pairs::rank(*pair));
-        if planted!(self.mutant, LastOfPartNotFound) {
-            pairs.retain(|pair| pair.1 + 1 != place);
-        }
+        let indexed = place - u32::from(planted!(self.mutant, LastOfPartNotFound));
         let range = smallest..=largest;
         let mut builder = Builder::begin(disk, &mut self.segments, (base, 1), ids, range)?;
-        for pair in pairs {
+        for pair in pairs.sorted().filter(|pair| pair.1 < indexed) {
             builder.add(disk, pair)?;
         }
         let run = builder.finish(disk, &mut self.segments)?;

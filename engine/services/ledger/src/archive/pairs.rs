@@ -27,6 +27,7 @@ pub(super) struct Packer {
 
 impl Packer {
     /// Adds a pair. Returns the previous block if it is full.
+    #[inline(always)]
     pub fn add(&mut self, pair: Pair) -> Option<Vec<u8>> {
         let is_first = self.firsts.is_empty();
         if is_first || self.block.len() + MOST > BLOCK {
@@ -46,6 +47,7 @@ impl Packer {
     }
 
     /// Finishes a block, padding it with zeros. No encoded pair starts with 0.
+    #[cold]
     fn cut(&mut self) -> Vec<u8> {
         self.block.resize(BLOCK, 0);
         std::mem::replace(&mut self.block, Vec::with_capacity(BLOCK))
@@ -57,11 +59,9 @@ impl Packer {
     }
 }
 
-/// Unpacks a block, given its first pair.
-pub(super) fn unpack(block: &[u8], first: Pair) -> Vec<Pair> {
-    let mut pairs = Vec::with_capacity(block.len() / 4);
-    unpack_into(&mut pairs, block, first, 0..=u64::MAX);
-    pairs
+/// Appends the pairs of a block, given its first pair.
+pub(super) fn unpack(pairs: &mut Vec<Pair>, block: &[u8], first: Pair) {
+    unpack_into(pairs, block, first, 0..=u64::MAX);
 }
 
 /// Returns the pairs of a block that have this key.
@@ -71,6 +71,7 @@ pub(super) fn unpack_key(block: &[u8], first: Pair, key: u64) -> Vec<Pair> {
     pairs
 }
 
+#[inline(always)]
 fn unpack_into(pairs: &mut Vec<Pair>, mut block: &[u8], first: Pair, keys: RangeInclusive<u64>) {
     let mut last = first;
     let mut take = || varint::read(&mut block).unwrap_or(0);
@@ -104,17 +105,19 @@ mod tests {
         let mut blocks: Vec<_> = pairs.iter().filter_map(|pair| packer.add(*pair)).collect();
         blocks.extend(packer.end());
         assert!(blocks.len() > 3 && blocks.iter().all(|block| block.len() == BLOCK));
-        let blocks = blocks.iter().zip(&packer.firsts);
-        let found: Vec<Pair> = blocks
-            .flat_map(|(block, first)| unpack(block, *first))
-            .collect();
+        let mut found = Vec::new();
+        for (block, first) in blocks.iter().zip(&packer.firsts) {
+            unpack(&mut found, block, *first);
+        }
         assert_eq!(found, pairs);
     }
 
     #[test]
     fn any_bytes_are_some_pairs() {
         for byte in 0..=255 {
-            assert!(!unpack(&[byte; BLOCK], (1, 1)).is_empty());
+            let mut pairs = Vec::new();
+            unpack(&mut pairs, &[byte; BLOCK], (1, 1));
+            assert!(!pairs.is_empty());
         }
     }
 }

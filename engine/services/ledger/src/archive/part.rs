@@ -74,19 +74,21 @@ impl Part {
         let mut writer = segments.create(disk)?;
         let (mut pages, mut bytes, mut at) = (Vec::new(), Vec::new(), 0);
         let mut last = [0; 2];
-        let mut add = |number: usize, event: Packed<'_>, last: &mut u64| {
+        let transfers = history.packed_transfers().enumerate();
+        let expiries = history.packed_expiries().enumerate();
+        let transfers = transfers.map(|event| (Events::Transfers, event));
+        let expiries = expiries.map(|event| (Events::Expiries, event));
+        for (kind, (number, event)) in transfers.chain(expiries) {
+            let time = event.timestamp();
             if number.is_multiple_of(PAGE) {
-                let time = event.timestamp();
+                writer.write(disk, &bytes)?;
+                bytes.clear();
                 pages.push(Page { start: at, time });
             }
             bytes.extend(event.bytes());
             at += event.bytes().len() as u32;
-            *last = event.timestamp();
-        };
-        let transfers = history.packed_transfers().enumerate();
-        transfers.for_each(|(number, event)| add(number, event, &mut last[0]));
-        let expiries = history.packed_expiries().enumerate();
-        expiries.for_each(|(number, event)| add(number, event, &mut last[1]));
+            last[kind as usize] = time;
+        }
         for id in history.burnt() {
             bytes.extend(id.to_le_bytes());
         }

@@ -5,7 +5,7 @@ use super::{
     pairs::{self, BLOCK, Packer, Pair},
 };
 use holdfast_host::Disk;
-use holdfast_ledger::{Order, Packed};
+use holdfast_ledger::Order;
 use holdfast_segments::{Segment, Segments, SegmentsError, Writer};
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
@@ -150,8 +150,9 @@ impl Run {
         reader.close(disk);
         let blocks = blocks?;
         let blocks = blocks.chunks_exact(BLOCK).zip(firsts);
-        let pairs = Vec::from_iter(blocks.map(|(block, first)| pairs::unpack(block, *first)));
-        Ok(pairs.concat())
+        let mut pairs = Vec::with_capacity(length / 2);
+        blocks.for_each(|(block, first)| pairs::unpack(&mut pairs, block, *first));
+        Ok(pairs)
     }
 
     /// Returns the next position of a key in the given order, starting at `from`, inclusive.
@@ -248,6 +249,7 @@ impl Builder {
     }
 
     /// Adds the next pair.
+    #[inline(always)]
     pub fn add(&mut self, disk: &mut dyn Disk, pair: Pair) -> Result<(), SegmentsError> {
         if pair.0 >> HASH_BITS == Kind::Id as u64 {
             self.ids.insert(spread(pair.0));
@@ -291,30 +293,4 @@ impl Builder {
     pub fn abandon(self, disk: &mut dyn Disk, segments: &mut Segments) {
         segments.abandon(disk, self.writer);
     }
-}
-
-/// Appends an event's index entries to `pairs`, and returns its transfer id.
-pub(super) fn keys_of(event: Packed<'_>, place: u32, pairs: &mut Vec<Pair>) -> u128 {
-    let event = event.unpack(|_| 0);
-    let transfer = &event.transfer;
-    if event.is_expiry() {
-        pairs.push((key(Kind::Ended, 0, transfer.id), place));
-        return transfer.id;
-    }
-    pairs.push((key(Kind::Id, 0, transfer.id), place));
-    if transfer.pending_id != 0 {
-        pairs.push((key(Kind::Ended, 0, transfer.pending_id), place));
-    }
-    pairs.push((
-        key(Kind::Debit, 0, event.debit_account_number.into()),
-        place,
-    ));
-    pairs.push((
-        key(Kind::Credit, 0, event.credit_account_number.into()),
-        place,
-    ));
-    let fields = transfer.keys().into_iter().enumerate();
-    let fields = fields.filter(|(_, value)| *value != 0);
-    pairs.extend(fields.map(|(field, value)| (key(Kind::Field, field, value), place)));
-    transfer.id
 }

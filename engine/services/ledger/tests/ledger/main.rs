@@ -6,6 +6,7 @@
 )]
 
 mod bookkeeping;
+mod files;
 
 use holdfast_fixtures::{Engine, free_ports, public, skip};
 use holdfast_host::{Host, tokio_host};
