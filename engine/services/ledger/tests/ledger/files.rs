@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 const ACCOUNTS: u128 = 300;
 const BATCH: u128 = 100;
 /// Enough for two levels of merged indexes.
-const BATCHES: u128 = 800;
+const BATCHES: u128 = 1_200;
 const PART: usize = 1_000;
 const SECOND: u64 = 1_000_000_000;
 
@@ -98,6 +98,6 @@ fn the_same_commands_give_the_same_files_and_responses() {
 
     let (responses, names) = runtime.block_on(host.blocking(run));
     let files = xxh3_64(names.concat().as_bytes());
-    assert_eq!(responses, 14_232_245_549_382_849_698);
-    assert_eq!((names.len(), files), (98, 14_943_754_337_452_062_951));
+    assert_eq!(responses, 457_398_341_263_008_582);
+    assert_eq!((names.len(), files), (136, 15_466_199_757_624_817_819));
 }
