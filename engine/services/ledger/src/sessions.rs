@@ -132,6 +132,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_stored_table_keeps_its_format() {
+        let body = Vec::from_iter(0..=u8::MAX);
+        let last = (4_u32, 5_u128, 6_u64, 7_u64, &body);
+        let stored = BTreeMap::from([(1_u128, (2_u64, 3_u32, last))]);
+        let stored = postcard::to_stdvec(&stored).unwrap();
+
+        let sessions: Sessions = postcard::from_bytes(&stored).unwrap();
+        assert_eq!(sessions.0[&1].last.body, body);
+        assert_eq!(postcard::to_stdvec(&sessions).unwrap(), stored);
+    }
+
+    #[test]
     #[should_panic(expected = "executed in order, without a gap: 6 after 7")]
     fn executing_an_earlier_request_panics() {
         let last = |request| Last {
