@@ -119,6 +119,7 @@ impl Merge {
         };
         let mut heads: [u128; JOINED] = std::array::from_fn(|at| head(at, &self.inputs[at]));
         let smallest = |heads: &[u128; JOINED]| heads.iter().copied().fold(u128::MAX, u128::min);
+        // The current input, and the smallest head of the others. Starting at 0 makes the first step select an input.
         let (mut number, mut others) = (0, 0);
         for _ in 0..pairs {
             // Equal keys are adjacent in an input, so it often stays the smallest.

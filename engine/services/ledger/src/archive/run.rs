@@ -150,6 +150,7 @@ impl Run {
         reader.close(disk);
         let blocks = blocks?;
         let blocks = blocks.chunks_exact(BLOCK).zip(firsts);
+        // A pair takes one byte if it repeats a key, and several otherwise.
         let mut pairs = Vec::with_capacity(length / 2);
         blocks.for_each(|(block, first)| pairs::unpack(&mut pairs, block, *first));
         Ok(pairs)
