@@ -1,19 +1,15 @@
 //! etcd's v3 API on top of the store: gRPC and the JSON gateway.
 //!
-//! The modules here are pure: log commands, users, watchers and lease deadlines. [`serve`] drives them on a node.
+//! Log commands, users and lease deadlines are in `holdfast-kv-core`. Like the watchers here, they are pure; [`serve`]
+//! drives them on a node.
 
-pub(crate) mod check;
 mod config;
-pub(crate) mod lessor;
-pub(crate) mod order;
 mod outbox;
 pub(crate) mod serve;
-#[cfg(test)]
-mod tests;
-pub(crate) mod users;
 mod watchers;
 
 pub use config::{EtcdSection, member_id, peer_address};
+pub(crate) use holdfast_kv_core::etcd::{check, lessor, order, users};
 pub use serve::{Backups, Etcd, EtcdParts, Pulse};
 
 /// The etcd version whose API is implemented. Kubernetes enables features based on it.

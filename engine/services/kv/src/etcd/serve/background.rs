@@ -199,7 +199,7 @@ impl Task for LeaseExpiry<'_> {
                 self.checkpointed = host.now();
             }
 
-            if leases.len() == 0 {
+            if leases.is_empty() {
                 Ok(Next::Within(CHECKPOINT))
             } else {
                 Ok(Next::Idle)

@@ -2,14 +2,13 @@
 
 use super::{Caller, Etcd, RETRY, VERSION_TIMEOUT, unanswered};
 use crate::{
-    Kv,
+    Card, Kv,
     etcd::{
         member_id,
         order::{Action, read},
         peer_address,
         users::Who,
     },
-    store::Card,
 };
 use bytes::Bytes;
 use holdfast_etcd::{Code, Error, Method, messages::*};

@@ -2,14 +2,13 @@
 
 use super::{Caller, Etcd, background::least_step};
 use crate::{
-    EtcdMutant, Kv,
+    EtcdMutant, Kv, TOO_MUCH,
     budget::Budget,
     etcd::{
         check::{Need, Op, check_one_request_per_step},
         order::{Action, Applied, read},
         users::Who,
     },
-    store::TOO_MUCH,
 };
 use bytes::Bytes;
 use holdfast_api::ProblemKind;

@@ -26,7 +26,7 @@ use super::{
     users::Who,
     watchers::{Bounds, Watchers},
 };
-use crate::{EtcdMutant, Kv, api::Keeper, store::Card};
+use crate::{Card, EtcdMutant, Kv, api::Keeper};
 use bytes::Bytes;
 use grpc::Requests;
 use holdfast_api::Backend;

@@ -13,7 +13,7 @@ use super::{
     outbox::{Outbox, encoded},
     users::{Users, Who},
 };
-use crate::{EtcdMutant, KeyRange, Kv, store::Change};
+use crate::{Change, EtcdMutant, KeyRange, Kv};
 use bytes::Bytes;
 use holdfast_etcd::{Error, messages::*};
 use holdfast_planted::planted;

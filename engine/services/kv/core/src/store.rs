@@ -13,11 +13,10 @@ mod writes;
 pub use events::{Event, Events};
 pub use files::DEFAULT_MEMORY_BYTES;
 pub use history::{Size, VERSION_BYTES};
-pub(crate) use {
-    leases::Leases,
-    metadata::{Card, Metadata},
-    reads::TOO_MUCH,
-};
+pub use leases::Leases;
+pub use metadata::Card;
+pub(crate) use metadata::Metadata;
+pub use reads::TOO_MUCH;
 
 use crate::{
     Compare, CompareWith, Comparison, Delete, EtcdMutant, KeyRange, KvCommand, KvError, KvOutcome,
@@ -60,7 +59,8 @@ pub struct KeyValue {
 
 /// A stored version of a key, without the key and revision that index it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Stored {
+#[doc(hidden)]
+pub struct Stored {
     pub value: Bytes,
     pub create_revision: u64,
     pub version: u64,
@@ -83,12 +83,13 @@ impl Stored {
 
 /// A change to one key. `stored` is `None` for a deletion.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Change {
+#[doc(hidden)]
+pub struct Change {
     pub key: Bytes,
     pub stored: Option<Stored>,
     /// Set only in memory. It is rebuilt when a snapshot is read, and files keep it in their marks.
     #[serde(skip)]
-    pub replaced: Option<Replaced>,
+    pub(crate) replaced: Option<Replaced>,
 }
 
 /// The limits of a range read.
@@ -137,8 +138,10 @@ pub struct Kv {
     /// The memory limit, if any.
     room: Option<Arc<Room>>,
     lent: Lent,
-    pub(crate) metadata: Metadata,
-    pub(crate) mutant: Option<Mutant>,
+    #[doc(hidden)]
+    pub metadata: Metadata,
+    #[doc(hidden)]
+    pub mutant: Option<Mutant>,
     pub(crate) etcd_mutant: Option<EtcdMutant>,
 }
 

@@ -10,7 +10,8 @@ use std::{
 };
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Metadata {
+#[doc(hidden)]
+pub struct Metadata {
     /// Whether an [`Order`](crate::etcd::order::Order) was applied. Until then, releases before data version 14 can
     /// read the snapshots.
     pub is_used: bool,
@@ -25,7 +26,8 @@ pub(crate) struct Metadata {
 
 /// The attributes of a member that are reported to etcd clients along with its ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Card {
+#[doc(hidden)]
+pub struct Card {
     pub name: String,
     pub client_urls: Vec<String>,
     pub has_peer_tls: bool,
@@ -44,7 +46,8 @@ impl Kv {
     }
 
     /// Returns the last compaction revision as etcd reports it: -1 before the first compaction.
-    pub(crate) fn compacted_at(&self) -> i64 {
+    #[doc(hidden)]
+    pub fn compacted_at(&self) -> i64 {
         match self.metadata.floor {
             None if self.compact_revision == 1 => -1,
             Some(0) if self.compact_revision == 1 => 0,
@@ -53,7 +56,8 @@ impl Kv {
     }
 
     /// Returns the oldest revision whose changes are all still retained.
-    pub(crate) fn swept_revision(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn swept_revision(&self) -> u64 {
         self.compact_revision
     }
 
@@ -63,7 +67,8 @@ impl Kv {
     }
 
     /// Makes a compaction visible to readers immediately, and defers the removal to [`sweep`](Kv::sweep).
-    pub(crate) fn raise_floor(&mut self, revision: i64) -> Result<(), Error> {
+    #[doc(hidden)]
+    pub fn raise_floor(&mut self, revision: i64) -> Result<(), Error> {
         if revision <= self.compacted_at() {
             return Err(Error::COMPACTED);
         }
@@ -90,7 +95,8 @@ impl Kv {
     }
 
     /// Scans about `changes` changes and removes the compacted versions.
-    pub(crate) fn sweep(&mut self, changes: usize) {
+    #[doc(hidden)]
+    pub fn sweep(&mut self, changes: usize) {
         if self.is_sweeping() {
             let step = self.revision_freeing(u64::MAX, 0, changes);
             let swept = self.compact(step.min(self.compact_revision()));

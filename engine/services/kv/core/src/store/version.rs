@@ -101,7 +101,7 @@ impl Change {
     }
 
     /// Returns the size of the key and value.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.key.len() + self.stored.as_ref().map_or(0, |stored| stored.value.len())
     }
 }

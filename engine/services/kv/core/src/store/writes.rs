@@ -69,7 +69,8 @@ impl Kv {
     }
 
     /// Executes a transaction atomically.
-    pub(crate) fn answer_txn(
+    #[doc(hidden)]
+    pub fn answer_txn(
         &mut self,
         request: &TxnRequest,
         mut budget: Budget,

@@ -10,7 +10,8 @@ use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Lease {
+#[doc(hidden)]
+pub struct Lease {
     /// The granted TTL, in seconds.
     pub ttl: u64,
     /// The seconds remaining at the last checkpoint, used by a node that has just started.
@@ -23,7 +24,8 @@ pub(crate) struct Lease {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Leases {
+#[doc(hidden)]
+pub struct Leases {
     all: OrdMap<i64, Lease>,
     by_stamp: OrdMap<u64, i64>,
     last_stamp: u64,
@@ -36,6 +38,10 @@ impl Leases {
 
     pub fn len(&self) -> usize {
         self.all.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.all.is_empty()
     }
 
     /// Returns the IDs from `first` onward, in ascending order.

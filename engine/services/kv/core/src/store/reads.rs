@@ -27,7 +27,8 @@ impl Pair<'_> {
 }
 
 /// The error for a request that has exhausted its [`Budget`].
-pub(crate) const TOO_MUCH: Error = Error {
+#[doc(hidden)]
+pub const TOO_MUCH: Error = Error {
     code: Code::ResourceExhausted,
     text: Cow::Borrowed(
         "etcdserver: the request looks at too many keys, or its answer is too large; take smaller ranges",
@@ -145,7 +146,8 @@ impl Kv {
 
     /// Executes a range request; the response has no header. Values are read only once the response is known to fit the
     /// budget.
-    pub(crate) fn answer_range(
+    #[doc(hidden)]
+    pub fn answer_range(
         &self,
         request: &RangeRequest,
         budget: &mut Budget,
@@ -211,7 +213,8 @@ impl Kv {
     }
 
     /// Builds the watch event for a change, without the previous pair.
-    pub(crate) fn event(change: &Change, revision: u64) -> Event {
+    #[doc(hidden)]
+    pub fn event(change: &Change, revision: u64) -> Event {
         let version = Version::in_memory(revision, change.stored.as_ref());
         let value = version.value.cloned().unwrap_or_default();
         let (kind, pair) = match version.of(Cow::Borrowed(&change.key)) {
@@ -233,7 +236,8 @@ impl Kv {
     }
 
     /// Returns the version that a key had before a revision, unless it has been swept.
-    pub(crate) fn before(&self, key: &Bytes, revision: u64) -> Option<KeyValue> {
+    #[doc(hidden)]
+    pub fn before(&self, key: &Bytes, revision: u64) -> Option<KeyValue> {
         let pair =
             (revision > self.compact_revision).then(|| self.pair_at(key, revision - 1))??;
         Some(self.message(pair))
@@ -241,7 +245,8 @@ impl Kv {
 
     /// Hashes all versions up to a revision that survive the last compaction. The result is independent of the sweep's
     /// progress.
-    pub(crate) fn hash_up_to(&self, revision: i64) -> Result<u32, Error> {
+    #[doc(hidden)]
+    pub fn hash_up_to(&self, revision: i64) -> Result<u32, Error> {
         self.check_readable(revision.max(0))?;
         let last = if revision > 0 {
             revision as u64

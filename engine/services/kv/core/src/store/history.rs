@@ -43,7 +43,8 @@ impl Kv {
 
     /// Returns the first revision whose compaction discards at least `versions` old versions and all history before
     /// `least`. Stops early after about `changes` changes, since the compaction must scan them.
-    pub(crate) fn revision_freeing(&self, versions: u64, least: u64, changes: usize) -> u64 {
+    #[doc(hidden)]
+    pub fn revision_freeing(&self, versions: u64, least: u64, changes: usize) -> u64 {
         let (mut freed, mut seen, mut found) = (0, 0, self.revision);
         self.visit_marks(self.compact_revision, |at, marks| {
             if at > self.compact_revision {
@@ -62,7 +63,8 @@ impl Kv {
     }
 
     /// Counts the changes after a revision, and stops at about `most`.
-    pub(crate) fn changes_after(&self, revision: u64, most: u64) -> u64 {
+    #[doc(hidden)]
+    pub fn changes_after(&self, revision: u64, most: u64) -> u64 {
         let mut count = 0;
         self.visit_marks(self.compact_revision.max(revision + 1), |_, marks| {
             count += marks.len() as u64;

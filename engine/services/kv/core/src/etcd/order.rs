@@ -264,13 +264,15 @@ impl Kv {
     }
 
     /// Rejects a user who lacks any permission that a request requires.
-    pub(crate) fn allow_all(&self, who: &Who, op: Op<'_>) -> Result<(), Error> {
+    #[doc(hidden)]
+    pub fn allow_all(&self, who: &Who, op: Op<'_>) -> Result<(), Error> {
         self.metadata.users.check_known(who)?;
         op.needs(&mut |need| self.allow(who, need))
     }
 
     /// Rejects a user who lacks a permission.
-    pub(crate) fn allow(&self, who: &Who, need: Need<'_>) -> Result<(), Error> {
+    #[doc(hidden)]
+    pub fn allow(&self, who: &Who, need: Need<'_>) -> Result<(), Error> {
         let Some(rights) = self.metadata.users.rights(who)? else {
             return Ok(());
         };
@@ -281,7 +283,8 @@ impl Kv {
     }
 
     /// Whether `covers` accepts all keys of a required permission.
-    pub(crate) fn has_right(
+    #[doc(hidden)]
+    pub fn has_right(
         &self,
         need: Need<'_>,
         covers: &dyn Fn(PermissionType, &crate::KeyRange) -> bool,

@@ -131,7 +131,8 @@ impl Kv {
     }
 
     /// Returns the retained changes from a revision onward, in order.
-    pub(crate) fn changes_from(&self, first: u64) -> impl Iterator<Item = Revision> {
+    #[doc(hidden)]
+    pub fn changes_from(&self, first: u64) -> impl Iterator<Item = Revision> {
         let older = self.older.as_ref().filter(|older| first <= older.end());
         let older = older.map(|older| older.changes_from(self, first));
         let latest = self.memory.changes.range(first..);

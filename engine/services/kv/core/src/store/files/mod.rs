@@ -317,7 +317,8 @@ impl Kv {
     }
 
     /// Whether a revision's changes must be read from a file.
-    pub(crate) fn is_in_file(&self, revision: u64) -> bool {
+    #[doc(hidden)]
+    pub fn is_in_file(&self, revision: u64) -> bool {
         let is_in = |older: &Older| revision <= older.layers.runs.end();
         self.older.as_ref().is_some_and(is_in)
     }
