@@ -1,10 +1,10 @@
-use crate::{
-    batches,
-    frame::{Command, Frame, HEADER_BYTES, Header, Origin, request},
-    operation::{Operation, REGISTER, REGISTER_BYTES},
-};
+use crate::frame::{Command, Frame, HEADER_BYTES, Header, Origin, request};
 use holdfast_host::{Host, Stream};
 use holdfast_ledger::{Account, AccountStatus, CreateResult, Transfer, TransferStatus};
+use holdfast_ledger_books::{
+    batches,
+    operation::{Operation, REGISTER, REGISTER_BYTES},
+};
 use std::{io, time::Duration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

@@ -1,12 +1,9 @@
 //! Frames of TigerBeetle's client protocol: a header of 256 bytes, then a body.
 
-use aegis::aegis128l::Aegis128L;
+pub(crate) use holdfast_ledger_books::frame::HEADER_BYTES;
+use holdfast_ledger_books::frame::{MAX_BODY_BYTES, checksum};
 use std::ops::Range;
 
-/// The size of a header, in bytes.
-pub(crate) const HEADER_BYTES: usize = 256;
-/// Maximum size of a request or reply body, in bytes.
-pub(crate) const MAX_BODY_BYTES: usize = (1 << 20) - HEADER_BYTES;
 /// The offset of the command-specific fields.
 const OWN_FIELDS: usize = 128;
 
@@ -19,13 +16,6 @@ pub(crate) enum Command {
     Request = 5,
     Reply = 8,
     Eviction = 18,
-}
-
-/// Computes the protocol's checksum: the AEGIS-128L tag with a zero key and nonce, an empty message, and `bytes` as
-/// associated data.
-pub(crate) fn checksum(bytes: &[u8]) -> u128 {
-    let tag = Aegis128L::<16>::new(&[0; 16], &[0; 16]).encrypt_in_place(&mut [], bytes);
-    u128::from_le_bytes(tag)
 }
 
 /// The header of a frame from a client.
@@ -149,15 +139,6 @@ pub(crate) mod request {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn checksums_are_those_of_the_protocol() {
-        let of = |bytes: &[u8]| checksum(bytes).to_le_bytes();
-        let empty = 0x83cc_600d_c4e3_e7e6_2d40_5582_6174_f149_u128.to_be_bytes();
-        assert_eq!(of(&[]), empty);
-        let zeros = 0xf72a_d48d_d05d_d165_6133_101c_d4be_3a26_u128.to_be_bytes();
-        assert_eq!(of(&[0; 16]), zeros);
-    }
 
     #[test]
     fn damage_and_other_clusters_are_noticed() {

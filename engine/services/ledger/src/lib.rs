@@ -7,34 +7,24 @@
 //! - [`Client`] is a client for that protocol.
 //! - [`LedgerConfig`] is the ledger's section of the node configuration.
 //!
-//! The accounting rules are in the `holdfast-ledger` crate.
+//! The accounting rules are in the `holdfast-ledger` crate, and [`Books`] is defined in `holdfast-ledger-books`.
 
 mod account_cache;
-mod answer;
 pub mod api;
-mod archive;
-mod batches;
-mod books;
 mod client;
 mod compat;
 mod frame;
 mod handle;
 mod journal;
 mod launch;
-mod mutant;
-mod operation;
 mod section;
 mod server;
-mod sessions;
 
-pub use answer::{Change, results};
-pub use archive::Whole;
-pub use books::{Books, BooksOptions};
 pub use client::{Client, Evicted};
 pub use compat::*;
 pub use handle::LedgerHandle;
+pub use holdfast_ledger_books::{Books, BooksOptions, Change, Mutant, Whole, results};
 pub use journal::Journal;
 pub use launch::{LedgerTestHooks, MANIFEST};
-pub use mutant::Mutant;
 pub use section::LedgerConfig;
 pub use server::TigerBeetleServer;

@@ -1,12 +1,13 @@
 use crate::{
     Mutant,
-    answer::{Answer, Entry, Request},
     frame::{Command, Frame, HEADER_BYTES, Header, Origin, request},
-    operation::{Operation, REGISTER, REGISTER_BYTES},
-    sessions::Eviction,
 };
 use holdfast_api::{budget::admit_write, metrics::Metrics, telemetry::Served};
 use holdfast_host::{BoxFuture, Host, Listener, ListenerSocket, Stream};
+use holdfast_ledger_books::{
+    Answer, Entry, Eviction, Request,
+    operation::{Operation, REGISTER, REGISTER_BYTES},
+};
 use holdfast_planted::planted;
 use holdfast_replica::{
     Cluster, DiskHandle, Rejection, RequestError,

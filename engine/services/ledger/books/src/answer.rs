@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize, Serializer};
 
 /// An entry in the Raft group's log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Entry<'a> {
+#[doc(hidden)]
+pub enum Entry<'a> {
     /// A client request.
     #[serde(borrow)]
     Request(Request<'a>),
@@ -29,7 +30,8 @@ pub(crate) enum Entry<'a> {
 
 /// A client request, validated except for its session.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Request<'a> {
+#[doc(hidden)]
+pub struct Request<'a> {
     /// The client id.
     pub client: u128,
     /// The client's version.
@@ -56,7 +58,8 @@ fn as_bytes<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Erro
 
 /// The response to a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Answer {
+#[doc(hidden)]
+pub enum Answer {
     /// No response: the request is a stale duplicate or is invalid.
     Nothing,
     Evicted(Eviction),

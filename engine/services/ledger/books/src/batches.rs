@@ -6,12 +6,12 @@
 use std::ops::Range;
 
 /// Returns the size of the trailer in bytes, for elements of `element` bytes.
-pub(crate) fn trailer_bytes(batches: usize, element: usize) -> usize {
+pub fn trailer_bytes(batches: usize, element: usize) -> usize {
     (2 * batches + 2).next_multiple_of(element)
 }
 
 /// Returns the byte range of each batch in a body, or `None` if it is malformed.
-pub(crate) fn split(body: &[u8], element: usize) -> Option<Vec<Range<usize>>> {
+pub fn split(body: &[u8], element: usize) -> Option<Vec<Range<usize>>> {
     let count = |back: usize| {
         let at = body.len().checked_sub(2 * back)?;
         let bytes = body.get(at..at + 2)?;
@@ -31,7 +31,7 @@ pub(crate) fn split(body: &[u8], element: usize) -> Option<Vec<Range<usize>>> {
 }
 
 /// Appends the trailer to a body. `counts` holds the element count of each batch.
-pub(crate) fn seal(body: &mut Vec<u8>, element: usize, counts: &[usize]) {
+pub fn seal(body: &mut Vec<u8>, element: usize, counts: &[usize]) {
     let filler = trailer_bytes(counts.len(), element) - 2 * counts.len() - 2;
     body.resize(body.len() + filler, 0xff);
     let numbers = counts.iter().rev().copied().chain([counts.len()]);

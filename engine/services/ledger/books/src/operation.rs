@@ -8,14 +8,14 @@ use holdfast_ledger::{
 use std::ops::Range;
 
 /// The code of the operation that opens a session.
-pub(crate) const REGISTER: u8 = 2;
+pub const REGISTER: u8 = 2;
 /// The size of a registration body, in bytes.
-pub(crate) const REGISTER_BYTES: usize = 256;
+pub const REGISTER_BYTES: usize = 256;
 
 /// A ledger operation and its protocol code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum Operation {
+pub enum Operation {
     GetChangeEvents = 137,
     LookupAccounts = 140,
     LookupTransfers = 141,
