@@ -1,29 +1,23 @@
-//! Checks the compatibility promises against an earlier release, which is built from git history.
+//! Checks the compatibility promises against earlier releases, which are built from git history.
 
 use crate::{Output, Verdict, XtaskError, cargo, stdout_of, succeeds};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The release only has to work, and compiles much faster without optimisation.
-const UNOPTIMISED: [&str; 2] = [
-    "--config=profile.dev.opt-level=0",
-    "--config=profile.dev.package.\"*\".opt-level=0",
-];
-
-/// Upgrade three nodes from an earlier release under writes, and report removed or changed public Rust items
+/// Upgrade three nodes from each earlier release under writes, and report removed or changed public Rust items
 ///
-/// The release is built once, in holdfast/releases under $XDG_CACHE_HOME or ~/.cache. Needs git history and python3.
+/// Each release is built once, in holdfast/releases under $XDG_CACHE_HOME or ~/.cache. Needs git history and python3.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// The commit of the earlier release
-    #[arg(long, value_name = "COMMIT", default_value = "8e8fefab")]
-    from: String,
+    /// The commit of an earlier release; may be repeated
+    #[arg(long, value_name = "COMMIT", default_values = ["8e8fefab", "0c3e1e85"])]
+    from: Vec<String>,
 }
 
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     stdout_of(Command::new("python3").arg("--version"))?;
-    let release = check_out(root, &arguments.from)?;
-    let release_target = release.join("target");
+    let releases = arguments.from.iter().map(|commit| check_out(root, commit));
+    let releases = releases.collect::<Result<Vec<_>, _>>()?;
     let script = |name: &str, old: &Path, new: &Path| {
         let mut python = Command::new("python3");
         python
@@ -32,29 +26,57 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         succeeds(python.args([old, new]))
     };
 
-    let mut build = cargo::command(&release);
-    build
-        .env("CARGO_TARGET_DIR", &release_target)
-        .env("CARGO_INCREMENTAL", "0");
-    build.args(["build", "--locked", "--workspace", "--bin=engine"]);
-    build.args(UNOPTIMISED);
-    build.args(["--exclude=xtask", "--exclude=holdfast-reports"]);
-    let old_engine = &cargo::built(&mut build, &["engine"], Output::Text)?["engine"];
     let new_engine = cargo::build_one(root, "engine", Output::Text)?;
-    let upgrades = script("upgrade.py", old_engine, &new_engine)?;
-
-    let old_api = document(&release, &release_target, &UNOPTIMISED)?;
     let new_api = document(root, &cargo::target_directory(root), &[])?;
-    let is_compatible = script("public_api.py", old_api.path(), new_api.path())?;
 
-    let word = |passed| if passed { "PASSED" } else { "FAILED" };
-    println!(
-        "upgrade from {}: rolling upgrade {}, public API {}",
-        arguments.from,
-        word(upgrades),
-        word(is_compatible)
-    );
-    Ok(Verdict::of(upgrades && is_compatible))
+    let mut passed = true;
+    let mut summary = String::new();
+    for (commit, release) in arguments.from.iter().zip(&releases) {
+        let target = release.join("target");
+        let options = unoptimised(&crate::read_text(&release.join("Cargo.toml"))?);
+        let old_engine = build_engine(release, &target, &options)?;
+        let upgrades = script("upgrade.py", &old_engine, &new_engine)?;
+        let old_api = document(release, &target, &options)?;
+        let is_compatible = script("public_api.py", old_api.path(), new_api.path())?;
+
+        let word = |passed| if passed { "PASSED" } else { "FAILED" };
+        summary += &format!(
+            "upgrade from {commit}: rolling upgrade {}, public API {}\n",
+            word(upgrades),
+            word(is_compatible)
+        );
+        passed &= upgrades && is_compatible;
+    }
+    print!("{summary}");
+    Ok(Verdict::of(passed))
+}
+
+/// Returns the options that turn off all optimisation in a workspace. A release only has to work, and compiles much
+/// faster that way. A named package takes precedence over `"*"`, so each needs its own option.
+fn unoptimised(manifest: &str) -> Vec<String> {
+    let named = manifest
+        .lines()
+        .skip_while(|line| *line != "[profile.dev.package]")
+        .skip(1)
+        .take_while(|line| !line.starts_with('['))
+        .filter(|line| line.starts_with(char::is_alphabetic))
+        .filter_map(|line| line.split([' ', '.']).next());
+
+    let packages = std::iter::once("\"*\"").chain(named);
+    let mut options = vec!["--config=profile.dev.opt-level=0".to_owned()];
+    options.extend(packages.map(|name| format!("--config=profile.dev.package.{name}.opt-level=0")));
+    options
+}
+
+fn build_engine(release: &Path, target: &Path, options: &[String]) -> Result<PathBuf, XtaskError> {
+    let mut build = cargo::command(release);
+    build
+        .env("CARGO_TARGET_DIR", target)
+        .env("CARGO_INCREMENTAL", "0")
+        .args(["build", "--locked", "--workspace", "--bin=engine"])
+        .args(["--exclude=xtask", "--exclude=holdfast-reports"])
+        .args(options);
+    Ok(cargo::built(&mut build, &["engine"], Output::Text)?["engine"].clone())
 }
 
 /// Extracts a commit into the cache, unless it is there already.
@@ -103,7 +125,7 @@ fn check_out(root: &Path, revision: &str) -> Result<PathBuf, XtaskError> {
 fn document(
     workspace: &Path,
     target: &Path,
-    options: &[&str],
+    options: &[String],
 ) -> Result<tempfile::TempDir, XtaskError> {
     let packages = cargo::members(workspace)?;
     let targets = packages.iter().flat_map(|package| &package.targets);
@@ -135,4 +157,28 @@ fn document(
             .map_err(XtaskError::io(format!("copy {file}")))?;
     }
     Ok(directory)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_named_package_of_the_dev_profile_is_unoptimised() {
+        let manifest = r#"
+[profile.dev.package]
+"*" = { opt-level = 1 }
+# A comment.
+raft = { opt-level = 2 }
+sha2.opt-level = 2
+
+[profile.release.package]
+rten.opt-level = 3
+"#;
+        let expected = ["", ".package.\"*\"", ".package.raft", ".package.sha2"];
+        assert_eq!(
+            unoptimised(manifest),
+            expected.map(|table| format!("--config=profile.dev{table}.opt-level=0"))
+        );
+    }
 }

@@ -15,7 +15,7 @@ fn promises_of_released_versions_are_kept() {
     let told = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{told}");
     assert!(
-        told.contains("0 broken promises in versions 1, 16"),
+        told.contains("0 broken promises in versions 1, 16, 28"),
         "{told}"
     );
 }
