@@ -13,19 +13,25 @@ concurrency:
   group: gate-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
+env:
+  # Empty after a first or forced push. Everything runs then.
+  BASE: ${{ github.event.pull_request.base.sha || (!github.event.created && !github.event.forced && github.event.before) || '' }}
+
 jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
       - uses: ./.github/actions/setup
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
       - uses: taiki-e/install-action@nextest
       # Without --strict: a hosted runner has no ../shared/data, and is not root.
-      - run: cargo xtask test --apt
+      - run: cargo xtask test --all --apt ${BASE:+--since "$BASE"}
 
   lint:
     runs-on: ubuntu-24.04
@@ -41,8 +47,10 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
       - uses: ./.github/actions/setup
-      - run: cargo xtask simulate --gate
+      - run: cargo xtask simulate --gate ${BASE:+--since "$BASE"}
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}
         with:

@@ -1,4 +1,4 @@
-# Fresh seeds, and the suites that are too slow for the gate. Fix a failing seed and keep it in scenarios/regressions.
+# Fresh seeds, and everything that the gate may leave out. Fix a failing seed and keep it in scenarios/regressions.
 name: nightly
 
 on:
@@ -48,7 +48,20 @@ jobs:
           name: nightly-report
           path: reports/runs
 
-  property-tests:
+  gate-seeds:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: cargo xtask simulate --gate
+      - uses: actions/upload-artifact@v4
+        if: ${{ !cancelled() }}
+        with:
+          name: gate-report
+          path: reports/runs
+
+  tests:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
@@ -58,7 +71,7 @@ jobs:
         with:
           python-version: "3.11"
       - uses: taiki-e/install-action@nextest
-      - run: PROPTEST_RNG_SEED=$GITHUB_RUN_ID cargo xtask test --apt
+      - run: PROPTEST_RNG_SEED=$GITHUB_RUN_ID cargo xtask test --all --apt
 
   upgrade:
     runs-on: ubuntu-24.04

@@ -83,7 +83,11 @@ class Upgrade:
         addresses = free_addresses()
         self.nodes = [Node(id, directory, addresses) for id in (1, 2, 3)]
         self.stop = threading.Event()
-        self.writers = [Writer(name, workload, self.nodes, self.stop) for name, workload in workloads(site).items()]
+        services = workloads(site)
+        # A service that the old release lacks is unavailable until the last node is upgraded.
+        if subprocess.run([old, "bank", "--help"], capture_output=True).returncode:
+            del services["bank"]
+        self.writers = [Writer(name, workload, self.nodes, self.stop) for name, workload in services.items()]
 
     def check_failures(self) -> None:
         for node in self.nodes:

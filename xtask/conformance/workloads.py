@@ -147,6 +147,12 @@ def payouts(node: Node, n: int) -> Check:
     return expect(f"/v1/payouts/payout-{n}", payout)
 
 
+def bank(node: Node, n: int) -> Check:
+    account = {"number": str(1_000_000 + n), "currency": "CHF"}
+    node.request("PATCH", f"/v1/bank/accounts/account-{n}", account)
+    return expect("/v1/bank/accounts", {"items": Includes(account, id=f"account-{n}")})
+
+
 def flags(node: Node, n: int) -> Check:
     name = f"set-{n // 50}"  # A set keeps only 100 versions.
     flag = {"state": "ENABLED", "variants": {"on": value(n)}, "defaultVariant": "on"}
@@ -229,6 +235,7 @@ def workloads(site: str) -> dict[str, Workload]:
         ledger,
         invoices,
         payouts,
+        bank,
         flags,
         experiments,
         models,

@@ -13,6 +13,7 @@
 pub mod bench;
 pub mod bugs;
 pub mod cargo;
+mod changes;
 pub mod chaos;
 pub mod check;
 pub mod clients;

@@ -45,6 +45,9 @@ impl Drop for Page {
 
 #[test]
 fn a_run_is_played_and_broken_in_a_browser() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os("HOLDFAST_PLAYWRIGHT") else {
         return skip("exploring a run: HOLDFAST_PLAYWRIGHT does not name its client");
     };

@@ -55,6 +55,9 @@ const FALSE_ALARMS: [&str; 8] = [
 
 #[test]
 fn lychee_agrees_with_the_truth_on_what_it_knows() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(lychee) = std::env::var_os("HOLDFAST_LYCHEE").map(PathBuf::from) else {
         return skip("the model web, checked by lychee: HOLDFAST_LYCHEE does not name it");
     };

@@ -20,6 +20,9 @@ const NAMESPACES: [&str; 7] = [
 
 #[test]
 fn engines_survive_what_befalls_their_machines() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(engine) = std::env::var_os("HOLDFAST_ENGINE") else {
         return skip("chaos: HOLDFAST_ENGINE does not name the engine");
     };

@@ -1,8 +1,8 @@
 //! Every planted bug is found within a budget of seeds, and every plan of a fixed bug passes.
 //!
 //! `regressions/properties.json` names the property that each planted bug must violate. `regressions/seeds.json` is only a
-//! cache of seeds that did: when a code change makes one stale, the search goes on from seed 0. Run this test with
-//! `HOLDFAST_UPDATE_SEEDS=1` to refresh it.
+//! cache of seeds that did: when a code change makes one stale, the search goes on from seed 0. To refresh it, run
+//! `HOLDFAST_UPDATE_SEEDS=1 cargo xtask test --all planted_bug`.
 //!
 //! A bug that random plans find too rarely has a plan of its own name. Its seeds are seed offsets for that plan.
 #![allow(
@@ -85,7 +85,9 @@ fn find(bug: &Planted, property: &str, cached: Option<u64>) -> Result<u64, Strin
 
 #[test]
 fn each_planted_bug_violates_its_property_within_the_budget() {
-    let (bugs, properties, cache) = (mutants(), by_bug::<String>("properties"), by_bug("seeds"));
+    let bugs = mutants();
+    let properties = by_bug::<String>("properties");
+    let cache = by_bug::<u64>("seeds");
     let names = BTreeSet::from_iter(bugs.iter().map(|bug| bug.name));
     assert_eq!(
         BTreeSet::from_iter(properties.keys().map(String::as_str)),
@@ -96,6 +98,12 @@ fn each_planted_bug_violates_its_property_within_the_budget() {
     let checked = Mutex::new(BTreeSet::new());
     first(bugs.len(), |index| {
         let bug = bugs[index];
+        if holdfast_fixtures::suite_left_out(bug.scenario) {
+            // An update of the cache must not drop its seed.
+            let cached = cache.get(bug.name).map(|seed| (bug.name, *seed));
+            found.lock().unwrap().extend(cached);
+            return None;
+        }
         let problem = match find(bug, &properties[bug.name], cache.get(bug.name).copied()) {
             Ok(seed) => {
                 found.lock().unwrap().insert(bug.name, seed);

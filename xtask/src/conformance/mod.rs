@@ -34,6 +34,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         Suite::Etcd => {
             let tests = test::Arguments {
                 package: vec!["holdfast-kv-conformance".into()],
+                all: true,
                 strict: true,
                 ..test::Arguments::default()
             };

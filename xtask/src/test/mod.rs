@@ -1,14 +1,16 @@
-//! `cargo xtask test`: builds the tests, installs the clients that they use, and runs each test in its own process.
+//! `cargo xtask test`: builds the tests and runs each in its own process, those of the core first.
 //!
 //! Rust's test harness cannot skip at run time. A test that lacks a prerequisite calls [`skip`] and returns; `report` then
-//! counts it as skipped, not as passed.
+//! counts it as skipped, not as passed. Tests of a tier that is not selected are left out in the same way.
 
+mod left_out;
 mod programs;
 mod report;
 mod runner;
 
 use crate::{Output, Verdict, XtaskError, cargo, clients, tools};
-use programs::Selection;
+use left_out::LeftOut;
+use programs::{Program, Selection};
 use report::Report;
 use runner::Runner;
 use std::ffi::OsString;
@@ -26,19 +28,30 @@ const CLIENTS: [clients::Client; 4] = [
 /// The tests that may be skipped under `--strict`, with a reason for each.
 const ALLOWED_SKIPS: &str = ".ci/allowed-skips.json";
 
-/// Run the tests of the workspace, with the binaries and clients that they need
+/// Run the tests of the workspace, those of the core first
 ///
-/// Uses cargo-nextest where it is installed. Clients from PyPI and npm are installed in the target directory. Tests whose
-/// prerequisites are missing are reported as skipped.
+/// Needs only Rust and a C compiler, and uses cargo-nextest where it is installed. Tests whose prerequisites are missing
+/// are reported as skipped.
 #[derive(Debug, Default, clap::Args)]
+#[command(group = clap::ArgGroup::new("everything").multiple(true))]
 pub struct Arguments {
     /// Run only tests whose names contain this
     pub filter: Option<String>,
     /// Build and run only the tests of this package; may be repeated
     #[arg(long, short, value_name = "NAME")]
     pub package: Vec<String>,
-    /// Install missing Debian packages with apt-get, as root or through passwordless sudo
+    /// Stop after the core packages, without building the `engine` binary
     #[arg(long)]
+    pub core: bool,
+    /// Add the suites with third-party programs and the search for planted bugs. Installs clients from PyPI and npm in the
+    /// target directory
+    #[arg(long, group = "everything")]
+    pub all: bool,
+    /// With --all, add only the suites and planted bugs that the changes since this commit affect
+    #[arg(long, value_name = "COMMIT", requires = "everything")]
+    pub since: Option<String>,
+    /// Install missing Debian packages with apt-get, as root or through passwordless sudo. Implies --all
+    #[arg(long, group = "everything")]
     pub apt: bool,
     /// Fail if a test is skipped or ignored and not listed in .ci/allowed-skips.json
     #[arg(long)]
@@ -97,62 +110,94 @@ fn install(root: &Path, arguments: &Arguments) -> Result<Prerequisites, XtaskErr
         ));
     }
 
-    if !root.join("../shared/data").is_dir() {
-        found
-            .hints
-            .push("put third-party test data in ../shared/data (see xtask/README.md)".into());
-    }
     Ok(found)
 }
 
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
-    let selection = Selection::new(root, &arguments.package)?;
+    let (core, mut rest) = Selection::stages(root, &arguments.package)?;
+    if arguments.core {
+        rest.packages.clear();
+    }
+    let left_out = LeftOut::new(root, arguments)?;
     let allowed_path = root.join(ALLOWED_SKIPS);
     let allowed = crate::parse_json(&allowed_path, &crate::read_text(&allowed_path)?)?;
 
-    // Installing mostly waits for the network, so it runs concurrently with the build.
-    let (programs, prerequisites) = std::thread::scope(|scope| {
-        let installer = scope.spawn(|| install(root, arguments));
-        (
-            selection.build(output),
-            installer.join().expect("the installer does not panic"),
-        )
+    let mut packages = core.packages.iter().chain(&rest.packages);
+    let needs_clients = packages.any(|package| !left_out.contains(&package.name));
+    // Installing mostly waits for the network, so it runs concurrently with the first build.
+    let first = if core.packages.is_empty() {
+        &rest
+    } else {
+        &core
+    };
+    let (built, prerequisites) = std::thread::scope(|scope| {
+        let installer = needs_clients.then(|| scope.spawn(|| install(root, arguments)));
+        let built = first.build(output);
+        let installed = installer.map(|thread| thread.join().expect("it does not panic"));
+        (built, installed.transpose())
     });
     let Prerequisites {
         mut variables,
-        hints,
-    } = prerequisites?;
+        mut hints,
+    } = prerequisites?.unwrap_or_default();
+    variables.push((holdfast_fixtures::LEFT_OUT, left_out.variable().into()));
+    if !root.join("../shared/data").is_dir() {
+        hints.push("put third-party test data in ../shared/data (see xtask/README.md)".into());
+    }
 
     let mut report = Report::default();
-    match programs {
-        Ok(programs) => {
-            if selection.needs_engine() {
-                variables.push((ENGINE, cargo::build_one(root, "engine", output)?.into()));
-            }
-            let skips = tempfile::NamedTempFile::new()
-                .map_err(XtaskError::io("create a temporary file"))?;
-            variables.push((SKIPS, skips.path().into()));
-
-            let runner = Runner {
-                selection: &selection,
-                variables,
-                arguments,
-            };
-            runner.run(&programs, &mut report)?;
-            report.read_skips(&crate::read_text(skips.path())?);
-        }
+    let runner = Runner {
+        variables,
+        arguments,
+    };
+    match built.and_then(|programs| run_stages(runner, &core, &rest, programs, &mut report)) {
         Err(error @ XtaskError::Build(_)) => report.broken.push(error.to_string()),
-        Err(error) => return Err(error),
+        result => result?,
     }
     if arguments.strict {
         report.reject_skips_except(&allowed);
     }
 
+    report.left_out_reason = left_out.reason();
     match output {
         Output::Text => print!("{}", report.text(&hints)),
         Output::Json => println!("{}", crate::json(&report.json())),
     }
     Ok(Verdict::of(report.passed()))
+}
+
+/// Runs the core without the `engine` binary, and then everything else. `first` has the programs of the first stage that
+/// has any packages.
+fn run_stages(
+    mut runner: Runner,
+    core: &Selection,
+    rest: &Selection,
+    first: Vec<Program>,
+    report: &mut Report,
+) -> Result<(), XtaskError> {
+    let output = Output::of(runner.arguments.json);
+    let (core_programs, rest_programs) = if core.packages.is_empty() {
+        (Vec::new(), Some(first))
+    } else {
+        (first, None)
+    };
+
+    runner.run(core, &core_programs, report)?;
+    let deferred = report.defer_engine_tests();
+    if runner.arguments.core {
+        return Ok(());
+    }
+    if !report.is_empty() {
+        output.note(&format!("\ncore: {}\n", report.counts()));
+    }
+
+    let rest_programs = rest_programs.map_or_else(|| rest.build(output), Ok)?;
+    if rest.needs_engine() || !deferred.is_empty() {
+        let engine = cargo::build_one(rest.root, "engine", output)?;
+        runner.variables.push((ENGINE, engine.into()));
+    }
+    runner.run_deferred(core, &core_programs, &deferred, report)?;
+    runner.run(rest, &rest_programs, report)
 }

@@ -1,7 +1,7 @@
 //! Selects packages, builds their test binaries, and lists the tests in them.
 
 use crate::{Output, XtaskError, cargo, lint, tools};
-use cargo_metadata::{Package, TargetKind};
+use cargo_metadata::{MetadataCommand, Package, TargetKind};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,7 +13,9 @@ const TEST_WRAPPER: &str = "xtask/test-wrapper.sh";
 /// The packages under test.
 pub struct Selection<'a> {
     pub root: &'a Path,
-    packages: Vec<Package>,
+    pub packages: Vec<Package>,
+    /// Cargo's options for features. The core uses those of the first `simulate`, to reuse its artefacts.
+    features: &'static [&'static str],
 }
 
 /// A test binary.
@@ -25,10 +27,21 @@ pub struct Program {
 }
 
 impl<'a> Selection<'a> {
-    /// Selects the packages with these names, or all if there are none.
-    pub fn new(root: &'a Path, names: &[String]) -> Result<Self, XtaskError> {
-        let mut packages = cargo::members(root)?;
-        for name in names {
+    /// Selects the packages with these names, or all if there are none. Returns those of the core, and the others.
+    pub fn stages(root: &'a Path, names: &[String]) -> Result<(Self, Self), XtaskError> {
+        let mut command = MetadataCommand::new();
+        let metadata = command
+            .manifest_path(root.join("Cargo.toml"))
+            .no_deps()
+            .exec()?;
+        let core = metadata.workspace_metadata["core"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        let core: Vec<&str> = core.filter_map(|name| name.as_str()).collect();
+
+        let mut packages = metadata.packages;
+        for name in names.iter().map(String::as_str).chain(core.iter().copied()) {
             if !packages.iter().any(|package| *package.name == *name) {
                 return Err(XtaskError::Usage(format!(
                     "package `{name}` not found; use the name in its Cargo.toml, such as holdfast-kv"
@@ -36,7 +49,19 @@ impl<'a> Selection<'a> {
             }
         }
         packages.retain(|package| names.is_empty() || names.contains(&package.name));
-        Ok(Selection { root, packages })
+
+        let (first, second) = packages
+            .into_iter()
+            .partition(|package| core.contains(&package.name.as_str()));
+        let select = |packages, features| Selection {
+            root,
+            packages,
+            features,
+        };
+        Ok((
+            select(first, &["--no-default-features"]),
+            select(second, &[]),
+        ))
     }
 
     pub fn needs_engine(&self) -> bool {
@@ -56,10 +81,7 @@ impl<'a> Selection<'a> {
                 packages.push(package.clone());
             }
         }
-        Ok((!packages.is_empty()).then_some(Selection {
-            root: self.root,
-            packages,
-        }))
+        Ok((!packages.is_empty()).then_some(Selection { packages, ..*self }))
     }
 
     /// Returns a cargo command for these packages.
@@ -74,7 +96,8 @@ impl<'a> Selection<'a> {
         }
         command
             .args(subcommand)
-            .args(["--package", cargo::FEATURES]);
+            .args(["--package", cargo::FEATURES])
+            .args(self.features);
         for package in &self.packages {
             command.args(["--package", &package.name]);
         }
@@ -82,6 +105,9 @@ impl<'a> Selection<'a> {
     }
 
     pub fn build(&self, output: Output) -> Result<Vec<Program>, XtaskError> {
+        if self.packages.is_empty() {
+            return Ok(Vec::new());
+        }
         let mut command = self.cargo(&["test", "--tests", "--no-run"]);
         let mut programs = Vec::new();
         for (artifact, executable) in cargo::executables(&mut command, "the tests", output)? {

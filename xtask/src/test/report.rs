@@ -1,7 +1,8 @@
 //! The status of each test, and the overall verdict.
 
-use super::ALLOWED_SKIPS;
+use super::{ALLOWED_SKIPS, ENGINE};
 use crate::XtaskError;
+use holdfast_fixtures::LEFT_OUT;
 use std::collections::BTreeMap;
 
 /// The summary lists at most this many reasons for skips.
@@ -15,6 +16,10 @@ pub enum Status {
     Ignored,
     /// Skipped some or all of its checks, for the given reason.
     Skipped(String),
+    /// Some or all of its checks belong to a tier that was not selected.
+    LeftOut,
+    /// A test of the core that waits for the `engine` binary.
+    Deferred,
 }
 
 #[derive(Debug, Default)]
@@ -23,6 +28,8 @@ pub struct Report {
     tests: BTreeMap<String, Status>,
     /// Failures other than those of tests, such as a build error.
     pub broken: Vec<String>,
+    /// Why tests were left out, and how to run them.
+    pub left_out_reason: &'static str,
 }
 
 impl Report {
@@ -62,21 +69,41 @@ impl Report {
         }
     }
 
-    /// Reads the lines that [`super::skip`] wrote. A skip never hides a failure.
+    /// Reads the lines that [`super::skip`] wrote. A skip never hides a failure, and is not hidden by a part that is left out.
     pub fn read_skips(&mut self, lines: &str) {
         for (test, reason) in lines.lines().filter_map(|line| line.split_once('\t')) {
             let status = self.tests.entry(test.to_owned()).or_insert(Status::Passed);
-            if *status == Status::Passed {
-                *status = Status::Skipped(reason.to_owned());
-            }
+            *status = match status {
+                Status::Passed if reason == LEFT_OUT => Status::LeftOut,
+                Status::Passed | Status::LeftOut if reason != LEFT_OUT => {
+                    Status::Skipped(reason.to_owned())
+                }
+                _ => continue,
+            };
         }
     }
 
-    /// Fails the run for each test that did not run and has no reason in `allowed`.
+    /// Marks the tests that were skipped for lack of the `engine` binary as deferred, and returns them.
+    pub fn defer_engine_tests(&mut self) -> Vec<String> {
+        let mut deferred = Vec::new();
+        for (test, status) in &mut self.tests {
+            if matches!(status, Status::Skipped(reason) if reason.contains(ENGINE)) {
+                *status = Status::Deferred;
+                deferred.push(test.clone());
+            }
+        }
+        deferred
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.tests.is_empty()
+    }
+
+    /// Fails the run for each skipped or ignored test that has no reason in `allowed`.
     pub fn reject_skips_except(&mut self, allowed: &BTreeMap<String, String>) {
         for (test, status) in &self.tests {
             let reason = match status {
-                Status::Passed | Status::Failed => continue,
+                Status::Passed | Status::Failed | Status::LeftOut | Status::Deferred => continue,
                 Status::Ignored => "#[ignore]",
                 Status::Skipped(reason) => reason,
             };
@@ -100,6 +127,44 @@ impl Report {
             .collect()
     }
 
+    fn left_out(&self) -> Vec<&String> {
+        [self.with(Status::LeftOut), self.with(Status::Deferred)].concat()
+    }
+
+    /// Formats the tests that were left out: why, and how many of each package.
+    fn left_out_lines(&self) -> Vec<String> {
+        let needs_engine = "they need the `engine` binary; a run without --core includes them";
+        let mut lines = Vec::new();
+        for (status, reason) in [
+            (Status::LeftOut, self.left_out_reason),
+            (Status::Deferred, needs_engine),
+        ] {
+            let tests = self.with(status);
+            let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+            for package in tests
+                .iter()
+                .filter_map(|test| test.split([':', ' ']).next())
+            {
+                *counts
+                    .entry(package.trim_start_matches("holdfast-"))
+                    .or_default() += 1;
+            }
+            if !tests.is_empty() {
+                let counts = Vec::from_iter(
+                    counts
+                        .iter()
+                        .map(|(package, count)| format!("{package} {count}")),
+                );
+                lines.push(format!(
+                    "LEFT OUT {}: {reason}\n  {}",
+                    tests.len(),
+                    counts.join(", ")
+                ));
+            }
+        }
+        lines
+    }
+
     fn skips(&self) -> impl Iterator<Item = (&String, &String)> {
         self.tests.iter().filter_map(|(test, status)| match status {
             Status::Skipped(reason) => Some((test, reason)),
@@ -120,6 +185,7 @@ impl Report {
             "failures": self.with(Status::Failed),
             "broken": self.broken,
             "skipped": skipped,
+            "left_out": self.left_out(),
         })
     }
 
@@ -133,6 +199,7 @@ impl Report {
         reasons.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
 
         let mut lines = vec![String::new()];
+        lines.extend(self.left_out_lines());
         for (reason, count) in reasons.iter().take(MAX_REASONS) {
             lines.push(format!("SKIPPED {count}: {reason}"));
         }
@@ -156,12 +223,20 @@ impl Report {
         if self.tests.is_empty() && self.broken.is_empty() {
             lines.push("FAILED: no test matches".into());
         }
+        lines.push(format!("test: {}\n", self.counts()));
+        lines.join("\n")
+    }
+
+    /// Formats the verdict and the number of tests with each status.
+    pub fn counts(&self) -> String {
         let verdict = if self.passed() { "PASSED" } else { "FAILED" };
         let [passed, failed, ignored] =
             [Status::Passed, Status::Failed, Status::Ignored].map(|status| self.with(status).len());
         let skipped = self.skips().count();
-        lines.push(format!("test: {verdict}, {passed} passed, {failed} failed, {skipped} skipped, {ignored} ignored\n"));
-        lines.join("\n")
+        let left_out = self.left_out().len();
+        format!(
+            "{verdict}, {passed} passed, {failed} failed, {skipped} skipped, {ignored} ignored, {left_out} left out"
+        )
     }
 }
 
@@ -183,7 +258,31 @@ mod tests {
         report.read_skips("kv b\tno curl\nkv b\tno psql\n");
         assert_eq!(
             report.text(&["install curl".into()]),
-            "\nSKIPPED 1: no curl\nto enable: install curl\ntest: PASSED, 1 passed, 0 failed, 1 skipped, 0 ignored\n"
+            "\nSKIPPED 1: no curl\nto enable: install curl\ntest: PASSED, 1 passed, 0 failed, 1 skipped, 0 ignored, 0 left out\n"
+        );
+    }
+
+    #[test]
+    fn a_test_that_is_left_out_is_neither_passed_nor_skipped() {
+        let mut report = report(&["a", "b", "c"].map(|name| (name, Status::Passed)));
+        report.read_skips(&format!("kv a\t{LEFT_OUT}\nkv b\t{ENGINE} is not set\n"));
+        assert_eq!(report.defer_engine_tests(), ["kv b"]);
+        report.reject_skips_except(&BTreeMap::new());
+        assert_eq!(
+            report.counts(),
+            "PASSED, 1 passed, 0 failed, 0 skipped, 0 ignored, 2 left out"
+        );
+    }
+
+    #[test]
+    fn a_part_that_is_left_out_hides_neither_a_failure_nor_a_skip() {
+        let mut report = report(&[("a", Status::Failed), ("b", Status::Passed)]);
+        report.read_skips(&format!(
+            "kv a\t{LEFT_OUT}\nkv b\t{LEFT_OUT}\nkv b\tno data\n"
+        ));
+        assert_eq!(
+            report.counts(),
+            "FAILED, 0 passed, 1 failed, 1 skipped, 0 ignored, 0 left out"
         );
     }
 

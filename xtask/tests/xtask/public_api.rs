@@ -4,6 +4,9 @@ use std::process::Command;
 
 #[test]
 fn incompatible_changes_are_reported_and_moves_are_not() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let mut python = Command::new("python3");
     python.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/conformance"));
     let Ok(output) = python

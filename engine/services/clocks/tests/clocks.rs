@@ -144,6 +144,9 @@ fn events_are_told_after_their_causes() {
 
 #[test]
 fn riaks_client_works_unchanged() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(client) = std::env::var_os("HOLDFAST_RIAK").map(PathBuf::from) else {
         return skip("Riak's client: HOLDFAST_RIAK does not name it");
     };

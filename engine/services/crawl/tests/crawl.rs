@@ -12,6 +12,9 @@ const CLIENTS: &str = "HOLDFAST_CRAWL_CLIENTS";
 
 /// Runs the cases of one class in a script. They get the binary, these nodes, and a folder of public data.
 fn run(cases: &str, nodes: &[Engine], data: Option<PathBuf>) {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let (Some(home), Some(_)) = (std::env::var_os(CLIENTS), std::env::var_os(ENGINE)) else {
         return skip(&format!(
             "crawl: {CLIENTS} does not name grpcio-tools and warcio, or {ENGINE} the binary"

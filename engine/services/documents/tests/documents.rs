@@ -196,6 +196,9 @@ fn versions_are_kept_read_and_compared() {
 
 #[test]
 fn a_deleted_document_does_not_come_back_with_an_old_copy() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os("HOLDFAST_Y_WEBSOCKET") else {
         return skip("documents: HOLDFAST_Y_WEBSOCKET does not name the clients of Yjs");
     };
@@ -225,6 +228,9 @@ fn a_deleted_document_does_not_come_back_with_an_old_copy() {
 
 #[test]
 fn clients_of_yjs_edit_through_different_nodes_while_one_dies() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os("HOLDFAST_Y_WEBSOCKET") else {
         return skip("documents: HOLDFAST_Y_WEBSOCKET does not name the clients of Yjs");
     };
@@ -251,6 +257,9 @@ fn clients_of_yjs_edit_through_different_nodes_while_one_dies() {
 
 #[test]
 fn a_client_of_pycrdt_edits_while_its_node_dies() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os("HOLDFAST_PYCRDT").map(PathBuf::from) else {
         return skip("documents: HOLDFAST_PYCRDT does not name the client for Python");
     };

@@ -374,6 +374,9 @@ fn text(value: &[u8]) -> Option<String> {
 
 /// Nodes of libtorrent's, where they are installed.
 fn libtorrent(families: Families) -> Option<Foreign> {
+    if holdfast_fixtures::left_out() {
+        return None;
+    }
     let home = std::env::var_os("HOLDFAST_LIBTORRENT").map(PathBuf::from);
     if home.is_none() {
         skip(&format!(
@@ -385,6 +388,9 @@ fn libtorrent(families: Families) -> Option<Foreign> {
 
 /// Nodes of bittorrent-dht's, where it is installed.
 fn bittorrent_dht() -> Option<Foreign> {
+    if holdfast_fixtures::left_out() {
+        return None;
+    }
     let home = std::env::var_os("HOLDFAST_BITTORRENT_DHT").map(PathBuf::from);
     if home.is_none() {
         skip("a network with bittorrent-dht: HOLDFAST_BITTORRENT_DHT does not name it");

@@ -10,6 +10,9 @@ use std::process::Command;
 
 /// Plays a workload with the node of this folder; what was said, and whether it passed.
 fn play(flags: &[&str], how: &str) -> Option<(String, bool)> {
+    if holdfast_fixtures::left_out() {
+        return None;
+    }
     if !Command::new("python3")
         .arg("--version")
         .output()

@@ -10,6 +10,9 @@ use std::{
 
 /// Returns the command that runs a script, unless a program is missing.
 fn browser(script: &str) -> Option<Command> {
+    if holdfast_fixtures::left_out() {
+        return None;
+    }
     let path = std::env::var_os("PATH").unwrap_or_default();
     let mut programs = std::env::split_paths(&path).map(|directory| directory.join("chromium"));
     let has_libraries = ["HOLDFAST_PLAYWRIGHT", "HOLDFAST_AXE"]

@@ -34,6 +34,9 @@ impl Curl {
 
 #[test]
 fn curl_is_a_client() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let folder = tempfile::tempdir().expect("a folder");
     let engine = Engine::start(folder.path());
     let Some(curl) = Curl::find(&engine) else {
@@ -101,6 +104,9 @@ fn curl_is_a_client() {
 
 #[test]
 fn curl_is_a_client_over_http2() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let folder = tempfile::tempdir().expect("a folder");
     let engine = Engine::start(folder.path());
     let Some(curl) = Curl::find(&engine) else {

@@ -231,6 +231,9 @@ fn certificates_and_a_member_are_changed_under_load() {
 
 #[test]
 fn the_plainest_certificate_of_openssl_serves_clients_and_peers() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let site = Site::new();
     let (cert, key) = (
         within(&site.folder, "cert.pem"),

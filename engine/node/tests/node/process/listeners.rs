@@ -9,6 +9,9 @@ use std::{path::PathBuf, process::Command};
 
 /// Runs a script beside this file in the Python environment that `variable` names.
 fn script(variable: &str, name: &str, arguments: &[&str]) {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os(variable).map(PathBuf::from) else {
         return skip(&format!("{name}: {variable} does not name its client"));
     };
@@ -45,6 +48,9 @@ fn a_websocket_client_with_a_key_reads_streams() {
 
 #[test]
 fn the_consoles_text_ends_like_that_of_yjs() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os("HOLDFAST_YJS") else {
         return skip("the console's text: HOLDFAST_YJS does not name the library");
     };

@@ -63,6 +63,9 @@ fn run_quick_start(page: &Path) {
         .split_once("\n## Quick start\n")
         .and_then(|(_, rest)| rest.split("```").nth(1)?.strip_prefix("sh\n"))
         .unwrap_or_else(|| panic!("{} has no quick start", page.display()));
+    if block.contains("curl ") && holdfast_fixtures::left_out() {
+        return;
+    }
 
     let directory = tempfile::tempdir().expect("a directory");
     std::os::unix::fs::symlink(root().join("fixtures"), directory.path().join("fixtures"))

@@ -6,6 +6,10 @@ use std::process::Command;
 
 #[test]
 fn promises_of_released_versions_are_kept() {
+    // It guards stored data, so `--since` never leaves it out.
+    if holdfast_fixtures::suite_left_out("released") {
+        return;
+    }
     let Some(check) = holdfast_fixtures::public("released/check.py") else {
         return;
     };

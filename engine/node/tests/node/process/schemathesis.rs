@@ -15,6 +15,9 @@ const CONFIG: &str = "[parameters]\nat_least = 1\n";
 
 #[test]
 fn schemathesis_finds_the_document_to_be_true() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(program) = std::env::var_os("HOLDFAST_SCHEMATHESIS") else {
         return skip("the test with schemathesis: HOLDFAST_SCHEMATHESIS does not name it");
     };

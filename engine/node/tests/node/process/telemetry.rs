@@ -113,6 +113,9 @@ fn search_and_the_column_store_report_their_contents_and_definitions() {
 
 #[test]
 fn promtool_accepts_the_metrics_and_the_alert_rules() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let promtool = || {
         let mut command = Command::new("promtool");
         command.current_dir(DEPLOY);

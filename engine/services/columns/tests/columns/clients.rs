@@ -30,6 +30,9 @@ fn output(command: &mut Command) -> Option<String> {
 }
 
 fn python(name: &str, settings: &[&str], data: Option<PathBuf>) {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os("HOLDFAST_SQL_CLIENTS").map(PathBuf::from) else {
         return skip("columns: HOLDFAST_SQL_CLIENTS does not name the clients for Python");
     };
@@ -70,6 +73,9 @@ fn results_are_those_of_clickhouse() {
 
 #[test]
 fn a_dump_restores_the_same_definitions_and_rows() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let (Some(old), Some(new)) = (
         Node::start("columns-dump", &[]),
         Node::start("columns-restore", &[]),
@@ -122,6 +128,9 @@ fn all_queries_of_tpch_are_answered_and_tables_are_published() {
 
 #[test]
 fn psql_works() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(node) = Node::start("columns-psql", &[]) else {
         return;
     };
@@ -169,6 +178,9 @@ fn psql_works() {
 
 #[test]
 fn the_jdbc_driver_works() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     if !Path::new(JDBC).exists() {
         return skip("columns: PostgreSQL's JDBC driver is missing");
     }

@@ -4,6 +4,9 @@ use holdfast_fixtures::{ENGINE, skip};
 use std::{env, process::Command};
 
 fn run(script: &str, variables: &[&str], programs: &[&str]) {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let path = env::var_os("PATH").unwrap_or_default();
     let variables = [ENGINE, "HOLDFAST_PROVIDERS"]
         .into_iter()

@@ -137,6 +137,9 @@ fn is_same(one: &Value, other: &Value) -> bool {
 
 #[test]
 fn every_client_library_gives_the_answer_of_the_server() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let python = env::var_os("HOLDFAST_OPENFEATURE");
     let node = env::var_os("HOLDFAST_OPENFEATURE_NODE");
     let (Some(python), Some(node)) = (python, node) else {

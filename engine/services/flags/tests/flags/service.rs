@@ -334,6 +334,9 @@ fn is_hashed_otherwise(case: &Value, is_python: bool) -> bool {
 
 #[test]
 fn official_providers_give_the_right_answers() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let python = env::var_os("HOLDFAST_OPENFEATURE").map(PathBuf::from);
     let node = env::var_os("HOLDFAST_OPENFEATURE_NODE").map(PathBuf::from);
     let (Some(python), Some(node)) = (python, node) else {

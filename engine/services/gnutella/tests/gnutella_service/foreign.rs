@@ -5,6 +5,9 @@ use std::process::Command;
 
 /// Runs a class of `foreign.py` in a network that has only loopback.
 fn run(class: &str, variable: &str) {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     if let Some(unset) = [variable, ENGINE]
         .into_iter()
         .find(|name| std::env::var_os(name).is_none())

@@ -131,6 +131,9 @@ fn every_official_rule_is_known_with_its_flag() {
 /// `HOLDFAST_DAMAGE="seed count"` runs a larger or another sample.
 #[test]
 fn damaged_examples_break_the_same_rules_as_under_saxon() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(data) = public("en16931") else {
         return;
     };

@@ -384,6 +384,9 @@ fn accounts_keep_to_their_limits_and_reservations_are_listed() {
 
 #[test]
 fn exports_are_what_programs_for_plain_text_accounting_take() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(shop) = Shop::open("ledger-export") else {
         return;
     };

@@ -34,6 +34,9 @@ fn nodes<const N: usize>(test: &str) -> Option<(Vec<Engine>, [String; N])> {
 
 /// Starts TigerBeetle's client for Python. It makes so many batches of transfers.
 fn client(batches: u32, ports: &[String]) -> Option<Child> {
+    if holdfast_fixtures::left_out() {
+        return None;
+    }
     let Some(home) = std::env::var_os("HOLDFAST_TIGERBEETLE").map(PathBuf::from) else {
         skip("ledger: HOLDFAST_TIGERBEETLE does not name TigerBeetle's client for Python");
         return None;
@@ -99,6 +102,9 @@ fn members_that_lose_their_data_one_after_the_other_get_the_books_back() {
 /// The client brings the tests that its authors run against their own server.
 #[test]
 fn the_tests_of_the_client_for_node_js_pass() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os("HOLDFAST_TIGERBEETLE_NODE").map(PathBuf::from) else {
         return skip(
             "ledger: HOLDFAST_TIGERBEETLE_NODE does not name TigerBeetle's client for Node.js",
@@ -118,6 +124,9 @@ fn the_tests_of_the_client_for_node_js_pass() {
 /// The recorded answers are those of TigerBeetle's own server.
 #[test]
 fn recorded_sessions_have_the_same_answers() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(sessions) = public("ledger-sessions") else {
         return;
     };

@@ -6,6 +6,9 @@ use serde_json::Value;
 use std::{path::PathBuf, process::Command};
 
 fn run(variable: &str, script: &str, program: impl Fn(PathBuf) -> Command) {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os(variable) else {
         return skip(&format!(
             "search: {variable} does not name Elasticsearch's client"

@@ -20,6 +20,9 @@ use std::{
 const JARS: [&str; 3] = ["core", "queryparser", "analyzers-common"];
 
 fn ask_lucene(requests: impl Iterator<Item = String>) -> Option<Vec<String>> {
+    if holdfast_fixtures::left_out() {
+        return None;
+    }
     let jars = JARS.map(|jar| {
         format!("/usr/share/maven-repo/org/apache/lucene/lucene-{jar}/8.x/lucene-{jar}-8.x.jar")
     });

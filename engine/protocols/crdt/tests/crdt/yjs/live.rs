@@ -154,6 +154,9 @@ impl History<'_> {
 
 #[test]
 fn random_edits_end_alike_in_yjs_and_here() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os("HOLDFAST_YJS").map(PathBuf::from) else {
         return holdfast_fixtures::skip("documents of Yjs: HOLDFAST_YJS does not name its library");
     };

@@ -57,6 +57,9 @@ pub struct Postgres {
 impl Postgres {
     /// Starts a server, or reports the test as skipped if none is installed.
     pub fn start(test: &str) -> Option<Postgres> {
+        if holdfast_fixtures::left_out() {
+            return None;
+        }
         let versions = fs::read_dir(VERSIONS).into_iter().flatten().flatten();
         let programs = versions.map(|version| version.path().join("bin"));
         let Some(programs) = programs.filter(|bin| bin.join("initdb").exists()).min() else {

@@ -62,6 +62,9 @@ fn the_writers_supply_and_drop_what_the_rules_demand() {
 
 #[test]
 fn what_is_written_passes_the_schemas_and_the_official_rules() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os(SAXON) else {
         return skip(&format!(
             "invoices: {SAXON} does not name saxonche and lxml"

@@ -15,6 +15,9 @@ impl Scratch {
 
     /// Runs a command in the folder and returns its output, or skips the test if the program is missing.
     pub fn run(&self, command: &str) -> Option<String> {
+        if holdfast_fixtures::left_out() {
+            return None;
+        }
         let mut words = command.split(' ');
         let program = words.next().expect("a program");
         let output = match Command::new(program)

@@ -318,6 +318,9 @@ async fn etcdctl_3_5_works() {
 
 #[tokio::test]
 async fn debians_etcdctl_works() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     match Path::new(DEBIANS).is_file() {
         true => check("etcdctl 3.4", DEBIANS.into()).await,
         false => skip("etcdctl 3.4: Debian's etcd-client is not installed"),

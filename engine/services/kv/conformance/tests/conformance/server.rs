@@ -20,6 +20,9 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The path in a variable. Without one, a line says that the test is skipped.
 pub fn named(test: &str, variable: &str) -> Option<PathBuf> {
+    if variable != ENGINE && holdfast_fixtures::left_out() {
+        return None;
+    }
     let path = env::var_os(variable).map(PathBuf::from);
     if path.is_none() {
         skip(&format!("{test}: {variable} is not set"));

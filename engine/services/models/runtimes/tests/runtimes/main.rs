@@ -17,6 +17,9 @@ use std::path::PathBuf;
 
 /// The Python environment with ONNX Runtime, if there is one.
 fn installed() -> Option<PathBuf> {
+    if holdfast_fixtures::left_out() {
+        return None;
+    }
     let place = std::env::var_os("HOLDFAST_ONNXRUNTIME");
     if place.is_none() {
         holdfast_fixtures::skip("models on ONNX Runtime: HOLDFAST_ONNXRUNTIME is missing");

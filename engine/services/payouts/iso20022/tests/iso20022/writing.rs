@@ -99,6 +99,9 @@ fn recall(order: &Order, transfer: &Transfer, original_name: &'static str) -> Re
 
 #[test]
 fn all_messages_are_valid_against_their_schemas() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let Some(home) = std::env::var_os(SAXON) else {
         return skip(&format!("ISO 20022: {SAXON} does not name lxml"));
     };

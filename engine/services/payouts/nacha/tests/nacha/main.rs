@@ -52,6 +52,9 @@ fn written(order: &Order) -> String {
 
 /// Runs the independent checker, which must accept the files, and returns its output.
 fn checker(arguments: &[impl AsRef<OsStr>]) -> Option<String> {
+    if holdfast_fixtures::left_out() {
+        return None;
+    }
     let script = public("nacha/check-ach.py")?;
     let Ok(output) = Command::new("python3").arg(script).args(arguments).output() else {
         skip("checks of ACH files: python3 is not installed");

@@ -1,0 +1,68 @@
+//! Decides which suites with third-party programs, and which planted bugs, a run leaves out.
+
+use super::Arguments;
+use crate::changes::Changes;
+use crate::{Output, XtaskError, cargo};
+use std::path::Path;
+
+pub(super) enum LeftOut {
+    All,
+    /// The names of packages and scenarios.
+    Suites(Vec<String>),
+}
+
+impl LeftOut {
+    pub(super) fn new(root: &Path, arguments: &Arguments) -> Result<LeftOut, XtaskError> {
+        if !arguments.all && !arguments.apt {
+            return Ok(LeftOut::All);
+        }
+        let Some(commit) = &arguments.since else {
+            return Ok(LeftOut::Suites(Vec::new()));
+        };
+
+        let changes = Changes::since(root, commit)?;
+        let packages = cargo::members(root)?;
+        let mut suites = Vec::new();
+        for package in &packages {
+            if !changes.affects(&package.name) {
+                suites.push(package.name.to_string());
+            }
+        }
+
+        let mut scenarios = changes.scenarios();
+        scenarios.retain(|scenario| !changes.affects_scenario(scenario));
+        if !scenarios.is_empty() {
+            Output::of(arguments.json).note(&format!(
+                "leaving out the planted bugs of scenarios without a change since {commit}: {}",
+                scenarios.join(", ")
+            ));
+        }
+        suites.extend(scenarios.into_iter().map(str::to_owned));
+        Ok(LeftOut::Suites(suites))
+    }
+
+    pub(super) fn contains(&self, suite: &str) -> bool {
+        match self {
+            LeftOut::All => true,
+            LeftOut::Suites(suites) => suites.iter().any(|listed| listed == suite),
+        }
+    }
+
+    /// Returns the value of [`holdfast_fixtures::LEFT_OUT`].
+    pub(super) fn variable(&self) -> String {
+        match self {
+            LeftOut::All => "*".to_owned(),
+            LeftOut::Suites(suites) => suites.join(" "),
+        }
+    }
+
+    /// Says why tests are left out, and how to run them.
+    pub(super) fn reason(&self) -> &'static str {
+        match self {
+            LeftOut::All => {
+                "they use third-party programs or search for planted bugs; --all runs them"
+            }
+            LeftOut::Suites(_) => "the changes do not affect them; --all without --since runs them",
+        }
+    }
+}
