@@ -6,18 +6,12 @@
 //! Polars takes longer to compile than everything else here combined, so it is behind a feature, and writing does not
 //! need it.
 
+mod parquet;
+
 use crate::ReportError;
 use holdfast_record::SeedRecord;
-use parquet::{
-    basic::{LogicalType, Repetition, Type as Physical},
-    data_type::{ByteArray, ByteArrayType, Int64Type},
-    file::writer::SerializedFileWriter,
-    schema::types::Type,
-};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
 use std::path::Path;
-use std::sync::Arc;
 
 #[cfg(feature = "polars")]
 pub use frames::{long, read_parquet, wide};
@@ -39,6 +33,15 @@ pub const MARK_PREFIX: &str = "mark.";
 pub(crate) enum Cells {
     Text(Vec<Option<String>>),
     Numbers(Vec<Option<u64>>),
+}
+
+impl Cells {
+    fn len(&self) -> usize {
+        match self {
+            Cells::Text(cells) => cells.len(),
+            Cells::Numbers(cells) => cells.len(),
+        }
+    }
 }
 
 /// A column with its name.
@@ -111,58 +114,17 @@ pub fn write_parquet(records: &[SeedRecord], path: &Path) -> Result<u64, ReportE
 }
 
 pub(crate) fn write_columns(columns: &[Named], path: &Path) -> Result<u64, ReportError> {
-    let fields = columns.iter().map(field).collect::<Result<_, _>>()?;
-    let schema = Type::group_type_builder("records")
-        .with_fields(fields)
-        .build()?;
-    let mut file = SerializedFileWriter::new(File::create(path)?, schema.into(), Arc::default())?;
-    let mut rows = file.next_row_group()?;
-    for (_, cells) in columns {
-        let mut column = rows.next_column()?.expect("the schema was made of them");
-        match cells {
-            Cells::Text(cells) => {
-                let texts = cells.iter().flatten().map(|text| text.as_str().into());
-                let texts: Vec<ByteArray> = texts.collect();
-                let writer = column.typed::<ByteArrayType>();
-                writer.write_batch(&texts, Some(&presence(cells)), None)?;
-            }
-            Cells::Numbers(cells) => {
-                // The logical type marks these bits as an unsigned integer.
-                let numbers = cells.iter().flatten().map(|number| number.cast_signed());
-                let numbers: Vec<i64> = numbers.collect();
-                let writer = column.typed::<Int64Type>();
-                writer.write_batch(&numbers, Some(&presence(cells)), None)?;
-            }
-        }
-        column.close()?;
-    }
-    rows.close()?;
-    file.close()?;
-    Ok(std::fs::metadata(path)?.len())
-}
-
-fn field((name, cells): &Named) -> Result<Arc<Type>, ReportError> {
-    let (physical, logical) = match cells {
-        Cells::Text(_) => (Physical::BYTE_ARRAY, LogicalType::String),
-        Cells::Numbers(_) => (Physical::INT64, LogicalType::integer(64, false)),
-    };
-    let field = Type::primitive_type_builder(name, physical)
-        .with_logical_type(Some(logical))
-        .with_repetition(Repetition::OPTIONAL)
-        .build()?;
-    Ok(Arc::new(field))
-}
-
-/// Returns Parquet's definition levels for a flat column: 1 for a value, 0 for null.
-fn presence<T>(cells: &[Option<T>]) -> Vec<i16> {
-    cells.iter().map(|cell| cell.is_some().into()).collect()
+    let bytes = parquet::encode(columns);
+    std::fs::write(path, &bytes)?;
+    Ok(bytes.len() as u64)
 }
 
 #[cfg(feature = "polars")]
 mod frames {
-    use super::{BTreeMap, Cells, File, LANE, Named, Path, ReportError, SCENARIO, SeedRecord};
+    use super::{BTreeMap, Cells, LANE, Named, Path, ReportError, SCENARIO, SeedRecord};
     use super::{columns, number, text};
     use polars::prelude::{Column, DataFrame, ParquetReader, SerReader};
+    use std::fs::File;
 
     /// Builds a data frame with one row per record, in the given order.
     pub fn wide(records: &[SeedRecord]) -> Result<DataFrame, ReportError> {

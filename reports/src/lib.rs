@@ -10,7 +10,6 @@
 )]
 
 pub mod comparison;
-#[cfg(feature = "parquet")]
 pub mod frame;
 pub mod html;
 pub mod story;
@@ -28,7 +27,7 @@ pub enum ReportError {
     #[cfg(feature = "polars")]
     #[error("cannot aggregate the records: {0}")]
     Frame(#[from] polars::error::PolarsError),
-    /// The records could not be written as Parquet.
+    /// Never returned: writing Parquet fails only with [`Io`](Self::Io).
     #[cfg(feature = "parquet")]
     #[error("cannot write the records as Parquet: {0}")]
     Parquet(#[from] parquet::errors::ParquetError),
