@@ -1,10 +1,10 @@
 //! The parts from which scenario files are built: the cluster, its operator, and the built-in scenarios' workloads.
 
-use crate::{
-    clocks, cluster, crawler, documents, etcd, events::EventMenu, flags, invoices, ledger, models,
-};
+use crate::{clocks, crawler, documents, etcd, flags, invoices, ledger, models};
 use futures_util::future::LocalBoxFuture;
-use holdfast_node::{TestHooks, config::EngineConfig};
+use holdfast_harness::{cluster, events::EventMenu};
+use holdfast_node::config::EngineConfig;
+use holdfast_runtime::{Hooks, NodeConfig};
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
@@ -12,7 +12,7 @@ use holdfast_sim::{
 };
 use std::time::Duration;
 
-pub use crate::cluster::{SCRUB_INTERVAL, endpoints, name, operate, place, settle};
+pub use holdfast_harness::cluster::{SCRUB_INTERVAL, endpoints, name, operate, settle};
 
 const EVENTS: EventMenu = EventMenu::cluster(&[]).without_restore();
 
@@ -67,33 +67,45 @@ pub const WORKLOADS: &[Workload] = &[
     workload(
         "etcd",
         30,
-        |node, config| etcd::adapt(config, &mut Draws::new(0, Domain::Workload, node.into())),
+        |node, config| {
+            let mut draws = Draws::new(0, Domain::Workload, node.into());
+            config.change_base(|base| etcd::adapt(base, &mut draws));
+        },
         |world| Box::pin(etcd::work(world, None)),
     ),
     workload("flags", 40, |_, _| {}, |world| Box::pin(flags::work(world))),
     workload("invoices", 400, invoices::adapt, |world| {
         Box::pin(invoices::work(world))
     }),
-    workload("ledger", 120, ledger::full::adapt, |world| {
-        Box::pin(ledger::full::work(world))
-    }),
+    workload(
+        "ledger",
+        120,
+        |node, config| ledger::full::adapt(node, &mut config.ledger),
+        |world| Box::pin(ledger::full::work(world)),
+    ),
     workload("models", 150, models::adapt, |world| {
         Box::pin(models::work(world))
     }),
     #[cfg(feature = "search")]
-    workload("search", 90, crate::search::full::adapt, |world| {
-        Box::pin(crate::search::full::work(world))
-    }),
+    workload(
+        "search",
+        90,
+        |node, config| crate::search::full::adapt(node, &mut config.search),
+        |world| Box::pin(crate::search::full::work(world)),
+    ),
 ];
+
+/// Sets a node's id, directory and addresses, and its peers in a cluster of `members`.
+pub fn place(config: &mut EngineConfig, node: u32, members: u32) {
+    config.change_base(|base| cluster::place(base, node, members));
+}
 
 /// Starts a node with each configuration.
 pub fn start(world: &World, configs: Vec<EngineConfig>) {
-    let configure = move |node: u32, config: &mut EngineConfig, hooks: &mut TestHooks| {
-        config.clone_from(&configs[node as usize]);
-        *hooks = TestHooks {
-            observer: hooks.observer.take(),
-            ..TestHooks::default()
-        };
+    let configure = move |node: u32, config: &mut NodeConfig, hooks: &mut Hooks| {
+        *config = holdfast_node_harness::for_runtime(&configs[node as usize]);
+        let observer = std::mem::take(hooks).observer;
+        hooks.observer = observer;
     };
     cluster::start_processes(world, configure);
 }

@@ -1,121 +1,45 @@
-//! The simulated scenarios, one per module, each with its topology, workload, faults and properties, and the catalog of
-//! planted bugs used to evaluate the simulator.
+//! All simulated scenarios, and the catalog of planted bugs used to evaluate the simulator.
 //!
-//! The `seeds` binary runs scenarios seed by seed. Use `cargo xtask simulate` instead of calling it directly.
+//! Each scenario is a crate in `scenarios/NAME`, with its topology, workload, faults and properties. This crate re-exports
+//! them, and has the two that need all services: `together` and `api`. Its `seeds` binary runs any of them seed by seed.
+//! Use `cargo xtask simulate` instead of calling it directly.
 
 #[cfg(all(feature = "columns", feature = "search"))]
 mod api;
-pub mod clocks;
-mod cluster;
-#[cfg(feature = "columns")]
-pub mod columns;
-mod compat;
-mod corruption;
-pub mod crawler;
 pub mod custom;
-pub mod discovery;
-pub mod documents;
-pub mod etcd;
-mod events;
-mod expect;
-#[cfg(feature = "columns")]
-pub mod experiments;
-pub mod flags;
-mod full_lane;
-pub mod gnutella;
-pub mod groups;
-mod inventory;
-pub mod invoices;
-pub mod kademlia;
-pub mod ledger;
-pub mod links;
-pub mod models;
-pub mod operations;
-pub mod payouts;
-mod person;
-#[cfg(feature = "columns")]
-mod publish;
-pub mod raft_kv;
-mod record;
-#[cfg(feature = "search")]
-pub mod search;
-pub mod segments;
+mod planted_bugs;
 #[cfg(all(feature = "columns", feature = "search"))]
 pub mod together;
-pub mod web;
-mod xml;
-mod zoo;
 
-use holdfast_record::{Lane, worker::ScenarioInfo};
-use holdfast_sim::plan::{FaultPlan, Menu};
-use holdfast_worker::{RunOptions, info, machine};
+pub use holdfast_clocks_scenario as clocks;
+#[cfg(feature = "columns")]
+pub use holdfast_columns_scenario as columns;
+pub use holdfast_crawler_scenario as crawler;
+pub use holdfast_discovery_scenario as discovery;
+pub use holdfast_documents_scenario as documents;
+pub use holdfast_etcd_scenario as etcd;
+#[cfg(feature = "columns")]
+pub use holdfast_experiments_scenario as experiments;
+pub use holdfast_flags_scenario as flags;
+pub use holdfast_gnutella_scenario as gnutella;
+pub use holdfast_groups_scenario as groups;
+pub use holdfast_invoices_scenario as invoices;
+pub use holdfast_kademlia_scenario as kademlia;
+pub use holdfast_kv_scenario as raft_kv;
+pub use holdfast_ledger_scenario as ledger;
+pub use holdfast_links_scenario as links;
+pub use holdfast_models_scenario as models;
+pub use holdfast_operations_scenario as operations;
+pub use holdfast_payouts_scenario as payouts;
+#[cfg(feature = "search")]
+pub use holdfast_search_scenario as search;
+pub use holdfast_segments_scenario as segments;
 
-pub use full_lane::FullLane;
-pub use holdfast_worker::{BLACK_BOX, Outcome, Source};
-pub use inventory::inventory;
-pub use zoo::{MUTANTS, Planted, Switch, find as find_mutant, mutants};
+pub use holdfast_harness::{BLACK_BOX, FullLane, Outcome, Planted, Run, Scenario, Source, Switch};
+pub use links::web;
+pub use planted_bugs::{MUTANTS, find_mutant, mutants};
 
-/// The parameters of one run.
-#[derive(Clone, Debug)]
-pub struct Run {
-    /// The lane to run in.
-    pub lane: Lane,
-    /// The seed or plan to run.
-    pub source: Source,
-    /// A bug to plant.
-    pub mutant: Option<&'static Planted>,
-    /// Whether only the properties in [`BLACK_BOX`] are checked.
-    pub black_box: bool,
-    /// Whether to record the timeline for the report page.
-    pub timeline: bool,
-}
-
-impl Run {
-    /// Returns the run's options, excluding the planted bug.
-    fn options(&self) -> RunOptions {
-        let mut options = RunOptions::new(self.lane, self.source.clone());
-        options.black_box = self.black_box;
-        options.timeline = self.timeline;
-        options
-    }
-}
-
-/// A scenario to simulate in one or both lanes.
-pub trait Scenario: Sync {
-    /// Returns the scenario's name, lanes and marks.
-    fn info(&self) -> ScenarioInfo;
-
-    /// Returns the planted bugs that the scenario declares itself. The others are in [`MUTANTS`].
-    fn planted(&self) -> &'static [Planted] {
-        &[]
-    }
-
-    /// Returns the menu from which its plans are generated, if the search may vary them.
-    fn menu(&self, _lane: Lane) -> Option<Menu> {
-        None
-    }
-
-    /// Returns the number of clients that a plan's calls can refer to.
-    fn planned_clients(&self, lane: Lane, _plan: &FaultPlan) -> u32 {
-        match (lane, self.full_lane()) {
-            (Lane::Full, Some(full)) => full.clients(),
-            _ => 1,
-        }
-    }
-
-    /// Returns the scenario's full lane, if the shared harness runs it.
-    fn full_lane(&self) -> Option<&'static FullLane> {
-        None
-    }
-
-    /// Returns the largest clock offset or step under which the full lane's model can predict results, if there is one.
-    fn max_clock_error_ns(&self) -> Option<u64> {
-        None
-    }
-
-    /// Executes a run. In the full lane, a process executes only one run.
-    fn run(&self, run: &Run) -> Outcome;
-}
+use holdfast_record::coverage::Inventory;
 
 /// All scenarios.
 #[cfg(not(test))]
@@ -141,7 +65,7 @@ const ALL: &[&dyn Scenario] = &[
     #[cfg(feature = "columns")]
     &columns::ColumnStore,
     #[cfg(feature = "columns")]
-    &publish::Publishing,
+    &columns::Publishing,
     #[cfg(feature = "columns")]
     &experiments::Experiments,
     &models::Models,
@@ -161,4 +85,9 @@ const ALL: &[&dyn Scenario] = &[
 /// Returns the scenario with this name.
 pub fn find(name: &str) -> Option<&'static dyn Scenario> {
     SCENARIOS.iter().copied().find(|s| s.info().name == name)
+}
+
+/// Returns the node's HTTP operations, the kinds of fault, and the engine's fault points.
+pub fn inventory() -> Inventory {
+    holdfast_harness::inventory(holdfast_node::OFFERED)
 }

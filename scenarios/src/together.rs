@@ -4,19 +4,19 @@
 //! Seeds from [`DAYS_FROM`] on last a day, with faults every half hour. All others last for two fault bursts.
 
 use crate::{
-    FullLane, Outcome, Run, Scenario, clocks,
-    cluster::{self, endpoints, name},
-    columns, crawler, documents, etcd,
-    events::EventMenu,
-    experiments, flags, invoices, ledger, models,
-    person::Person,
-    search,
+    clocks, columns, crawler, documents, etcd, experiments, flags, invoices, ledger, models, search,
 };
 use futures_util::{
     FutureExt,
     future::{join_all, try_join},
 };
 use holdfast_demo::{Fault, Shop, serve_site};
+use holdfast_harness::{
+    FullLane, Outcome, Run, Scenario,
+    cluster::{self, endpoints, name},
+    events::EventMenu,
+    person::Person,
+};
 use holdfast_host::Host;
 use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
@@ -64,6 +64,7 @@ static FULL: FullLane = FullLane {
     clients: CLIENTS,
     faults: plan,
     events: EventMenu::cluster(&["invoices", "payouts", "ledger", "crawl"]).without_restore(),
+    max_clock_error_ns: None,
     simulate: |world, _| Box::pin(simulate(world)),
 };
 
@@ -115,17 +116,13 @@ fn plan(seed: u64) -> FaultPlan {
 /// Enables all services, with the settings that the workloads need. Raft uses its production timing.
 fn configure(seed: u64, node: u32, config: &mut EngineConfig) {
     let mut draws = Draws::new(seed, Domain::Workload, SETTINGS + (u64::from(node) << 8));
-    for adapt in [
-        ledger::full::adapt,
-        invoices::adapt,
-        search::full::adapt,
-        columns::full::adapt,
-        models::adapt,
-        crawler::adapt,
-    ] {
-        adapt(node, config);
-    }
-    etcd::adapt(config, &mut draws);
+    ledger::full::adapt(node, &mut config.ledger);
+    invoices::adapt(node, config);
+    search::full::adapt(node, &mut config.search);
+    columns::full::adapt(node, config);
+    models::adapt(node, config);
+    crawler::adapt(node, config);
+    config.change_base(|base| etcd::adapt(base, &mut draws));
     let usual = EngineConfig::default();
     (config.raft, config.limits) = (usual.raft, usual.limits);
     config.raft.snapshot_entries = draws.magnitude(300, 3_000);
@@ -142,7 +139,7 @@ fn configure(seed: u64, node: u32, config: &mut EngineConfig) {
 
 async fn simulate(world: World) -> u64 {
     let seed = world.plan().seed;
-    cluster::start(&world, Default::default(), move |node, config| {
+    holdfast_node_harness::start(&world, Default::default(), move |node, config| {
         configure(seed, node, config)
     });
     let own = world.clone();

@@ -4,7 +4,7 @@
 //! whole world is a `Clone` value. The *full lane* ([`full`]) runs the real asynchronous engine on madsim, over the
 //! same link, disk and clock models. Both take a [`plan::FaultPlan`], generated from a seed or read from a file. Both
 //! produce a trace hash, which is always the same for the same seed. This crate provides only the simulation; workloads
-//! and their properties are defined in `holdfast-scenarios`.
+//! and their properties are defined in the crates under `scenarios`.
 //!
 //! For a complete example, see the documentation of [`full`].
 

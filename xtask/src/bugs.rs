@@ -6,6 +6,7 @@
 mod hunter;
 mod table;
 
+use crate::build::{self, Level};
 use crate::worker::Worker;
 use crate::{Output, Verdict, XtaskError, cargo, pool, simulate};
 use holdfast_record::Lane;
@@ -95,7 +96,10 @@ pub struct Found {
 /// Builds the worker and runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
-    let worker = Worker::new(cargo::build_one(root, "seeds", output)?);
+    let mutant = arguments.mutant.as_deref();
+    // One bug is found sooner than an optimised build would finish.
+    let level = mutant.map_or(Level::Optimised, |_| Level::Quick);
+    let worker = build::worker(root, arguments.scenario.as_deref(), mutant, level, output)?;
     let report = run_with(&worker, arguments)?;
     match output {
         Output::Json => println!("{}", crate::json(&report)),

@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 pub(crate) const FEATURES: &str = "holdfast-features";
 
 /// The directory for build output and installed clients.
-pub(crate) fn target_directory(root: &Path) -> PathBuf {
+pub fn target_directory(root: &Path) -> PathBuf {
     root.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 

@@ -23,6 +23,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     }
 
     // A separate binary, so that xtask does not wait for polars to compile.
+    Output::Text.note("building the comparison, with polars; the first time, this takes minutes");
     let program = cargo::build_one(root, "compare-runs", Output::Text)?;
     print!("{}", crate::stdout_of(Command::new(program).args(files))?);
     Ok(Verdict::Passed)

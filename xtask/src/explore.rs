@@ -1,8 +1,8 @@
 //! `cargo xtask explore`: a web page for stepping through a simulated run, rewinding it and injecting faults.
 
-use crate::simulate::{file, known};
-use crate::worker::Worker;
-use crate::{Output, Verdict, XtaskError, cargo};
+use crate::build::{self, Level};
+use crate::simulate::file;
+use crate::{Output, Verdict, XtaskError};
 use holdfast_record::Lane;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -58,9 +58,9 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         }
         file::build(root, scenario)?
     } else {
-        let program = cargo::build_one(root, "seeds", Output::Text)?;
-        known(&Worker::new(program.clone()).scenarios()?, scenario)?;
-        program
+        let mutant = arguments.mutant.as_deref();
+        let worker = build::worker(root, Some(scenario), mutant, Level::Quick, Output::Text)?;
+        worker.program().to_owned()
     };
     let mut command = Command::new(program);
     command.args(["explore", scenario, "--folder"]);

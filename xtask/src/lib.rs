@@ -12,6 +12,7 @@
 
 pub mod bench;
 pub mod bugs;
+pub mod build;
 pub mod cargo;
 mod changes;
 pub mod chaos;
@@ -32,7 +33,7 @@ pub mod tools;
 pub mod worker;
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
 /// The result of a command that ran to completion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +96,18 @@ impl XtaskError {
     }
 }
 
+/// Returns the exit code for the result of a command, and prints its error.
+pub fn exit_code(result: Result<Verdict, XtaskError>) -> ExitCode {
+    match result {
+        Ok(Verdict::Passed) => ExitCode::SUCCESS,
+        Ok(Verdict::Failed) => ExitCode::from(1),
+        Err(error) => {
+            eprintln!("error: {error}");
+            ExitCode::from(2)
+        }
+    }
+}
+
 /// Returns the root of the workspace that contains the current directory.
 pub fn workspace_root() -> Result<PathBuf, XtaskError> {
     let here =
@@ -106,7 +119,7 @@ pub fn workspace_root() -> Result<PathBuf, XtaskError> {
 }
 
 /// Runs a program and returns its standard output. If it fails, the error contains its standard error.
-fn stdout_of(command: &mut Command) -> Result<String, XtaskError> {
+pub fn stdout_of(command: &mut Command) -> Result<String, XtaskError> {
     let what = format!("run {}", command.get_program().display());
     let output = command.output().map_err(XtaskError::io(&what))?;
     if !output.status.success() {
@@ -122,12 +135,16 @@ fn succeeds(command: &mut Command) -> Result<bool, XtaskError> {
     Ok(command.status().map_err(XtaskError::io(what))?.success())
 }
 
-fn read_text(path: &Path) -> Result<String, XtaskError> {
+/// Reads a text file.
+pub fn read_text(path: &Path) -> Result<String, XtaskError> {
     std::fs::read_to_string(path).map_err(XtaskError::io(format!("read {}", path.display())))
 }
 
 /// Parses JSON that was read from `path`.
-fn parse_json<T: serde::de::DeserializeOwned>(path: &Path, text: &str) -> Result<T, XtaskError> {
+pub fn parse_json<T: serde::de::DeserializeOwned>(
+    path: &Path,
+    text: &str,
+) -> Result<T, XtaskError> {
     serde_json::from_str(text)
         .map_err(|error| XtaskError::Usage(format!("{}: {error}", path.display())))
 }

@@ -115,6 +115,11 @@ impl Worker {
         }
     }
 
+    /// Returns the path of its binary.
+    pub(crate) fn program(&self) -> &Path {
+        &self.program
+    }
+
     /// Sets the wall-clock timeout for one seed.
     pub fn with_timeout(self, timeout: Duration) -> Self {
         Worker { timeout, ..self }

@@ -35,7 +35,7 @@ use std::{
 
 /// The sections that this crate reads. They include the key-value store's, because it is the first Raft group's state
 /// machine.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 #[doc(hidden)]
 pub struct Config {
     pub node: NodeSection,

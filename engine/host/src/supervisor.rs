@@ -43,16 +43,22 @@ pub enum Owner {
 #[derive(Clone)]
 pub struct Supervisor {
     tasks: Arc<dyn Tasks>,
-    owner: fn(&str) -> Owner,
+    owner: Arc<dyn Fn(&str) -> Owner + Send + Sync>,
     stopped: watch::Sender<BTreeMap<String, String>>,
 }
 
 impl Supervisor {
     /// Returns a host whose tasks are supervised. `owner` maps the name of a task to its owner.
     pub fn attach(host: &Host, owner: fn(&str) -> Owner) -> Host {
+        Supervisor::attach_with(host, owner)
+    }
+
+    /// Like [`attach`](Self::attach), with a closure.
+    #[doc(hidden)]
+    pub fn attach_with(host: &Host, owner: impl Fn(&str) -> Owner + Send + Sync + 'static) -> Host {
         let supervisor = Supervisor {
             tasks: host.tasks.clone(),
-            owner,
+            owner: Arc::new(owner),
             stopped: watch::Sender::default(),
         };
         Host {

@@ -20,9 +20,7 @@
 //! A watch is a stream of JSON documents, one per line. If `Accept` requests `text/event-stream`, it is a stream of
 //! server-sent events, which can be resumed with `Last-Event-ID`.
 
-use crate::supervision;
-use holdfast_api::{Dispatcher, Handler, ReplyBody, grpc};
-use holdfast_cluster::maintenance::Maintenance;
+use holdfast_api::{Handler, ReplyBody};
 use holdfast_host::BoxFuture;
 use http::{Request, Response};
 use hyper::body::Incoming;
@@ -31,43 +29,25 @@ use std::net::SocketAddr;
 pub use holdfast_kv::api::SESSION_HEADER;
 
 /// The handler for a node's client requests.
-pub struct Api {
-    pub(crate) dispatcher: Dispatcher,
-    pub(crate) maintenance: Maintenance,
-}
+pub struct Api(pub(crate) holdfast_runtime::Api);
 
 impl Api {
     /// Marks the node as not ready and ends its watches with a closing message.
     pub fn begin_drain(&self) {
-        holdfast_cluster::api::begin_drain(&self.dispatcher.parts);
+        self.0.begin_drain();
     }
 }
 
 impl Handler for Api {
     fn handle(
         &self,
-        mut request: Request<Incoming>,
+        request: Request<Incoming>,
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>> {
-        let path = request.uri().path();
-        if let Some(problem) =
-            supervision::rejection(&self.dispatcher.backend.host, &self.dispatcher.router, path)
-        {
-            let response = if grpc::is_call(request.headers()) {
-                grpc::status(&problem).into_http().map(ReplyBody::Grpc)
-            } else {
-                problem.into_response_for(path, request.headers())
-            };
-            return Box::pin(std::future::ready(response));
-        }
-        // The etcd gateway audits its own calls.
-        if request.uri().path().starts_with("/v3") {
-            request.extensions_mut().insert(remote);
-        }
-        self.dispatcher.handle(request, remote)
+        self.0.handle(request, remote)
     }
 
     fn is_probe(&self, path: &str) -> bool {
-        self.dispatcher.is_probe(path)
+        self.0.is_probe(path)
     }
 }

@@ -25,25 +25,25 @@ impl Node {
     /// Returns the DHT node, if `dht.enabled` is set.
     #[cfg(feature = "dht")]
     pub fn dht(&self) -> Option<&DhtHandle> {
-        self.part()
+        self.0.part()
     }
 
     /// Returns the member discovery service, if `[discovery]` is set.
     #[cfg(feature = "dht")]
     pub fn discovery(&self) -> Option<&DiscoveryHandle> {
-        self.part()
+        self.0.part()
     }
 
     /// Returns the blob store, if `blobs.enabled` is set.
     #[cfg(feature = "blobs")]
     pub fn blobs(&self) -> Option<&NodeBlobs> {
-        self.part()
+        self.0.part()
     }
 
     /// Returns the Gnutella service, if `gnutella.listen` is set.
     #[cfg(feature = "gnutella")]
     pub fn gnutella(&self) -> Option<&holdfast_gnutella_service::Gnutella> {
-        self.part()
+        self.0.part()
     }
 }
 
@@ -51,7 +51,7 @@ impl Api {
     /// Reports changes to `audit`, in addition to the log.
     #[must_use]
     pub fn with_audit(mut self, audit: Option<Arc<dyn Audit>>) -> Self {
-        self.dispatcher.audit = audit;
+        self.0.dispatcher.audit = audit;
         self
     }
 
@@ -59,7 +59,7 @@ impl Api {
     #[must_use]
     pub fn with_grpc(mut self, change: Option<fn(GrpcServices) -> GrpcServices>) -> Self {
         if let Some(change) = change {
-            self.dispatcher.grpc = change(self.dispatcher.grpc);
+            self.0.dispatcher.grpc = change(self.0.dispatcher.grpc);
         }
         self
     }
@@ -67,7 +67,7 @@ impl Api {
     /// Adds state for a service's operations.
     #[must_use]
     pub fn with_part(mut self, part: impl Any + Send + Sync) -> Self {
-        self.dispatcher.parts.insert(part);
+        self.0.dispatcher.parts.insert(part);
         self
     }
 
@@ -116,7 +116,7 @@ impl Api {
         S: holdfast_api::lifecycle::Lifecycle + Clone + Any,
     {
         let Some(service) = service else { return self };
-        self.maintenance.register(Arc::new(service.clone()));
+        self.0.maintenance.register(Arc::new(service.clone()));
         self.with_part(service)
     }
 }

@@ -5,9 +5,9 @@ mod compat;
 mod fit;
 mod jwt;
 mod reload;
+mod runtime;
 mod services;
 mod set;
-mod shared;
 #[cfg(test)]
 mod tests;
 
@@ -25,7 +25,6 @@ pub use jwt::JwtSection;
 pub use services::*;
 pub use set::Setting;
 
-use holdfast_cluster::config::Config;
 use holdfast_objects::is_url;
 use std::{collections::BTreeMap, path::Path};
 
@@ -53,28 +52,6 @@ impl EngineConfig {
         self.base().group_of(initial_members)
     }
 
-    /// Returns the sections that do not belong to a service.
-    pub(crate) fn base(&self) -> Config {
-        Config {
-            node: self.node.clone(),
-            cluster: self.cluster.clone(),
-            raft: self.raft.clone(),
-            limits: self.limits.clone(),
-            quotas: self.quotas.clone(),
-            http: self.http.clone(),
-            tls: self.tls.clone(),
-            peer_tls: self.peer_tls.clone(),
-            scrub: self.scrub.clone(),
-            backup: self.backup.clone(),
-            s3: self.s3.clone(),
-            telemetry: self.telemetry.clone(),
-            kv: self.kv,
-            etcd: self.etcd.clone(),
-            has_auth: self.auth.is_on(),
-            logs_audit: self.logs_audit(),
-        }
-    }
-
     /// Whether a setting names an `s3://` URL.
     #[doc(hidden)]
     pub fn uses_s3(&self) -> bool {
@@ -93,44 +70,6 @@ impl EngineConfig {
 
     /// Validates the configuration. The error names the invalid key.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        match self.first_error() {
-            None => Ok(()),
-            Some(message) => Err(ConfigError {
-                file: None,
-                line: None,
-                message,
-            }),
-        }
-    }
-
-    fn first_error(&self) -> Option<String> {
-        let base = self.base();
-        let has_no_data_dir = self.node.data.as_os_str().is_empty();
-        (has_no_data_dir
-            .then(|| "node.data is empty: specify a directory, or omit the key".to_owned()))
-        .or_else(|| base.check_members())
-        .or_else(|| base.check_exposure())
-        .or_else(|| self.http.validation_error(self.auth.is_on()))
-        .or_else(|| {
-            self.auth
-                .validation_error(self.jwt != JwtSection::default())
-        })
-        .or_else(|| self.jwt.validation_error(self.auth.is_on()))
-        .or_else(|| self.etcd.fault())
-        .or_else(|| {
-            let node = base.settings();
-            let launchers = self.launchers();
-            launchers
-                .iter()
-                .find_map(|launcher| launcher.validate(&node))
-        })
-        .or_else(|| self.scrub.validation_error())
-        .or_else(|| self.backup.validation_error())
-        .or_else(|| self.s3.validation_error())
-        .or_else(|| self.telemetry.validation_error())
-        .or_else(|| self.tls.validation_error())
-        .or_else(|| self.peer_tls.validation_error())
-        .or_else(|| base.check_times())
-        .or_else(|| base.check_sizes())
+        self.for_runtime().validate()
     }
 }

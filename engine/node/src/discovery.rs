@@ -22,7 +22,7 @@ pub(crate) async fn with_members(
     mut config: EngineConfig,
     mutant: Option<Mutant>,
 ) -> Result<EngineConfig, DiscoveryError> {
-    let found = find_members(host, &config.discovery_config(), mutant).await?;
+    let found = find_members(host, &config.discovery_config(&config.base()), mutant).await?;
     if let Some(peers) = found {
         config.cluster.peers = peers;
         config.validate().map_err(DiscoveryError::Config)?;

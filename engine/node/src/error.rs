@@ -3,6 +3,7 @@ use holdfast_cluster::{
     bootstrap::JoinError, config::ConfigError, credentials::CredentialError, folder::FolderError,
 };
 use holdfast_replica::{StartError, StoreError, left_behind};
+use holdfast_runtime::LaunchFailure;
 use std::{error::Error, io, net::SocketAddr, path::PathBuf};
 
 /// The reason a node failed to start. The data directory is unchanged, and no listener is open.
@@ -155,6 +156,19 @@ pub enum NodeError {
     },
 }
 
+impl From<LaunchFailure> for NodeError {
+    fn from(failure: LaunchFailure) -> Self {
+        match failure {
+            LaunchFailure::Config(error) => error.into(),
+            LaunchFailure::Credential(error) => error.into(),
+            LaunchFailure::Listen { address, error } => NodeError::Listen { address, error },
+            LaunchFailure::Join(error) => error.into(),
+            LaunchFailure::Tables { path, error } => NodeError::Tables { path, error },
+            LaunchFailure::Service(error) => error.into(),
+        }
+    }
+}
+
 impl From<CredentialError> for NodeError {
     fn from(CredentialError { file, detail }: CredentialError) -> Self {
         NodeError::Tls { file, detail }
@@ -223,16 +237,6 @@ impl From<JoinError> for NodeError {
 }
 
 impl NodeError {
-    /// Returns whether the first group's files or the identity file are corrupt or missing.
-    pub(crate) fn is_corruption(&self) -> bool {
-        match self {
-            NodeError::Folder(FolderError::Damaged { .. } | FolderError::PartLost { .. }) => true,
-            NodeError::Replica(StartError::Store { error, .. }) => error.is_corruption(),
-            NodeError::Tables { error, .. } => error.is_corruption(),
-            _ => false,
-        }
-    }
-
     /// Returns advice for the operator, unless the message already includes it.
     pub fn advice(&self) -> Option<String> {
         let listen = |key: &str, error: &io::Error| {

@@ -88,8 +88,6 @@ pub mod etcd_flags;
 pub mod joining;
 mod node;
 mod services;
-mod setup;
-mod supervision;
 mod test_hooks;
 
 pub use compat::*;
@@ -108,8 +106,6 @@ pub use holdfast_cluster::{
 pub use holdfast_host::race;
 #[cfg(feature = "ledger")]
 pub use holdfast_ledger_service::LedgerTestHooks;
-pub use node::Node;
-pub use services::{CATALOG, OFFERED};
-pub use setup::first_group_settings;
-pub use supervision::supervised;
+pub use node::{Node, first_group_settings};
+pub use services::{CATALOG, OFFERED, supervised};
 pub use test_hooks::TestHooks;

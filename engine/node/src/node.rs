@@ -1,36 +1,17 @@
-mod listeners;
-mod start;
+//! A node with all services of this build.
 
-use crate::{config::EngineConfig, error::NodeError, test_hooks::TestHooks};
-use holdfast_api::budget::Capacity;
-use holdfast_cluster::{
-    bootstrap, budgets,
-    credentials::Credentials,
-    folder::{DataFolder, Identity},
-    known_peers, repair, supervision,
-};
-use holdfast_host::{
-    BoxFuture, Host, TaskHandle,
-    race::{First, both, first},
-};
-use holdfast_kv::{Kv, etcd::Etcd};
-use holdfast_replica::{ReplicaHandle, StateMachine};
+use crate::{TestHooks, config::EngineConfig, error::NodeError};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_kv::Kv;
+use holdfast_replica::{ReplicaHandle, Settings, StateMachine};
+use holdfast_runtime as runtime;
 use holdfast_tables::TablesHandle;
-use start::{JoinInfo, Parts, load, serve};
-use std::{any::Any, convert::Infallible, io, net::SocketAddr, time::Duration};
-
-/// Interval between checks that the data directory still exists.
-const DATA_DIR_POLL_INTERVAL: Duration = Duration::from_secs(2);
+use std::{convert::Infallible, net::SocketAddr, time::Duration};
 
 /// A running node: its data directory, its replica and its client API.
 ///
 /// All of its I/O goes through its [`Host`], so the same code runs in production and in simulation.
-pub struct Node {
-    host: Host,
-    data_dir: DataFolder,
-    parts: Parts,
-    lame_duck: Duration,
-}
+pub struct Node(pub(crate) runtime::Node);
 
 impl Node {
     /// Locks the data directory, recovers its state, joins the cluster and serves clients. Serving starts before there
@@ -40,148 +21,14 @@ impl Node {
         Node::launch_with(host, config, TestHooks::default())
     }
 
-    /// Returns this node's replica of the store.
-    pub fn replica(&self) -> &ReplicaHandle<Kv> {
-        &self.parts.replica
-    }
-
-    /// Returns the tables of this node's services.
-    pub fn tables(&self) -> &TablesHandle {
-        &self.parts.tables
-    }
-
     /// Like `launch`, with test hooks for a simulator.
     pub fn launch_with(
         host: Host,
         config: EngineConfig,
         hooks: TestHooks,
     ) -> BoxFuture<'static, Result<Node, NodeError>> {
-        Box::pin(Node::start_here(host, config, hooks))
-    }
-
-    async fn start_here(
-        host: Host,
-        config: EngineConfig,
-        hooks: TestHooks,
-    ) -> Result<Node, NodeError> {
-        config.validate()?;
-        let mut config = config;
-        let capacity = budgets::capacity(&host, &config.base()).await;
-        config.fit(capacity);
-        let host = budgets::attach(&host, &config.base(), capacity);
-
-        let credentials = Credentials::load(&host, &config.base(), hooks.node_mutant).await?;
-        let among_peers = credentials.among_peers();
-        let configured_members: Vec<u64> = config.cluster.peers.keys().copied().collect();
-        #[cfg(feature = "dht")]
-        let mut config = crate::discovery::with_members(&host, config, hooks.node_mutant)
-            .await
-            .map_err(Box::new)?;
-        if config.cluster.peers.is_empty() && !config.discovers_members() {
-            config.cluster.peers = known_peers::last_configured(&host, &config.node).await;
-        }
-        let base = config.base();
-        repair::before_start(&among_peers, &base).await?;
-        loop {
-            let inputs = (
-                configured_members.clone(),
-                credentials.clone(),
-                hooks.clone(),
-            );
-            match Box::pin(Node::open(host.clone(), &config, capacity, inputs)).await {
-                Err(error) if error.is_corruption() && repair::is_possible(&base) => {
-                    repair::first_group(&among_peers, &base, &error.to_string()).await?;
-                }
-                started => return started,
-            }
-        }
-    }
-
-    async fn open(
-        host: Host,
-        config: &EngineConfig,
-        capacity: Capacity,
-        (configured_members, credentials, hooks): (Vec<u64>, Credentials, TestHooks),
-    ) -> Result<Node, NodeError> {
-        let (data_dir, start) = bootstrap::open(
-            &host,
-            &credentials.among_peers(),
-            &config.base(),
-            hooks.mutant,
-        )
-        .await?;
-        if !config.discovers_members() {
-            known_peers::save(&host, &config.base()).await;
-        }
-        let join_info = JoinInfo {
-            configured_members,
-            is_settled: start.is_settled,
-            has_begun: start.has_begun,
-            capacity,
-        };
-        match serve(&host, config, &data_dir, join_info, credentials, hooks).await {
-            Ok(parts) => Ok(Node {
-                host,
-                data_dir,
-                parts,
-                lame_duck: config.node.lame_duck,
-            }),
-            Err(error) => {
-                host.blocking(move |disk| data_dir.close(disk)).await;
-                Err(error)
-            }
-        }
-    }
-
-    /// Runs background maintenance: compacts old key versions, monitors the quota, expires leases, reloads renewed
-    /// certificates, logs alarms, scrubs and repairs files, takes scheduled backups, records administrative changes,
-    /// exports spans, and transfers leadership when the disk hangs. The future never completes. For a long-running node,
-    /// run it concurrently with the node and drop it before shutdown.
-    pub fn tend(&self) -> BoxFuture<'static, Infallible> {
-        let (maintenance, etcd) = (self.parts.api.maintenance.clone(), self.etcd());
-        let (tables, background) = (
-            self.tables().clone(),
-            holdfast_cluster::api::background_work(&self.parts.api.dispatcher.parts),
-        );
-        Box::pin(async move {
-            let host = maintenance.host.clone();
-            let leases = supervision::run_task(&host, "kv", "etcd-leases", etcd.tend());
-            let fence = Box::pin(maintenance.fence_old_versions(&tables, &etcd));
-            both(
-                both(Box::pin(maintenance.clone().run()), leases),
-                both(fence, background),
-            )
-            .await;
-            unreachable!("the maintenance never ends")
-        })
-    }
-
-    /// Waits until the cluster has a leader, and publishes this node's name and URLs to etcd clients.
-    pub fn etcd_ready(&self) -> BoxFuture<'static, ()> {
-        let etcd = self.etcd();
-        Box::pin(async move { etcd.ready().await })
-    }
-
-    fn etcd(&self) -> Etcd {
-        self.part().cloned().expect("every node has the etcd API")
-    }
-
-    /// Returns the state that a service has added.
-    pub(crate) fn part<T: Any>(&self) -> Option<&T> {
-        self.parts.api.dispatcher.parts.get()
-    }
-
-    /// Applies the reloadable parts of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
-    /// read again.
-    pub fn reconfigure<'a>(&'a self, config: &EngineConfig) -> BoxFuture<'a, ()> {
-        self.parts.api.maintenance.keeper.set_bounds(config.kv);
-        self.parts
-            .api
-            .maintenance
-            .agreement
-            .update(config.reloadable_shared_settings());
-        let base = config.base();
-        Box::pin(async move { self.parts.api.maintenance.credentials.reload(&base).await })
+        let launch = runtime::Node::launch(host, config.for_runtime(), hooks.for_runtime());
+        Box::pin(async { Ok(Node(launch.await?)) })
     }
 
     /// Runs the startup checks without listening or changing anything: the configuration, the certificates and keys,
@@ -194,27 +41,34 @@ impl Node {
         host: &'a Host,
         config: &'a EngineConfig,
     ) -> BoxFuture<'a, Result<Vec<String>, NodeError>> {
-        Box::pin(async move {
-            config.validate()?;
-            let credentials = Credentials::load(host, &config.base(), None).await?;
-            credentials.certificate_error().map_or(Ok(()), Err)?;
-            let address = config.node.listen;
-            if address == config.node.peer_listen && address.port() != 0 {
-                let error = io::Error::other("it is also the peer address");
-                return Err(NodeError::Listen { address, error });
-            }
-            let launchers = config.launchers();
-            load(host, config, &launchers, &TestHooks::default()).await?;
-            let (cluster, path) = (&config.cluster, config.node.data.clone());
-            let own = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
-            host.blocking(move |disk| DataFolder::check(disk, &path, &own))
-                .await?;
-            let mut warnings = credentials.warnings();
-            for launcher in &launchers {
-                warnings.extend(launcher.warnings(host).await);
-            }
-            Ok(warnings)
-        })
+        Box::pin(async { Ok(runtime::Node::preflight(host, &config.for_runtime()).await?) })
+    }
+
+    /// Returns this node's replica of the store.
+    pub fn replica(&self) -> &ReplicaHandle<Kv> {
+        self.0.replica()
+    }
+
+    /// Returns the tables of this node's services.
+    pub fn tables(&self) -> &TablesHandle {
+        self.0.tables()
+    }
+
+    /// Runs background maintenance, such as compaction, lease expiry, scrubbing and scheduled backups. The future never
+    /// completes. For a long-running node, run it concurrently with the node and drop it before shutdown.
+    pub fn tend(&self) -> BoxFuture<'static, Infallible> {
+        self.0.tend()
+    }
+
+    /// Waits until the cluster has a leader, and publishes this node's name and URLs to etcd clients.
+    pub fn etcd_ready(&self) -> BoxFuture<'static, ()> {
+        self.0.etcd_ready()
+    }
+
+    /// Applies the reloadable parts of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
+    /// read again.
+    pub fn reconfigure<'a>(&'a self, config: &EngineConfig) -> BoxFuture<'a, ()> {
+        self.0.reconfigure(config.base())
     }
 
     /// Starts this node's replica of an additional group. `machine` is replicated with its own log and snapshots, so
@@ -228,105 +82,59 @@ impl Node {
         name: &str,
         machine: S,
     ) -> Result<ReplicaHandle<S>, NodeError> {
-        Ok(self.parts.starter.start_or_repair(name, machine).await?)
+        Ok(self.0.start_group(name, machine).await?)
     }
 
     /// Returns the client address.
     pub fn address(&self) -> SocketAddr {
-        self.parts.server.address()
+        self.0.address()
     }
 
     /// Returns all client addresses.
     pub fn addresses(&self) -> Vec<SocketAddr> {
-        let extra = self.parts.extra_servers.addresses();
-        [self.address()].into_iter().chain(extra).collect()
+        self.0.addresses()
     }
 
     /// Returns the number of additional groups of which this node has received data.
     #[doc(hidden)]
     pub async fn groups_with_data(&self) -> usize {
-        self.parts.starter.groups.count_with_data().await
+        self.0.groups_with_data().await
     }
 
     /// Returns the peer address.
     pub fn peer_address(&self) -> SocketAddr {
-        self.parts.replica.address()
+        self.0.peer_address()
     }
 
     /// Waits until the node fails permanently because its storage can no longer be trusted, and returns the reason. No
     /// acknowledged write is lost, but the node must be stopped.
     pub async fn failed(&self) -> String {
-        let mut failed = self.parts.replica.failed();
-        let first_group = async {
-            match failed.wait_for(Option::is_some).await {
-                Ok(reason) => reason.clone().expect("`wait_for` saw a reason"),
-                Err(_) => "the replica has stopped".to_owned(),
-            }
-        };
-        match first(first_group, self.parts.starter.groups.failed()).await {
-            First::One(reason) | First::Other(reason) => reason,
-        }
+        self.0.failed().await
     }
 
-    /// Waits until the data directory disappears because it was removed, moved or hidden by a mount. Open files still
-    /// accept writes then, but no later start would find them. While waiting, it also seals the directory against older
-    /// programs once they could no longer read it.
+    /// Waits until the data directory disappears because it was removed, moved or hidden by a mount. While waiting, it
+    /// also seals the directory against older programs once they could no longer read it.
     pub fn folder_lost(&self) -> BoxFuture<'static, String> {
-        let (host, path) = (self.host.clone(), self.data_dir.path().to_owned());
-        let (id, etcd) = (self.data_dir.identity().directory_id(), self.etcd());
-        Box::pin(async move {
-            loop {
-                host.sleep(DATA_DIR_POLL_INTERVAL).await;
-                let (data_dir, is_used) = (path.clone(), etcd.is_used());
-                let found = host.blocking(move |disk| {
-                    if is_used {
-                        Identity::seal(disk, &data_dir);
-                    }
-                    Identity::find(disk, &data_dir)
-                });
-                let found = found.await;
-                // Ignore read errors: writers detect a failing disk.
-                if found.is_ok_and(|found| found.is_none_or(|found| found.directory_id() != id)) {
-                    return format!("the data directory {} no longer exists", path.display());
-                }
-            }
-        })
+        self.0.data_dir_lost()
     }
 
     /// Returns whether the node has [failed](Self::failed) only because it must restart.
     pub fn starts_again(&self) -> bool {
-        self.parts.replica.starts_again() || self.parts.starter.groups.starts_again()
+        self.0.starts_again()
     }
 
-    /// Shuts down gracefully: reports not ready, ends watches with a closing message, stops accepting clients shortly
-    /// afterwards, waits up to `drain` for requests in flight, transfers leadership, fsyncs, and releases the data
-    /// directory.
+    /// Shuts down gracefully: reports not ready, waits up to `drain` for requests in flight, transfers leadership,
+    /// fsyncs, and releases the data directory.
     pub fn shutdown(self, drain: Duration) -> BoxFuture<'static, ()> {
-        Box::pin(self.stop(drain))
+        self.0.shutdown(drain)
     }
+}
 
-    async fn stop(self, drain: Duration) {
-        let etcd = self.etcd();
-        self.parts.api.begin_drain();
-        self.host.sleep(self.lame_duck.min(drain)).await;
-        let servers = both(
-            self.parts.server.shutdown(drain),
-            self.parts.extra_servers.shutdown(drain),
-        );
-        both(servers, self.parts.api.maintenance.drain(drain)).await;
-        self.parts.api.maintenance.shutdown(drain).await;
-        self.parts.tasks.iter().for_each(TaskHandle::abort);
-        self.parts.starter.groups.shutdown().await;
-        self.parts.replica.shutdown().await;
-        self.parts.data_id.await;
-        drop(self.parts.guards);
-        let data_dir = self.data_dir;
-        let closed = self.host.blocking(move |disk| {
-            if etcd.is_used() {
-                Identity::seal(disk, data_dir.path());
-            }
-            data_dir.close(disk);
-        });
-        closed.await;
-    }
+/// Returns the timeouts and limits of a node's replica, for a cluster with these initial members.
+pub fn first_group_settings(
+    config: &EngineConfig,
+    initial_members: &[u64],
+    hooks: &TestHooks,
+) -> Settings {
+    runtime::setup::first_group_settings(&config.base(), initial_members, &hooks.for_runtime())
 }

@@ -1,12 +1,13 @@
 //! The list of the node's services. [`EngineConfig`](crate::config::EngineConfig) lists their configuration and start order.
 
-use crate::http::{Planted, launch::Manifest, records, table::Service};
-use holdfast_cluster::Catalog;
+use crate::http::{Planted, launch::Manifest, table::Service};
+use holdfast_host::Host;
+use holdfast_runtime::{Catalog, catalog};
 use holdfast_tables::{OUTBOX, Services};
 
 macro_rules! services {
     ($($manifest:expr $(=> $feature:literal)?,)+) => {
-        pub(crate) static MANIFESTS: &[Manifest] = &[$($(#[cfg(feature = $feature)])? $manifest),+];
+        static MANIFESTS: &[Manifest] = &[$($(#[cfg(feature = $feature)])? $manifest),+];
 
         /// The services that have operations for clients.
         pub static OFFERED: &[&Service] = &[$($(#[cfg(feature = $feature)])? { $manifest.service }),+];
@@ -15,13 +16,13 @@ macro_rules! services {
 
 // Each with the Cargo feature that includes it.
 services! {
-    holdfast_kv::api::MANIFEST,
+    catalog::KV,
     holdfast_links::MANIFEST => "links",
     holdfast_peers::MANIFEST => "dht",
     holdfast_discovery::MANIFEST => "dht",
     holdfast_blobs_server::MANIFEST => "blobs",
     holdfast_gnutella_service::MANIFEST => "gnutella",
-    Manifest::new(&holdfast_keys::api::SERVICE),
+    catalog::KEYS,
     holdfast_clocks::api::MANIFEST => "clocks",
     holdfast_documents::api::MANIFEST => "documents",
     holdfast_ledger_service::MANIFEST => "ledger",
@@ -34,8 +35,8 @@ services! {
     holdfast_columns::MANIFEST => "columns",
     holdfast_search::MANIFEST => "search",
     holdfast_crawl::MANIFEST => "crawl",
-    Manifest { aliases: &["admin"], ..Manifest::new(&records::SERVICE) },
-    holdfast_cluster::api::MANIFEST,
+    catalog::RECORDS,
+    catalog::SYSTEM,
 }
 
 #[doc(hidden)]
@@ -45,16 +46,24 @@ pub static CATALOG: Catalog = Catalog {
     tables: in_tables,
 };
 
+/// Returns a host on which a node survives panics outside consensus. Use a new one for each start of a node.
+///
+/// A panic in a request fails that request. A panic in a service's `apply` or background task stops the service on this node, and
+/// raises the alarm `service-stopped`.
+pub fn supervised(host: &Host) -> Host {
+    holdfast_runtime::supervised(host, &CATALOG)
+}
+
 /// Returns the services that keep their state in the first group's tables.
-pub(crate) fn in_tables(planted: &Planted) -> Services {
-    let services = OFFERED.iter().filter_map(|service| service.tables);
-    let services = services.fold(Services::new(), |all, add| add(all, planted));
+fn in_tables(planted: &Planted) -> Services {
+    let services = catalog::tables(OFFERED, planted);
     #[cfg(feature = "experiments")]
     let services = crate::bridges::experiments_flags::add_tables(services, planted);
     #[cfg(feature = "bank")]
     let services = services.with(crate::bridges::bank::tables(planted));
     #[cfg(not(feature = "standard"))]
     let services = services.partial();
+    // The tables that bridges share between services.
     services
         .coupled(&[
             "flags",
@@ -63,7 +72,6 @@ pub(crate) fn in_tables(planted: &Planted) -> Services {
             "experiments",
             "experiment-ramps",
         ])
-        .coupled(&["journal", "journal-batches"])
         .coupled(&[
             OUTBOX,
             "links",
@@ -81,6 +89,7 @@ mod tests {
         openapi::document,
         table::{Effect, Head},
     };
+    use holdfast_host::Owner;
 
     #[test]
     fn every_operation_of_the_table_is_described_once() {
@@ -133,6 +142,22 @@ mod tests {
                 scope => scope.ends_with(":read") == is_read,
             };
             assert!(is_right, "{}", operation.id);
+        }
+    }
+
+    #[test]
+    fn tasks_belong_to_a_request_a_service_or_the_process() {
+        for (task, expected) in [
+            ("http-connection", Owner::Request),
+            ("document", Owner::Request),
+            ("documents-journal", Owner::Service("documents")),
+            ("payouts-dispatch", Owner::Service("payouts")),
+            ("etcd-feed", Owner::Service("kv")),
+            ("flag-holds", Owner::Service("flags")),
+            ("replica-storage", Owner::Process),
+            ("http-accept", Owner::Process),
+        ] {
+            assert_eq!(catalog::owner(MANIFESTS, task), expected, "{task}");
         }
     }
 }

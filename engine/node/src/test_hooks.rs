@@ -1,13 +1,10 @@
 use holdfast_api::{Planted, audit::Audit, grpc::GrpcServices};
 use holdfast_cluster::Mutant as NodeMutant;
 use holdfast_kv::Kv;
-use holdfast_replica::{Mutant, Observer, SNAPSHOT_CHUNK_BYTES};
+use holdfast_replica::{Mutant, Observer};
+use holdfast_runtime::Hooks;
 use holdfast_tables::OutboxBounds;
 use std::sync::Arc;
-
-/// Maximum number of snapshot bytes in flight to one follower: 80 Mb/s over a tenth of a second. It is no larger
-/// because data in flight delays the messages queued behind it.
-const SNAPSHOT_WINDOW: u64 = 1 << 20;
 
 /// Test hooks and overrides for simulators. Production uses [`TestHooks::default`].
 #[derive(Clone)]
@@ -45,8 +42,9 @@ pub struct TestHooks {
 }
 
 impl TestHooks {
-    /// Returns the planted bugs and overrides for services, which look them up by type.
-    pub(crate) fn for_services(&self) -> Planted {
+    /// Converts them to the runtime's hooks, in which services find their overrides by type.
+    #[doc(hidden)]
+    pub fn for_runtime(&self) -> Hooks {
         let planted = self.planted.clone().with(Some(self.outbox));
         #[cfg(feature = "ledger")]
         let planted = planted.with(Some(self.ledger));
@@ -54,12 +52,26 @@ impl TestHooks {
         let planted = planted.with(holdfast_discovery::dht_mutant(self.node_mutant));
         #[cfg(feature = "blobs")]
         let planted = planted.with(self.blobs_mutant);
-        planted.with(self.tables_mutant).with(self.node_mutant)
+
+        let mut hooks = Hooks::default();
+        hooks.mutant = self.mutant;
+        hooks.kv_mutant = self.kv_mutant;
+        hooks.tables_mutant = self.tables_mutant;
+        hooks.planted = planted;
+        hooks.node_mutant = self.node_mutant;
+        hooks.observer = self.observer.clone();
+        hooks.witness = self.witness.clone();
+        hooks.audit = self.audit.clone();
+        hooks.grpc = self.grpc;
+        hooks.snapshot_chunk_bytes = self.snapshot_chunk_bytes;
+        hooks.snapshot_window = self.snapshot_window;
+        hooks
     }
 }
 
 impl Default for TestHooks {
     fn default() -> Self {
+        let defaults = Hooks::default();
         TestHooks {
             mutant: None,
             kv_mutant: None,
@@ -75,8 +87,8 @@ impl Default for TestHooks {
             witness: None,
             audit: None,
             grpc: None,
-            snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
-            snapshot_window: SNAPSHOT_WINDOW,
+            snapshot_chunk_bytes: defaults.snapshot_chunk_bytes,
+            snapshot_window: defaults.snapshot_window,
         }
     }
 }

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 
 pub mod comparison;
 pub mod coverage;
+#[doc(hidden)]
+pub mod needs;
 mod portrait;
 pub mod text;
 pub mod what_if;

@@ -1,6 +1,6 @@
 //! The protocol between `cargo xtask` and the worker binary.
 //!
-//! The worker is the `seeds` binary of `holdfast-scenarios`. It links the engine and the simulator, so unlike `xtask`
+//! A worker is the `seeds` binary of a scenario, or of all. It links the engine and the simulator, so unlike `xtask`
 //! it is rebuilt after every edit. The two share these types and this command line:
 //!
 //! - `seeds list` prints a JSON array of [`ScenarioInfo`];

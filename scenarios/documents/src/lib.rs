@@ -1,75 +1,95 @@
-//! The fast lane of the `documents` scenario: replicas are edited independently, receive updates late, duplicated and
-//! reordered, and crash.
+//! `documents`: replicas of a document that are edited independently, receive updates late, duplicated and reordered,
+//! and crash.
 //!
-//! Each edit must have the same effect on its own replica as on a plain model. Once all replicas have every update,
-//! they must be equal, and concurrent edits must have been merged as specified.
+//! [`full`] runs full nodes with clients that edit over WebSocket.
+//!
+//! At the end, every replica has every edit. Their encodings must then be byte-identical, and the array must contain
+//! exactly the numbers that were inserted and not deleted.
 
-mod compactness;
-mod containers;
-mod editor;
-mod foreign;
-mod invalid;
-mod malformed;
-mod models;
-mod nodes;
-mod numbers;
-mod ordering;
-mod reading;
-mod shared;
-mod text;
-mod tree;
-mod undoing;
-mod views;
-mod world;
+#[doc(hidden)]
+pub mod full;
+mod visitors;
+
+pub use holdfast_documents_fast_lane::*;
 
 use holdfast_crdt::Mutant;
-use holdfast_record::{
-    Lane,
-    worker::{LaneInfo, ScenarioInfo},
+use holdfast_documents_fast_lane as fast;
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster::local::bug_number,
+    record::own_bug, zoo,
 };
-use holdfast_sim::{check::panics::without_panic, steps::Steps};
-use holdfast_worker::{
-    Outcome, RunOptions,
-    record::{cpu_ns, in_fast_lane},
-};
-use world::World;
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_runtime::{Catalog, catalog};
 
-/// The name of the scenario.
-pub const NAME: &str = "documents";
+/// The services of the full lane's nodes.
+#[doc(hidden)]
+pub static CATALOG: Catalog = catalog![holdfast_documents::api::MANIFEST];
 
-const MARKS: &[&str] = &[
-    "copy-killed",
-    "copies-many",
-    "diff-taken",
-    "update-late",
-    "update-twice",
-];
+/// The scenario.
+pub struct Documents;
 
-/// Describes the scenario and its fast lane.
-pub fn info() -> ScenarioInfo {
-    ScenarioInfo {
-        name: NAME.into(),
-        description:
-            "documents: replicas with the same edits converge, regardless of delivery order".into(),
-        finds: ["divergent replicas", "lost or resurrected edits"]
-            .map(String::from)
-            .into(),
-        lanes: vec![LaneInfo {
-            lane: Lane::Fast,
-            default_seeds: 500,
-            varies: false,
-            marks: MARKS.iter().map(|mark| mark.to_string()).collect(),
-            mark_every: MARKS.iter().map(|mark| (mark.to_string(), 20)).collect(),
-        }],
+const BUGS: &[Planted] = zoo! {
+    "documents" Fast {
+        "Y1" "order-of-arrival" "holdfast-crdt" OfScenario(Mutant::OrderOfArrival as u8),
+            "common YATA bug: client ids are not compared for inserts at the same position",
+            "concurrent inserts at the same position are ordered by arrival";
+        "Y2" "right-ignored" "holdfast-crdt" OfScenario(Mutant::RightIgnored as u8),
+            "YATA without the right origin",
+            "inserts with different right origins are ordered as if they had the same one";
+        "Y3" "deletions-dropped" "holdfast-crdt" OfScenario(Mutant::DeletionsDropped as u8),
+            "early versions of Yjs did not keep pending deletes",
+            "a delete that arrives before its target is dropped";
+        "Y4" "late-dropped" "holdfast-crdt" OfScenario(Mutant::LateDropped as u8),
+            "pycrdt 0.14: out-of-order updates stay incomplete",
+            "an update whose dependency is missing is dropped";
+        "Y5" "overlap-skipped" "holdfast-crdt" OfScenario(Mutant::OverlapSkipped as u8),
+            "common diff bug: a partially known run is treated as known",
+            "the rest of a run is skipped if its start is already known";
+        "Y6" "last-comer-wins" "holdfast-crdt" OfScenario(Mutant::LastComerWins as u8),
+            "a map that resolves conflicts by arrival order",
+            "the last value to arrive for a map key wins, regardless of its position";
+        "Y7" "short-difference" "holdfast-crdt" OfScenario(Mutant::ShortDifference as u8),
+            "off-by-one error in a state vector",
+            "a diff omits the first unit that the peer is missing";
+        "Y8" "deleted-again" "holdfast-crdt" OfScenario(Mutant::WrongRange as u8),
+            "a deletion that ends in the middle of a run",
+            "a delete removes the entire run in which it ends";
+        "Y9" "shared-members" "holdfast-crdt" OfScenario(Mutant::SharedMembers as u8),
+            "counters and sets built on one map key shared by all clients, as in Yjs tutorials",
+            "concurrent increments or additions are lost";
+        "Y10" "circles-left" "holdfast-crdt" OfScenario(Mutant::CirclesLeft as u8),
+            "cycles from concurrent moves in a tree, the motivation for Kleppmann's move operation",
+            "nodes that are moved under each other disappear from the tree";
     }
-}
+    "documents" Full {
+        "Y11" "merged-not-told" "holdfast-documents" OfScenario(full::MERGED_NOT_TOLD),
+            "yetone/cumora#262: a document is compacted while its updates are being read",
+            "a lagging node is not notified of updates that were merged in the meantime";
+        "Y12" "saved-in-memory" "holdfast-journal" OfScenario(bug_number(holdfast_journal::Mutant::NotWritten)),
+            "acknowledging an edit that is only in memory",
+            "an edit that was reported as saved is lost when its node restarts during a partition";
+    }
+};
 
-/// Runs one seed or plan in the fast lane.
-pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
-    let began = cpu_ns();
-    let plan = run.source.steps_plan(NAME);
-    let mut world = World::new(run, mutant);
-    let steps = Steps::new(&plan, world.step_count());
-    let broken = without_panic(|| world.run(steps)).err();
-    in_fast_lane(NAME, &plan, began, world.finish(broken))
+impl Scenario for Documents {
+    fn info(&self) -> ScenarioInfo {
+        let mut info = fast::info();
+        info.lanes.push(full::FULL.info());
+        info
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        match run.lane {
+            Lane::Fast => fast::run(&run.options(), own_bug(run, &Mutant::ALL, |bug| bug as u8)),
+            Lane::Full => full::FULL.run(run, &[]),
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! Gnutella in the fast lane: up to tens of thousands of servents on one event heap.
+//! The [`Gnutella`] scenario. Its fast lane has up to tens of thousands of servents on one event heap.
 //!
 //! The servents run the production code and exchange real bytes. The model supplies connections, files, queries and
 //! sessions. [`trial`] runs one seed with all checks; [`compare`] and [`hour`] take measurements.
@@ -10,11 +10,14 @@ mod dht;
 pub mod hour;
 mod meter;
 mod oracle;
+mod scenario;
 mod society;
 mod tap;
 pub mod trial;
 mod watch;
 mod world;
+
+pub use scenario::Gnutella;
 
 use holdfast_gnutella::SECOND;
 

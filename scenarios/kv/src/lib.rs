@@ -1,98 +1,78 @@
-//! The settings, workloads and fast lane of the `raft-kv` scenario. The rest is in `holdfast-scenarios`.
-//!
-//! The fast lane's loop is generic, so it is instantiated here. This crate is small enough to compile as one unit,
-//! which lets the compiler inline that loop, and its build does not wait for the node crate.
+//! `raft-kv`: three or five replicas of a key-value store, under every fault on the fault menu. Clients put, get,
+//! compare-and-set, delete, read ranges, watch and compact on a few keys.
 
-pub mod fast;
-mod raft;
-mod requests;
-mod sessions;
-pub mod settings;
-pub mod workload;
+mod compat;
+mod full;
+pub mod http;
+mod planted_bugs;
+pub mod real;
 
-use holdfast_record::Lane;
-use holdfast_record::worker::{LaneInfo, ScenarioInfo};
-use holdfast_sim::plan::{FaultPlan, Menu, Recipe, SwarmOption};
-use holdfast_worker::record::{cpu_ns, failure, record};
-use holdfast_worker::{BLACK_BOX, Outcome, RunOptions, Source, info::lane};
+pub use holdfast_kv_fast_lane::{NAME, fast, info, menu, run, settings, workload};
 
-/// The name of the scenario.
-pub const NAME: &str = "raft-kv";
+#[doc(hidden)]
+pub use planted_bugs::BUGS;
 
-/// Describes the scenario and its fast lane.
-pub fn info() -> ScenarioInfo {
-    ScenarioInfo {
-        name: NAME.into(),
-        description:
-            "replicated key-value store: linearizable, with exactly-once commands, under any faults"
-                .into(),
-        finds: [
-            "lost acknowledged writes",
-            "stale reads",
-            "commands applied twice",
-            "divergent replicas",
-            "nodes that fail to restart",
-        ]
-        .map(String::from)
-        .into(),
-        lanes: vec![LaneInfo {
-            varies: true,
-            ..lane(NAME, Lane::Fast, 2_000, fast::MARKS)
-        }],
+use holdfast_harness::{FullLane, Outcome, Planted, Run, Scenario};
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_sim::plan::{FaultPlan, Menu};
+
+/// The scenario.
+pub struct RaftKv;
+
+/// In the full lane, one in this many seeds has no faults.
+const CALM: u64 = 8;
+
+impl RaftKv {
+    /// Returns the fault plan for a seed.
+    pub fn plan(lane: Lane, seed: u64) -> FaultPlan {
+        match lane == Lane::Full && seed % CALM == CALM - 1 {
+            true => calm(seed),
+            false => FaultPlan::draw(seed, &menu(lane)),
+        }
     }
 }
 
-/// Returns the faults from which plans are generated.
-pub fn menu(lane: Lane) -> Menu {
-    let mut menu = Menu::new(NAME);
-    let more = [Recipe::SyncError, Recipe::Ambush, Recipe::LoseDisk];
-    menu.recipes.extend(more);
-    if lane == Lane::Fast {
-        // One minute in total, most of it with faults.
-        menu.horizon_ns = 42_000_000_000;
-        menu.liveness_ns = 18_000_000_000;
-        menu.outcasts = 0.3;
-        // One seed in eight starts with a single initial member.
-        menu.node_counts = vec![3, 5, 3, 5, 3, 5, 3, 1];
-        menu.spares = 0.25;
-        menu.upgrades = 0.3;
-        menu.max_drift_ppm = 200_000;
-        menu.recipes
-            .extend([Recipe::LateNews, Recipe::CutCandidates, Recipe::Amnesia]);
-        menu.twists = vec![
-            (SwarmOption::TinyLimits, 0.25),
-            (SwarmOption::OddRequests, 0.25),
-            (SwarmOption::LongWaits, 0.2),
-        ];
+impl Scenario for RaftKv {
+    fn info(&self) -> ScenarioInfo {
+        let mut info = holdfast_kv_fast_lane::info();
+        info.lanes.push(full::FULL.info());
+        info
     }
-    menu
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn menu(&self, lane: Lane) -> Option<Menu> {
+        (lane == Lane::Fast).then(|| menu(lane))
+    }
+
+    fn planned_clients(&self, lane: Lane, plan: &FaultPlan) -> u32 {
+        match lane {
+            Lane::Fast => settings::choose(plan, None).clients,
+            Lane::Full => full::CLIENTS,
+        }
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        if run.lane == Lane::Fast {
+            let replica_bug = run.mutant.and_then(Planted::replica);
+            let kv_bug = run.mutant.and_then(Planted::kv);
+            return holdfast_kv_fast_lane::run(&run.options(), replica_bug, kv_bug);
+        }
+
+        full::FULL.run(run, &[])
+    }
 }
 
-/// Runs one seed or plan in the fast lane.
-pub fn run(
-    run: &RunOptions,
-    mutant: Option<holdfast_replica::Mutant>,
-    kv_mutant: Option<holdfast_kv::Mutant>,
-) -> Outcome {
-    let began = cpu_ns();
-    let mut plan = match &run.source {
-        Source::Seed(seed) => FaultPlan::draw(*seed, &menu(Lane::Fast)),
-        Source::Plan(plan) => plan.clone(),
-    };
-    plan.lane = Lane::Fast;
-
-    let mut record = record(NAME, Lane::Fast, &plan);
-    let options = fast::Options {
-        mutant,
-        kv_mutant,
-        heeded: run.black_box.then_some(BLACK_BOX),
-        timeline: run.timeline,
-    };
-    let ended = fast::run(plan, &options, &mut record);
-    record.failure = ended.broken.as_ref().map(failure);
-    record.cpu_ns = cpu_ns() - began;
-    Outcome {
-        record,
-        timeline: ended.timeline,
-    }
+/// Returns a fault-free plan for the first seconds of a new cluster. Only such a run can require a response to every
+/// request.
+fn calm(seed: u64) -> FaultPlan {
+    let mut plan = FaultPlan::quiet(NAME, seed, 3, 2_000_000_000);
+    (plan.liveness_ns, plan.network.delay_min_ns) = (14_000_000_000, 3_000_000);
+    plan
 }

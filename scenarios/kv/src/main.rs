@@ -1,14 +1,6 @@
-//! A worker with only the fast lane of `raft-kv`.
+//! The worker of this crate's scenario.
 
-use holdfast_kv_scenario::{info, menu, run, settings};
-use holdfast_worker::FastLane;
+use holdfast_kv_scenario::RaftKv;
+use holdfast_runtime::catalog::MINIMAL;
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
-fn main() -> std::process::ExitCode {
-    let mut lane = FastLane::new(info(), |options| run(options, None, None));
-    lane.menu = Some(menu(holdfast_record::Lane::Fast));
-    lane.planned_clients = |plan| settings::choose(plan, None).clients;
-    holdfast_worker::main(&lane)
-}
+holdfast_harness::worker!(&[&RaftKv], MINIMAL.services);

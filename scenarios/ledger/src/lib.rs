@@ -1,74 +1,100 @@
-//! Checks the on-disk ledger against an independent model, on a machine that can lose power at any disk operation.
-//! Shorter checks follow on ledgers of their own: of the state's encoding, of a large history, and of resource use.
+//! `ledger`: a double-entry ledger, checked against its expected contents.
 //!
-//! The full lane shares the [`model`], the [`request`]s and their [`generate`]or.
+//! Both lanes compare it with an independent model. The fast lane runs one replica's state machine on a disk. The full
+//! lane uses full nodes, over the TigerBeetle protocol and HTTP.
 
-mod checks;
-mod encoding;
-pub mod frame;
-pub mod generate;
-mod marks;
-pub mod model;
-pub mod request;
-mod resources;
-mod scale;
-pub mod sessions;
-mod storage;
-mod workload;
-mod world;
+mod banker;
+#[doc(hidden)]
+pub mod full;
+mod mock_server;
+mod rest;
+mod session;
 
+pub use holdfast_ledger_fast_lane::*;
+
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, record::own_bug, zoo,
+};
+use holdfast_ledger_fast_lane as fast;
 use holdfast_ledger_service::Mutant;
-use holdfast_record::{
-    Lane,
-    worker::{LaneInfo, ScenarioInfo},
-};
-use holdfast_sim::check::panics::without_panic;
-use holdfast_worker::{
-    Outcome, RunOptions,
-    record::{Stepped, cpu_ns, in_fast_lane},
-};
-use world::World;
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_runtime::{Catalog, catalog};
 
-/// The name of the scenario.
-pub const NAME: &str = "ledger";
+/// The services of the full lane's nodes.
+#[doc(hidden)]
+pub static CATALOG: Catalog = catalog![holdfast_ledger_service::MANIFEST];
 
-/// Describes the scenario and its fast lane.
-pub fn info() -> ScenarioInfo {
-    let marks = marks::all().iter().map(|mark| mark.to_string());
-    ScenarioInfo {
-        name: NAME.to_owned(),
-        description:
-            "double-entry ledger on a cluster, accessed through the TigerBeetle protocol and HTTP"
-                .to_owned(),
-        finds: [
-            "lost or duplicated transfers",
-            "inconsistent balances",
-            "wrong results and reports",
-        ]
-        .map(str::to_owned)
-        .to_vec(),
-        lanes: vec![LaneInfo {
-            lane: Lane::Fast,
-            default_seeds: 300,
-            varies: false,
-            mark_every: marks.clone().map(|mark| (mark, 40)).collect(),
-            marks: marks.collect(),
-        }],
+/// The scenario.
+pub struct Ledger;
+
+const BUGS: &[Planted] = zoo! {
+    "ledger" Full {
+        "A1" "request-run-again" "holdfast-ledger-books" OfScenario(Mutant::RunAgain as u8),
+            "common payment bug: a retry after a lost response",
+            "a retried request is executed again, and the client gets `exists` for its own transfers";
+        "A2" "clients-not-in-snapshot" "holdfast-ledger-books" OfScenario(Mutant::SessionsNotKept as u8),
+            "common deduplication bug: the client table is not part of the state",
+            "the persisted state omits client sessions, so clients are evicted after a restart";
+        "A12" "parts-apart" "holdfast-ledger-service" OfScenario(Mutant::PartsApart as u8),
+            "a fee that is booked without its payment",
+            "the transfers of a transaction are not atomic: if one is rejected, the others stay applied";
+        "A13" "reversed-again" "holdfast-ledger-service" OfScenario(Mutant::ReversedAgain as u8),
+            "refunds that are paid twice after a timeout",
+            "a retried reversal is booked twice";
+        "A14" "expiry-not-taken-up" "holdfast-ledger-service" OfScenario(Mutant::ExpiryNotTakenUp as u8),
+            "etcd-io/etcd#4167 and similar: only the leader expires leases, and the leader changes",
+            "a node that regains leadership no longer expires reservations";
     }
-}
+    "ledger" Fast {
+        "A3" "own-clock" "holdfast-ledger-books" OfScenario(Mutant::OwnClock as u8),
+            "common replicated state machine bug: reading the wall clock in `apply`",
+            "each replica timestamps events with its own clock";
+        "A4" "applied-ahead" "holdfast-ledger-books" OfScenario(Mutant::AppliedAhead as u8),
+            "common recovery bug: a log position is persisted before its effects",
+            "the persisted applied index is one command ahead of the persisted state";
+        "A5" "old-ids-forgotten" "holdfast-ledger-books" OfScenario(Mutant::OldIdsForgotten as u8),
+            "duplicate payments in systems that retain idempotency keys for only a day",
+            "an id that is stored only on disk can be reused";
+        "A6" "old-ends-forgotten" "holdfast-ledger-books" OfScenario(Mutant::OldEndsForgotten as u8),
+            "common card payment bug: an authorisation is captured twice",
+            "the resolution of a reservation is ignored once it is stored only on disk";
+        "A7" "last-not-indexed" "holdfast-ledger-books" OfScenario(Mutant::LastOfPartNotFound as u8),
+            "off-by-one error at the end of a file",
+            "the last record of each history segment is not indexed";
+        "A8" "places-not-moved" "holdfast-ledger-books" OfScenario(Mutant::PlacesNotMoved as u8),
+            "compactions that lose data, as found by TigerBeetle's fuzzers",
+            "a merged index keeps the offsets that records had in their original segments";
+        "A9" "damage-not-noted" "holdfast-ledger-books" OfScenario(Mutant::DamageNotNoted as u8),
+            "storage that repeatedly detects a corrupt block but never repairs it",
+            "a corrupt file is not recorded as such, so it is used again after a restart";
+        "A10" "burnt-ids-forgotten" "holdfast-ledger-books" OfScenario(Mutant::BurntIdsForgotten as u8),
+            "a retry that succeeds after the first attempt was permanently rejected",
+            "the id of a permanently failed transfer can be reused once it is stored only on disk";
+        "A11" "limits-forgotten" "holdfast-ledger-books" OfScenario(Mutant::LimitsForgotten as u8),
+            "a credit line that is lost on restart",
+            "a replica loses per-account limits on restart";
+    }
+};
 
-/// Runs one seed in the fast lane.
-pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
-    let began = cpu_ns();
-    let plan = run.source.steps_plan(NAME);
-    let mut world = World::new(plan.seed, mutant, run.timeline);
-    let broken = without_panic(|| world.run(&plan)).err();
-    let ended = Stepped {
-        now: world.machine.now,
-        operations: world.log.len() as u64,
-        marks: world.machine.marks.counts(),
-        trace: world.machine.trace,
-        broken,
-    };
-    in_fast_lane(NAME, &plan, began, ended)
+impl Scenario for Ledger {
+    fn info(&self) -> ScenarioInfo {
+        let mut info = fast::info();
+        info.lanes.push(full::FULL.info());
+        info
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        match run.lane {
+            Lane::Fast => fast::run(&run.options(), own_bug(run, &Mutant::ALL, |bug| bug as u8)),
+            Lane::Full => full::FULL.run(run, &[]),
+        }
+    }
 }

@@ -1,11 +1,5 @@
-//! A worker with only the fast lane of `ledger`.
+//! The worker of this crate's scenario.
 
-use holdfast_ledger_scenario::{info, run};
-use holdfast_worker::FastLane;
+use holdfast_ledger_scenario::{CATALOG, Ledger};
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
-fn main() -> std::process::ExitCode {
-    holdfast_worker::main(&FastLane::new(info(), |options| run(options, None)))
-}
+holdfast_harness::worker!(&[&Ledger], CATALOG.services);

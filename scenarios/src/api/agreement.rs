@@ -8,7 +8,7 @@ use super::{
     request::Request,
     schema::elements,
 };
-use crate::cluster;
+use holdfast_harness::cluster;
 use holdfast_sim::draw::{Domain, Draws, name_hash};
 use http::Method;
 use serde_json::Value;

@@ -12,8 +12,8 @@ use super::{
     transport::{Response, Transport, TransportError},
     values::Generator,
 };
-use crate::{cluster::name, full_lane::UnknownOutcomes};
 use futures_util::future::join_all;
+use holdfast_harness::{cluster::name, full_lane::UnknownOutcomes};
 use holdfast_host::Host;
 use holdfast_node::http::{rfc3339, table::Head};
 use holdfast_sim::{

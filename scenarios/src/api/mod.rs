@@ -20,11 +20,11 @@ mod topology;
 mod transport;
 mod values;
 
-use crate::{FullLane, Outcome, Run, Scenario, cluster, events::EventMenu};
 use catalog::Catalog;
 use changes::ChangeLog;
 use client::Client;
 use futures_util::future::join_all;
+use holdfast_harness::{FullLane, Outcome, Run, Scenario, cluster, events::EventMenu};
 use holdfast_node::{
     OFFERED,
     http::{ApiKey, table::Service},
@@ -66,6 +66,7 @@ static FULL: FullLane = FullLane {
     clients: CLIENTS + 3,
     faults,
     events: EventMenu::cluster(&["invoices", "payouts", "ledger", "crawl", "links"]),
+    max_clock_error_ns: None,
     simulate: |world, _| Box::pin(simulate(world)),
 };
 

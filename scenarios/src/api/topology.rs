@@ -1,8 +1,8 @@
 //! The machines of a run: the nodes, with only the selected services, and the outside world that they contact.
 
 use super::{CLIENTS, catalog::Catalog};
-use crate::cluster::{self, name};
 use holdfast_demo::serve_site;
+use holdfast_harness::cluster::{self, name};
 use holdfast_host::{Host, Stream, write_durably};
 use holdfast_invoices::{Secret, render::Format};
 use holdfast_node::{
@@ -36,12 +36,16 @@ pub(super) fn start(world: &World, catalog: &Catalog, draws: &mut Draws) -> Vec<
     let request_timeout = Duration::from_millis(*draws.pick(&[1_000, 5_000]));
 
     let accepted = api_keys.clone();
-    cluster::start(world, Planted::default(), move |node, config| {
+    cluster::start(world, Planted::default(), move |node, runtime| {
+        let config = &mut holdfast_node_harness::engine_config();
+        config.change_base(|base| base.clone_from(runtime));
         config.limits.request_timeout = request_timeout;
         require_keys(&accepted, config);
         for service in &services {
             enable(service, node, config);
         }
+        // Disabled services keep their routes, unlike in other scenarios.
+        *runtime = config.for_runtime();
     });
     for node in 0..world.plan().nodes {
         let write =

@@ -4,9 +4,9 @@ use super::{
     compare::excerpt,
     request::{Body, Request},
 };
-use crate::cluster::{CLIENT_PORT, name};
 use bytes::Bytes;
 use futures_util::StreamExt;
+use holdfast_harness::cluster::{CLIENT_PORT, name};
 use holdfast_host::Host;
 use holdfast_node::http::HostIo;
 use holdfast_sim::full::World;

@@ -49,7 +49,7 @@ impl Catalog for FastLane {
         assert_eq!(
             options.lane,
             Lane::Fast,
-            "the full lane requires the worker `seeds`"
+            "the full lane requires the scenario's own worker"
         );
         (self.run)(&options)
     }

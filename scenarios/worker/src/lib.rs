@@ -9,6 +9,7 @@ mod fast_lane;
 pub mod info;
 pub mod machine;
 pub mod record;
+pub mod settings;
 
 pub use black_box::BLACK_BOX;
 pub use cli::main;

@@ -1,5 +1,6 @@
 //! Builds the programs of each benchmark and installs its baselines.
 
+use crate::build::{Build, Level};
 use crate::clients::{self, Client};
 use crate::worker::Worker;
 use crate::{Output, XtaskError, cargo, tools};
@@ -66,10 +67,11 @@ impl Builder<'_> {
                 let program = self.python(Some(clients::FAISS), script)?;
                 self.with_engine(self.with_client(program, clients::OPENSEARCH)?)?
             }
-            // Measures the build that `simulate` runs.
+            // Measures the build of a long `simulate`.
             "lanes" => {
-                let seeds = cargo::build_one(self.root, "seeds", self.output)?;
-                self.python(None, &script)?.with_option("--current", &seeds)
+                let workers = Build::All.compile(self.root, Level::Optimised, self.output)?;
+                self.python(None, &script)?
+                    .with_option("--current", workers[0].program())
             }
             "echo" => self.standalone("holdfast-echo-bench", "echo")?,
             "gnutella" => self.program("gnutella-overlay", &["bench"])?,

@@ -59,7 +59,7 @@ impl Layer {
             Hunt => vec![Host, Storage, Sim, Record, Reports],
             Testing => above(Node, &[Sim, Hunt, Record, Testing]),
             Reports => vec![Record],
-            Xtask => vec![Record, Reports],
+            Xtask => vec![Record, Reports, Xtask],
         }
     }
 

@@ -23,37 +23,20 @@ use std::path::{Path, PathBuf};
 type CargoCheck = (&'static str, &'static str);
 
 const FORMAT: CargoCheck = ("fmt", "--all --check");
-/// The checks of all targets, and of the node without its heavy services, as the first `simulate` builds it.
-const WORKSPACE_CHECKS: [CargoCheck; 2] = [
-    (
-        "clippy",
-        "--workspace --lib --bins --tests --examples -- -D warnings",
-    ),
-    (
-        "clippy",
-        "--workspace --no-default-features --bin seeds -- -D warnings",
-    ),
-];
-/// The same checks for `--build`. The second does not optimise the crates whose features differ.
-const WORKSPACE_BUILDS: [CargoCheck; 2] = [
-    ("build", "--workspace --lib --bins --tests --examples"),
-    (
-        "build",
-        "--workspace --no-default-features --bin seeds \
-         --config profile.dev.package.holdfast-paper.opt-level=0 \
-         --config profile.dev.package.holdfast-invoices.opt-level=0 \
-         --config profile.dev.package.holdfast-node.opt-level=0 \
-         --config profile.dev.package.holdfast-scenarios.opt-level=0",
-    ),
+/// The targets to check: all of them, and those of the reduced builds. Selecting `holdfast-features` reuses the third-party
+/// crates of the first.
+const SELECTIONS: [&str; 4] = [
+    "--workspace --lib --bins --tests --examples",
+    // The first `simulate`.
+    "--package holdfast-features --no-default-features --package holdfast-harness --lib",
+    // The node without search, the column store, PDF and neural networks, as for most scenario files.
+    "--package holdfast-features --no-default-features --package holdfast-scenarios --lib",
+    // The smallest engine.
+    "--package holdfast-features --no-default-features --package holdfast-node --features holdfast-node/kv --bin engine",
 ];
 /// The script that makes Clippy the compiler.
 const CLIPPY_WRAPPER: &str = "xtask/clippy-wrapper.sh";
-const OTHER_CHECKS: [CargoCheck; 4] = [
-    // The smallest build of the engine.
-    (
-        "check",
-        "--package holdfast-node --no-default-features --features kv",
-    ),
+const OTHER_CHECKS: [CargoCheck; 3] = [
     ("fmt", "--manifest-path xtask/proto/Cargo.toml --check"),
     (
         "clippy",
@@ -130,11 +113,17 @@ struct Report {
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
     let mut checks = Vec::new();
-    let cargo_checks = match (arguments.quick, arguments.build) {
-        (true, _) => vec![FORMAT],
-        (false, false) => [&[FORMAT][..], &WORKSPACE_CHECKS, &OTHER_CHECKS].concat(),
-        (false, true) => [&[FORMAT][..], &WORKSPACE_BUILDS, &OTHER_CHECKS].concat(),
-    };
+    let mut cargo_checks = vec![(FORMAT.0, FORMAT.1.to_owned())];
+    if !arguments.quick {
+        cargo_checks.extend(SELECTIONS.map(|selection| {
+            if arguments.build {
+                ("build", selection.to_owned())
+            } else {
+                ("clippy", format!("{selection} -- -D warnings"))
+            }
+        }));
+        cargo_checks.extend(OTHER_CHECKS.map(|(name, options)| (name, options.to_owned())));
+    }
     for (name, options) in cargo_checks {
         let mut command = cargo::command(root);
         command.arg(name).args(options.split(' '));

@@ -1,6 +1,7 @@
 //! The short summary of a simulation, about ten lines, and the HTML overview of the whole run.
 
 use super::{Outcome, Page, Target, coverage, outcome::COVERAGE};
+use crate::build::CORE;
 use holdfast_reports::html::{self, Looked, Overview, Shown};
 use holdfast_reports::table::{grouped, short, wrapped};
 use std::collections::BTreeMap;
@@ -67,21 +68,20 @@ impl fmt::Display for Brief<'_> {
 }
 
 impl Brief<'_> {
-    /// Returns the scenario names, followed by the total simulated time and operations.
+    /// Returns each scenario with its simulated time, followed by the total number of operations. There is no total time:
+    /// an hour of a large DHT costs as much as a minute of a cluster.
     fn tried(&self) -> Vec<String> {
+        let lanes = &self.0.summary.lanes;
         let mut names: Vec<String> = Vec::new();
         for target in self.0.targets() {
-            if !names.contains(&target.scenario) {
-                names.push(target.scenario.clone());
+            let own = lanes.iter().filter(|lane| lane.scenario == target.scenario);
+            let time = simulated_time(own.map(|lane| lane.simulated_hours).sum());
+            let name = format!("{} ({time})", target.scenario);
+            if !names.contains(&name) {
+                names.push(name);
             }
         }
-        let lanes = &self.0.summary.lanes;
-        let hours: f64 = lanes.iter().map(|lane| lane.simulated_hours).sum();
         let operations: u64 = lanes.iter().map(|lane| lane.operations).sum();
-        names.push(match hours {
-            h if h >= 48.0 => format!("{} simulated days", short(h / 24.0)),
-            h => format!("{} simulated hours", short(h)),
-        });
         names.push(match operations {
             0..1_000 => format!("{operations} operations"),
             _ => format!("{} operations", short(operations as f64)),
@@ -149,8 +149,13 @@ impl Brief<'_> {
         if let Some(broken) = self.0.failures.first() {
             return vec![(broken.reproduce.clone(), "reproduce the failure")];
         }
+        let mut targets = self.0.targets().iter();
+        let is_core = targets.all(|target| CORE.contains(&target.scenario.as_str()));
         let what = match self.0.targets() {
-            [target] => format!(" {}", target.scenario),
+            [first, rest @ ..] if rest.iter().all(|it| it.scenario == first.scenario) => {
+                format!(" {}", first.scenario)
+            }
+            _ if is_core => " --core".to_owned(),
             _ => String::new(),
         };
         vec![
@@ -164,6 +169,15 @@ impl Brief<'_> {
             ),
         ]
     }
+}
+
+fn simulated_time(hours: f64) -> String {
+    let (count, unit) = match hours {
+        48.0.. => (hours / 24.0, "days"),
+        1.0.. => (hours, "hours"),
+        _ => (hours * 60.0, "minutes"),
+    };
+    format!("{} simulated {unit}", short(count))
 }
 
 /// Renders the HTML overview of the whole run.

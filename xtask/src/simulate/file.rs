@@ -1,14 +1,14 @@
 //! Runs a scenario file with `holdfast-sim`.
 
-use super::{Arguments, workers::has_heavy_crates};
+use super::Arguments;
+use crate::build::has_whole_node;
 use crate::{Output, Verdict, XtaskError, cargo};
+use holdfast_record::needs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The program that runs scenario files, and the one that it needs for a sweep.
 pub(crate) const PROGRAMS: [&str; 2] = ["holdfast-sim", "holdfast-what-if"];
-/// A file without these words needs neither tantivy nor polars.
-const HEAVY_WORDS: [&str; 5] = ["search", "columns", "experiments", "sweep", "/v1/sql"];
 
 /// Returns whether a scenario's name on the command line is that of a file.
 pub(crate) fn is_file(scenario: &str) -> bool {
@@ -22,18 +22,34 @@ pub(crate) fn build(root: &Path, file: &str) -> Result<PathBuf, XtaskError> {
     let bytes = std::fs::read(file).map_err(XtaskError::io(format!("read {file}")))?;
     // The simulator reports a file that is not text.
     let text = holdfast_record::text::decode(bytes).unwrap_or_default();
-    let programs = &PROGRAMS[..=usize::from(text.contains("sweep"))];
+    let [simulator, reporter] = PROGRAMS;
+    let announce = |what| {
+        Output::Text.note(&format!(
+            "building {what}; the first time, this takes minutes"
+        ));
+    };
 
     let mut command = cargo::command(root);
-    command.args(["build", "--workspace"]);
-    command.args(programs.iter().flat_map(|name| ["--bin", name]));
-    if !HEAVY_WORDS.iter().any(|word| text.contains(word)) && !has_heavy_crates(root) {
+    command.args(["build", "--bin", simulator]);
+    command.args([
+        "--package",
+        cargo::FEATURES,
+        "--package",
+        "holdfast-simulator",
+    ]);
+    if needs::search_or_columns(&text) {
+        announce("all services, with polars and tantivy");
+    } else if !has_whole_node(root) {
+        announce("the services for scenario files, without search and the column store");
         command.arg("--no-default-features");
     }
-    let mut built = cargo::built(&mut command, programs, Output::Text)?;
-    Ok(built
-        .remove(PROGRAMS[0])
-        .expect("the build has produced it"))
+    let mut built = cargo::built(&mut command, &[simulator], Output::Text)?;
+
+    if needs::sweep(&text) {
+        announce("the report of a sweep, with polars");
+        cargo::build_one(root, reporter, Output::Text)?;
+    }
+    Ok(built.remove(simulator).expect("the build has produced it"))
 }
 
 /// Runs the command for a file.

@@ -29,6 +29,8 @@ const REPORT_CANDIDATES: usize = 50;
 #[derive(Debug)]
 pub struct Hunt<'a> {
     worker: &'a Worker,
+    /// The worker that runs the sample again.
+    rerunner: &'a Worker,
     arguments: &'a Arguments,
     output: Output,
     parallel: usize,
@@ -46,10 +48,17 @@ impl<'a> Hunt<'a> {
     pub fn new(worker: &'a Worker, arguments: &'a Arguments) -> Self {
         Hunt {
             worker,
+            rerunner: worker,
             arguments,
             output: Output::of(arguments.json),
             parallel: arguments.jobs.unwrap_or_else(cargo::processors),
         }
+    }
+
+    /// Runs the sample again in another build, if there is one. It must give the same traces.
+    pub(super) fn rerun_in(mut self, other: Option<&'a Worker>) -> Self {
+        self.rerunner = other.unwrap_or(self.worker);
+        self
     }
 
     /// Runs `targets` and adds the results to `outcome`. No seed starts after `time` has elapsed.
@@ -159,8 +168,11 @@ impl<'a> Hunt<'a> {
         let what = format!("{} {}", target.scenario, target.info.lane);
         let Range { start, end } = share.seeds;
         let length = (end - start).div_ceil(4 * self.parallel as u64);
-        // A low default seed count means that the lane's seeds are slow.
-        let timed = (target.info.default_seeds / 4).clamp(1, MAX_TIMED_JOB_SEEDS);
+        // A low default seed count means that the lane's seeds are slow. The full lane starts a process for each seed anyway.
+        let timed = match target.info.lane {
+            Lane::Fast => (target.info.default_seeds / 4).clamp(1, MAX_TIMED_JOB_SEEDS),
+            Lane::Full => 1,
+        };
         let largest = share.until.map_or(MAX_JOB_SEEDS, |_| timed);
         let first = self.parallel;
         let chunks = chunks(share.seeds.clone(), length.clamp(1, largest));
@@ -170,13 +182,14 @@ impl<'a> Hunt<'a> {
             .take_while(|(n, _)| *n < first || share.until.is_none_or(|end| Instant::now() < end))
             .map(|(_, seeds)| self.job(target, seeds, Order::Up));
         let records = match share.until {
-            Some(until) => self.records(jobs, self.output.countdown(until, &what))?,
-            None => self.records(jobs, self.output.bar(end - start, &what))?,
+            Some(until) => self.records(self.worker, jobs, self.output.countdown(until, &what))?,
+            None => self.records(self.worker, jobs, self.output.bar(end - start, &what))?,
         };
 
         let ran = records.len() as u64;
         let max = if share.until.is_some() || self.arguments.gate {
-            (ran / u64::from(RERUN_TIME_DIVISOR - 1)).max(1)
+            // This may be none: the seed of the HTML report runs twice in any case.
+            ran / u64::from(RERUN_TIME_DIVISOR - 1)
         } else {
             SAMPLE
         };
@@ -186,7 +199,7 @@ impl<'a> Hunt<'a> {
             .into_iter()
             .map(|seeds| self.job(target, seeds, Order::Down));
         let bar = self.output.bar(sampled, &format!("{what}, rerun"));
-        let again = self.records(jobs, bar)?;
+        let again = self.records(self.rerunner, jobs, bar)?;
         let divergences = again
             .values()
             .filter_map(|second| Divergence::between(&records[&second.seed], second))
@@ -203,12 +216,13 @@ impl<'a> Hunt<'a> {
     /// Runs jobs and shows their progress on `bar`.
     fn records(
         &self,
+        worker: &Worker,
         jobs: impl Iterator<Item = Job> + Send,
         bar: indicatif::ProgressBar,
     ) -> Result<BTreeMap<u64, SeedRecord>, XtaskError> {
         let mut records = BTreeMap::new();
         let mut failed = 0;
-        pool::run(self.worker, jobs, self.parallel, |_, record| {
+        pool::run(worker, jobs, self.parallel, |_, record| {
             if record.failure.is_some() {
                 failed += 1;
                 bar.set_message(format!("{failed} failed"));
@@ -252,6 +266,7 @@ impl<'a> Hunt<'a> {
         let determinism = checks
             .find(here)
             .expect("every target was checked for determinism");
+        determinism.seeds = determinism.seeds.max(1);
         if let Some(divergence) = divergence
             && !determinism
                 .divergences

@@ -16,7 +16,7 @@ mod report;
 mod search;
 mod shard;
 mod shrink;
-mod workers;
+mod stages;
 
 pub use brief::Brief;
 pub use hunt::{Hunt, sample};
@@ -24,8 +24,9 @@ pub use outcome::{Broken, Determinism, Divergence, Outcome, Page, RunDirectory, 
 pub use search::Search;
 pub use shard::Shard;
 pub use shrink::Smaller;
-pub(crate) use workers::is_heavy;
 
+use crate::build::{self, Build, CORE, Level};
+use crate::changes::Changes;
 use crate::worker::Worker;
 use crate::{Output, Verdict, XtaskError};
 use holdfast_record::Lane;
@@ -37,19 +38,26 @@ use std::time::{Duration, Instant};
 
 /// Run scenarios in the deterministic simulator, many seeds or one
 ///
-/// Without arguments, builds and runs Raft, Kademlia, CRDT documents and the ledger first, then the other scenarios,
-/// for 90 seconds in total. HTML reports, records, Parquet and JUnit XML are written to reports/runs.
+/// Without arguments, builds and runs the core: Raft, Kademlia, CRDT documents and the ledger, each in the fast lane and
+/// as whole nodes. A named scenario compiles only what it needs. HTML reports, records, Parquet and JUnit XML are written to reports/runs.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {
-    /// The scenario to run, or a scenario file (FILE.toml) [default: all]
+    /// The scenario to run, or a scenario file (FILE.toml) [default: the core; all with --gate, --minutes, --seeds,
+    /// --shard, --seed or --mutant]
     pub scenario: Option<String>,
-    /// Include search, columns, experiments and together, which a default run skips to compile faster
+    /// Run all scenarios. This compiles every service
     #[arg(long, conflicts_with_all = ["scenario", "replay", "report"])]
     pub all: bool,
+    /// Run only the core scenarios, also with --gate, --minutes, --seeds or --shard
+    #[arg(long, conflicts_with_all = ["scenario", "all", "seed", "replay", "mutant", "report"])]
+    pub core: bool,
     /// Run the fixed seeds of scenarios/gate.json, as CI does. The verdict depends only on the code's behaviour
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "from", "seed", "replay", "report"])]
     pub gate: bool,
+    /// With --gate, run the core and only those other scenarios that the changes since this commit affect
+    #[arg(long, value_name = "COMMIT", requires = "gate", conflicts_with_all = ["scenario", "core", "shard"])]
+    pub since: Option<String>,
     /// Start at a random seed, and print it. Shards need a common --from instead
     #[arg(long, conflicts_with_all = ["gate", "shard", "from", "seed", "replay", "report"])]
     pub fresh: bool,
@@ -98,7 +106,11 @@ pub struct Arguments {
 }
 
 /// The duration of a run without arguments. A new user waits for this plus the first build.
-const DEFAULT_DURATION: Duration = Duration::from_secs(90);
+const CORE_DURATION: Duration = Duration::from_secs(20);
+/// The duration of a run with only `--all`.
+const ALL_DURATION: Duration = Duration::from_secs(90);
+/// The number of seeds from which a run repays an optimised build.
+const MANY_SEEDS: u64 = 100;
 
 fn minutes(text: &str) -> Result<f64, String> {
     // A number without a unit is in minutes.
@@ -116,18 +128,40 @@ impl Arguments {
         self.seeds.is_some() || self.minutes.is_some() || self.gate || self.shard.is_some()
     }
 
+    /// Returns whether a run without a scenario is limited to the core.
+    fn selects_core(&self) -> bool {
+        let selects_all =
+            self.all || self.has_extent() || self.seed.is_some() || self.mutant.is_some();
+        self.core || !selects_all
+    }
+
+    /// Returns how to compile the workers. The gate is too short to repay a second build after the tests.
+    fn level(&self) -> Level {
+        let has_many_seeds = self.seeds.is_some_and(|seeds| seeds >= MANY_SEEDS);
+        if self.minutes.is_some() || self.shard.is_some() || has_many_seeds {
+            Level::Optimised
+        } else {
+            Level::Quick
+        }
+    }
+
     /// Returns the time limit for starting new seeds, or `None` if only the seed count limits the run.
     fn time(&self) -> Option<Duration> {
         let is_default_run = self.scenario.is_none() && self.lane.is_none() && !self.has_extent();
         match self.minutes {
             Some(minutes) => Some(Duration::from_secs_f64(minutes * 60.0)),
-            None => is_default_run.then_some(DEFAULT_DURATION),
+            None => is_default_run.then_some(if self.selects_core() {
+                CORE_DURATION
+            } else {
+                ALL_DURATION
+            }),
         }
     }
 }
 
 const EXAMPLES: &str = "Examples:
-  cargo xtask simulate                                      a quick run
+  cargo xtask simulate                                      a quick run of the core
+  cargo xtask simulate --all                                a quick run of all scenarios
   cargo xtask simulate --minutes 30 --fresh                 all scenarios, for longer, with new seeds
   cargo xtask simulate --seeds 1000 --shard 2/8             the second of eight shards
   cargo xtask simulate raft-kv --lane fast --seeds 10000    more seeds of one scenario
@@ -176,21 +210,42 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         return file::run(root, path, &arguments);
     }
 
-    let outcome = match &workers::builds(&arguments)[..] {
-        [only] => run_with(&only.compile(root, &arguments)?[0], root, &arguments)?,
-        builds => {
-            let stages = builds
-                .iter()
-                .map(|build| Ok((build.compile(root, &arguments)?, build.time_share())));
-            run_stages(root, &arguments, stages)?
-        }
-    };
+    let outcome = build_and_run(root, &arguments)?;
     match output {
         Output::Json => println!("{}", crate::json(&outcome)),
         Output::Text if arguments.tables => print!("{outcome}"),
         Output::Text => print!("{}", outcome.brief()),
     }
     Ok(Verdict::of(outcome.passed))
+}
+
+fn build_and_run(root: &Path, arguments: &Arguments) -> Result<Outcome, XtaskError> {
+    let output = Output::of(arguments.json);
+    let level = arguments.level();
+    if arguments.mutant.is_some() || arguments.replay.is_some() {
+        let scenario = match (&arguments.scenario, &arguments.replay) {
+            (None, Some(plan)) => Some(one::scenario_of(plan)?),
+            (scenario, _) => scenario.clone(),
+        };
+        // Without a scenario, the bug is planted in all of them.
+        let mutant = scenario.as_ref().and(arguments.mutant.as_deref());
+        let worker = build::worker(root, scenario.as_deref(), mutant, level, output)?;
+        return run_with(&worker, root, arguments);
+    }
+
+    let stages = stages::stages(arguments);
+    if arguments.scenario.is_some() || arguments.seed.is_some() {
+        let (build, _) = stages.last().expect("a run has a stage");
+        return run_with(&build.compile(root, level, output)?[0], root, arguments);
+    }
+    // The gate runs the core in its small workers and again in the full one, which shows that a trace depends on no build.
+    let full = (arguments.gate && !arguments.core).then(|| Build::All.compile(root, level, output));
+    let full = full.transpose()?.unwrap_or_default();
+    let compiled = stages.iter().map(|(build, share)| match build {
+        Build::All if !full.is_empty() => Ok((full.clone(), *share)),
+        _ => Ok((build.compile(root, level, output)?, *share)),
+    });
+    run_stages(root, arguments, compiled, full.first())
 }
 
 /// Runs the command with an existing worker, and writes the report files. Prints nothing to standard output.
@@ -218,7 +273,7 @@ pub fn run_with(
     match (&arguments.replay, arguments.seed) {
         (Some(plan), _) => one::replay(worker, &scenarios, arguments, plan, folder()?),
         (None, Some(seed)) => one::seed(worker, &targets, arguments, seed, folder()?),
-        (None, None) => run_stages(root, arguments, [Ok((vec![worker.clone()], 1.0))]),
+        (None, None) => run_stages(root, arguments, [Ok((vec![worker.clone()], 1.0))], None),
     }
 }
 
@@ -228,6 +283,7 @@ fn run_stages(
     root: &Path,
     arguments: &Arguments,
     stages: impl IntoIterator<Item = Result<(Vec<Worker>, f64), XtaskError>>,
+    rerunner: Option<&Worker>,
 ) -> Result<Outcome, XtaskError> {
     let name = run_name(arguments);
     let suffix = arguments
@@ -235,6 +291,8 @@ fn run_stages(
         .map(|Shard { index, count }| format!("-shard-{index}-of-{count}"));
     let folder = RunDirectory::create(root, &format!("{name}{}", suffix.unwrap_or_default()))?;
     let mut outcome = Outcome::new(folder, arguments.mutant.clone());
+
+    let left_out = unaffected(root, arguments)?;
 
     let mut elapsed = Duration::ZERO;
     for stage in stages {
@@ -246,16 +304,22 @@ fn run_stages(
                 arguments.lane,
             )?;
             targets.retain(|target| {
-                !outcome
-                    .targets()
-                    .iter()
-                    .any(|done| done.holds(&target.scenario, target.info.lane))
+                !left_out.contains(&target.scenario)
+                    && !outcome
+                        .targets()
+                        .iter()
+                        .any(|done| done.holds(&target.scenario, target.info.lane))
             });
 
             outcome.inventory.extend(worker.inventory()?);
             let started = Instant::now();
             let time = arguments.time().map(|time| time.mul_f64(share));
-            Hunt::new(&worker, arguments).run(root, &targets, time, &mut outcome)?;
+            Hunt::new(&worker, arguments).rerun_in(rerunner).run(
+                root,
+                &targets,
+                time,
+                &mut outcome,
+            )?;
             elapsed += started.elapsed();
         }
     }
@@ -265,6 +329,23 @@ fn run_stages(
         merge::write_manifest(root, name, shard, &outcome)?;
     }
     Ok(outcome)
+}
+
+/// Returns the scenarios that `--since` leaves out, and prints them.
+fn unaffected(root: &Path, arguments: &Arguments) -> Result<Vec<String>, XtaskError> {
+    let Some(commit) = &arguments.since else {
+        return Ok(Vec::new());
+    };
+    let changes = Changes::since(root, commit)?;
+    let mut names = changes.scenarios();
+    names.retain(|name| !CORE.contains(name) && !changes.affects_scenario(name));
+    if !names.is_empty() {
+        Output::of(arguments.json).note(&format!(
+            "leaving out the seeds of scenarios without a change since {commit}: {}",
+            names.join(", ")
+        ));
+    }
+    Ok(names.into_iter().map(str::to_owned).collect())
 }
 
 /// Returns the selected scenarios and lanes, in the worker's order.

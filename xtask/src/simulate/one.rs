@@ -133,7 +133,7 @@ pub(super) fn failed_variant(
 }
 
 /// Returns the scenario that a plan was generated for. Only the worker parses the rest of the plan.
-fn scenario_of(plan: &Path) -> Result<String, XtaskError> {
+pub(super) fn scenario_of(plan: &Path) -> Result<String, XtaskError> {
     let what = format!("read the plan {}", plan.display());
     let bytes = std::fs::read(plan).map_err(XtaskError::io(what))?;
     let problem = |why: String| XtaskError::Usage(format!("{} {why}", plan.display()));

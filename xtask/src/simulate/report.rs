@@ -19,6 +19,7 @@ pub(super) fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskEr
         )));
     }
     let output = Output::of(arguments.json);
+    output.note("building the comparison; the first time, this takes minutes");
     let program = Worker::new(cargo::build_one(root, "gnutella-overlay", output)?);
     let seed = arguments.seed.unwrap_or(DEFAULT_SEED).to_string();
     output.note("comparing search strategies; this takes a few minutes");

@@ -108,7 +108,7 @@ fn a_run_ends_with_what_somebody_new_wants_to_know() {
     });
     let text = run.outcome().brief().to_string();
     for needed in [
-        "scenarios   good, ",
+        "scenarios   good (0.733 simulated minutes), ",
         "faults      44 process kills",
         "checks      good things, lost writes",
         "report      reports/runs/good/index.html",

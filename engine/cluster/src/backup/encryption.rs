@@ -2,20 +2,13 @@
 //!
 //! The `age` crate draws its keys from the operating system, so simulated nodes never encrypt.
 
+use super::InvalidKey;
 use age::{Decryptor, Encryptor, IdentityFile, pq, stream::StreamWriter, x25519};
 use std::{
     io::{self, Read, Write},
     str::FromStr,
     sync::{Arc, Mutex},
 };
-
-/// The first bytes of an encrypted file.
-pub const AGE_MAGIC: &[u8] = b"age-encryption.org/";
-
-/// A key that cannot be used. The message never contains the key, which may be a secret.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct InvalidKey(&'static str);
 
 /// The public keys that can decrypt a backup. If there are none, it is not encrypted.
 #[derive(Default)]

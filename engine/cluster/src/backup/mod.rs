@@ -15,16 +15,20 @@
 //! A file written by `etcdctl snapshot save` continues with zero padding to a multiple of 512 bytes, followed by the
 //! SHA-256 of all preceding bytes.
 
+mod age_format;
 mod cut;
+#[cfg_attr(not(feature = "encryption"), path = "no_encryption.rs")]
 mod encryption;
 mod format;
 mod restore;
 pub(crate) mod schedule;
 mod take;
 
+#[doc(hidden)]
+pub use age_format::{AGE_MAGIC, InvalidKey};
 pub(crate) use cut::{Taken, Taking};
 #[doc(hidden)]
-pub use encryption::{AGE_MAGIC, Encryption, Identities, InvalidKey, Recipients};
+pub use encryption::{Encryption, Identities, Recipients};
 pub use format::{Decoder, Frame, MAGIC};
 pub use restore::{Target, check, check_with, restore};
 pub use take::BlobSource;

@@ -19,6 +19,10 @@
 //! assert_eq!(syncs(Some(Mutant::SyncSkipped)), !holdfast_planted::ENABLED);
 //! ```
 
+// Every scenario knows these two types through its `Switch`, but should not link their services.
+pub mod links;
+pub mod peers;
+
 /// Whether this build contains planted bugs: with the feature `enabled`, and in every build with debug assertions.
 pub const ENABLED: bool = cfg!(any(feature = "enabled", debug_assertions));
 

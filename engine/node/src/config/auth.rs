@@ -1,18 +1,16 @@
+use super::JwtSection;
 use crate::{
-    auth::{
-        Authenticator, CachedKeys, ConfiguredKeys, Grant, KeyHash, KeyId, KeyStore, ReplicatedKeys,
-        StoredKey, UnknownScope,
-    },
-    http::{Scope, parse_rfc3339, table::scopes, units},
+    auth::{Authenticator, Grant, KeyHash, KeyId, StoredKey, UnknownScope},
+    http::{parse_rfc3339, table::scopes, units},
     services::OFFERED,
 };
+use holdfast_api::launch::{LaunchError, Launcher, NodeSettings, Setup, Step};
 use holdfast_host::{Host, UnixTime};
+use holdfast_runtime::ApiKeys;
 use holdfast_tables::TablesHandle;
 use serde::{Deserialize, Deserializer, de};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// Maximum number of the cluster's API keys that a node caches.
-const CACHED_KEYS: usize = 10_000;
 /// Maximum value of `auth.cache_ttl`.
 const MAX_CACHE_TTL: Duration = Duration::from_secs(600);
 
@@ -37,7 +35,7 @@ impl Default for AuthSection {
         AuthSection {
             mode: AuthMode::default(),
             keys: Vec::new(),
-            cache_ttl: Duration::from_secs(5),
+            cache_ttl: ApiKeys::default().cache_ttl,
         }
     }
 }
@@ -104,21 +102,16 @@ impl AuthSection {
     /// Returns the authenticator for this section. It accepts the keys listed here and those stored in the cluster's
     /// tables.
     pub fn authenticator(&self, host: &Host, tables: &TablesHandle) -> Authenticator {
-        let makes_keys = |key: &&AuthKey| {
-            let is_taken = key.expires.is_none_or(|expires| expires > host.unix_time());
-            is_taken
-                && key
-                    .scopes
-                    .iter()
-                    .any(|grant| grant.covers(Scope::KEYS_WRITE))
-        };
-        if self.is_on() && !self.keys.iter().any(|key| makes_keys(&key)) {
-            tracing::warn!(
-                "no unexpired key in auth.keys can create other keys: if the cluster's keys are lost, generate one \
-                 with `engine keys new --scope '*'` and add it to the configuration"
-            );
+        let keys = self.api_keys();
+        if self.is_on() {
+            keys.warn_without_admin_key(host);
         }
-        let keys = self.keys.iter().map(|key| {
+        keys.authenticator(host, tables)
+            .required_while(Arc::new(self.is_on().into()))
+    }
+
+    pub(super) fn api_keys(&self) -> ApiKeys {
+        let configured = self.keys.iter().map(|key| {
             let stored = StoredKey {
                 hash: key.hash.clone(),
                 grants: key.scopes.iter().cloned().collect(),
@@ -127,21 +120,13 @@ impl AuthSection {
             };
             (key.id, stored)
         });
-        let replicated = ReplicatedKeys::new(tables.clone());
-        let stores: [Arc<dyn KeyStore>; 2] = [
-            Arc::new(keys.collect::<ConfiguredKeys>()),
-            Arc::new(CachedKeys::new(
-                host,
-                replicated,
-                self.cache_ttl,
-                CACHED_KEYS,
-            )),
-        ];
-        Authenticator::with_stores(host, stores.into())
-            .required_while(Arc::new(self.is_on().into()))
+        let mut keys = ApiKeys::default();
+        keys.configured = configured.collect();
+        keys.cache_ttl = self.cache_ttl;
+        keys
     }
 
-    pub(super) fn validation_error(&self, has_tokens: bool) -> Option<String> {
+    fn validation_error(&self, has_tokens: bool) -> Option<String> {
         if !self.is_on() && !self.keys.is_empty() {
             return Some(
                 "auth.keys lists keys, but auth.mode is none: no client would be asked for a key"
@@ -170,6 +155,31 @@ impl AuthSection {
                 ));
             }
             (!ids.insert(key.id)).then(|| format!("auth.keys lists the key {} twice", key.id))
+        })
+    }
+}
+
+/// Validates `[auth]` and `[jwt]`, and gives the runtime the verifier of tokens.
+pub(super) struct Authentication<'a> {
+    pub auth: &'a AuthSection,
+    pub jwt: &'a JwtSection,
+}
+
+impl Launcher for Authentication<'_> {
+    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+        let has_tokens = *self.jwt != JwtSection::default();
+        self.auth
+            .validation_error(has_tokens)
+            .or_else(|| self.jwt.validation_error(self.auth.is_on()))
+    }
+
+    fn load<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
+        Box::pin(async move {
+            let verifier = self.jwt.verifier(&setup.host).await;
+            if let Some(verifier) = verifier.map_err(LaunchError::service)? {
+                setup.resources.insert(verifier);
+            }
+            Ok(())
         })
     }
 }

@@ -1,10 +1,11 @@
-//! Lowers default sizes on a small machine. The fractions are chosen so that caches and buffers together stay within a
-//! quarter of the memory, and the Raft logs and one merge within the disk reserve.
+//! Lowers the services' default sizes on a small machine. Together with the runtime's fractions, these keep caches and
+//! buffers within a quarter of the memory, and the Raft logs and one merge within the disk reserve.
 
 use super::EngineConfig;
 use holdfast_api::budget::Capacity;
 
 impl EngineConfig {
+    #[allow(unused_variables, reason = "some builds have none of these services")]
     pub(crate) fn fit(&mut self, capacity: Capacity) {
         let defaults = EngineConfig::default();
         macro_rules! fit {
@@ -16,9 +17,6 @@ impl EngineConfig {
 
         // Each size with its divisors of the memory and the disk.
         fit! {
-            raft.snapshot_bytes: 128, 64;
-            raft.segment_bytes: 0, 64;
-            kv.memory_bytes: 16, 16;
             "search" => search.cache_bytes: 32, 0;
             "search" => search.buffer_bytes: 128, 0;
             "search" => search.bulk_bytes: 64, 0;

@@ -31,18 +31,18 @@ pub use holdfast_peers::DhtSection;
 pub use holdfast_search::{ElasticsearchSection, SearchSection};
 
 use super::{
-    auth::{AuditSection, AuthSection},
+    auth::{AuditSection, AuthSection, Authentication},
     jwt::JwtSection,
 };
 #[allow(unused_imports, reason = "some builds have no bridge")]
 use crate::bridges::*;
-use holdfast_api::launch::Launcher;
 use holdfast_cluster::config::{
     BackupSection, ClusterSection, HttpConfig, LimitsConfig, NodeSection, PeerTlsSection,
     QuotasSection, RaftSection, S3Section, ScrubSection, TelemetrySection, TlsConfig,
 };
+use holdfast_runtime::{BaseConfig, Launchers};
 use serde::Deserialize;
-use std::path::PathBuf;
+use std::{path::PathBuf, sync::Arc};
 
 macro_rules! sections {
     ($($(#[doc = $doc:literal])+ $($feature:literal =>)? $name:ident: $section:ty,)+) => {
@@ -144,12 +144,16 @@ sections! {
 
 impl EngineConfig {
     /// Returns the services and bridges in start order, each after its dependencies.
-    pub(crate) fn launchers(&self) -> Vec<Box<dyn Launcher + '_>> {
+    pub(crate) fn launchers(&self, _base: &BaseConfig) -> Launchers<'_> {
         vec![
+            Arc::new(Authentication {
+                auth: &self.auth,
+                jwt: &self.jwt,
+            }),
             #[cfg(feature = "ledger")]
-            Box::new(self.ledger.clone()),
+            Arc::new(self.ledger.clone()),
             #[cfg(any(feature = "invoices", feature = "payouts"))]
-            Box::new(recovery_pause::RecoveryPause {
+            Arc::new(recovery_pause::RecoveryPause {
                 is_needed: [
                     #[cfg(feature = "invoices")]
                     self.invoices.enabled,
@@ -159,69 +163,69 @@ impl EngineConfig {
                 .contains(&true),
             }),
             #[cfg(feature = "links")]
-            Box::new(self.links.clone()),
+            Arc::new(self.links.clone()),
             #[cfg(feature = "dht")]
-            Box::new(self.dht.clone()),
+            Arc::new(self.dht.clone()),
             #[cfg(feature = "dht")]
-            Box::new(self.discovery_config()),
+            Arc::new(self.discovery_config(_base)),
             #[cfg(feature = "blobs")]
-            Box::new(holdfast_blobs_server::BlobsLauncher(&self.blobs)),
+            Arc::new(holdfast_blobs_server::BlobsLauncher(&self.blobs)),
             #[cfg(feature = "gnutella")]
-            Box::new(Bridge(gnutella_blobs::connect)),
+            Arc::new(Bridge(gnutella_blobs::connect)),
             #[cfg(feature = "gnutella")]
-            Box::new(self.gnutella.clone()),
+            Arc::new(self.gnutella.clone()),
             #[cfg(feature = "search")]
-            Box::new(self.search.clone()),
+            Arc::new(self.search.clone()),
             #[cfg(feature = "search")]
-            Box::new(self.elasticsearch.clone()),
+            Arc::new(self.elasticsearch.clone()),
             #[cfg(feature = "clocks")]
-            Box::new(holdfast_clocks::ClocksLauncher),
+            Arc::new(holdfast_clocks::ClocksLauncher),
             #[cfg(all(feature = "documents", feature = "search"))]
-            Box::new(Bridge(documents_search::connect)),
+            Arc::new(Bridge(documents_search::connect)),
             #[cfg(feature = "documents")]
-            Box::new(self.documents.clone()),
+            Arc::new(self.documents.clone()),
             #[cfg(feature = "crawl")]
-            Box::new(crawl::CrawlWorker(&self.crawl)),
+            Arc::new(crawl::CrawlWorker(&self.crawl)),
             #[cfg(feature = "crawl")]
-            Box::new(self.chromium.clone()),
+            Arc::new(self.chromium.clone()),
             #[cfg(feature = "crawl")]
-            Box::new(self.crawl.clone()),
+            Arc::new(self.crawl.clone()),
             #[cfg(feature = "bank")]
-            Box::new(Bridge(bank::connect)),
+            Arc::new(Bridge(bank::connect)),
             #[cfg(feature = "bank")]
-            Box::new(holdfast_bank::BankLauncher),
+            Arc::new(holdfast_bank::BankLauncher),
             #[cfg(feature = "invoices")]
-            Box::new(Bridge(invoices_ledger::connect)),
+            Arc::new(Bridge(invoices_ledger::connect)),
             #[cfg(feature = "invoices")]
-            Box::new(self.pdf.clone()),
+            Arc::new(self.pdf.clone()),
             #[cfg(feature = "invoices")]
-            Box::new(self.invoices.clone()),
+            Arc::new(self.invoices.clone()),
             #[cfg(feature = "payouts")]
-            Box::new(payouts_ledger::PayoutsLedger(&self.payouts, &self.ledger)),
+            Arc::new(payouts_ledger::PayoutsLedger(&self.payouts, &self.ledger)),
             #[cfg(feature = "payouts")]
-            Box::new(self.payouts.clone()),
+            Arc::new(self.payouts.clone()),
             #[cfg(feature = "columns")]
-            Box::new(Bridge(columns_tables::connect)),
+            Arc::new(Bridge(columns_tables::connect)),
             #[cfg(feature = "columns")]
-            Box::new(self.columns.clone()),
+            Arc::new(self.columns.clone()),
             #[cfg(all(feature = "experiments", feature = "columns"))]
-            Box::new(Bridge(experiments_columns::connect)),
+            Arc::new(Bridge(experiments_columns::connect)),
             #[cfg(feature = "experiments")]
-            Box::new(Bridge(experiments_flags::connect)),
+            Arc::new(Bridge(experiments_flags::connect)),
             #[cfg(feature = "experiments")]
-            Box::new(self.experiments.clone()),
+            Arc::new(self.experiments.clone()),
             #[cfg(feature = "experiments")]
-            Box::new(Bridge(experiments_flags::record_exposures)),
+            Arc::new(Bridge(experiments_flags::record_exposures)),
             #[cfg(feature = "models")]
-            Box::new(models_runtimes::Runtimes(&self.models)),
+            Arc::new(models_runtimes::Runtimes(&self.models)),
             #[cfg(feature = "models")]
-            Box::new(self.models.clone()),
+            Arc::new(self.models.clone()),
             #[cfg(all(feature = "models", feature = "search"))]
-            Box::new(Bridge(search_models::connect)),
+            Arc::new(Bridge(search_models::connect)),
             #[cfg(feature = "columns")]
-            Box::new(Bridge(columns_feeds::connect)),
+            Arc::new(Bridge(columns_feeds::connect)),
             #[cfg(feature = "columns")]
-            Box::new(holdfast_columns::PublishLauncher {
+            Arc::new(holdfast_columns::PublishLauncher {
                 section: &self.publish,
                 columns: &self.columns,
                 s3: &self.s3,
@@ -231,21 +235,15 @@ impl EngineConfig {
     }
 
     #[cfg(feature = "dht")]
-    pub(crate) fn discovery_config(&self) -> holdfast_discovery::DiscoveryConfig<'_> {
+    pub(crate) fn discovery_config(
+        &self,
+        base: &BaseConfig,
+    ) -> holdfast_discovery::DiscoveryConfig<'_> {
         holdfast_discovery::DiscoveryConfig {
-            base: self.base(),
+            base: base.clone(),
             discovery: &self.discovery,
             dht: &self.dht,
         }
-    }
-
-    /// Whether the members' addresses come from discovery rather than from the configuration or the data directory.
-    pub(crate) fn discovers_members(&self) -> bool {
-        [
-            #[cfg(feature = "dht")]
-            self.discovery.is_on(),
-        ]
-        .contains(&true)
     }
 
     /// Returns the paths of the configured certificates and keys.

@@ -1,15 +1,13 @@
 //! The crawler without a server.
 
 use super::open_data_dir;
-use crate::{
-    bridges::crawl::worker_settings, config::EngineConfig, error::NodeError, setup::replica_config,
-    test_hooks::TestHooks,
-};
+use crate::{bridges::crawl::worker_settings, config::EngineConfig, error::NodeError};
 use holdfast_api::launch::tables_opener;
 use holdfast_cluster::{disk_group::shorten_log, folder::DataFolder};
 use holdfast_crawl::{Archives, Crawls, GROUP, Worker};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::{Extras, ReplicaHandle};
+use holdfast_runtime::{Hooks, setup::replica_config};
 use holdfast_tables::TablesHandle;
 
 /// A crawler embedded in a program, with its own data directory, a replica without peers, and no API.
@@ -49,7 +47,7 @@ impl LoneCrawler {
                 .map_err(|error| NodeError::Tables { path, error })?;
             let (changed, mut replica) = (
                 tables.changed(),
-                replica_config(&config, &data_dir, &TestHooks::default()),
+                replica_config(&config.base(), &data_dir, &Hooks::default()),
             );
             shorten_log(&mut replica.settings);
 

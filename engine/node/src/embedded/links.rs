@@ -1,17 +1,16 @@
 //! The link checker without a server.
 
 use super::open_data_dir;
-use crate::{
-    TestHooks,
-    config::EngineConfig,
-    error::NodeError,
-    setup::{open_tables, replica_config},
-};
+use crate::{CATALOG, config::EngineConfig, error::NodeError};
 use holdfast_cluster::folder::DataFolder;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::Kv;
 use holdfast_links::LinksWorker;
 use holdfast_replica::{Extras, ReplicaHandle};
+use holdfast_runtime::{
+    Hooks,
+    setup::{open_tables, replica_config},
+};
 use holdfast_tables::TablesHandle;
 
 /// A node embedded in a program that calls its services directly. It has a data directory, a replica and the services'
@@ -87,9 +86,9 @@ async fn serve(
     data_dir: &DataFolder,
 ) -> Result<(ReplicaHandle<Kv>, TablesHandle, LinksWorker), NodeError> {
     let settings = config.links.load_settings(host).await?;
-    let hooks = TestHooks::default();
-    let replica = replica_config(config, data_dir, &hooks);
-    let tables = open_tables(host, data_dir, &hooks).await?;
+    let hooks = Hooks::default();
+    let replica = replica_config(&config.base(), data_dir, &hooks);
+    let tables = open_tables(host, &CATALOG, data_dir, &hooks).await?;
     let changed = tables.changed();
     let extras = Extras {
         disk_machine: Some(Box::new(tables)),

@@ -78,6 +78,7 @@ const DEFINITION: Service = Service {
             .with(Drafts)
             .with(Holds)
             .with(UsageTables)
+            .coupled(&["flags", "flag-drafts", "flag-holds"])
     }),
     begin: Some(|node| {
         let flags = LiveFlags::new(node.backend.clone());

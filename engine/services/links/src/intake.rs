@@ -1,10 +1,9 @@
 //! Stores and counts the pages, links and targets that a job finds.
 
 use crate::{
-    CheckJob, Verdict,
+    CheckJob, Mutant, Verdict,
     command::{Checked, Found, FoundTarget, Onward, Scope, Task, authority},
     identity::{PointsTo, identity},
-    mutant::Mutant,
 };
 use holdfast_planted::planted;
 use holdfast_tables::{Change, SqlError, params};

@@ -1,11 +1,10 @@
 //! Checks targets by running the tasks in the service's outbox.
 
 use crate::{
-    Choice, Redirect, Timings, Verdict,
+    Choice, Mutant, Redirect, Timings, Verdict,
     command::{Checked, Onward, Task},
     harvest::Harvest,
     judge::{self, Judgement},
-    mutant::Mutant,
     probe::Probes,
     redirects::RECOVERED,
     robots::{RobotsCache, RobotsGate, Rules, UNREACHABLE},

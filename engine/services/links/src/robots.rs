@@ -1,4 +1,4 @@
-use crate::{command::MAX_URL_BYTES, mutant::Mutant};
+use crate::{Mutant, command::MAX_URL_BYTES};
 use holdfast_host::{BoxFuture, Host, Moment};
 use holdfast_http::{
     BodyPolicy, Client, CookieJar, FetchError, Gate, GateError, Hop, Origin, Request,

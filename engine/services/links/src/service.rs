@@ -1,11 +1,10 @@
 use crate::{
-    CheckJob, JobId, Status,
+    CheckJob, JobId, Mutant, Status,
     command::{
         Checked, Command, LinksError, MAX_STARTS, MAX_URL_BYTES, NewJob, Onward, Outcome, Task,
         authority,
     },
     intake::Intake,
-    mutant::Mutant,
     query,
     sweep::sweep,
 };

@@ -163,7 +163,11 @@ impl LinksSettings {
         config.timeouts.body = self.timeout;
         config.timeouts.connect = self.connect_timeout;
         config.timeouts.tls = self.connect_timeout;
-        config.mutant = self.mutant.and_then(Mutant::http);
+        config.mutant = match self.mutant {
+            Some(Mutant::LoopWithoutCookies) => Some(holdfast_http::Mutant::LoopWithoutCookies),
+            Some(Mutant::GapByWallClock) => Some(holdfast_http::Mutant::GapByWallClock),
+            _ => None,
+        };
         config.limits.max_redirects = MAX_REDIRECTS;
         config.limits.max_per_origin = self.per_host;
         config.limits.max_connections = self.in_flight * 2;

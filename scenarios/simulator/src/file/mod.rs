@@ -84,6 +84,7 @@ impl Scenario {
             file: &file,
             loads: &loads,
             has_corruption,
+            has_heavy_services: holdfast_record::needs::search_or_columns(text),
         }
         .configs()?;
 

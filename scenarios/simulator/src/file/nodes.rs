@@ -30,6 +30,8 @@ pub(super) struct Needs<'a> {
     pub file: &'a File,
     pub loads: &'a [Load],
     pub has_corruption: bool,
+    /// Whether the nodes run search and the column store, which a small build lacks.
+    pub has_heavy_services: bool,
 }
 
 impl Needs<'_> {
@@ -87,6 +89,9 @@ impl Needs<'_> {
         let mut config = config.clone();
         let nodes = self.file.nodes;
         custom::place(&mut config, node, if self.file.cluster { nodes } else { 0 });
+        if !self.has_heavy_services {
+            config.disable_heavy_services();
+        }
         if self.has_corruption {
             config.scrub.repair = true;
             config.scrub.interval = SCRUB_INTERVAL;

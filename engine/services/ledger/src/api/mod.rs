@@ -88,6 +88,7 @@ const DEFINITION: Service = Service {
         services
             .with(crate::journal::Journal)
             .with(crate::journal::Batches)
+            .coupled(&["journal", "journal-batches"])
     }),
     page: Some(include_str!("../console.js")),
     ..Service::BARE

@@ -65,7 +65,9 @@ const DEFINITION: Service = Service {
     ],
     tables: Some(|services, planted| {
         let mutant = planted.get();
-        services.with(Links { mutant })
+        services
+            .with(Links { mutant })
+            .coupled(&[holdfast_tables::OUTBOX, "links"])
     }),
     page: Some(include_str!("../console.js")),
     ..Service::BARE

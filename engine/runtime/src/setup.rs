@@ -1,0 +1,98 @@
+//! Converts the configuration to the settings of the first group and its tables.
+
+use crate::{BaseConfig, Hooks, LaunchFailure};
+use holdfast_cluster::{Catalog, folder::DataFolder, replica::MAX_COMMAND_BYTES};
+use holdfast_host::Host;
+use holdfast_raft::{Config, Membership};
+use holdfast_replica::{Mutant, ReplicaConfig, Settings};
+use holdfast_tables::{Tables, TablesOptions};
+use std::time::Duration;
+
+/// Maximum size of the tables' page cache, in KiB.
+const TABLES_CACHE_KIB: u32 = 16 << 10;
+/// Timeout after which an unacknowledged snapshot chunk is sent again.
+const SNAPSHOT_RETRY: Duration = Duration::from_secs(2);
+/// The amount of log that a leader retains for a responsive follower, as a multiple of `raft.snapshot_bytes`.
+const SNAPSHOTS_HELD: u64 = 4;
+
+/// Opens the tables of the first group.
+///
+/// # Errors
+/// [`LaunchFailure::Tables`]
+pub async fn open_tables(
+    host: &Host,
+    catalog: &Catalog,
+    data_dir: &DataFolder,
+    hooks: &Hooks,
+) -> Result<Tables, LaunchFailure> {
+    let options = TablesOptions {
+        path: data_dir.tables(),
+        cache_kib: TABLES_CACHE_KIB,
+        mutant: hooks.tables_mutant,
+        witness: hooks.witness.clone(),
+    };
+    let path = options.path.display().to_string();
+    let (now, rng) = (host.unix_time(), host.rng("tables"));
+    let services = (catalog.tables)(&hooks.planted)
+        .supervised_by(host.supervisor())
+        .probed_by(host);
+    let opened = host.blocking(move |disk| Tables::open(disk, now, services, options, rng));
+    opened
+        .await
+        .map_err(|error| LaunchFailure::Tables { path, error })
+}
+
+/// Returns the configuration of the first group's replica.
+pub fn replica_config(config: &BaseConfig, data_dir: &DataFolder, hooks: &Hooks) -> ReplicaConfig {
+    ReplicaConfig {
+        cluster: config.group_of(data_dir.members()),
+        listen: config.node.peer_listen,
+        peers: config.members(),
+        directory: data_dir.replica(),
+        segment_bytes: config.raft.segment_bytes,
+        snapshot_chunk_bytes: hooks.snapshot_chunk_bytes,
+        settings: first_group_settings(config, data_dir.members(), hooks),
+    }
+}
+
+/// Returns the timeouts and limits of a node's replica, for a cluster with these initial members.
+pub fn first_group_settings(
+    config: &BaseConfig,
+    initial_members: &[u64],
+    hooks: &Hooks,
+) -> Settings {
+    let nanos = |duration: Duration| duration.as_nanos() as u64;
+    let (raft, limits) = (&config.raft, &config.limits);
+    Settings {
+        raft: Config {
+            id: config.node.id,
+            membership: Membership {
+                voters: initial_members.to_vec(),
+                learners: Vec::new(),
+            },
+            election_timeout: nanos(raft.election_timeout),
+            heartbeat_interval: nanos(raft.heartbeat_interval),
+            max_inflight_messages: 128,
+            max_inflight_bytes: 16 << 20,
+            max_append_bytes: 1 << 20,
+            max_uncommitted_bytes: 64 << 20,
+            max_apply_bytes: 4 << 20,
+            max_pending_reads: limits.pending_requests,
+            pre_vote: raft.pre_vote,
+            check_quorum: raft.check_quorum,
+            lease_reads: raft.lease_reads,
+            max_clock_drift_ppm: raft.max_clock_drift_ppm,
+            mutant: hooks.mutant.and_then(Mutant::raft),
+        },
+        max_command_bytes: MAX_COMMAND_BYTES,
+        max_pending: limits.pending_requests,
+        request_timeout: nanos(limits.request_timeout),
+        snapshot_entries: raft.snapshot_entries,
+        snapshot_bytes: raft.snapshot_bytes,
+        keep_entries: raft.keep_entries,
+        hold_bytes: raft.snapshot_bytes.saturating_mul(SNAPSHOTS_HELD),
+        snapshot_retry: nanos(SNAPSHOT_RETRY),
+        snapshot_window: hooks.snapshot_window,
+        mutant: hooks.mutant,
+    }
+}

@@ -1,0 +1,115 @@
+//! `clocks`: servers that accept writes independently, replicate from each other, crash, lose their disks, leave and
+//! join.
+//!
+//! Each replica has a model that tracks, per key, the writes known to the replica and those that were replaced. A read
+//! must return exactly the known writes that were not replaced.
+//!
+//! [`full`] runs full nodes with clients that write the same keys.
+
+mod fast;
+#[doc(hidden)]
+pub mod full;
+
+use holdfast_causality::Mutant;
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster::local::bug_number, zoo,
+};
+use holdfast_journal::Mutant as JournalBug;
+use holdfast_record::{
+    Lane,
+    worker::{LaneInfo, ScenarioInfo},
+};
+use holdfast_runtime::{Catalog, catalog};
+
+/// The services of the full lane's nodes.
+#[doc(hidden)]
+pub static CATALOG: Catalog = catalog![holdfast_clocks::api::MANIFEST];
+
+/// The scenario.
+pub struct Clocks;
+
+const NAME: &str = "clocks";
+/// The number of a planted bug in the service. Bugs in the replicas have lower numbers.
+const NUMBERS_BEGIN_ANEW: u8 = 100;
+
+const BUGS: &[Planted] = zoo! {
+    "clocks" Fast {
+        "V1" "name-kept" "holdfast-causality" OfScenario(Mutant::NameKept as u8),
+            "basho/riak_kv#679",
+            "a server that has lost writes reuses their counters";
+        "V2" "names-from-few" "holdfast-causality" OfScenario(Mutant::NamesFromFew as u8),
+            "basho/riak_kv#1027: server ids derived from the start time in seconds",
+            "two servers have the same id";
+        "V3" "deleted-forgotten" "holdfast-causality" OfScenario(Mutant::DeletedForgotten as u8),
+            "basho/riak_kv#226: tombstones removed immediately",
+            "the clock of a deleted key is dropped while other servers still have its value";
+        "V4" "slowest-left-out" "holdfast-causality" OfScenario(Mutant::SlowestLeftOut as u8),
+            "basho/riak_kv#1094: a tombstone is reaped while a server is down",
+            "a clock is dropped before every server has caught up";
+        "V5" "clocks-pruned" "holdfast-causality" OfScenario(Mutant::Pruned as u8),
+            "basho/riak_kv#283: pruned clocks create siblings",
+            "the smallest entries of a large clock are pruned";
+        "V6" "no-dots" "holdfast-causality" OfScenario(Mutant::NoDots as u8),
+            "Riak before 2.0: sibling explosion",
+            "a value is replaced only by a write that has seen the key's entire clock";
+        "V7" "last-write-wins" "holdfast-causality" OfScenario(Mutant::LastWriteWins as u8),
+            "Riak's allow_mult=false",
+            "a write replaces values that its client has not seen";
+        "V8" "half-copied" "holdfast-causality" OfScenario(Mutant::HalfCopied as u8),
+            "common handoff bug: a transfer that has ended is assumed complete",
+            "a server is considered up to date after a transfer that omitted keys";
+    }
+    "clocks" Full {
+        "V9" "numbers-begin-anew" "holdfast-clocks" OfScenario(NUMBERS_BEGIN_ANEW),
+            "basho/riak_kv#679, #1040: a key is rewritten after deletion",
+            "the write counter of a deleted key is reset, so an old context covers new values";
+        "V10" "journal-not-written" "holdfast-journal" OfScenario(bug_number(JournalBug::NotWritten)),
+            "acknowledging a write that is only in memory",
+            "a write with w=1 is lost when its node restarts during a partition";
+        "V11" "merged-twice" "holdfast-journal" OfScenario(bug_number(JournalBug::MergedTwice)),
+            "at-least-once handoff without deduplication",
+            "a write that several nodes hold is applied again after its value was deleted";
+    }
+};
+
+impl Scenario for Clocks {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.into(),
+            description:
+                "vector clocks: no write is lost or resurrected when servers crash, lose data or leave"
+                    .into(),
+            finds: [
+                "lost updates",
+                "overwritten values that reappear",
+            ]
+            .map(String::from)
+            .into(),
+            lanes: vec![
+                LaneInfo {
+                    lane: Lane::Fast,
+                    default_seeds: 500,
+                    varies: false,
+                    marks: fast::MARKS.iter().map(|mark| mark.to_string()).collect(),
+                    mark_every: fast::MARKS.iter().map(|mark| (mark.to_string(), 2)).collect(),
+                },
+                full::FULL.info(),
+            ],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        match run.lane {
+            Lane::Fast => fast::run(run),
+            Lane::Full => full::FULL.run(run, &[]),
+        }
+    }
+}

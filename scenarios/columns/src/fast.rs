@@ -1,0 +1,368 @@
+//! One replica of the tables, on a disk that can lose power during any operation.
+
+use super::{
+    NAME,
+    model::{FOLDER, Filter, State, add_column, name, run_query, show},
+    writer::Writer,
+};
+use holdfast_columns::{
+    Tables,
+    columnar::{
+        Command, DiskFiles, Done, Draft, Merge, Merged, Mutant, Schema, Sizes, Step, StoreOptions,
+        Urge,
+    },
+    sql::{self, ErrorKind, Moment, Table, Value},
+};
+use holdfast_harness::{
+    Outcome, Run,
+    record::{cpu_ns, own_bug},
+};
+use holdfast_host::{UnixTime, write_durably};
+use holdfast_replica::{DiskCommand, DiskMachine};
+use holdfast_sim::{
+    disk::SimDisk,
+    draw::{Domain, Draws},
+    plan::{DiskProfile, FaultPlan},
+    steps::Steps,
+};
+use holdfast_worker::machine::{Machine, Stop, Workload, held_bytes, mismatch};
+use std::path::Path;
+
+pub(super) const MARKS: &[&str] = &[
+    "copied",
+    "earlier-version-read",
+    "killed",
+    "merged",
+    "power-cut",
+    "refused",
+    "row-group-skipped",
+    "sent-again",
+    "uploaded",
+    "version-expired",
+];
+
+const STEP_NS: u64 = 100_000_000;
+const NOW: UnixTime = UnixTime::from_nanos(0);
+
+/// Runs one seed or plan.
+pub(super) fn run(run: &Run) -> Outcome {
+    let began = cpu_ns();
+    let plan = run.source.steps_plan(NAME);
+    let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
+    let mut world = World::new(&plan, mutant, run.timeline.then_some(FOLDER));
+    let count = world.machine.draws.magnitude(150, 500) as u32;
+    let broken = world.run(Steps::new(&plan, count)).err();
+    let operations = world.newest();
+    world.machine.finish(&plan, began, operations, broken)
+}
+
+/// The state that is lost when the process exits.
+pub(super) struct Process {
+    pub tables: Tables,
+    /// The open transactions. Each keeps its slot, so that removing a step does not affect the others.
+    pub writers: [Option<Writer>; 3],
+    /// Versions that queries have opened and will read later.
+    readers: [Option<(Table, u64)>; 3],
+    planned: Option<Merge>,
+    merged: Option<Merged>,
+}
+
+pub(super) struct World {
+    pub machine: Machine,
+    pub options: StoreOptions,
+    pub log: Vec<DiskCommand>,
+    /// The last command known to be durable.
+    persisted: u64,
+    /// Each version and its creation time.
+    pub history: Vec<State>,
+    pub times: Vec<u64>,
+    history_ns: u64,
+    /// The committed transactions, with their versions.
+    pub committed: Vec<(Command, u64)>,
+    pub next_id: i64,
+    /// The number of transactions begun.
+    pub transactions: u64,
+}
+
+impl Workload for World {
+    type Process = Process;
+
+    const STEP_NS: u64 = STEP_NS;
+    const CUT_IN_STEP: f64 = 0.05;
+
+    fn machine(&mut self) -> &mut Machine {
+        &mut self.machine
+    }
+
+    fn start(&mut self) -> Result<Process, Stop> {
+        let Machine { disk, log, .. } = &mut self.machine;
+        log.call(|| "open the tables and replay the log".to_owned());
+        let mut tables = Tables::open(disk, self.options.clone())?;
+        let applied = tables.applied();
+        log.result(|| format!("recovered entry {applied} of {}", self.log.len()));
+        if applied < self.persisted {
+            let persisted = self.persisted;
+            let message = format!("expected the {persisted} persisted entries, got {applied}");
+            return Err(Stop::Broken("recovery", message));
+        }
+
+        tables.apply(disk, NOW, &self.log[applied as usize..])?;
+        let table = tables
+            .store
+            .catalog()
+            .find(&name())?
+            .1
+            .view(&name(), None)?;
+        self.check_version(&table, self.newest(), &[Filter::all()])?;
+        Ok(Process {
+            tables,
+            writers: Default::default(),
+            readers: Default::default(),
+            planned: None,
+            merged: None,
+        })
+    }
+
+    fn step(&mut self, process: &mut Process) -> Result<(), Stop> {
+        match self.machine.draws.range(0, 100) {
+            ..35 => self.write(process),
+            35..38 => self.repeat(process),
+            38..52 => self.merge(process),
+            52..58 => (0..3).try_for_each(|_| self.merge(process)),
+            58..64 => self.persist(&mut process.tables),
+            64 => self.copy(process),
+            65 => {
+                self.machine.log.call(|| "expire old versions".to_owned());
+                Ok(self.propose(&Command::Tick, process)?.map(drop)?)
+            }
+            _ => self.read(process),
+        }
+    }
+}
+
+impl World {
+    fn new(plan: &FaultPlan, mutant: Option<Mutant>, lane: Option<&str>) -> World {
+        let mut draws = Draws::new(plan.seed, Domain::Workload, 0);
+        let mut sometimes = |rate| if draws.chance(0.4) { rate } else { 0.0 };
+        let profile = DiskProfile {
+            short_io: sometimes(0.05),
+            write_back: sometimes(0.2),
+            sync_error: sometimes(0.01),
+            ..DiskProfile::default()
+        };
+        let [part_bytes, buffer_bytes, group_rows] = [(2000, 40_000), (200, 20_000), (4, 40)]
+            .map(|(least, most)| draws.magnitude(least, most) as usize);
+        let mut sizes = Sizes {
+            part_bytes,
+            buffer_bytes,
+            group_rows,
+            fan: draws.range(2, 5) as usize,
+        };
+        if plan.tight {
+            sizes.buffer_bytes = 200;
+            sizes.fan = 2;
+        }
+        let (mut schema, history_ns) = (
+            Schema::default(),
+            STEP_NS * draws.pick(&[0, 10, 40, 40, 1000]),
+        );
+        (0..5).for_each(|_| add_column(&mut schema, Value::Null, None));
+        (schema.history, schema.sort_by) = (
+            (history_ns / 1000) as i64,
+            draws.pick(&[vec![], vec![2], vec![4, 3]]).clone(),
+        );
+        let mut world = World {
+            options: StoreOptions {
+                directory: FOLDER.into(),
+                identity: 7,
+                sizes,
+                mends: true,
+                mutant,
+            },
+            log: Vec::new(),
+            persisted: 0,
+            history: vec![State {
+                width: schema.columns.len(),
+                ..State::default()
+            }],
+            times: vec![0],
+            history_ns,
+            committed: Vec::new(),
+            next_id: 0,
+            transactions: 0,
+            machine: Machine::new(plan.chance(), draws, &profile, MARKS, lane),
+        };
+        let mut draft = Draft::default();
+        draft
+            .step(Step::Create(name(), schema))
+            .expect("there is no table yet");
+        world.append(&Command::Commit(draft.finish(None, 0)));
+        world
+    }
+
+    pub fn newest(&self) -> u64 {
+        self.history.len() as u64 - 1
+    }
+
+    fn persist(&mut self, tables: &mut Tables) -> Result<(), Stop> {
+        let Machine { disk, log, .. } = &mut self.machine;
+        log.call(|| format!("persist up to entry {}", tables.applied()));
+        tables.persist(disk, NOW)?;
+        self.persisted = tables.applied();
+        Ok(())
+    }
+
+    fn append(&mut self, command: &Command) {
+        let payload = postcard::to_stdvec(command)
+            .expect("commands encode")
+            .into();
+        self.log.push(DiskCommand {
+            index: self.log.len() as u64 + 1,
+            time: self.machine.now,
+            payload,
+        });
+    }
+
+    pub fn propose(
+        &mut self,
+        command: &Command,
+        process: &mut Process,
+    ) -> Result<sql::Result<Done>, Stop> {
+        self.append(command);
+        let outcomes =
+            process
+                .tables
+                .apply(&mut self.machine.disk, NOW, &self.log[self.log.len() - 1..])?;
+        Ok(postcard::from_bytes(&outcomes[0]).expect("outcomes decode"))
+    }
+
+    /// Advances a merge by one step.
+    fn merge(&mut self, process: &mut Process) -> Result<(), Stop> {
+        let Machine {
+            disk, draws, log, ..
+        } = &mut self.machine;
+        let store = &mut process.tables.store;
+        if let Some(merged) = process.merged.take() {
+            log.call(|| "finish the merge".to_owned());
+            store.finish_merge(disk, merged)?;
+            self.machine.note("merged");
+        } else if let Some(merge) = process.planned.take() {
+            log.call(|| "write the merged file".to_owned());
+            process.merged = Some(merge.run(&mut DiskFiles::new(disk, Path::new(FOLDER)))?);
+        } else {
+            let urge = *draws.pick(&[Urge::Usual, Urge::Usual, Urge::Optimize(1)]);
+            log.call(|| format!("plan a merge ({urge:?})"));
+            let StoreOptions { sizes, mutant, .. } = self.options;
+            process.planned = Merge::plan(store.catalog(), urge, sizes, mutant);
+            if process.planned.is_none() {
+                log.result(|| "nothing to merge".to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    /// Installs the files of another replica, which uses different file sizes.
+    fn copy(&mut self, process: &mut Process) -> Result<(), Stop> {
+        let log = &mut self.machine.log;
+        log.call(|| "install a snapshot of another replica".to_owned());
+        let mut disk = SimDisk::new(0, 1, &DiskProfile::default());
+        let mut other = Tables::open(
+            &mut disk,
+            StoreOptions {
+                sizes: Sizes::default(),
+                mutant: None,
+                ..self.options.clone()
+            },
+        )?;
+        other.apply(&mut disk, NOW, &self.log)?;
+        let expected = other.content_hash(&mut disk, NOW)?;
+        let got = process.tables.content_hash(&mut self.machine.disk, NOW)?;
+        if got != expected {
+            let difference = mismatch(&expected, &got);
+            let message = format!("the content hash of a replica with the same log: {difference}");
+            return Err(Stop::Broken("convergence", message));
+        }
+        let sent = held_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
+        write_durably(&mut self.machine.disk, Path::new(FOLDER), "received", &sent)?;
+        process.tables.replace(
+            &mut self.machine.disk,
+            NOW,
+            &Path::new(FOLDER).join("received"),
+        )?;
+        self.persisted = other.applied();
+        self.machine.note("copied");
+        Ok(())
+    }
+
+    /// Queries a version that was opened earlier, or opens one and queries it now or later.
+    fn read(&mut self, process: &mut Process) -> Result<(), Stop> {
+        let draws = &mut self.machine.draws;
+        let filters = [Filter::all(), Filter::draw(draws), Filter::draw(draws)];
+        let slot = draws.range(0, process.readers.len() as u64) as usize;
+        let age = draws.magnitude(1, 20) - 1;
+        let is_deferred = draws.chance(0.6);
+        if let Some((table, version)) = process.readers[slot].take() {
+            return self.check_version(&table, version, &filters);
+        }
+
+        let version = self.newest().saturating_sub(age);
+        let replaced = self.times.get(version as usize + 1);
+        let is_kept = replaced.is_none_or(|at| at + self.history_ns > self.machine.now);
+        self.machine.log.call(|| format!("open version {version}"));
+        let versions = process.tables.store.catalog().find(&name())?.1;
+        match versions.view(&name(), Some(Moment::Version(version))) {
+            Err(error) if error.kind == ErrorKind::Version && !is_kept => {
+                self.machine.log.result(|| "expired".to_owned());
+                self.machine.note("version-expired");
+            }
+            table if is_deferred => process.readers[slot] = Some((table?, version)),
+            table => self.check_version(&table?, version, &filters)?,
+        }
+        Ok(())
+    }
+
+    fn check_version(
+        &mut self,
+        table: &Table,
+        version: u64,
+        filters: &[Filter],
+    ) -> Result<(), Stop> {
+        if version < self.newest() {
+            self.machine.note("earlier-version-read");
+        }
+        self.machine.log.call(|| format!("query version {version}"));
+        let state = self.history[version as usize].clone();
+        filters
+            .iter()
+            .try_for_each(|filter| self.check_query(table, &state, filter))
+    }
+
+    /// Compares the rows that match a filter with those of the model.
+    pub fn check_query(
+        &mut self,
+        table: &Table,
+        state: &State,
+        filter: &Filter,
+    ) -> Result<(), Stop> {
+        let sql = filter.sql("*");
+        let (found, skipped) = run_query(&mut self.machine.disk, table, &sql)?;
+        let log = &mut self.machine.log;
+        log.result(|| format!("{} rows where {filter}", found.len()));
+        if skipped > 0 {
+            self.machine.note("row-group-skipped");
+        }
+
+        let expected = state.select(filter);
+        let mut rows = 0..found.len().max(expected.len());
+        let Some(at) = rows.find(|at| found.get(*at) != expected.get(*at)) else {
+            return Ok(());
+        };
+        let [expected, found] =
+            [expected, found].map(|rows| rows.get(at).map_or("no row".into(), show));
+        let message = format!(
+            "row {} of `{sql}`: expected {expected}, got {found}",
+            at + 1
+        );
+        Err(Stop::Broken("model", message))
+    }
+}

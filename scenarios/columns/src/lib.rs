@@ -1,0 +1,108 @@
+//! `columns`: a batch is inserted atomically and at most once; results as of a version never change; zone maps do not
+//! affect results.
+//!
+//! The fast lane runs overlapping transactions on one replica, interleaved with merges, saves, copies and crashes. The
+//! full lane uses full nodes over HTTP.
+
+mod expiry;
+mod fast;
+#[doc(hidden)]
+pub mod full;
+mod model;
+mod publish;
+mod writer;
+
+#[doc(hidden)]
+pub use publish::Publishing;
+
+use holdfast_columns::columnar::Mutant;
+use holdfast_harness::{FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, zoo};
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_worker::info::lane;
+
+/// The scenario.
+pub struct ColumnStore;
+
+const NAME: &str = "columns";
+
+const BUGS: &[Planted] = zoo! {
+    "columns" Fast {
+        "Q1" "zone-without-nan" "holdfast-columnar" OfScenario(Mutant::ZoneWithoutNan as u8),
+            "PARQUET-1222: statistics of columns with NaN",
+            "a filter skips a row group whose only matching value is NaN";
+        "Q2" "zone-cut-short" "holdfast-columnar" OfScenario(Mutant::ZoneCutShort as u8),
+            "common zone map bug: an upper bound is truncated without rounding up",
+            "a filter misses long strings";
+        "Q3" "zone-without-nulls" "holdfast-columnar" OfScenario(Mutant::ZoneWithoutNulls as u8),
+            "common zone map bug: a missing null count is treated as 0",
+            "IS NULL misses rows";
+        "Q4" "versions-merged-away" "holdfast-columnar" OfScenario(Mutant::HistoryMergedAway as u8),
+            "common MVCC bug: garbage collection while an old reader is active",
+            "a merge drops rows that are still visible in earlier versions";
+        "Q5" "rows-back-after-merge" "holdfast-columnar" OfScenario(Mutant::DeleteLostInMerge as u8),
+            "tantivy#969: deletions that race with a merge",
+            "deleted rows reappear after a merge";
+        "Q6" "rows-not-saved" "holdfast-columnar" OfScenario(Mutant::BufferNotSaved as u8),
+            "common checkpoint bug: the log is truncated before the buffer is flushed",
+            "unflushed rows are lost on restart";
+        "Q7" "insert-keys-not-saved" "holdfast-columnar" OfScenario(Mutant::KeysNotSaved as u8),
+            "common deduplication bug: the window is kept only in memory",
+            "a batch that is retried after a restart is inserted twice";
+        "Q8" "piece-taken-twice" "holdfast-columnar" OfScenario(Mutant::PieceTakenTwice as u8),
+            "common multipart upload bug: a retry appends",
+            "a retried chunk of a large insert corrupts its file";
+        "Q9" "half-committed" "holdfast-columnar" OfScenario(Mutant::HalfCommitted as u8),
+            "ClickHouse inserts, which are atomic only per block",
+            "a failed transaction leaves its first steps applied";
+        "Q10" "row-deleted-twice" "holdfast-columnar" OfScenario(Mutant::ConflictIgnored as u8),
+            "the lost update anomaly, which snapshot isolation must prevent",
+            "two transactions change the same row, and both commit";
+        "Q11" "files-gone-under-reader" "holdfast-columnar" OfScenario(Mutant::ReadersIgnored as u8),
+            "Delta Lake's VACUUM with too short a retention",
+            "a merge removes files that a query is still reading";
+        "Q12" "column-id-reused" "holdfast-columnar" OfScenario(Mutant::ColumnIdReused as u8),
+            "Hive resolves columns by name, which is why Iceberg has field ids",
+            "a new column shows the values of a dropped column";
+        "Q13" "own-rows-not-renumbered" "holdfast-columnar" OfScenario(Mutant::OwnRowsNotRenumbered as u8),
+            "common positional delete bug: positions computed before a concurrent append",
+            "a transaction that deletes its own new rows deletes another transaction's rows instead";
+    }
+    "columns" Full {
+        "Q14" "stale-table" "holdfast-columns" OfScenario(Mutant::StaleRead as u8),
+            "ClickHouse replicas without select_sequential_consistency",
+            "a node serves queries from stale local state and misses acknowledged batches";
+    }
+};
+
+impl Scenario for ColumnStore {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description:
+                "column store: SQL results match a reference list of all rows at every version"
+                    .to_owned(),
+            finds: [
+                "lost, partial or duplicated batches",
+                "earlier versions that change",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
+            lanes: vec![lane(NAME, Lane::Fast, 200, fast::MARKS), full::FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&full::FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        match run.lane {
+            Lane::Fast => fast::run(run),
+            Lane::Full => full::FULL.run(run, &[]),
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! `publish`: every version of a published table is a state that the table has had, in order, and the last one is its
+//! final state. Rows that retention drops from the cluster stay in the Delta table.
+
+mod bucket;
+mod reader;
+
+use crate::full::execute;
+use bucket::Bucket;
+use holdfast_columns::{api::ChangeReply, publish::Mutant};
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    person::Person, record::own_bug, zoo,
+};
+use holdfast_node::config::EngineConfig;
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_sim::full::World;
+use holdfast_worker::machine::mismatch;
+use std::{collections::BTreeMap, time::Duration};
+
+/// The scenario.
+pub struct Publishing;
+
+const NAME: &str = "publish";
+const SECOND: u64 = 1_000_000_000;
+/// Only the second has a retention rule.
+const TABLES: [&str; 2] = ["kept", "archived"];
+/// The time for the last changes to be published. It covers a connection that has to time out.
+const CATCH_UP: Duration = Duration::from_secs(150);
+const MUTANTS: [Mutant; 2] = [Mutant::CommitErrorIgnored, Mutant::RetentionNotRecorded];
+
+/// The number of rows in each batch.
+type Batches = BTreeMap<u32, u64>;
+
+const BUGS: &[Planted] = zoo! {
+    "publish" Full {
+        "PB1" "commit-error-ignored" "holdfast-columns" OfScenario(Mutant::CommitErrorIgnored as u8),
+            "common sink bug: an error from the commit is only logged",
+            "rows are dropped from the cluster although their Delta version was not written";
+        "PB2" "retention-not-recorded" "holdfast-columns" OfScenario(Mutant::RetentionNotRecorded as u8),
+            "common change data capture bug: a purge is replicated as a deletion",
+            "after a failed commit, rows that retention has dropped are also removed from the Delta table";
+    }
+};
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 10,
+    marks: &["checkpoint-written", "rows-archived", "sent-again"],
+    // The writers, the checker and the bucket.
+    clients: TABLES.len() as u32 + 2,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 300 * SECOND)),
+    // After a restore, a table with retention is not published until an operator has moved it.
+    events: EventMenu::cluster(&["columns"]).without_restore(),
+    max_clock_error_ns: None,
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+impl Scenario for Publishing {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "publishing to Delta Lake: each change arrives exactly once, through a faulty S3 server".to_owned(),
+            finds: vec!["lost or duplicated rows".to_owned(), "missing files".to_owned()],
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let keep_local = Duration::from_secs([0, 3, 12][world.plan().seed as usize % 3]);
+    let configure = move |_, config: &mut EngineConfig| {
+        config.columns.enabled = true;
+        config.s3 = bucket::section();
+        config.publish.directory = Some("s3://lake/tables".into());
+        config.publish.tables = TABLES.map(str::to_owned).into();
+        config.publish.interval = Duration::from_secs(1);
+        config.publish.keep_local = [(TABLES[1].to_owned(), keep_local)].into();
+    };
+    let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8));
+    holdfast_node_harness::start(&world, planted, configure);
+    let bucket = Bucket::start(&world, 0.03);
+
+    let start = |number: usize| {
+        let (outside, bucket) = (world.clone(), bucket.clone());
+        world.client(&format!("writer-{}", number + 1), move |host| async move {
+            let mut client = Person::new(outside, host, number as u64);
+            let states = write(&mut client, &bucket, TABLES[number]).await;
+            (states, client.requests)
+        })
+    };
+    let mut results = Vec::new();
+    for writer in Vec::from_iter((0..TABLES.len()).map(start)) {
+        results.push(writer.await.unwrap_or_default());
+    }
+
+    cluster::settle(&world).await;
+    let outside = world.clone();
+    let checker = world.client("checker", move |host| async move {
+        let client = Person::new(outside, host, TABLES.len() as u64);
+        for (table, (states, _)) in TABLES.iter().zip(&results) {
+            if let Some(states) = states {
+                check(&client, &bucket, table, states).await;
+            }
+        }
+        results.iter().map(|(_, requests)| requests).sum()
+    });
+    checker.await.unwrap_or(0)
+}
+
+/// Inserts, updates and deletes batches, and disturbs the bucket. Returns all states of the table, with its archived rows.
+async fn write(client: &mut Person, bucket: &Bucket, table: &str) -> Option<Vec<Batches>> {
+    let create = format!("CREATE TABLE IF NOT EXISTS {table} (batch int, n int) ORDER BY n");
+    execute::<serde_json::Value>(client, None, &create, None).await?;
+    let (mut batches, mut states) = (Batches::new(), vec![Batches::new()]);
+    let mut steps = client.world.steps(5..1_200);
+    while let Some(draws) = steps.next().await {
+        client.draws = draws;
+        if client.draws.chance(0.1) {
+            let error = *client.draws.pick(&[
+                (507, "QuotaExceeded"),
+                (507, "QuotaExceeded"),
+                (503, "ServiceUnavailable"),
+            ]);
+            bucket.start_outage(
+                error,
+                Duration::from_millis(client.draws.magnitude(100, 8_000)),
+            );
+        }
+
+        let new = steps.number();
+        let existing = Vec::from_iter(batches.keys().copied());
+        let old = (!existing.is_empty() && client.draws.chance(0.4))
+            .then(|| *client.draws.pick(&existing));
+        let is_deletion = old.is_some() && client.draws.chance(0.5);
+        let sql = match old {
+            Some(old) if is_deletion => format!("DELETE FROM {table} WHERE batch = {old}"),
+            Some(old) => format!("UPDATE {table} SET batch = {new} WHERE batch = {old}"),
+            None => {
+                let rows = client.draws.magnitude(1, 1_500);
+                format!("INSERT INTO {table} SELECT {new}, g % 7 FROM generate_series(1, {rows}) g")
+            }
+        };
+        // A statement does not affect the rows that retention has dropped.
+        let ChangeReply { changed, .. } =
+            execute(client, None, &sql, Some(format!("{table}-{new}"))).await?;
+        if let Some(rows) = old.and_then(|old| batches.get_mut(&old)) {
+            if changed < *rows {
+                client.check(table == TABLES[1], "model", || {
+                    format!("`{sql}`: expected {rows} rows, got {changed}")
+                })?;
+                client.world.mark("rows-archived");
+            }
+            *rows = rows.saturating_sub(changed);
+        }
+        batches.extend((!is_deletion).then_some((new, changed)));
+        batches.retain(|_, rows| *rows > 0);
+        states.push(batches.clone());
+    }
+    Some(states)
+}
+
+async fn check(client: &Person, bucket: &Bucket, table: &str, states: &[Batches]) -> Option<()> {
+    let world = &client.world;
+    let (deadline, last) = (world.now() + CATCH_UP, states.last()?);
+    loop {
+        let versions = reader::versions(&bucket.lock(), table);
+        client.check(versions.is_ok(), "durability", || {
+            format!("missing: {versions:?}")
+        })?;
+        let versions = versions.ok()?;
+
+        let mut remaining = states;
+        for (number, version) in versions.iter().enumerate() {
+            let position = remaining.iter().position(|state| state == version);
+            client.check(position.is_some(), "model", || {
+                format!("Delta version {number} of `{table}` is no state since the previous version: {}", mismatch(&remaining[0], version))
+            })?;
+            remaining = &remaining[position?..];
+        }
+        if bucket
+            .lock()
+            .objects
+            .keys()
+            .any(|key| key.ends_with("_last_checkpoint"))
+        {
+            world.mark("checkpoint-written");
+        }
+        if versions.last() == Some(last) {
+            return Some(());
+        }
+
+        client.check(world.now() < deadline, "liveness", || {
+            format!(
+                "`{table}` is not up to date: {}",
+                mismatch(last, versions.last().unwrap_or(&Batches::new()))
+            )
+        })?;
+        world
+            .sleep_until(world.now() + Duration::from_secs(3))
+            .await;
+    }
+}

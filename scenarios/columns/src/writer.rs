@@ -1,0 +1,278 @@
+//! Transactions and their expected effects on the model.
+
+use super::{
+    fast::{Process, World},
+    model::{COLUMNS, Filter, Row, State, add_column, draw_value, name, run_query},
+};
+use holdfast_columns::{
+    columnar::{Command, Done, Draft, Inserted, Key, Packer, Schema, Step},
+    sql::{self, Batch, ErrorKind, Name, Value},
+};
+use holdfast_worker::machine::{Machine, Stop, abbreviate};
+
+/// The effect of a step on the model.
+enum Effect {
+    Insert(Vec<Row>),
+    Delete(Vec<i128>),
+    Alter(Value),
+}
+
+pub(super) struct Writer {
+    /// The transaction's number in descriptions.
+    number: u64,
+    draft: Draft,
+    /// The version at which the transaction began, and that state with its own changes applied.
+    base: u64,
+    own: State,
+    effects: Vec<Effect>,
+}
+
+/// Applies an effect. Returns false if a row to be deleted no longer exists.
+fn apply(state: &mut State, effect: &Effect) -> bool {
+    match effect {
+        Effect::Insert(rows) => state
+            .rows
+            .extend(rows.iter().map(|row| (row[0].int(), row.clone()))),
+        Effect::Delete(ids) => return ids.iter().all(|id| state.rows.remove(id).is_some()),
+        Effect::Alter(missing) => state.alter(missing),
+    }
+    true
+}
+
+impl World {
+    /// Runs one step of a new or open transaction, and sometimes commits it.
+    pub(super) fn write(&mut self, process: &mut Process) -> Result<(), Stop> {
+        let slot = self.machine.draws.range(0, 3) as usize;
+        let commits = self.machine.draws.chance(0.5);
+        let is_doomed = self.machine.draws.chance(0.05);
+        let mut writer = if let Some(writer) = process.writers[slot].take() {
+            writer
+        } else {
+            self.transactions += 1;
+            Writer {
+                number: self.transactions,
+                draft: Draft::new(process.tables.store.catalog().clone()),
+                base: self.newest(),
+                own: self.history[self.newest() as usize].clone(),
+                effects: Vec::new(),
+            }
+        };
+
+        let effect = match self.machine.draws.range(0, 40) {
+            ..22 => self.insert(&mut writer, process)?,
+            22..39 => self.delete(&mut writer)?,
+            _ => self.alter(&mut writer)?,
+        };
+        apply(&mut writer.own, &effect);
+        writer.effects.push(effect);
+
+        if commits && !writer.draft.is_empty() {
+            let extra_step = is_doomed.then(|| Step::Drop(Name::new(Name::PUBLIC, "none")));
+            return self.commit(writer, extra_step, process);
+        }
+        process.writers[slot] = Some(writer);
+        Ok(())
+    }
+
+    fn insert(&mut self, writer: &mut Writer, process: &mut Process) -> Result<Effect, Stop> {
+        let Machine { draws, log, .. } = &mut self.machine;
+        let width = writer.own.width;
+        let is_inline = draws.chance(0.7);
+        let ids = self.next_id..self.next_id + draws.magnitude(1, 40) as i64;
+        self.next_id = ids.end;
+        log.call(|| format!("transaction {}: insert ids {ids:?}", writer.number));
+        let rows: Vec<Row> = ids
+            .map(|id| {
+                [id.into()]
+                    .into_iter()
+                    .chain((1..width).map(|column| draw_value(draws, column)))
+                    .collect()
+            })
+            .collect();
+        if is_inline {
+            writer
+                .draft
+                .step(Step::Insert(name(), Inserted::Rows(rows.clone())))?;
+            return Ok(Effect::Insert(rows));
+        }
+        let mut packer = Packer::new(
+            writer.draft.catalog().find(&name())?.1.schema().clone(),
+            self.options.sizes,
+            self.options.mutant,
+        );
+        let file = packer
+            .push(Batch::of(COLUMNS[..width].iter().map(|(_, ty)| *ty), &rows))?
+            .or(packer.file()?)
+            .expect("there are rows");
+        let (upload, length) = (draws.bits().into(), draws.range(200, 2000) as usize);
+        for (number, piece) in file.chunks(length).enumerate() {
+            let piece = Command::Upload {
+                upload,
+                offset: (number * length) as u64,
+                bytes: piece.to_vec(),
+                ends_file: (number + 1) * length >= file.len(),
+            };
+            self.propose(&piece, process)??;
+            if self.machine.draws.chance(0.2) {
+                self.machine
+                    .log
+                    .result(|| format!("chunk {number} sent twice"));
+                self.propose(&piece, process)??;
+            }
+        }
+        self.machine.log.result(|| "uploaded as a file".to_owned());
+        self.machine.note("uploaded");
+        writer
+            .draft
+            .insert_files(&name(), upload, process.tables.store.uploaded(upload))?;
+        Ok(Effect::Insert(rows))
+    }
+
+    fn delete(&mut self, writer: &mut Writer) -> Result<Effect, Stop> {
+        let (filter, table) = (
+            Filter::draw(&mut self.machine.draws),
+            writer
+                .draft
+                .catalog()
+                .find(&name())?
+                .1
+                .view(&name(), None)?,
+        );
+        let log = &mut self.machine.log;
+        log.call(|| format!("transaction {}: delete some matching rows", writer.number));
+        self.check_query(&table, &writer.own, &filter)?;
+        let (mut found, _) = run_query(&mut self.machine.disk, &table, &filter.sql("id, _row"))?;
+        found.drain(
+            ..found
+                .len()
+                .saturating_sub(self.machine.draws.magnitude(1, 60) as usize),
+        );
+        let ids = found.iter().map(|row| row[0].int().to_string());
+        self.machine
+            .log
+            .result(|| format!("deleted ids {}", abbreviate(ids)));
+        if !found.is_empty() {
+            writer.draft.step(Step::Delete(
+                name(),
+                found
+                    .iter()
+                    .map(|row| row[1].int() as u64)
+                    .map(|row| row..row + 1)
+                    .collect(),
+            ))?;
+        }
+        Ok(Effect::Delete(
+            found.iter().map(|row| row[0].int()).collect(),
+        ))
+    }
+
+    fn alter(&mut self, writer: &mut Writer) -> Result<Effect, Stop> {
+        let (mut schema, missing) = (
+            Schema::clone(writer.draft.catalog().find(&name())?.1.schema()),
+            draw_value(&mut self.machine.draws, 4),
+        );
+        let log = &mut self.machine.log;
+        let number = writer.number;
+        if schema.columns.len() == COLUMNS.len() {
+            log.call(|| format!("transaction {number}: drop column extra"));
+            schema.columns.pop();
+        } else {
+            log.call(|| format!("transaction {number}: add column extra, default {missing:?}"));
+            add_column(&mut schema, missing.clone(), self.options.mutant);
+        }
+        writer.draft.step(Step::Redefine(name(), schema))?;
+        Ok(Effect::Alter(missing))
+    }
+
+    /// Commits a transaction. `failing_step` is appended to it, and must make it fail as a whole.
+    fn commit(
+        &mut self,
+        writer: Writer,
+        failing_step: Option<Step>,
+        process: &mut Process,
+    ) -> Result<(), Stop> {
+        let is_doomed = failing_step.is_some();
+        self.machine.log.call(|| {
+            let suffix = if is_doomed {
+                ", with a last step that fails"
+            } else {
+                ""
+            };
+            format!("transaction {}: commit{suffix}", writer.number)
+        });
+        let version = self.newest() + 1;
+        let mut state = self.history[version as usize - 1].clone();
+        let effects = &writer.effects;
+        let fits =
+            state.altered <= writer.base && effects.iter().all(|effect| apply(&mut state, effect));
+        if effects
+            .iter()
+            .any(|effect| matches!(effect, Effect::Alter(_)))
+        {
+            state.altered = version;
+        }
+
+        let key = Key {
+            name: self.log.len().to_string(),
+            fingerprint: 0,
+        };
+        let mut transaction = writer.draft.finish(Some(key), 0);
+        transaction.steps.extend(failing_step);
+        let table = process.tables.store.catalog().find(&name())?.1;
+        let oldest = table.versions().next().map_or(0, |oldest| oldest.number);
+        let is_delete = |step: &Step| matches!(step, Step::Delete(..));
+        let is_expired = writer.base < oldest && transaction.steps.iter().any(is_delete);
+        let succeeds = fits && !is_doomed && !is_expired;
+
+        // Update the model first: the command is in the log even if the process crashes while applying it.
+        let command = Command::Commit(transaction);
+        if succeeds {
+            self.history.push(state);
+            self.times.push(self.machine.now);
+            self.committed.push((command.clone(), version));
+        }
+        let outcome = self.propose(&command, process)?;
+        self.machine.log.result(|| describe(&outcome));
+        let expected = match &outcome {
+            Ok(done) if succeeds && done.version == version && !done.is_replayed => return Ok(()),
+            Err(error) if !succeeds && (is_doomed || error.kind == ErrorKind::Conflict) => {
+                self.machine.note("refused");
+                return Ok(());
+            }
+            _ if succeeds => format!("new version {version}"),
+            _ if is_doomed => "an error".to_owned(),
+            _ => "a conflict".to_owned(),
+        };
+        let message = format!("expected {expected}, got {}", describe(&outcome));
+        Err(Stop::Broken("isolation", message))
+    }
+
+    /// Resends a committed transaction.
+    pub(super) fn repeat(&mut self, process: &mut Process) -> Result<(), Stop> {
+        if self.committed.is_empty() {
+            return Ok(());
+        }
+        let (command, version) = self.machine.draws.pick(&self.committed).clone();
+        self.machine.note("sent-again");
+        self.machine
+            .log
+            .call(|| format!("resend the commit of version {version}"));
+
+        let outcome = self.propose(&command, process)?;
+        let got = describe(&outcome);
+        self.machine.log.result(|| got.clone());
+        if outcome.is_ok_and(|done| done.is_replayed && done.version == version) {
+            return Ok(());
+        }
+        let message = format!("expected replayed version {version}, got {got}");
+        Err(Stop::Broken("exactly-once", message))
+    }
+}
+
+fn describe(outcome: &sql::Result<Done>) -> String {
+    match outcome {
+        Ok(done) if done.is_replayed => format!("replayed version {}", done.version),
+        Ok(done) => format!("new version {}", done.version),
+        Err(error) => format!("the error: {error}"),
+    }
+}

@@ -1,0 +1,113 @@
+//! Checks the pace of the requests to one host, across all jobs and nodes.
+
+use super::site::Reply;
+use holdfast_harness::expect::{Checked, require};
+use holdfast_sim::full::World;
+use std::{net::IpAddr, time::Duration};
+
+/// The tolerance for clock drift and for the late arrival of an abandoned request.
+pub(super) const EARLY: Duration = Duration::from_millis(25);
+/// The time after a response in which a request that was sent concurrently may still arrive.
+const CROSSING: Duration = Duration::from_millis(300);
+const MIN_BACKOFF: Duration = Duration::from_secs(1);
+/// The number of concurrent requests to a host without a delay.
+const MAX_CONCURRENT: usize = 4;
+
+pub(super) struct Request {
+    pub url: String,
+    pub client: IpAddr,
+    pub at: Duration,
+    pub answered_at: Duration,
+    pub is_robots: bool,
+    /// The job's delay without the host's crawl delay, and with it.
+    pub own_delay: Duration,
+    pub delay: Duration,
+}
+
+#[derive(Default)]
+pub(super) struct HostLog {
+    last: Option<Request>,
+    /// The times at which the responses in progress are sent.
+    pending: Vec<Duration>,
+    /// The time and the required backoff of the last response that signalled overload.
+    backoff: Option<(Duration, Duration)>,
+}
+
+impl HostLog {
+    /// Checks a request against the earlier ones, and logs it.
+    pub fn admit(
+        &mut self,
+        world: &World,
+        request: Request,
+        reply: &Reply,
+        calm_since: Option<Duration>,
+    ) -> Checked {
+        let is_calm = |time: Duration| calm_since.is_some_and(|since| time >= since);
+        let url = &request.url;
+        if let Some(last) = &self.last {
+            // A job that asks for robots.txt may not know the crawl delay yet.
+            let delay = last.delay.min(if request.is_robots {
+                request.own_delay
+            } else {
+                request.delay
+            });
+            let delay = if last.is_robots && request.is_robots {
+                delay.min(last.own_delay)
+            } else {
+                delay
+            };
+            // A node that fails does not wait for its response.
+            let since = if is_calm(last.at) {
+                last.answered_at
+            } else {
+                last.at
+            };
+            require(
+                delay.is_zero() || request.at + EARLY >= since + delay,
+                "polite-gap",
+                || {
+                    let gap = request.at.saturating_sub(since);
+                    format!(
+                        "{url}: expected a delay of {delay:?} after {}, got {gap:?}; the clients are {} and {}",
+                        last.url, last.client, request.client
+                    )
+                },
+            )?;
+            if last.client != request.client {
+                world.mark("another-node-took-over");
+            }
+        }
+
+        // A crash may lose a backoff that was just learned.
+        if let Some((since, backoff)) = self.backoff.filter(|(since, _)| is_calm(*since)) {
+            let gap = request.at.saturating_sub(since);
+            let has_crossed = request.delay.is_zero() && gap < CROSSING;
+            require(has_crossed || gap + EARLY >= backoff, "polite-gap", || {
+                format!(
+                    "{url}: expected a backoff of {backoff:?} after an overload response, got {gap:?}"
+                )
+            })?;
+        }
+        if matches!(reply.status, 429 | 502..=504) {
+            let retry_after = reply
+                .header("retry-after")
+                .and_then(|seconds| seconds.parse().ok());
+            self.backoff = Some((
+                request.answered_at,
+                retry_after.map_or(MIN_BACKOFF, Duration::from_secs),
+            ));
+        }
+
+        self.pending
+            .retain(|time| *time > request.at && is_calm(*time));
+        self.pending.push(request.answered_at);
+        require(self.pending.len() <= MAX_CONCURRENT, "polite-gap", || {
+            format!(
+                "{url}: expected at most {MAX_CONCURRENT} concurrent requests, got {}",
+                self.pending.len()
+            )
+        })?;
+        self.last = Some(request);
+        Ok(())
+    }
+}

@@ -1,0 +1,200 @@
+//! `discovery`: a cluster whose members discover each other and announce blobs through the DHT, while all faults on the
+//! menu are injected into them and the other DHT nodes.
+//!
+//! The first machines are members: full nodes, some of which are configured with only the cluster's key, and some of
+//! which change their address on each start. The others are neighbours: DHT nodes that also download blobs to disk.
+//! Clients store, read and delete blobs through the API. Untrusted peers falsely claim to have blobs, replay old member
+//! lists, and serve lists not signed by the cluster's key.
+//!
+//! [`choose`] derives the parameters from the seed, [`stage`] holds the shared state, and [`ledger`] tracks which blobs
+//! a member must have. [`judge`] runs the final checks.
+
+mod choose;
+mod judge;
+mod ledger;
+mod member;
+mod neighbour;
+mod outsiders;
+mod people;
+mod planted_bugs;
+mod stage;
+
+#[doc(hidden)]
+pub use planted_bugs::BUGS;
+
+use futures_util::future::LocalBoxFuture;
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, cluster::name, corruption, events::EventMenu,
+};
+use holdfast_node::TestHooks;
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_sim::full::World;
+use stage::Stage;
+use std::sync::Arc;
+use tokio::sync::Notify;
+
+/// The scenario.
+pub struct Discovery;
+
+const NAME: &str = "discovery";
+const DEFAULT_SEEDS: u64 = 60;
+
+/// The marks that some seed must reach. The last three are set by the simulator.
+pub const MARKS: &[&str] = &[
+    "blob-deleted",
+    "blob-fetched",
+    "blob-rotten",
+    "blob-stored",
+    "blob-stored-again",
+    "blob-there-after-a-restart",
+    "blob-too-large",
+    "fetch-resumed",
+    "forged-list-told",
+    "leader-changed",
+    "lie-found-out",
+    "list-forgotten",
+    "list-kept-by-a-stranger",
+    "looked-in-vain",
+    "member-moved",
+    "members-found-by-key",
+    "next-provider-asked",
+    "node-restarted",
+    "old-list-stored-again",
+    "part-read",
+    "power-cut-in-a-put",
+    "quota-reached",
+    "shut-down-in-order",
+    "stopped-by-a-failed-sync",
+    "stranger-asked",
+    "upload-given-up",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+/// The number of clients that store and read blobs.
+const PEOPLE: u32 = 3;
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: DEFAULT_SEEDS,
+    marks: MARKS,
+    // The users, up to two dishonest providers, the forger, the operator and the checker.
+    clients: PEOPLE + 5,
+    faults: choose::plan,
+    events: EventMenu::MACHINES,
+    max_clock_error_ns: None,
+    simulate: start,
+};
+
+impl Scenario for Discovery {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.into(),
+            description:
+                "discovery: members and blobs are found through the DHT despite crashes, address changes, lost records \
+                 and Byzantine nodes"
+                    .into(),
+            finds: [
+                "files corrupted in transit",
+                "cluster members that cannot find each other",
+                "forged member lists that are accepted",
+            ]
+            .map(String::from)
+            .into(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Mutants {
+    blobs: Option<holdfast_blobs::Mutant>,
+    node: Option<holdfast_node::Mutant>,
+}
+
+fn start(world: World, run: Run) -> LocalBoxFuture<'static, u64> {
+    let mutants = Mutants {
+        blobs: run.mutant.and_then(|planted| planted.blobs()),
+        node: run.mutant.and_then(|planted| planted.node()),
+    };
+    let chosen = choose::choose(&world.plan());
+    Box::pin(simulate(Stage::new(world, chosen), mutants))
+}
+
+/// Runs a seed. Returns the number of requests.
+async fn simulate(stage: Stage, mutants: Mutants) -> u64 {
+    let world = stage.world.clone();
+    let nodes = world.plan().nodes;
+    let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
+    for node in 0..nodes {
+        let (stage, stops) = (stage.clone(), stops.clone());
+        if node < stage.chosen.count() {
+            let hooks = TestHooks {
+                blobs_mutant: mutants.blobs,
+                node_mutant: mutants.node,
+                observer: Some(stage.observer(node)),
+                ..TestHooks::default()
+            };
+            world.machine(&name(node), move |host| {
+                member::live(stage.clone(), host, node, hooks.clone(), stops.clone())
+            });
+        } else {
+            world.machine(&name(node), move |host| {
+                neighbour::live(stage.clone(), host, node, mutants.blobs, stops.clone())
+            });
+        }
+    }
+    // Clients are numbered after the machines, in this order.
+    let mut machine = nodes;
+    for number in 0..stage.chosen.dishonest_providers {
+        let stage = stage.clone();
+        drop(
+            world.client(&format!("stranger-{}", number + 1), move |host| {
+                outsiders::lie(stage, host, number, machine)
+            }),
+        );
+        machine += 1;
+    }
+    if stage.chosen.forges {
+        let stage = stage.clone();
+        drop(world.client("forger", move |host| outsiders::forge(stage, host, machine)));
+    }
+    let asked: Vec<_> = (0..PEOPLE)
+        .map(|number| {
+            let stage = stage.clone();
+            world.client(&format!("person-{}", number + 1), move |host| {
+                people::ask(stage, host, number)
+            })
+        })
+        .collect();
+    let operator = {
+        let (stage, stops) = (stage.clone(), stops.clone());
+        world.client("operator", move |_| people::operate(stage, stops))
+    };
+    corruption::inject_all(&world, &stage).await;
+    let mut operations = 0;
+    for person in asked {
+        operations += person.await.unwrap_or(0);
+    }
+    operator.await;
+    world
+        .sleep_until(world.horizon() + stage.chosen.settling())
+        .await;
+    let judge = world.client("judge", move |host| {
+        judge::judge(stage, host, PEOPLE, mutants.blobs)
+    });
+    operations + judge.await.unwrap_or(0)
+}

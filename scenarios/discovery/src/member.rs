@@ -1,0 +1,166 @@
+//! The lifecycle of a member's process, and its local invariants.
+
+use super::{
+    choose::{CLUSTER_SEED, KEY_FILE, blobs_directory},
+    stage::{MemberHandle, NodeHandle, Stage},
+};
+use holdfast_blobs::MAX_DRAFTS;
+use holdfast_harness::cluster::Life;
+use holdfast_host::{Disk, Host, OpenMode, write_all_at};
+use holdfast_node::{
+    NodeError, TestHooks,
+    blobs::NodeBlobs,
+    discovery::{DiscoveryError, DiscoveryHandle, seed_digits},
+    race::{First, first},
+};
+use holdfast_peers::DhtHandle;
+use holdfast_runtime::Node;
+use std::{collections::BTreeSet, io, path::Path, sync::Arc, time::Duration};
+use tokio::sync::Notify;
+
+/// The interval between checks of a member.
+const LOOK: Duration = Duration::from_secs(3);
+/// The time allowed for in-flight requests to finish during shutdown.
+const DRAIN: Duration = Duration::from_secs(2);
+
+/// Runs a member.
+pub(super) async fn live(
+    stage: Stage,
+    host: Host,
+    node: u32,
+    hooks: TestHooks,
+    stops: Arc<Vec<Notify>>,
+) {
+    let world = &stage.world;
+    let start = stage.process_began(node);
+    stage.damage(node, start);
+    let life = Life::begin(world, node);
+    if host.blocking(write_key).await.is_err() {
+        // The disk has failed; a supervisor restarts the process.
+        return;
+    }
+    let chosen = stage.chosen.clone();
+    stage.is_at(node, chosen.peer_address(node, start).to_string());
+    let kind = chosen.members[node as usize];
+    if start == 1 && kind.is_told {
+        host.sleep(chosen.late).await;
+    }
+    let drafts = Taken::by(&stage, node).drafts;
+    let config = holdfast_node_harness::for_runtime(&chosen.config(node, start));
+    let started = Node::launch(host.clone(), config, hooks.for_runtime()).await;
+    let started = match started.map_err(NodeError::from) {
+        Ok(started) => started,
+        Err(NodeError::Discovery(error))
+            if !kind.is_told && matches!(*error, DiscoveryError::NotFound { .. }) =>
+        {
+            world.mark("looked-in-vain");
+            return;
+        }
+        Err(error) => return life.cannot_start(&error),
+    };
+    let left = Taken::by(&stage, node).drafts;
+    if let Some(left) = drafts.intersection(&left).next() {
+        let message = format!("orphaned temporary file {left} remains after a restart");
+        world.fail("drafts-left", message, Some(node));
+    }
+    if !kind.is_told {
+        world.mark("members-found-by-key");
+    }
+    if kind.moves && start > 1 {
+        world.mark("member-moved");
+    }
+    let (Some(dht), Some(discovery), Some(blobs)) = (
+        started.part::<DhtHandle>(),
+        started.part::<DiscoveryHandle>(),
+        started.part::<NodeBlobs>(),
+    ) else {
+        world.fail("recovery", "a node is missing a service".into(), Some(node));
+        return;
+    };
+    let member = MemberHandle {
+        discovery: discovery.clone(),
+        blobs: blobs.clone(),
+    };
+    stage.add_handle(NodeHandle {
+        node,
+        start,
+        dht: dht.clone(),
+        member: Some(member.clone()),
+    });
+    let told = loop {
+        inspect(&stage, node, &member);
+        let ended = life.last(&started, &stops[node as usize]);
+        match first(ended, host.sleep(LOOK)).await {
+            First::One(told) => break told,
+            First::Other(()) => {}
+        }
+    };
+    stage.remove_handle(node);
+    life.end(started, told, DRAIN).await;
+}
+
+/// Durably writes the secret key, as if the operator had installed it before the first start.
+fn write_key(disk: &mut dyn Disk) -> io::Result<()> {
+    let path = Path::new(KEY_FILE);
+    let folder = path.parent().expect("it lies in a folder");
+    disk.create_dir(folder)?;
+    let file = disk.open(path, OpenMode::Create)?;
+    let text = seed_digits(&CLUSTER_SEED);
+    let written = write_all_at(disk, file, 0, text.as_bytes()).and_then(|()| disk.sync(file));
+    disk.close(file);
+    written?;
+    disk.sync_dir(folder)
+}
+
+/// Checks the invariants that must always hold.
+fn inspect(stage: &Stage, node: u32, member: &MemberHandle) {
+    stage.check_known(node, &member.discovery.state());
+    let taken = Taken::by(stage, node);
+    let limits = stage.chosen.limits;
+    let fail = |message: String| stage.world.fail("blob-quota", message, Some(node));
+    if taken.bytes > limits.store_bytes {
+        let most = limits.store_bytes;
+        fail(format!(
+            "blobs use {} bytes, exceeding the limit of {most}",
+            taken.bytes
+        ));
+    }
+    let (blobs, drafts) = (taken.blobs, taken.drafts.len());
+    if blobs > limits.blobs || drafts > MAX_DRAFTS {
+        fail(format!(
+            "too many files on disk: {blobs} blobs and {drafts} temporary files"
+        ));
+    }
+}
+
+/// The disk usage of a member's blobs.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Taken {
+    /// The number of blob files.
+    pub blobs: usize,
+    /// The temporary files of incomplete uploads.
+    pub drafts: BTreeSet<String>,
+    /// The total size of both, in bytes.
+    pub bytes: u64,
+}
+
+impl Taken {
+    /// Measures the current usage.
+    pub(super) fn by(stage: &Stage, node: u32) -> Taken {
+        let directory = blobs_directory().display().to_string();
+        let files = stage.world.disk(node, |disk| disk.files());
+        let mut taken = Taken::default();
+        for (path, length) in files {
+            let name = path.trim_start_matches('/');
+            let Some(name) = name.strip_prefix(directory.trim_start_matches('/')) else {
+                continue;
+            };
+            taken.bytes += length;
+            match name.starts_with("/draft-") {
+                true => drop(taken.drafts.insert(name.to_owned())),
+                false => taken.blobs += 1,
+            }
+        }
+        taken
+    }
+}

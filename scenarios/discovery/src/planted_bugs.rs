@@ -1,0 +1,48 @@
+//! The planted bugs that this scenario must detect.
+
+use holdfast_blobs::Mutant as B;
+use holdfast_harness::{
+    Planted,
+    Switch::{Blobs, Node},
+    zoo,
+};
+use holdfast_node::Mutant as N;
+
+#[doc(hidden)]
+pub const BUGS: &[Planted] = zoo! {
+    "discovery" Full {
+        "B1" "blob-acknowledged-unsynced" "holdfast-blobs" Blobs(B::AcknowledgedUnsynced),
+            "Pillai et al., OSDI 2014: a rename becomes durable before the file's data",
+            "a blob is renamed into place and acknowledged before it is fsynced";
+        "B2" "blob-hash-unchecked" "holdfast-blobs" Blobs(B::HashUnchecked),
+            "BEP 3 and similar: data from untrusted peers is verified chunk by chunk",
+            "a blob from a provider is accepted without hash verification";
+        "B3" "blob-drafts-left" "holdfast-blobs" Blobs(B::DraftsLeft),
+            "common bug: temporary files outlive their writer",
+            "partially written blobs stay on disk after the process exits";
+        "B4" "blob-drafts-uncounted" "holdfast-blobs" Blobs(B::DraftsUncounted),
+            "common quota bug: checked at the start, charged only at the end",
+            "in-progress and abandoned uploads do not count towards the quota";
+        "B5" "blob-announced-once" "holdfast-node" Node(N::AnnouncedOnce),
+            "ipfs/kubo: provider records were not republished",
+            "a blob is announced only when it is stored or found at startup";
+        "B6" "stored-blobs-not-announced" "holdfast-node" Node(N::StoredNotAnnounced),
+            "common bug: in-memory state is lost on restart",
+            "a node does not announce its existing blobs at startup";
+        "B7" "damaged-blob-announced" "holdfast-node" Node(N::DamagedStaysAnnounced),
+            "this project, found by this scenario during its development",
+            "a corrupt blob is still announced after it was removed";
+        "M1" "list-number-not-raised" "holdfast-node" Node(N::SequenceNotRaised),
+            "BEP 44: the sequence number of a mutable item must increase",
+            "a changed member list keeps the previous sequence number";
+        "M2" "older-list-taken" "holdfast-node" Node(N::OlderListTaken),
+            "The Update Framework: rollback attacks",
+            "a member list older than one already seen is accepted";
+        "M3" "unsigned-list-believed" "holdfast-node" Node(N::UnsignedBelieved),
+            "BEP 44: the requester must verify key and signature",
+            "a member list is accepted regardless of who signed it";
+        "M4" "hints-forgotten" "holdfast-node" Node(N::HintsForgotten),
+            "common bug: a lookup result is never passed to its consumer",
+            "member addresses from the list are never used to connect";
+    }
+};

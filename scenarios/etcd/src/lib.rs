@@ -1,0 +1,341 @@
+//! `etcd`: clients use the etcd API over gRPC on all nodes.
+//!
+//! Every response carries a revision. Recorders watch all keys and record each revision, and no revision is compacted
+//! before it is recorded. At the end, the [history] must follow from the requests, and every response and event must
+//! follow from the history.
+
+mod book;
+mod client;
+mod describe;
+mod files;
+mod guests;
+mod history;
+mod keepers;
+mod leases;
+mod model;
+mod watchers;
+mod writers;
+
+pub use files::EtcdFiles;
+
+use book::Shared;
+use client::Client;
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    record::own_bug, zoo,
+};
+use holdfast_kv::EtcdMutant as E;
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_replica::Event;
+use holdfast_runtime::{BaseConfig, Hooks, NodeConfig};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::{Returned, World},
+    harness::{Onlooker, observer},
+    plan::{FaultKind, FaultPlan, Target},
+};
+use std::time::Duration;
+
+/// The scenario.
+pub struct Etcd;
+
+const NAME: &str = "etcd";
+const MS: u64 = 1_000_000;
+const HORIZON_NS: u64 = 15_000 * MS;
+const WRITERS: u32 = 3;
+const TENANTS: u32 = 3;
+const CONTENDERS: u32 = 4;
+const WATCHERS: u32 = 2;
+/// The [`Domain::Workload`] entities of the RNG streams for extra faults, node settings and clients.
+const FAULTS: u64 = 1 << 35;
+const SETTINGS: u64 = FAULTS + 1;
+const SOMEBODY: u64 = 1 << 36;
+
+const MARKS: &[&str] = &[
+    "compacted-read-refused",
+    "guest-refused",
+    "hashes-compared",
+    "lease-expired",
+    "lease-renewed-late",
+    "lock-waited-for",
+    "snapshot-received",
+    "unanswered-write-happened",
+    "waiter-gave-up",
+    "watch-ahead-of-its-node",
+    "watch-cancelled-by-compaction",
+    "watch-fragmented",
+    "watch-resumed",
+    "watch-told-progress",
+];
+
+const MUTANTS: [E; 16] = [
+    E::StaleRead,
+    E::StaleTxn,
+    E::ProgressAheadOfEvents,
+    E::FutureWatchGetsPast,
+    E::CatchUpRepeats,
+    E::SlowWatcherSkips,
+    E::TombstoneSwept,
+    E::TxnFailsLate,
+    E::ExpiryIgnoresRenewal,
+    E::LeaseOnWallClock,
+    E::LeaseKeysLostInSnapshot,
+    E::NewLeaderForgetsLeases,
+    E::AuthLostInSnapshot,
+    E::WatchChecksFirstKey,
+    E::LockWaitsOnce,
+    E::RevisionSplit,
+];
+
+const BUGS: &[Planted] = zoo! {
+    "etcd" Full {
+        "E1" "stale-range" "holdfast-kv" OfScenario(E::StaleRead as u8),
+            "etcd-io/etcd#741",
+            "a range read skips the quorum check";
+        "E2" "stale-txn" "holdfast-kv" OfScenario(E::StaleTxn as u8),
+            "etcd-io/etcd#741, for transactions",
+            "a read-only transaction skips the quorum check";
+        "E3" "progress-ahead-of-events" "holdfast-kv" OfScenario(E::ProgressAheadOfEvents as u8),
+            "etcd-io/etcd#15220",
+            "a requested progress notification reports the store's revision while a watcher on the stream is behind";
+        "E4" "future-watch-gets-past" "holdfast-kv" OfScenario(E::FutureWatchGetsPast as u8),
+            "etcd-io/etcd#15271, #20221",
+            "a watcher that starts at a future revision receives earlier events";
+        "E5" "catch-up-repeats" "holdfast-kv" OfScenario(E::CatchUpRepeats as u8),
+            "etcd-io/etcd#17247",
+            "a watcher receives a revision twice while catching up";
+        "E6" "slow-watcher-skips" "holdfast-kv" OfScenario(E::SlowWatcherSkips as u8),
+            "etcd-io/etcd#17529",
+            "a watcher that falls behind a compaction is not cancelled";
+        "E7" "tombstone-swept" "holdfast-kv-core" OfScenario(E::TombstoneSwept as u8),
+            "etcd-io/etcd#18089",
+            "a delete at the compaction revision is lost";
+        "E8" "txn-fails-late" "holdfast-kv-core" OfScenario(E::TxnFailsLate as u8),
+            "etcd-io/etcd#18667",
+            "a transaction that reads a compacted revision fails after applying its earlier writes";
+        "E9" "expiry-ignores-renewal" "holdfast-kv" OfScenario(E::ExpiryIgnoresRenewal as u8),
+            "etcd-io/etcd#15247",
+            "expiries proposed by a former leader revoke leases that have since been renewed";
+        "E10" "lease-on-wall-clock" "holdfast-kv" OfScenario(E::LeaseOnWallClock as u8),
+            "common bug: durations measured with an adjustable clock",
+            "leases use the wall clock";
+        "E11" "lease-keys-lost-in-snapshot" "holdfast-kv-core" OfScenario(E::LeaseKeysLostInSnapshot as u8),
+            "common snapshot bug: an index is not rebuilt",
+            "a node that loads a snapshot loses the mapping from leases to keys";
+        "E12" "new-leader-forgets-leases" "holdfast-kv" OfScenario(E::NewLeaderForgetsLeases as u8),
+            "common failover bug: timers exist only on the old leader",
+            "a node tracks only leases granted or renewed while it is leader";
+        "E13" "auth-lost-in-snapshot" "holdfast-kv-core" OfScenario(E::AuthLostInSnapshot as u8),
+            "etcd-io/etcd#14571",
+            "a node that loads a snapshot loses the setting that enables authentication";
+        "E14" "watch-checks-first-key" "holdfast-kv" OfScenario(E::WatchChecksFirstKey as u8),
+            "common range permission bug: the end of the range is not checked",
+            "permissions are checked only for the first key of a watch";
+        "E15" "lock-waits-once" "holdfast-kv" OfScenario(E::LockWaitsOnce as u8),
+            "ZooKeeper's lock recipe without rechecking the list of waiters",
+            "a waiter acquires the lock when its predecessor leaves, without checking for earlier waiters";
+        "E16" "revision-split" "holdfast-kv" OfScenario(E::RevisionSplit as u8),
+            "etcd's watch guarantees: all events of a revision arrive in one response",
+            "a revision is split across two responses during catch-up";
+    }
+};
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 30,
+    marks: MARKS,
+    clients: CLIENTS,
+    faults: |seed| draw_plan(NAME, seed),
+    events: EVENTS,
+    max_clock_error_ns: None,
+    simulate: |world, run| {
+        let setup = Setup {
+            mutant: own_bug(&run, &MUTANTS, |bug| bug as u8),
+            configure: |_, _, _| {},
+            equip: |_, _| {},
+        };
+        Box::pin(simulate(world, setup))
+    },
+};
+
+impl Scenario for Etcd {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "etcd API: transactions, watches, leases, locks and permissions are correct on every node".to_owned(),
+            finds: ["watches that miss events", "leases that expire early", "two holders of a lock"]
+                .map(str::to_owned)
+                .to_vec(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+/// The clients of the workload, with one recorder for each of up to five nodes, the compactor, the inspector, the
+/// guest and the checker.
+const CLIENTS: u32 = WRITERS + TENANTS + CONTENDERS + WATCHERS + 5 + 4;
+/// A restore would end the recorders' watches.
+const EVENTS: EventMenu = EventMenu::cluster(&["etcd"]).without_restore();
+
+/// The node setup that differs between the two scenarios.
+#[derive(Clone, Copy)]
+struct Setup {
+    mutant: Option<E>,
+    configure: fn(&FaultPlan, &mut NodeConfig, &mut Draws),
+    equip: fn(&World, &mut Hooks),
+}
+
+/// Returns a plan with the usual faults, and often two more that affect leases: a partitioned leader and a step of its
+/// wall clock.
+fn draw_plan(name: &str, seed: u64) -> FaultPlan {
+    let mut plan = cluster::faults(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
+    let mut draws = Draws::new(seed, Domain::Workload, FAULTS);
+    if draws.chance(0.5) {
+        let (targets, delta_ns) = (
+            vec![Target::Leader],
+            draws.range(1, 60) as i64 * 1_000_000_000,
+        );
+        let at = draws.range(2_000 * MS, HORIZON_NS);
+        plan.add(at, None, FaultKind::ClockStep { targets, delta_ns });
+    }
+    if draws.chance(0.5) && plan.nodes > 1 {
+        let (side, at) = (vec![Target::Leader], draws.range(2_000 * MS, 10_000 * MS));
+        let until = at + draws.range(1_000 * MS, 4_000 * MS);
+        plan.add(at, Some(until), FaultKind::Partition { side });
+    }
+    plan
+}
+
+/// Records a mark when a node installs a snapshot.
+struct Snapshots(World);
+
+impl Onlooker for Snapshots {
+    fn event(&self, _node: u32, event: &Event) {
+        if matches!(event, Event::SnapshotInstalled { .. }) {
+            self.0.mark("snapshot-received");
+        }
+    }
+}
+
+/// Adjusts a node's configuration for this workload.
+#[doc(hidden)]
+pub fn adapt(config: &mut BaseConfig, draws: &mut Draws) {
+    config.etcd.stream_bytes = draws.magnitude(64, 8 << 10);
+    config.etcd.request_bytes = 2 << 10;
+    config.etcd.progress_interval = Duration::from_millis(draws.range(200, 1_000));
+    config.etcd.password_rounds = 1;
+    config.etcd.publish = draws.chance(0.5);
+}
+
+fn start_nodes(world: &World, setup: Setup) {
+    let outside = world.clone();
+    let configure = move |node, config: &mut NodeConfig, hooks: &mut Hooks| {
+        let entity = SETTINGS + 1 + u64::from(node);
+        let mut draws = Draws::new(outside.plan().seed, Domain::Workload, entity);
+        config.raft.snapshot_entries = draws.magnitude(30, 200);
+        config.raft.keep_entries = draws.magnitude(2, 40);
+        adapt(config, &mut draws);
+        // With the lowest limits, a few calls suffice to cause a snapshot or to fill a stream.
+        if outside.plan().tight {
+            config.raft.snapshot_entries = 3;
+            config.raft.keep_entries = 1;
+            config.etcd.stream_bytes = 64;
+        }
+        (setup.configure)(&outside.plan(), config, &mut draws);
+
+        hooks.planted = cluster::plant(setup.mutant);
+        hooks.observer = Some(observer(&outside, node, Snapshots(outside.clone())));
+        (setup.equip)(&outside, hooks);
+    };
+    cluster::start_processes(world, configure);
+}
+
+/// Starts clients, each on its own machine.
+struct Cast {
+    world: World,
+    book: Shared,
+    count: u64,
+}
+
+impl Cast {
+    fn add<F: Future<Output: Send> + Send + 'static>(
+        &mut self,
+        role: &str,
+        play: impl FnOnce(Client) -> F + Send + 'static,
+    ) -> Returned<()> {
+        self.count += 1;
+        let (world, book) = (self.world.clone(), self.book.clone());
+        let draws = Draws::new(world.plan().seed, Domain::Workload, SOMEBODY + self.count);
+        let name = format!("{role}-{}", self.count);
+        self.world.client(&name, move |host| async move {
+            Box::pin(play(Client::new(world, host, book, draws))).await;
+        })
+    }
+}
+
+async fn simulate(world: World, setup: Setup) -> u64 {
+    let mut draws = Draws::new(world.plan().seed, Domain::Workload, SETTINGS);
+    // With etcd users, the operator would need a password.
+    let has_operator = world
+        .events()
+        .iter()
+        .any(|event| event.action.needs_operator());
+    let has_users = draws.chance(0.9) && !has_operator;
+    start_nodes(&world, setup);
+    let guest = has_users.then_some(Guest);
+    work(world, guest).await
+}
+
+/// Enables a client with limited permissions, and therefore etcd authentication.
+#[doc(hidden)]
+pub struct Guest;
+
+/// Runs the clients and their checks. Returns the number of operations.
+#[doc(hidden)]
+pub async fn work(world: World, guest: Option<Guest>) -> u64 {
+    let book = Shared::default();
+    let mut cast = Cast {
+        world: world.clone(),
+        book: book.clone(),
+        count: 0,
+    };
+    let mut busy = vec![
+        cast.add("compactor", keepers::compact),
+        cast.add("inspector", keepers::inspect),
+    ];
+    busy.extend((0..WRITERS).map(|_| cast.add("writer", writers::write)));
+    busy.extend((0..TENANTS).map(|_| cast.add("tenant", leases::rent)));
+    busy.extend((0..CONTENDERS).map(|_| cast.add("contender", leases::contend)));
+    busy.extend(guest.map(|Guest| cast.add("guest", guests::visit)));
+    let mut watching = Vec::from_iter((0..WATCHERS).map(|_| cast.add("watcher", watchers::roam)));
+    for node in 0..world.plan().nodes {
+        watching.push(cast.add("recorder", move |client| watchers::record(client, node)));
+    }
+    for client in busy {
+        client.await;
+    }
+    cluster::settle(&world).await;
+    cast.add("checker", keepers::conclude).await;
+    for client in watching {
+        client.await;
+    }
+    let book = book.open();
+    if world.failures().is_empty()
+        && let Err((property, message)) = history::check(&world, &book)
+    {
+        world.fail(property, message, None);
+    }
+    (book.answered.len() + book.unanswered.len()) as u64
+}

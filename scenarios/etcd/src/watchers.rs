@@ -1,0 +1,360 @@
+//! Watch clients: a recorder for each node, and others that move many watchers from node to node.
+
+use super::{
+    book::{EMPTY, Notification, Revision, Watch},
+    client::{Client, revision_of},
+    describe::{brief, list},
+    model::pair_of,
+    writers::some_keys,
+};
+use bytes::Bytes;
+use holdfast_etcd::{Message, Method, messages::*};
+use holdfast_harness::cluster::name;
+use holdfast_http::grpc::{Replies, Requests};
+use std::{collections::BTreeMap, time::Duration};
+
+/// The watch id of a progress notification for all watchers of a stream.
+const ALL: i64 = -1;
+/// The number of watchers on a stream that moves from node to node.
+const WATCHES: usize = 5;
+/// The idle time after which a recorder checks that its node is still alive.
+const QUIET: Duration = Duration::from_millis(700);
+
+/// A watch stream that records every response it receives.
+pub struct Stream {
+    node: u32,
+    requests: Requests,
+    replies: Replies,
+    /// The watchers by id, each with the revision from which it would resume.
+    pub wanted: BTreeMap<i64, WatchCreateRequest>,
+    /// The index in the recorded watches of each watcher that the node has created.
+    places: BTreeMap<i64, usize>,
+    fragments: BTreeMap<i64, Vec<Event>>,
+}
+
+impl Stream {
+    pub async fn open(
+        client: &mut Client,
+        node: u32,
+        wanted: &[WatchCreateRequest],
+    ) -> Option<Stream> {
+        let channel = client.channel(node).await.ok()?;
+        // The stream takes over the connection; the next connection logs in again.
+        client.hang_up(node);
+        let opened = client
+            .host
+            .timeout(client.attempt(), channel.open(Method::Watch.path()));
+        let (requests, replies) = opened.await.ok()?.ok()?;
+        let mut stream = Stream {
+            node,
+            requests,
+            replies,
+            wanted: BTreeMap::new(),
+            places: BTreeMap::new(),
+            fragments: BTreeMap::new(),
+        };
+        for (request, watch_id) in wanted.iter().zip(1..) {
+            let request = WatchCreateRequest {
+                watch_id,
+                ..request.clone()
+            };
+            client.log(client.world.now(), || {
+                format!("Watch {} -> {}", brief(&request), name(node))
+            });
+            stream.wanted.insert(watch_id, request.clone());
+            stream.send(&WatchRequest {
+                create_request: Some(request),
+                ..WatchRequest::default()
+            });
+        }
+        Some(stream)
+    }
+
+    fn send(&mut self, request: &WatchRequest) {
+        // A broken stream is detected when reading responses.
+        let _ = self.requests.send(&request.encode_to_vec());
+    }
+
+    fn request_progress(&mut self) {
+        self.send(&WatchRequest {
+            progress_request: Some(Empty {}),
+            ..WatchRequest::default()
+        });
+    }
+
+    /// Whether all watchers have received all events up to a revision.
+    fn has_reached(&self, revision: i64) -> bool {
+        self.wanted
+            .values()
+            .all(|one| one.start_revision > revision)
+    }
+
+    /// Returns the next response. The outer `None` means end of stream, the inner one a timeout.
+    pub async fn next(&mut self, client: &Client, time: Duration) -> Option<Option<WatchResponse>> {
+        let Ok(reply) = client.host.timeout(time, self.replies.message()).await else {
+            return Some(None);
+        };
+        let mut answer = WatchResponse::decode(reply.ok()??).expect("a node's answer decodes");
+        let fragments = self.fragments.entry(answer.watch_id).or_default();
+        fragments.append(&mut answer.events);
+        if answer.fragment {
+            client.world.mark("watch-fragmented");
+        } else {
+            answer.events = std::mem::take(fragments);
+            self.note(client, &answer)?;
+        }
+        Some(Some(answer))
+    }
+
+    fn note(&mut self, client: &Client, answer: &WatchResponse) -> Option<()> {
+        let (id, revision) = (answer.watch_id, revision_of(&answer.header));
+        client.saw(revision);
+        let advances = |(own, request): (&i64, &WatchCreateRequest)| {
+            (id == ALL || *own == id) && request.start_revision <= revision
+        };
+        let is_progress = !answer.created && self.wanted.iter().any(advances);
+        if is_progress || answer.canceled || !answer.events.is_empty() {
+            client.log(client.world.now(), || describe(answer));
+        }
+        if answer.canceled {
+            return self.note_cancellation(client, answer);
+        }
+        let is_known = id == ALL || self.places.contains_key(&id) != answer.created;
+        client.check(is_known, "watch", || {
+            format!(
+                "expected watch {id} to be created once, before its other responses, got {}",
+                brief(answer)
+            )
+        })?;
+        if answer.created {
+            let request = self.wanted.get_mut(&id)?;
+            if request.start_revision == 0 {
+                request.start_revision = revision + 1;
+            } else if request.start_revision > revision + 1 {
+                client.world.mark("watch-ahead-of-its-node");
+            }
+            let mut book = client.book.open();
+            self.places.insert(id, book.watches.len());
+            book.watches.push(Watch {
+                node: self.node,
+                request: request.clone(),
+                received: Vec::new(),
+            });
+            return Some(());
+        }
+        let last = answer.events.last().map(|last| pair_of(last).mod_revision);
+        if last.is_none() {
+            client.world.mark("watch-told-progress");
+        }
+        let mut book = client.book.open();
+        for (id, place) in self.places.iter().filter(|one| id == ALL || *one.0 == id) {
+            let received = match last {
+                Some(_) => Notification::Events(answer.events.clone(), book.compacting),
+                None => Notification::Progress(revision),
+            };
+            book.watches[*place].received.push(received);
+            let next = &mut self.wanted.get_mut(id)?.start_revision;
+            *next = (*next).max(last.unwrap_or(revision) + 1);
+        }
+        Some(())
+    }
+
+    /// Checks that a watcher was cancelled only by a compaction or because authentication was enabled. The latter makes
+    /// the whole stream unusable.
+    fn note_cancellation(&mut self, client: &Client, answer: &WatchResponse) -> Option<()> {
+        let (compacting, has_users) = {
+            let book = client.book.open();
+            (book.compacting, book.has_users)
+        };
+        if answer.compact_revision == 0 {
+            let reason = &answer.cancel_reason;
+            let is_of_users = [
+                "permission denied",
+                "user name is empty",
+                "invalid auth token",
+            ];
+            let is_right = has_users && is_of_users.iter().any(|text| reason.contains(text));
+            client.check(is_right, "watch", || {
+                format!(
+                    "expected watch {} to continue, got the cancellation `{reason}`",
+                    answer.watch_id
+                )
+            });
+            return None;
+        }
+        self.places.remove(&answer.watch_id);
+        let next = self.wanted.remove(&answer.watch_id)?.start_revision;
+        client.world.mark("watch-cancelled-by-compaction");
+        let is_right = (next + 1..=compacting).contains(&answer.compact_revision);
+        client.check(is_right, "watch", || {
+            format!("expected a watch at revision {next} to be cancelled only by a later compaction up to {compacting}, got compact_revision {}", answer.compact_revision)
+        })
+    }
+}
+
+fn describe(answer: &WatchResponse) -> String {
+    let content = match answer.events.as_slice() {
+        _ if answer.canceled => brief(answer),
+        [] => format!("progress up to {}", revision_of(&answer.header)),
+        events => list(events),
+    };
+    match answer.watch_id {
+        ALL => format!("all watches receive {content}"),
+        id => format!("watch {id} receives {content}"),
+    }
+}
+
+/// Whether a client is done. `reached` returns whether it has all events up to a revision.
+fn is_done(client: &Client, reached: impl Fn(i64) -> bool) -> bool {
+    let last = client.book.open().last;
+    let complaint = || {
+        format!(
+            "expected every watch to reach revision {}, got one that is behind",
+            last.unwrap_or(0)
+        )
+    };
+    client.has_failed()
+        || last.is_some_and(|last| reached(last) || client.may_wait("watch", complaint).is_none())
+}
+
+/// Records the revisions that are not yet recorded.
+fn record_events(client: &Client, events: &[Event]) -> Option<()> {
+    let seen_at = client.world.now();
+    for events in events.chunk_by(|a, b| pair_of(a).mod_revision == pair_of(b).mod_revision) {
+        let (revision, recorded) = (
+            pair_of(&events[0]).mod_revision,
+            client.book.open().recorded(),
+        );
+        client.check(revision <= recorded + 1, "watch", || {
+            format!(
+                "expected revision {} in a watch of all keys, got revision {revision}",
+                recorded + 1
+            )
+        })?;
+        if revision > recorded {
+            let events = events.to_vec();
+            client
+                .book
+                .open()
+                .revisions
+                .push(Revision { events, seen_at });
+        }
+    }
+    Some(())
+}
+
+/// Watches all keys on one node until the final revision is recorded.
+pub async fn record(mut client: Client, node: u32) {
+    loop {
+        client.pause(200).await;
+        let all = WatchCreateRequest {
+            key: Bytes::from_static(&[0]),
+            range_end: Bytes::from_static(&[0]),
+            start_revision: client.book.open().recorded() + 1,
+            ..WatchCreateRequest::default()
+        };
+        if is_done(&client, |last| all.start_revision > last) {
+            return;
+        }
+        let Some(mut stream) = Stream::open(&mut client, node, &[all]).await else {
+            continue;
+        };
+        let mut silences = 0;
+        while silences < 4
+            && !stream.wanted.is_empty()
+            && !is_done(&client, |last| stream.has_reached(last))
+            && let Some(answer) = stream.next(&client, QUIET).await
+        {
+            silences = if answer.is_some() { 0 } else { silences + 1 };
+            match answer {
+                Some(answer) => drop(record_events(&client, &answer.events)),
+                None => stream.request_progress(),
+            }
+        }
+    }
+}
+
+/// Generates a watcher that starts now, in the past, near the last compaction, or in the future.
+fn some_watcher(client: &mut Client) -> WatchCreateRequest {
+    let (key, range_end) = some_keys(client);
+    let (compacted, newest) = {
+        let book = client.book.open();
+        (book.compacted.max(EMPTY), book.newest.max(EMPTY))
+    };
+    let start_revision = match client.draws.range(0, 8) {
+        0 => 0,
+        1 => newest + client.between(1, 8),
+        2 => client.between(compacted - 10, compacted).max(EMPTY),
+        3..6 => compacted,
+        _ => client.between(compacted, newest),
+    };
+    let filter = FilterType(client.between(0, 1) as i32);
+    WatchCreateRequest {
+        key,
+        range_end,
+        start_revision,
+        progress_notify: client.draws.chance(0.5),
+        filters: Vec::from_iter(client.draws.chance(0.3).then_some(filter)),
+        prev_kv: client.draws.chance(0.5),
+        watch_id: 0,
+        fragment: client.draws.chance(0.5),
+    }
+}
+
+/// Reads a stream for a while, quickly or slowly, and occasionally requests a progress notification.
+async fn stay(client: &mut Client, stream: &mut Stream) -> Option<()> {
+    let until =
+        client.world.now() + client.attempt() + Duration::from_millis(client.draws.range(0, 1_000));
+    let is_slow = client.draws.chance(0.3) && client.is_busy();
+    if client.draws.chance(0.5) {
+        stream.request_progress();
+    }
+    while client.world.now() < until && !is_done(client, |last| stream.has_reached(last)) {
+        let answer = stream.next(client, QUIET).await?;
+        if answer.is_none() || client.draws.chance(0.03) {
+            stream.request_progress();
+        }
+        if is_slow {
+            client.pause(60).await;
+        }
+    }
+    Some(())
+}
+
+/// Resumes watchers on one node after another, replacing some. All must eventually reach the final revision.
+pub async fn roam(mut client: Client) {
+    let mut wanted: Vec<WatchCreateRequest> = Vec::new();
+    let mut steps = client.world.steps(1..300);
+    while client.next_step(&mut steps).await {
+        let node = client.any_node();
+        let new: Vec<_> = (0..WATCHES).map(|_| some_watcher(&mut client)).collect();
+        let kept = [(); WATCHES].map(|()| client.draws.chance(0.6));
+        let resumed = wanted.into_iter().zip(kept).filter(|(_, is_kept)| *is_kept);
+        wanted = resumed.map(|(request, _)| request).collect();
+        if !wanted.is_empty() {
+            client.world.mark("watch-resumed");
+        }
+        wanted.extend(new.into_iter().skip(wanted.len()));
+        resume(&mut client, node, &mut wanted).await;
+    }
+
+    while !is_done(&client, |last| {
+        wanted.iter().all(|one| one.start_revision > last)
+    }) {
+        client.pause(300).await;
+        if let Some(last) = client.book.open().last {
+            // A watcher that starts at a revision that is never reached blocks its stream's progress notifications.
+            wanted.retain(|one| one.start_revision <= last);
+        }
+        let node = client.any_node();
+        resume(&mut client, node, &mut wanted).await;
+    }
+}
+
+/// Runs watchers on a node for a while, and advances their start revisions.
+async fn resume(client: &mut Client, node: u32, wanted: &mut Vec<WatchCreateRequest>) {
+    if let Some(mut stream) = Stream::open(client, node, wanted).await {
+        stay(client, &mut stream).await;
+        *wanted = stream.wanted.into_values().collect();
+    }
+}

@@ -1,0 +1,266 @@
+//! Two experiments share a layer, and clients evaluate their flags while the flag file is reapplied. A third experiment
+//! violates its guardrail, and a fourth is ramped up on a flag that excludes some users.
+
+use crate::Experimenter;
+use holdfast_experiment::{
+    events::{Options, format_time, parse_time},
+    report::Status,
+};
+use holdfast_harness::person::Person;
+use holdfast_node::client::{Call, Effect};
+use http::{HeaderName, Method};
+use serde_json::{Value, json};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+const LAYERED: [&str; 2] = ["left", "right"];
+const USERS: u64 = 160;
+/// The flag `ramped` excludes one user in this many.
+const EXCLUDED: usize = 5;
+/// Longer than a node buffers exposures before storing them, and longer than its flags may be stale.
+const QUIET: Duration = Duration::from_secs(8);
+
+/// The variant assigned to each user in each experiment.
+pub(super) type Assignments = BTreeMap<(String, String), String>;
+
+/// Applies the flag file as its authors maintain it, without the experiments' rules.
+async fn apply(person: &mut Person, edition: u64) -> Option<()> {
+    let flag = json!({"state": "ENABLED", "variants": {"none": 0, "control": 1, "new": 2}, "defaultVariant": "none"});
+    let mut ramped = flag.clone();
+    let excluded = Vec::from_iter((0..USERS).step_by(EXCLUDED).map(|user| format!("u{user}")));
+    ramped["targeting"] =
+        json!({"if": [{"in": [{"var": "targetingKey"}, excluded]}, "none", null]});
+    let file = json!({"metadata": {"edition": edition}, "flags": {"left": flag, "right": flag, "risky": flag, "ramped": ramped}});
+    let body = json!({"definition": file.to_string()}).to_string();
+    person
+        .send(None, Method::PUT, "/v1/flags/definition", body)
+        .await
+        .map(drop)
+}
+
+/// Evaluates a flag for a user. Each user is pinned to one node, so that other nodes cannot mask a lost exposure.
+async fn evaluate(person: &mut Person, flag: &str, user: u64) -> Option<String> {
+    let (node, body) = (
+        user as usize % person.clients.len(),
+        json!({"context": {"targetingKey": format!("u{user}")}}),
+    );
+    let answer = person
+        .send(
+            Some(node),
+            Method::POST,
+            &format!("/ofrep/v1/evaluate/flags/{flag}"),
+            body.to_string(),
+        )
+        .await?;
+    let answer: Value = serde_json::from_slice(&answer).expect("it is JSON");
+    Some(answer["variant"].as_str().unwrap_or_default().to_owned())
+}
+
+async fn visit(person: &mut Person, served: &mut Assignments, user: u64) -> Option<()> {
+    let mut taken = 0;
+    for flag in LAYERED {
+        let variant = evaluate(person, flag, user).await?;
+        taken += u32::from(variant != "none");
+        let before = served
+            .entry((flag.to_owned(), format!("u{user}")))
+            .or_insert(variant.clone());
+        person.check(*before == variant, "same-variant", || {
+            format!("expected u{user} to keep variant {before} of {flag}, got {variant}")
+        })?;
+    }
+    person.check(taken == 1, "layer", || {
+        format!("expected u{user} in 1 of the two experiments that fill a layer, got {taken}")
+    })
+}
+
+/// Checks that the ramp enrolls no excluded user, and moves no enrolled one to another variant.
+async fn visit_ramped(person: &mut Person, served: &mut Assignments, user: u64) -> Option<()> {
+    let variant = evaluate(person, "ramped", user).await?;
+    let before = served.insert(("ramped".to_owned(), format!("u{user}")), variant.clone());
+    let is_excluded = (user as usize).is_multiple_of(EXCLUDED);
+    let expected = before
+        .filter(|before| before != "none")
+        .or(is_excluded.then(|| "none".to_owned()));
+    person.check(
+        expected
+            .as_ref()
+            .is_none_or(|expected| *expected == variant),
+        "same-variant",
+        || {
+            format!(
+                "expected u{user} to keep variant {} of ramped, got {variant}",
+                expected.unwrap_or_default()
+            )
+        },
+    )
+}
+
+async fn check_exposures(person: &mut Person, mut served: Assignments) -> Option<()> {
+    served.retain(|_, variant| variant != "none");
+    for flag in LAYERED {
+        let variants: BTreeSet<&String> = served
+            .iter()
+            .filter(|((own, _), _)| own == flag)
+            .map(|(_, variant)| variant)
+            .collect();
+        person.check(variants.len() == 2, "split", || {
+            format!("expected both variants among the units of {flag}, got {variants:?}")
+        })?;
+    }
+    let query = "SELECT DISTINCT experiment, unit, variant FROM experiment_exposures WHERE experiment IN ('left', 'right', 'ramped')";
+    let answer = person
+        .send(
+            None,
+            Method::POST,
+            "/v1/columns/sql",
+            json!({"sql": query}).to_string(),
+        )
+        .await?;
+    let mut answer: Value = serde_json::from_slice(&answer).expect("it is JSON");
+    let stored: BTreeSet<(String, String, String)> =
+        serde_json::from_value(answer["rows"].take()).expect("these are rows");
+    let served: BTreeSet<_> = served
+        .into_iter()
+        .map(|((flag, user), variant)| (flag, user, variant))
+        .collect();
+    let Some(exposure @ (flag, user, variant)) = served.symmetric_difference(&stored).next() else {
+        return Some(());
+    };
+    let (expected, got) = if served.contains(exposure) {
+        ("a", "none")
+    } else {
+        ("no", "one")
+    };
+    let message =
+        format!("expected {expected} stored exposure of {user} to {variant} in {flag}, got {got}");
+    person.world.fail("exposures", message, None);
+    None
+}
+
+/// Starts an experiment in which `new` crashes for most units.
+async fn start_risky(person: &mut Person) -> Option<()> {
+    let crashes = json!({"name": "crashes", "kind": "proportion", "event": "crash", "role": "guardrail", "better": "lower", "stops": true});
+    let plan = json!({"id": "risky", "flag": "risky", "variants": ["control", "new"], "window": "2s", "units": 100, "metrics": [crashes]});
+    let started = person.start(plan).await?;
+    let time = format_time(parse_time(started["started"].as_str()?, &Options::default()).ok()?);
+    let rows = |name: fn(u64) -> Option<&'static str>| {
+        (0..100)
+            .filter_map(|unit| Some(format!("{time},r{unit},{}\n", name(unit)?)))
+            .collect::<String>()
+    };
+    let exposures = rows(|unit| Some(if unit < 50 { "control" } else { "new" }));
+    person
+        .post(
+            "/exposures?experiment=risky",
+            format!("time,unit,variant\n{exposures}"),
+        )
+        .await?;
+    person
+        .post(
+            "/events",
+            format!(
+                "time,unit,event\n{}",
+                rows(|unit| (unit >= 45).then_some("crash"))
+            ),
+        )
+        .await
+        .map(drop)
+}
+
+/// Checks that if every node reports the guardrail as violated, the experiment stops and its flag serves the control to
+/// all users.
+async fn check_guardrail(person: &mut Person) -> Option<()> {
+    for node in 0..person.clients.len() {
+        if person.report(node, "risky").await?.metrics[0].comparisons[0].status != Status::Broken {
+            return Some(());
+        }
+    }
+    loop {
+        let answer = person
+            .send(None, Method::GET, "/v1/experiments/risky", String::new())
+            .await?;
+        if serde_json::from_slice::<Value>(&answer).expect("it is JSON")["state"] == "stopped" {
+            break;
+        }
+        let is_early = person.is_early();
+        person.check(is_early, "guardrail", || {
+            "expected a violated guardrail to stop experiment risky, got a running experiment"
+                .to_owned()
+        })?;
+        person.pause(2_000).await;
+    }
+    person.world.mark("guardrail-stopped");
+    // An unrelated change of the flag file must not undo the stop.
+    apply(person, u64::MAX).await?;
+    person.host.sleep(QUIET).await;
+    for user in 0..20 {
+        let variant = evaluate(person, "risky", user).await?;
+        person.check(variant == "control", "guardrail", || {
+            format!("expected control for u{user} after a guardrail stopped experiment risky, got {variant}")
+        })?;
+    }
+    Some(())
+}
+
+/// Evaluates flags in steps, then for every user. Returns the variants that were served.
+pub(super) async fn serve(person: &mut Person) -> Option<Assignments> {
+    apply(person, 0).await?;
+    for id in LAYERED {
+        let metrics = json!([{"name": "clicked", "kind": "proportion", "event": "click"}]);
+        person.start(json!({"id": id, "flag": id, "variants": ["control", "new"], "layer": "page", "traffic": "50%", "metrics": metrics})).await?;
+    }
+    let metrics = json!([{"name": "clicked", "kind": "proportion", "event": "click"}]);
+    let mut percent = 30;
+    person.start(json!({"id": "ramped", "flag": "ramped", "variants": ["control", "new"], "traffic": "30%", "metrics": metrics})).await?;
+    person
+        .host
+        .sleep(holdfast_flags_service::FRESH * 3 / 2)
+        .await;
+
+    let mut served = Assignments::new();
+    let mut steps = person.world.steps(1..200);
+    while let Some(draws) = steps.next().await {
+        person.draws = draws;
+        let user = person.draws.range(0, USERS);
+        if person.draws.chance(0.03) {
+            apply(person, u64::from(steps.number()) + 1).await?;
+            person.world.mark("flag-file-applied-meanwhile");
+        }
+        if percent < 100 && person.draws.chance(0.02) {
+            percent += 10;
+            person.insist(None, &ramp(percent)).await?;
+            // A late retry of the previous request must not be taken for an attempt to lower the traffic.
+            if percent > 40 {
+                person.insist(None, &ramp(percent - 10)).await?;
+            }
+        }
+        visit(person, &mut served, user).await?;
+        visit_ramped(person, &mut served, user % 20).await?;
+    }
+    start_risky(person).await?;
+    holdfast_harness::cluster::await_repairs(&person.world).await;
+    // A node that lost exposures in a crash records them when their units return.
+    for user in 0..USERS {
+        visit(person, &mut served, user).await?;
+    }
+    for user in 0..20 {
+        visit_ramped(person, &mut served, user).await?;
+    }
+    person.host.sleep(QUIET).await;
+    Some(served)
+}
+
+fn ramp(percent: u32) -> Call {
+    let mut call = Call::new(Method::POST, "/v1/experiments/ramped/ramp", Effect::Command);
+    let key = HeaderName::from_static("idempotency-key");
+    call.headers.push((key, format!("ramp-{percent}")));
+    call.json(&json!({"traffic": format!("{percent}%")}))
+}
+
+/// Checks the stored exposures and the guardrail.
+pub(super) async fn check(person: &mut Person, served: Option<Assignments>) -> Option<()> {
+    check_exposures(person, served?).await?;
+    check_guardrail(person).await
+}

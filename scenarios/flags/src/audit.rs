@@ -1,0 +1,263 @@
+//! The checks after the faults: stored state, every node's copy, flagd's streams, and the limits.
+
+use super::{
+    ENTITY,
+    editor::Editor,
+    generate::FLAGS,
+    grpc::decode_definition,
+    inspect,
+    model::{
+        sets::{Change, Content, LIMIT, Sets},
+        values::members,
+    },
+    race,
+    reader::Reader,
+    transport::NodeClient,
+    users::User,
+};
+use holdfast_api::ProblemKind;
+use holdfast_harness::{
+    expect::{Checked, expect_equal, require},
+    protobuf::{Field, find},
+    rest::RECOVERY,
+};
+use holdfast_host::Host;
+use holdfast_http::grpc::{Replies, Status};
+use holdfast_sim::{
+    check::Violation,
+    draw::{Domain, Draws},
+    full::World,
+};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// The time within which an open stream must deliver a change.
+const STREAM_TIMEOUT: Duration = Duration::from_secs(15);
+const STREAMED_SET: &str = "streamed";
+
+pub(super) async fn run(world: World, host: Host, sets: Sets) -> Checked<u64> {
+    let mut draws = Draws::new(world.plan().seed, Domain::Workload, ENTITY + 2);
+    let mut editor = Editor::new(&world, &host, &sets, "auditor");
+    let mut reader = Reader::new(&world, &host, &sets);
+    let deadline = world.now() + RECOVERY;
+    let all = sets.lock().clone();
+    for (name, set) in &all {
+        let client = editor.client(User::Reader);
+        inspect::show(client, name, set, None).await?;
+        inspect::show(client, name, set, Some(draws.range(0, set.version() + 1))).await?;
+        inspect::history(client, name, set, 0).await?;
+        inspect::drafts(client, name, set).await?;
+        for node in 0..world.plan().nodes {
+            while !reader.read(&mut draws, name, node).await? {
+                require(world.now() < deadline, "liveness", || {
+                    format!(
+                        "expected node {} to serve `{name}` after the last fault, got errors",
+                        node + 1
+                    )
+                })?;
+                world.sleep(Duration::from_millis(300)).await;
+            }
+        }
+        // Shows whether the protection has survived.
+        if !set.is_frozen {
+            editor.change(name, &numbered_file(0), User::Writer).await?;
+        }
+    }
+
+    let node = draws.range(0, world.plan().nodes.into()) as u32;
+    check_streams(
+        &mut editor,
+        &NodeClient {
+            world: world.clone(),
+            host,
+            node,
+        },
+    )
+    .await?;
+
+    if world.is_shared_by_workloads() {
+        return Ok(0);
+    }
+    match draws.range(0, 15) {
+        0 => fill_history(&mut editor).await?,
+        1 => fill_drafts(&mut editor).await?,
+        2 => fill_sets(&mut editor).await?,
+        _ => return Ok(0),
+    }
+    world.mark("flags-limit-reached");
+    Ok(LIMIT)
+}
+
+/// Returns a change to a file with one flag, which differs from that of the neighbouring numbers.
+fn numbered_file(number: u64) -> Change {
+    let flag =
+        json!({"state": "ENABLED", "variants": {"number": number}, "defaultVariant": "number"});
+    Change::Apply {
+        content: Content::new(json!({"flags": {FLAGS[number as usize % FLAGS.len()]: flag}})),
+        note: None,
+        from_version: None,
+    }
+}
+
+/// Checks that flagd's streams report the changes of their own set, and of no other.
+async fn check_streams(editor: &mut Editor, client: &NodeClient) -> Checked {
+    // A node closes its streams when it cannot confirm that it is current, which may happen on a lossy network.
+    for round in 0..10 {
+        let name = format!("{STREAMED_SET}-{round}");
+        editor
+            .change(&name, &numbered_file(0), User::Writer)
+            .await?;
+        let sync = open(client, &name, "/flagd.sync.v1.FlagSyncService/SyncFlags").await;
+        let events = open(client, &name, "/flagd.evaluation.v2.Service/EventStream").await;
+        let (Some((mut sync, first)), Some((mut events, ready))) = (sync, events) else {
+            continue;
+        };
+        expect_equal(
+            "watch",
+            "the first event",
+            Some(json!("provider_ready")),
+            find(&ready, 1).map(Field::string),
+        )?;
+        expect_synced(editor, &name, &first)?;
+
+        editor
+            .change(STREAMED_SET, &numbered_file(2 + round % 2), User::Writer)
+            .await?;
+        editor
+            .change(&name, &numbered_file(1), User::Writer)
+            .await?;
+        let (Some(file), Some(event)) = (
+            next(client, &mut sync).await?,
+            next(client, &mut events).await?,
+        ) else {
+            continue;
+        };
+        expect_synced(editor, &name, &file)?;
+        let data = find(&event, 2).map(Field::object).unwrap_or_default();
+        let mut changed = Vec::from_iter(members(&data["flags"]).map(|(key, _)| key.as_str()));
+        changed.sort_unstable();
+        return expect_equal(
+            "watch",
+            "the removed and added flags in flagd's event",
+            &FLAGS[..2],
+            &changed,
+        );
+    }
+    Err(Violation::new(
+        "liveness",
+        "expected flagd's streams to stay open after the last fault, got ten failures".to_owned(),
+    ))
+}
+
+fn expect_synced(editor: &Editor, name: &str, message: &[u8]) -> Checked {
+    let expected = editor
+        .sets
+        .get(name)
+        .content()
+        .map(|content| content.file.to_string());
+    expect_equal(
+        "watch",
+        "the synced file",
+        expected,
+        Some(decode_definition(message).to_string()),
+    )
+}
+
+/// Opens a stream. Returns it with its first message.
+async fn open(client: &NodeClient, set: &str, method: &'static str) -> Option<(Replies, Vec<u8>)> {
+    let opening = async {
+        let (mut requests, mut replies) = client.channel(set).await?.open(method).await?;
+        requests.send(&[])?;
+        requests.finish()?;
+        let first = replies.message().await?;
+        Ok::<_, Status>(first.map(|first| (replies, first.to_vec())))
+    };
+    client
+        .host
+        .timeout(STREAM_TIMEOUT, opening)
+        .await
+        .ok()?
+        .ok()?
+}
+
+/// Returns the next message, or `None` if the stream has ended.
+async fn next(client: &NodeClient, stream: &mut Replies) -> Checked<Option<Vec<u8>>> {
+    let message = client.host.timeout(STREAM_TIMEOUT, stream.message()).await.map_err(|_| {
+        let message = format!("expected an open flagd stream to report a change, got nothing for {STREAM_TIMEOUT:?}");
+        Violation::new("watch", message).at(client.node)
+    })?;
+    Ok(message.ok().flatten().map(|message| message.to_vec()))
+}
+
+async fn fill_history(editor: &mut Editor) -> Checked {
+    // The longest valid name.
+    let name = "h".repeat(64);
+    for number in 0..LIMIT + 2 {
+        editor
+            .change(&name, &numbered_file(number), User::Writer)
+            .await?;
+    }
+
+    let set = editor.sets.get(&name);
+    let client = editor.client(User::Reader);
+    inspect::history(client, &name, &set, 0).await?;
+    inspect::show(client, &name, &set, Some(2)).await?;
+    inspect::show(client, &name, &set, Some(3)).await?;
+    editor
+        .change(&name, &Change::Rollback(2), User::Writer)
+        .await?;
+
+    let short = format!("{STREAMED_SET}-0");
+    inspect::history(
+        editor.client(User::Reader),
+        &short,
+        &editor.sets.get(&short),
+        0,
+    )
+    .await
+}
+
+async fn fill_drafts(editor: &mut Editor) -> Checked {
+    let proposal = Change::Propose {
+        content: Content::new(json!({"flags": {}})),
+        note: None,
+    };
+    let count: usize = editor
+        .sets
+        .lock()
+        .values()
+        .map(|set| set.drafts.len())
+        .sum();
+    for _ in count as u64..LIMIT {
+        editor.change(STREAMED_SET, &proposal, User::Writer).await?;
+    }
+    expect_quota_reached(editor, STREAMED_SET, &proposal).await
+}
+
+async fn fill_sets(editor: &mut Editor) -> Checked {
+    let is_contested = race::show(editor.client(User::Reader), "").await? != Value::Null;
+    let modelled = editor
+        .sets
+        .lock()
+        .values()
+        .filter(|set| set.version() > 0)
+        .count();
+    for number in modelled as u64 + u64::from(is_contested)..LIMIT {
+        editor
+            .change(&format!("filler-{number}"), &numbered_file(0), User::Writer)
+            .await?;
+    }
+    expect_quota_reached(editor, "one-too-many", &numbered_file(0)).await?;
+
+    // Existing sets can still be changed.
+    editor
+        .change(STREAMED_SET, &numbered_file(0), User::Writer)
+        .await
+        .map(drop)
+}
+
+async fn expect_quota_reached(editor: &mut Editor, name: &str, change: &Change) -> Checked {
+    let call = editor.request(name, change);
+    let response = editor.client(User::Writer).send(&call).await?;
+    response.expect(Err(ProblemKind::QuotaReached)).map(drop)
+}

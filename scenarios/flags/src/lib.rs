@@ -1,0 +1,232 @@
+//! `flags`: clients change flag sets through every operation, while others evaluate them on all nodes.
+//!
+//! An independent [model] predicts the responses to [editors](editor) and the results of [readers](reader). Every
+//! result must include all changes that were acknowledged long enough before. [Concurrent writers](race) must not overwrite each
+//! other's changes, and [browsers] must be notified of the last one. An [audit] follows the faults.
+
+mod audit;
+mod browsers;
+mod editor;
+mod exports;
+mod generate;
+mod grpc;
+mod inspect;
+mod model;
+mod race;
+mod reader;
+mod transport;
+mod users;
+
+use editor::Editor;
+use futures_util::future::{LocalBoxFuture, join_all};
+use holdfast_flags_service::Mutant;
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    expect::Checked, record::own_bug, zoo,
+};
+use holdfast_host::Host;
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_runtime::{Catalog, ServiceList, catalog};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+    plan::{FaultKind, FaultPlan, Target},
+};
+use model::sets::Sets;
+use reader::Reader;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// The services of the full lane's nodes.
+#[doc(hidden)]
+pub static CATALOG: Catalog = catalog![holdfast_flags_service::api::MANIFEST];
+
+/// The scenario.
+pub struct Flags;
+
+const NAME: &str = "flags";
+const SECOND: u64 = 1_000_000_000;
+const WRITERS: u32 = 2;
+const READERS: u32 = 4;
+const BROWSERS: u32 = 4;
+/// The sets of the editors. The first editor has only the first one.
+const SETS: [&str; 3] = ["default", "staging", "Shop_1.eu"];
+/// The staleness bound that the manual guarantees.
+const FRESH: Duration = Duration::from_secs(2);
+/// The first [`Domain::Workload`] entity of the scenario's random streams.
+const ENTITY: u64 = 1 << 36;
+
+const MARKS: &[&str] = &[
+    "change-missed-and-told",
+    "draft-approved",
+    "flag-off",
+    "flag-unanswered",
+    "flags-limit-reached",
+    "flags-not-modified",
+    "other-editor-was-first",
+    "outdated-draft-rejected",
+    "own-draft-rejected",
+];
+
+const BUGS: &[Planted] = zoo! {
+    "flags" Full {
+        "F1" "never-confirmed" "holdfast-flags-service" OfScenario(Mutant::NeverConfirmed as u8),
+            "any flag client that keeps its last known values indefinitely",
+            "a partitioned node keeps serving outdated flags";
+        "F2" "asked-itself" "holdfast-flags-service" OfScenario(Mutant::AskedItself as u8),
+            "common lease bug: freshness is checked against the local copy",
+            "a node checks whether its flags are current against its own state";
+        "F3" "silence-forgiven" "holdfast-flags-service" OfScenario(Mutant::SilenceForgiven as u8),
+            "unleash-java-sdk#203 and others: a server error is treated as `not modified`",
+            "a node treats no response from the cluster as `not modified`";
+        "F4" "older-version-told" "holdfast-flags-service" OfScenario(Mutant::OlderVersionTold as u8),
+            "OFREP, flagConfigEtag: a fetch after a change returns the previous state",
+            "a client that has seen a newer version is served an older one";
+        "F5" "version-ignored" "holdfast-flags-service" OfScenario(Mutant::VersionIgnored as u8),
+            "the lost update anomaly",
+            "a flag file overwrites a version that its author has not seen";
+        "F6" "change-not-counted" "holdfast-flags-service" OfScenario(Mutant::ChangeNotCounted as u8),
+            "unleash-dotnet-sdk#310: an ETag that does not change with the content",
+            "only the first version of a flag file reaches the nodes";
+        "F7" "salted-by-version" "holdfast-flags-service" OfScenario(Mutant::SaltedByVersion as u8),
+            "growthbook-flutter#134: a hash change reassigns all users",
+            "every change to a flag file reshuffles the users in a 10% rollout";
+        "F8" "rules-kept" "holdfast-flags-service" OfScenario(Mutant::RulesKept as u8),
+            "flagd#2012: a cached response is served with the ETag of a newer configuration",
+            "the version advances, but the rules are never updated";
+        "F9" "resumed-from-now" "holdfast-flags-service" OfScenario(Mutant::ResumedFromNow as u8),
+            "common event stream bug: Last-Event-ID is ignored, so a change between two connections is missed",
+            "a resumed change stream delivers only future changes";
+    }
+};
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 40,
+    marks: MARKS,
+    // Two editors, and the auditor.
+    clients: WRITERS + READERS + BROWSERS + 3,
+    faults: plan,
+    events: EventMenu::cluster(&["flag"]),
+    max_clock_error_ns: None,
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+impl Scenario for Flags {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description:
+                "feature flags: all nodes assign a user the same variant and see changes in time"
+                    .to_owned(),
+            finds: [
+                "disabled features that stay on",
+                "users who lose a feature during its rollout",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+fn plan(seed: u64) -> FaultPlan {
+    let mut plan = cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND));
+    // A node can serve stale flags only if it is cut off from its peers for longer than the staleness bound.
+    let mut draws = Draws::new(seed, Domain::Workload, ENTITY + 3);
+    if plan.nodes > 1 && plan.horizon_ns > 20 * SECOND && draws.chance(0.6) {
+        let at = draws.range(3 * SECOND, plan.horizon_ns - 10 * SECOND);
+        let until = at + draws.range(4 * SECOND, 10 * SECOND);
+        let side = vec![Target::Node(draws.range(0, plan.nodes.into()) as u32)];
+        plan.add(at, Some(until), FaultKind::Partition { side });
+    }
+    plan
+}
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let planted = cluster::plant(own_bug(&run, &Mutant::ALL, |bug| bug as u8));
+    let has_keys = users::has_keys(&world);
+    cluster::start(&world, planted, move |_, config| {
+        config.set_services(ServiceList::new(&CATALOG));
+        if has_keys {
+            users::require_keys(config);
+        }
+    });
+    work(world).await
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+#[doc(hidden)]
+pub async fn work(world: World) -> u64 {
+    let sets = Sets::default();
+    let (end_edits, edits_ended) = watch::channel(None);
+
+    let mut editors = Vec::new();
+    for (name, own) in [("editor-1", &SETS[..1]), ("editor-2", &SETS[1..])] {
+        editors.push(spawn(&world, &sets, name, move |world, host, sets| {
+            Editor::new(&world, &host, &sets, name).run(own)
+        }));
+    }
+    let mut others = Vec::new();
+    for number in 1..=WRITERS {
+        let name = format!("writer-{number}");
+        others.push(spawn(&world, &sets, &name.clone(), |world, host, _| {
+            race::run(world, host, name)
+        }));
+    }
+    for number in 1..=READERS {
+        others.push(spawn(
+            &world,
+            &sets,
+            &format!("reader-{number}"),
+            |world, host, sets| Reader::new(&world, &host, &sets).run(),
+        ));
+    }
+    for number in 0..BROWSERS {
+        let edits_ended = edits_ended.clone();
+        others.push(spawn(
+            &world,
+            &sets,
+            &format!("browser-{}", number + 1),
+            move |world, host, sets| {
+                browsers::listen(world, host, sets, edits_ended, number.into())
+            },
+        ));
+    }
+
+    let mut counts = join_all(editors).await;
+    end_edits.send_replace(Some(world.now()));
+    counts.extend(join_all(others).await);
+    cluster::settle(&world).await;
+    counts.push(spawn(&world, &sets, "auditor", audit::run).await);
+    counts.into_iter().sum()
+}
+
+/// Starts a client that reports its first violation. The returned future yields its number of operations.
+fn spawn<F: Future<Output = Checked<u64>> + Send + 'static>(
+    world: &World,
+    sets: &Sets,
+    name: &str,
+    main: impl FnOnce(World, Host, Sets) -> F + Send + 'static,
+) -> LocalBoxFuture<'static, u64> {
+    let own = world.clone();
+    let sets = sets.clone();
+    let client = world.client(name, move |host| async move {
+        main(own.clone(), host, sets)
+            .await
+            .map_err(|violation| own.report(violation))
+    });
+    Box::pin(async move { client.await.and_then(Result::ok).unwrap_or(0) })
+}

@@ -1,0 +1,164 @@
+//! A bare replica that runs on the checker's machine, with a disk of its own.
+
+use super::{
+    CLUSTER, directory,
+    disk::FailingDisk,
+    journal::{self, Journal},
+};
+use crate::drills::violation;
+use holdfast_host::{BoxFuture, Host, Job, TaskHandle, Tasks, race::first};
+use holdfast_replica::{Extras, ReplicaConfig, ReplicaHandle, Settings, StartError, StateMachine};
+use holdfast_sim::{
+    check::Violation,
+    disk::SimDisk,
+    plan::{DiskProfile, FaultPlan},
+};
+use holdfast_worker::settings::choose;
+use std::{
+    net::SocketAddr,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+use tokio::sync::watch;
+
+pub(super) const ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_millis(250);
+pub(super) const SNAPSHOT_ENTRIES: u64 = 16;
+
+/// The tasks and the disk of one process.
+struct Process {
+    host: Host,
+    disk: Mutex<FailingDisk>,
+    journal: Journal,
+    is_killed: watch::Sender<bool>,
+}
+
+impl Process {
+    fn disk(&self) -> MutexGuard<'_, FailingDisk> {
+        self.disk.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Tasks for Process {
+    fn spawn(&self, name: &'static str, future: BoxFuture<'static, ()>) -> TaskHandle {
+        let mut is_killed = self.is_killed.subscribe();
+        let killed = async move { is_killed.wait_for(|is_killed| *is_killed).await.is_ok() };
+        self.host.spawn(name, async move {
+            first(killed, future).await;
+        })
+    }
+
+    fn blocking(&self, job: Job) -> BoxFuture<'static, ()> {
+        job(&mut *self.disk());
+        let busy = std::mem::take(&mut self.journal.lock().busy);
+        self.host.sleep(Duration::from_micros(100) + busy)
+    }
+}
+
+/// One incarnation of a member. Dropping it kills its tasks.
+pub(super) struct Member {
+    process: Arc<Process>,
+    pub host: Host,
+    pub journal: Journal,
+}
+
+impl Member {
+    pub fn new(host: &Host, mut inner: SimDisk) -> Member {
+        inner.kill();
+        let journal = Journal::default();
+        journal.load(&inner.contents(journal::FILE.as_ref()).unwrap_or_default());
+        let process = Arc::new(Process {
+            host: host.clone(),
+            disk: Mutex::new(FailingDisk::new(inner, None)),
+            journal: journal.clone(),
+            is_killed: watch::Sender::new(false),
+        });
+        let host = Host {
+            tasks: process.clone(),
+            ..host.clone()
+        };
+        Member {
+            process,
+            host,
+            journal,
+        }
+    }
+
+    pub fn disk(&self) -> MutexGuard<'_, FailingDisk> {
+        self.process.disk()
+    }
+
+    pub async fn start<S: StateMachine>(
+        &self,
+        config: ReplicaConfig,
+        machine: S,
+    ) -> Result<ReplicaHandle<S>, StartError> {
+        // The previous incarnation's tasks release the port when they are next polled.
+        self.host.sleep(Duration::from_millis(1)).await;
+        let extras = Extras {
+            disk_machine: Some(Box::new(self.journal.clone())),
+            folder: folder(config.settings.raft.id),
+            ..Extras::default()
+        };
+        Box::pin(ReplicaHandle::start_with(
+            self.host.clone(),
+            config,
+            machine,
+            extras,
+        ))
+        .await
+    }
+
+    pub fn kill(&self) {
+        self.process.is_killed.send_replace(true);
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+pub(super) fn empty_disk() -> SimDisk {
+    SimDisk::new(0, 0, &DiskProfile::default())
+}
+
+pub(super) fn address(id: u64) -> SocketAddr {
+    ([127, 0, 0, 1], 9_000 + id as u16).into()
+}
+
+/// Returns the id of a member's data directory.
+pub(super) fn folder(id: u64) -> u64 {
+    100 + id
+}
+
+pub(super) fn config(id: u64, members: u32) -> ReplicaConfig {
+    let mut settings = Settings {
+        snapshot_entries: SNAPSHOT_ENTRIES,
+        keep_entries: 2,
+        hold_bytes: 0,
+        request_timeout: REQUEST_TIMEOUT.as_nanos() as u64,
+        ..choose(&FaultPlan::quiet("", 0, members, 0), None).settings
+    };
+    let raft = &mut settings.raft;
+    raft.id = id;
+    raft.election_timeout = ELECTION_TIMEOUT.as_nanos() as u64;
+    raft.heartbeat_interval = raft.election_timeout / 3;
+    (raft.pre_vote, raft.check_quorum) = (true, true);
+    ReplicaConfig {
+        cluster: CLUSTER,
+        listen: address(id),
+        peers: (1..=members.into())
+            .map(|peer| (peer, address(peer).to_string()))
+            .collect(),
+        directory: directory().into(),
+        segment_bytes: 1 << 10,
+        snapshot_chunk_bytes: 256,
+        settings,
+    }
+}
+
+pub(super) fn cannot_start(error: StartError) -> Violation {
+    violation(format!("a replica does not start: {error}"))
+}

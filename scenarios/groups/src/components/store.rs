@@ -1,0 +1,421 @@
+//! A replica's store, and the tools that work on a stopped replica's directory.
+
+use super::{CLUSTER, directory, disk::with_each_error, ensure, transfer};
+use crate::drills::{expect, violation};
+use holdfast_harness::expect::Checked;
+use holdfast_host::Disk;
+use holdfast_kv::{Kv, KvCommand, Put};
+use holdfast_raft::{Entry, HardState, Membership};
+use holdfast_replica::{
+    Envelope, GroupCommand, Mark, Recovered, RequestId, State, Store, StoreCommand, StoreDone,
+    StoreError, StoreOptions, Target, check_files, go_on_alone, reach, reach_of_groups, refuse,
+    state_folder, verify_replica,
+};
+use holdfast_sim::{disk::SimDisk, draw::Draws, plan::DiskProfile};
+use std::path::Path;
+
+const TERM: u64 = 2;
+const MEMBERS: [u64; 2] = [1, 2];
+
+pub(super) fn options() -> StoreOptions {
+    StoreOptions {
+        segment_bytes: 1 << 10,
+        max_entry_bytes: 1 << 20,
+        group: CLUSTER,
+        node: 1,
+        snapshot_chunk_bytes: 32,
+        mutant: None,
+    }
+}
+
+fn entry(index: u64, value_bytes: u64) -> Entry {
+    let put = Put {
+        key: format!("key {index}").into(),
+        value: vec![index as u8; value_bytes as usize].into(),
+        return_previous: false,
+    };
+    let found = GroupCommand::Found {
+        name: "second".into(),
+        founders: vec![2],
+    };
+    let (target, payload) = match index {
+        2 => (
+            Target::Group,
+            postcard::to_stdvec(&found).expect("it encodes").into(),
+        ),
+        _ => (Target::Memory(None), KvCommand::Put(put).encode()),
+    };
+    let envelope = Envelope {
+        time: index,
+        request: RequestId {
+            origin: 1,
+            number: index,
+        },
+        target,
+        payload,
+    };
+    Entry {
+        term: TERM,
+        index,
+        payload: envelope.encode(),
+    }
+}
+
+/// Returns the state after `index` entries.
+pub(super) fn state_at(index: u64, value_bytes: u64) -> State<Kv> {
+    let membership = Membership {
+        voters: MEMBERS.into(),
+        learners: Vec::new(),
+    };
+    let mut state = State::of_group(Kv::new(), &membership);
+    for index in 1..=index {
+        state.apply(&entry(index, value_bytes));
+    }
+    state
+}
+
+pub(super) fn open(disk: &mut dyn Disk) -> Result<(Store<Kv>, Recovered<Kv>), StoreError> {
+    Store::open(disk, directory(), options(), Kv::new())
+}
+
+/// Checks that the store opens, with the entries up to `commit`.
+fn check_recovery(mut disk: SimDisk, commit: u64) -> Checked {
+    let (_, recovered) =
+        open(&mut disk).map_err(|error| violation(format!("cannot recover: {error}")))?;
+    let last = recovered.state.applied() + recovered.entries.len() as u64;
+    ensure!(
+        last >= commit,
+        "the log ends at {last}, before the committed entry {commit}"
+    );
+    Ok(())
+}
+
+/// An open store with its disk.
+#[derive(Clone)]
+pub(super) struct Stored {
+    pub disk: SimDisk,
+    pub store: Store<Kv>,
+    /// The last entry that no crash may lose.
+    pub commit: u64,
+}
+
+impl Stored {
+    pub fn open(mut disk: SimDisk, commit: u64) -> Checked<(Stored, Recovered<Kv>)> {
+        let check_crash = |disk| check_recovery(disk, commit);
+        let (store, recovered) = with_each_error(&mut disk, "opening a store", open, check_crash)?;
+        Ok((
+            Stored {
+                disk,
+                store,
+                commit,
+            },
+            recovered,
+        ))
+    }
+
+    pub fn execute(
+        &mut self,
+        subject: &str,
+        command: &StoreCommand<Kv>,
+    ) -> Checked<Option<StoreDone<Kv>>> {
+        let action = |disk: &mut dyn Disk| {
+            let mut store = self.store.clone();
+            store.write(disk, command.clone())?;
+            Ok((store.sync(disk)?.pop(), store))
+        };
+        let check_crash = |disk| check_recovery(disk, self.commit);
+        let (done, store) = with_each_error(&mut self.disk, subject, action, check_crash)?;
+        self.store = store;
+        Ok(done)
+    }
+
+    fn append(&mut self, entries: Vec<Entry>) -> Checked {
+        let hard_state = HardState {
+            term: TERM,
+            vote: Some(1),
+            commit: self.commit,
+        };
+        let command = StoreCommand::Persist {
+            id: 1,
+            hard_state: Some(hard_state),
+            install: None,
+            entries,
+        };
+        self.execute("an append", &command).map(drop)
+    }
+
+    fn close(mut self) -> Checked<SimDisk> {
+        let close = |disk: &mut dyn Disk| self.store.clone().close(disk, self.commit);
+        with_each_error(&mut self.disk, "closing a store", close, |disk| {
+            check_recovery(disk, self.commit)
+        })?;
+        Ok(self.disk)
+    }
+
+    /// Returns the files whose names contain `pattern`.
+    pub fn files(&self, pattern: &str) -> Vec<String> {
+        let paths = self.disk.files().into_iter().map(|(path, _)| path);
+        paths.filter(|path| path.contains(pattern)).collect()
+    }
+}
+
+pub(super) fn run(draws: &mut Draws) -> Checked {
+    let mut disk = SimDisk::new(draws.bits(), 0, &DiskProfile::default());
+    for path in [state_folder(directory()), "/groups/second".into()] {
+        disk.create_dir(&path).expect("the disk is healthy");
+    }
+    let (mut stored, _) = Stored::open(disk, 0)?;
+    stored.append((1..=6).map(|index| entry(index, 400)).collect())?;
+    stored.commit = 4;
+    stored.append((5..=8).map(|index| entry(index, 300)).collect())?;
+    stored.commit = 8;
+    check_recovery_tools(stored.clone().close()?, &[2, 3], 8)?;
+
+    // The snapshot is from a later term, so it replaces these entries even if they reach beyond it.
+    let mut diverged = stored.clone();
+    diverged.append(
+        (9..draws.range(12, 17))
+            .map(|index| entry(index, 10))
+            .collect(),
+    )?;
+    let mut received = transfer::run(&diverged, draws)?;
+    let mut killed = received.disk.clone();
+    killed.kill();
+    let (mut reopened, recovered) = Stored::open(killed, received.commit)?;
+    expect(
+        "the entries after a received snapshot",
+        0,
+        recovered.entries.len(),
+    )?;
+    reopened.append(vec![entry(reopened.commit + 1, 10)])?;
+    let install = StoreCommand::Persist {
+        id: 1,
+        hard_state: None,
+        install: recovered.snapshot.map(|file| file.meta),
+        entries: Vec::new(),
+    };
+    received.execute("installing a snapshot", &install)?;
+    check_damage(&received.close()?, draws)?;
+
+    // These exceed the buffers of the log and of the snapshot writer.
+    let value_bytes = *draws.pick(&[100, 100, 40 << 10]);
+    stored.append(vec![entry(9, 14 * value_bytes)])?;
+    compact(&mut stored, 7, value_bytes)?;
+    compact(&mut stored, 8, 100)?;
+    check_recovery_tools(stored.close()?, &MEMBERS, 9)
+}
+
+fn compact(stored: &mut Stored, index: u64, value_bytes: u64) -> Checked {
+    let state = Box::new(state_at(index, value_bytes));
+    let command = StoreCommand::TakeSnapshot {
+        meta: state.meta(),
+        state,
+    };
+    let Some(StoreDone::SnapshotTaken(file)) = stored.execute("a snapshot", &command)? else {
+        return Err(violation("a snapshot was not reported".into()));
+    };
+    expect(
+        "unsynced files after a snapshot",
+        None,
+        stored.disk.unsynced(directory()),
+    )?;
+
+    let command = StoreCommand::Compact {
+        before: index + 1,
+        snapshots_before: index,
+    };
+    stored.execute("a compaction", &command)?;
+    expect(
+        "the number of snapshots",
+        1,
+        stored.files("snapshot-").len(),
+    )?;
+
+    let (offset, checksum) = (file.bytes - 4, file.checksum.to_le_bytes());
+    let done = stored.execute(
+        "reading a chunk",
+        &StoreCommand::ReadChunk {
+            to: 2,
+            file,
+            offset,
+        },
+    )?;
+    let is_checksum = matches!(&done, Some(StoreDone::Chunk { bytes, .. }) if **bytes == checksum);
+    ensure!(
+        is_checksum,
+        "expected a snapshot to end with its checksum, got {done:?}"
+    );
+    Ok(())
+}
+
+/// Runs a tool, which must close its files and make its changes durable.
+pub(super) fn run_tool<T>(
+    disk: &mut SimDisk,
+    name: &str,
+    tool: impl Fn(&mut dyn Disk) -> Result<T, StoreError>,
+) -> Checked<T> {
+    let output = with_each_error(disk, name, tool, |_| Ok(()))?;
+    let left = (disk.open_count(), disk.unsynced(directory()));
+    expect(
+        &format!("open and unsynced files after {name}"),
+        (0, None),
+        left,
+    )?;
+    Ok(output)
+}
+
+fn verify(disk: &mut dyn Disk) -> Result<(), StoreError> {
+    let options = StoreOptions {
+        group: 0,
+        ..options()
+    };
+    let problems = verify_replica(disk, directory(), options, &Kv::new());
+    problems.into_iter().next().map_or(Ok(()), Err)
+}
+
+/// Like `verify`, but no problem counts as corruption: if the group cannot be read, all files appear to be foreign.
+fn verify_intact(disk: &mut dyn Disk) -> Result<(), StoreError> {
+    Ok(verify(disk).map_err(std::io::Error::other)?)
+}
+
+fn check(disk: &mut dyn Disk) -> Result<bool, StoreError> {
+    check_files(disk, directory(), &options())
+}
+
+/// Checks that the loss or corruption of each kind of file is reported.
+fn check_damage(intact: &SimDisk, draws: &mut Draws) -> Checked {
+    run_tool(&mut intact.clone(), "verify_replica", verify_intact)?;
+    expect(
+        "whether files are missing",
+        false,
+        run_tool(&mut intact.clone(), "check_files", check)?,
+    )?;
+
+    for kind in ["hard-state", "log/", "snapshot-", "machine-"] {
+        let files = intact
+            .files()
+            .into_iter()
+            .filter(|(path, _)| path.contains(kind));
+        let mut erased = intact.clone();
+        for (path, bytes) in files {
+            let path = Path::new("/").join(path);
+            erased.erase(&path).expect("the file exists");
+            if kind.ends_with('-') {
+                let mut corrupt = intact.clone();
+                corrupt
+                    .rot(&path, draws.magnitude(1, bytes) - 1, 1)
+                    .expect("the byte exists");
+                let result = verify(&mut corrupt);
+                let is_found = result.as_ref().is_err_and(StoreError::is_corruption);
+                ensure!(
+                    is_found,
+                    "the verification of a corrupt {path:?} returned {result:?}"
+                );
+            }
+        }
+
+        let is_fatal = kind != "machine-";
+        let found = (check(&mut erased).ok(), open(&mut erased).is_err());
+        let expected = ((!is_fatal).then_some(true), is_fatal);
+        expect(
+            &format!("the check and the start without {kind}"),
+            expected,
+            found,
+        )?;
+    }
+    Ok(())
+}
+
+/// Marks the data as unusable in every way, and recovers it as the only member.
+fn check_recovery_tools(mut disk: SimDisk, members: &[u64], last: u64) -> Checked {
+    let disk = &mut disk;
+    let groups = |disk: &mut dyn Disk| {
+        let groups = reach_of_groups(
+            disk,
+            directory(),
+            options(),
+            Kv::new(),
+            members,
+            "/groups".as_ref(),
+        )?;
+        // A group whose directory cannot be listed is reported as having no data.
+        let last = groups
+            .into_iter()
+            .map(|(_, reach)| Ok(reach.map_err(std::io::Error::other)?.last_index));
+        last.collect::<Result<Vec<u64>, _>>()
+    };
+    expect(
+        "the logs of the other groups",
+        vec![0],
+        run_tool(disk, "reach_of_groups", groups)?,
+    )?;
+
+    for reason in ["an earlier reason", "a reason"] {
+        run_tool(disk, "refuse", |disk| {
+            Ok(refuse(disk, directory(), reason)?)
+        })?;
+        let result = check(disk);
+        let is_refused = matches!(&result, Err(StoreError::Refused(found)) if found == reason);
+        ensure!(
+            is_refused,
+            "expected a refusal with {reason}, got {result:?}"
+        );
+    }
+    let find = |disk: &mut dyn Disk| Ok(Mark::find(disk, directory())?);
+    for mark in [Mark::Corrupt, Mark::Unusable, Mark::RolledBack] {
+        run_tool(disk, "Mark::set", |disk| {
+            Ok(mark.set(disk, directory(), "a finding")?)
+        })?;
+        expect(
+            "the most severe mark",
+            Some((mark, "a finding".into())),
+            run_tool(disk, "Mark::find", find)?,
+        )?;
+        let problem = verify(disk).map_err(|error| error.to_string());
+        expect(
+            "the first problem of marked data",
+            Err("a finding".into()),
+            problem,
+        )?;
+    }
+
+    let recover = |disk: &mut dyn Disk, may_be_removed| {
+        go_on_alone(
+            disk,
+            directory(),
+            options(),
+            Kv::new(),
+            members,
+            may_be_removed,
+        )
+    };
+    let is_removed = !members.contains(&1);
+    expect(
+        "whether a recovery is rejected",
+        is_removed,
+        recover(&mut disk.clone(), false).is_err(),
+    )?;
+    let recovered = run_tool(disk, "go_on_alone", |disk| recover(disk, is_removed))?;
+    expect(
+        "the recovery's entry and the former members",
+        (last + 1, members.to_vec()),
+        recovered,
+    )?;
+
+    disk.power_cut();
+    run_tool(disk, "verify_replica", verify_intact)?;
+    let reach = run_tool(disk, "reach", |disk| {
+        reach(disk, directory(), options(), Kv::new(), members)
+    })?;
+    let found = (
+        reach.last_term,
+        reach.last_index,
+        reach.written,
+        reach.members,
+    );
+    expect(
+        "the recovered log",
+        (TERM + 1, last + 1, (TERM, last), vec![1]),
+        found,
+    )
+}

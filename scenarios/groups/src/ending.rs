@@ -1,0 +1,144 @@
+//! The final phase of some runs: the cluster's membership changes, and all groups must follow.
+
+use super::{ATTEMPT, NAMES, drills::Drills};
+use holdfast_client::{Client, ClientConfig, Condition, Retry, wire::cluster::MemberRequest};
+use holdfast_cluster::recover::recover_alone;
+use holdfast_harness::cluster::{PEER_PORT, endpoints, name};
+use holdfast_host::Host;
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+};
+use std::{path::Path, time::Duration};
+
+/// The fraction of runs with this phase, and the fraction of those that lose a majority.
+const SHARE: f64 = 0.5;
+const LOST: f64 = 0.5;
+/// The [`Domain::Workload`] entity of this phase's RNG stream.
+const ENTITY: u64 = 1 << 37;
+/// The timeout for a membership change.
+const CHANGING: Duration = Duration::from_secs(60);
+const LOOK: Duration = Duration::from_millis(500);
+
+/// Changes the cluster's membership in some runs.
+pub(super) async fn change_members(drills: &Drills<'_>) {
+    let (world, host) = (drills.world, drills.host);
+    let plan = world.plan();
+    let mut draws = Draws::new(plan.seed, Domain::Workload, ENTITY);
+    if !draws.chance(SHARE) || plan.nodes < 3 {
+        return;
+    }
+    let one = draws.range(0, u64::from(plan.nodes)) as u32;
+    let others: Vec<u32> = (0..plan.nodes).filter(|node| *node != one).collect();
+    let changed = match draws.chance(LOST) {
+        true => recover(world, host, one, &others).await,
+        false => replace(drills, one, &others).await,
+    };
+    if let Err(message) = changed {
+        world.fail("liveness", message, Some(one));
+    }
+}
+
+/// Checks that a node that was filled without any fault has removed the parts in which its snapshots arrived.
+fn check_no_parts(world: &World, node: u32) {
+    let mut files = world.disk(node, |disk| disk.files()).into_iter();
+    if let Some((path, _)) = files.find(|(path, _)| path.ends_with(".part")) {
+        let message = format!("/{path} is left over from a snapshot transfer");
+        world.fail("bounded", message, Some(node));
+    }
+}
+
+/// Removes one member, and adds it back with an empty disk.
+async fn replace(drills: &Drills<'_>, one: u32, others: &[u32]) -> Result<(), String> {
+    let (world, host) = (drills.world, drills.host);
+    let client = client(host, others);
+    let removed = client.remove_member(u64::from(one) + 1).await;
+    removed.map_err(|error| format!("cannot remove a member: {error}"))?;
+    settle(world, host, &client).await?;
+    let outside = drills.expect_outside(one).await;
+    outside.map_err(|violation| violation.message)?;
+    start_empty(world, one);
+    add(&client, one).await?;
+    settle(world, host, &client).await?;
+    check_no_parts(world, one);
+    world.mark("members-followed");
+    Ok(())
+}
+
+/// Permanently loses all but one member, and replaces them with new ones.
+async fn recover(world: &World, host: &Host, one: u32, others: &[u32]) -> Result<(), String> {
+    (0..world.plan().nodes).for_each(|node| world.kill(node));
+    let seed = world.plan().seed | 1;
+    let recovered = world.disk(one, |disk| {
+        recover_alone(disk, Path::new("/data"), seed, false)
+    });
+    recovered.map_err(|error| format!("single-node recovery failed: {error}"))?;
+    world.restart(one);
+    let client = client(host, &[one]);
+    let served = client.put(b"alone", "served", Condition::None).await;
+    served.map_err(|error| format!("the node does not serve requests after recovery: {error}"))?;
+    for node in others {
+        start_empty(world, *node);
+        add(&client, *node).await?;
+    }
+    settle(world, host, &client).await?;
+    others.iter().for_each(|node| check_no_parts(world, *node));
+    world.mark("went-on-alone");
+    Ok(())
+}
+
+pub(super) fn client(host: &Host, nodes: &[u32]) -> Client {
+    let all = endpoints(nodes.iter().max().map_or(0, |last| last + 1));
+    let mut config = ClientConfig::new(
+        nodes
+            .iter()
+            .map(|node| all[*node as usize].clone())
+            .collect(),
+    );
+    (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
+    config.retry = Retry::For(CHANGING);
+    Client::new(host, config)
+}
+
+pub(super) fn start_empty(world: &World, node: u32) {
+    world.kill(node);
+    world.disk(node, |disk| disk.replace());
+    world.restart(node);
+}
+
+pub(super) async fn add(client: &Client, node: u32) -> Result<(), String> {
+    let request = MemberRequest {
+        node: u64::from(node) + 1,
+        address: format!("{}:{PEER_PORT}", name(node)),
+        replaces: None,
+    };
+    let added = client.add_member(&request).await;
+    added
+        .map(drop)
+        .map_err(|error| format!("cannot add a member: {error}"))
+}
+
+/// Waits until all groups have completed the change, as `engine cluster` does.
+async fn settle(world: &World, host: &Host, client: &Client) -> Result<(), String> {
+    let deadline = world.now() + CHANGING;
+    let mut last = "no leader".to_owned();
+    while world.now() < deadline {
+        for endpoint in client.endpoints() {
+            let Ok(status) = client.status(endpoint).await else {
+                continue;
+            };
+            let Ok(reply) = client.cluster(endpoint).await else {
+                continue;
+            };
+            let leads = reply.leader == Some(reply.node);
+            if leads && !reply.changing && status.groups.len() == NAMES.len() {
+                return Ok(());
+            }
+            if leads {
+                last = format!("{reply:?}, {:?}", status.groups);
+            }
+        }
+        host.sleep(LOOK).await;
+    }
+    Err(format!("the membership change has not finished: {last}"))
+}

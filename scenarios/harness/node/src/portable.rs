@@ -1,0 +1,106 @@
+//! Hides search and the column store from a node on which they are disabled. A small build lacks them, and the members would
+//! otherwise exchange other settings and another build id there. A seed thus gives the same trace in every build.
+
+use holdfast_host::{BoxFuture, Host};
+use holdfast_node::config::EngineConfig;
+use holdfast_node::http::{
+    Planted,
+    budget::Capacity,
+    launch::{LaunchError, Manifest},
+};
+use holdfast_runtime::{BaseConfig, Catalog, Launchers, Members, NodeConfig, Services};
+use std::collections::BTreeMap;
+
+/// The services that a build may lack, each with its configuration sections.
+const OPTIONAL: [(&str, &[&str]); 2] = [
+    ("search", &["search"]),
+    ("columns", &["columns", "publish"]),
+];
+
+/// Returns the configuration for the runtime, without the optional services that are disabled.
+pub fn for_runtime(engine: &EngineConfig) -> NodeConfig {
+    let mut config = engine.for_runtime();
+    let mut settings = config.services.shared_settings();
+    let mut hidden = Vec::new();
+    for (service, sections) in OPTIONAL {
+        let enabled = settings.get(&format!("{service}.enabled"));
+        if enabled.is_some_and(|value| value == "false") {
+            hidden.push(service);
+            settings.retain(|key, _| !sections.contains(&key.split('.').next().unwrap_or(key)));
+        }
+    }
+
+    config.services = Box::new(Portable {
+        catalog: without(config.services.catalog(), &hidden),
+        settings,
+        all: config.services,
+    });
+    config
+}
+
+/// Returns a catalog without the `hidden` services. It leaks a few kilobytes, in a process that runs one seed.
+fn without(catalog: &Catalog, hidden: &[&str]) -> &'static Catalog {
+    let manifests = catalog.manifests.iter();
+    let manifests = manifests.filter(|manifest| !hidden.contains(&manifest.service.name));
+    let manifests = Vec::from_iter(manifests.map(|manifest| Manifest { ..*manifest }));
+    let services = Vec::from_iter(manifests.iter().map(|manifest| manifest.service));
+    Box::leak(Box::new(Catalog {
+        services: services.leak(),
+        manifests: manifests.leak(),
+        tables: catalog.tables,
+    }))
+}
+
+struct Portable {
+    all: Box<dyn Services>,
+    catalog: &'static Catalog,
+    settings: BTreeMap<String, String>,
+}
+
+impl Services for Portable {
+    fn catalog(&self) -> &'static Catalog {
+        self.catalog
+    }
+
+    // The launcher of a disabled service does nothing.
+    fn launchers(&self, base: &BaseConfig) -> Launchers<'_> {
+        self.all.launchers(base)
+    }
+
+    fn fit(&mut self, capacity: Capacity) {
+        self.all.fit(capacity);
+    }
+
+    fn shared_settings(&self) -> BTreeMap<String, String> {
+        self.settings.clone()
+    }
+
+    fn discovers_members(&self) -> bool {
+        self.all.discovers_members()
+    }
+
+    fn find_members<'a>(
+        &'a self,
+        host: &'a Host,
+        base: &'a BaseConfig,
+        planted: &'a Planted,
+    ) -> BoxFuture<'a, Result<Option<Members>, LaunchError>> {
+        self.all.find_members(host, base, planted)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_shows_no_trace_of_the_optional_services_that_are_disabled() {
+        let services = for_runtime(&crate::engine_config()).services;
+        let mut names = Vec::from_iter(services.shared_settings().into_keys());
+        names.extend(services.catalog().services.iter().map(|it| it.name.into()));
+
+        let has = |prefix: &str| names.iter().any(|name| name.starts_with(prefix));
+        assert!(has("invoices"));
+        assert!(!has("search") && !has("columns") && !has("publish"));
+    }
+}

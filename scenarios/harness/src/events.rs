@@ -1,0 +1,342 @@
+//! The menu of triggered faults, disk errors and operator actions that all full-lane scenarios share.
+
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    plan::{Action, Corruption, Event, Plan, Reaction, Trigger},
+};
+
+const US: u64 = 1_000;
+const MS: u64 = 1_000 * US;
+const SECOND: u64 = 1_000 * MS;
+/// The [`Domain::Plan`] entity of the first kind of event. Each kind draws independently of the others.
+const FIRST_ENTITY: u64 = 1 << 32;
+/// The data versions from which a rolling upgrade starts: before most services, before payouts, and the last release.
+const OLD_VERSIONS: [u32; 4] = [4, 9, 16, 16];
+
+/// The reactions that a fault point supports, besides faults of its node.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Supports {
+    Nothing,
+    Delay,
+    DelayAndFailure,
+}
+
+/// A fault point of the engine.
+struct Point {
+    name: &'static str,
+    supports: Supports,
+    /// The relative frequency of its triggers.
+    weight: usize,
+}
+
+const fn point(name: &'static str, supports: Supports, weight: usize) -> Point {
+    Point {
+        name,
+        supports,
+        weight,
+    }
+}
+
+const POINTS: [Point; 16] = [
+    point("request", Supports::Delay, 1),
+    point("acknowledge", Supports::Delay, 4),
+    point("propose", Supports::DelayAndFailure, 8),
+    point("commit", Supports::DelayAndFailure, 8),
+    point("read", Supports::DelayAndFailure, 5),
+    point("log-write", Supports::Delay, 2),
+    point("log-synced", Supports::Delay, 2),
+    point("apply", Supports::Delay, 5),
+    point("backup", Supports::Delay, 1),
+    point("campaign", Supports::Nothing, 1),
+    point("elected", Supports::Nothing, 1),
+    point("log-conflict", Supports::Nothing, 1),
+    point("members-changed", Supports::Nothing, 1),
+    point("snapshot-needed", Supports::Nothing, 1),
+    point("snapshot-taken", Supports::Nothing, 1),
+    point("snapshot-installed", Supports::Nothing, 2),
+];
+
+/// The points after which a node writes several files or records that must stay consistent with each other.
+const PRECEDE_WRITES: [&str; 6] = [
+    "apply",
+    "log-write",
+    "log-conflict",
+    "snapshot-needed",
+    "snapshot-taken",
+    "snapshot-installed",
+];
+
+/// Returns the names of the engine's fault points.
+pub fn point_names() -> impl Iterator<Item = &'static str> {
+    POINTS.iter().map(|point| point.name)
+}
+
+/// The events that a scenario can perform.
+#[derive(Clone, Copy)]
+pub struct EventMenu {
+    has_cluster: bool,
+    restores: bool,
+    /// The share of seeds with a rolling upgrade.
+    upgrades: f64,
+    /// Prefixes of the names of the background tasks that triggers single out.
+    tasks: &'static [&'static str],
+}
+
+impl EventMenu {
+    /// The menu for nodes that do not form a cluster: disk errors, corruption and slow nodes.
+    pub const MACHINES: EventMenu = EventMenu {
+        has_cluster: false,
+        restores: false,
+        upgrades: 0.0,
+        tasks: &[],
+    };
+
+    /// Returns the whole menu. `tasks` lists name prefixes of the background tasks that matter most to the scenario.
+    pub const fn cluster(tasks: &'static [&'static str]) -> EventMenu {
+        EventMenu {
+            has_cluster: true,
+            restores: true,
+            upgrades: 0.1,
+            tasks,
+        }
+    }
+
+    /// Excludes restores, for a scenario whose checks cannot follow the cluster back to the time of a backup.
+    pub const fn without_restore(mut self) -> EventMenu {
+        self.restores = false;
+        self
+    }
+
+    /// Makes rolling upgrades frequent, for a scenario that tests a migration.
+    pub const fn with_frequent_upgrades(mut self) -> EventMenu {
+        self.upgrades = 0.5;
+        self
+    }
+
+    /// Adds the events of the plan's seed. Each kind is enabled in only some seeds.
+    pub fn draw(&self, plan: &mut Plan) {
+        type Draw = fn(&EventMenu, &mut Draws, u32) -> Action;
+        // The share of seeds, the maximum number of events, and the action, given a random node.
+        let kinds: [(f64, u64, Draw); 14] = [
+            (0.75, 10, |menu, draws, _| Action::On(menu.trigger(draws))),
+            (0.15, 3, |_, _, node| Action::WriteError { node }),
+            (0.1, 1, |_, draws, node| Action::SlowNode {
+                node,
+                factor: draws.magnitude(2, 12) as u32,
+                delay_ns: draws.magnitude(MS, 15 * MS),
+            }),
+            (0.3, 3, |_, _, node| Action::Restart { node }),
+            (0.3, 3, |_, _, node| Action::TransferLeadership { node }),
+            (0.15, 1, |_, _, node| Action::ReplaceMember { node }),
+            (0.3, 2, |_, _, node| Action::Backup { node }),
+            (0.25, 1, |_, _, node| Action::Restore { node }),
+            (self.upgrades, 1, |_, draws, _| Action::Upgrade {
+                from: *draws.pick(&OLD_VERSIONS),
+            }),
+            (0.15, 3, |_, _, node| Action::ReadError { node }),
+            (0.4, 4, |_, draws, node| Action::Corrupt {
+                node,
+                kind: *draws.pick(Corruption::ALL),
+            }),
+            (0.12, 2, |_, draws, node| Action::FullDisk {
+                node,
+                for_ns: draws.magnitude(10 * MS, 5 * SECOND),
+            }),
+            (0.15, 2, |_, draws, node| Action::NearlyFullDisk {
+                node,
+                for_ns: draws.magnitude(SECOND, 8 * SECOND),
+            }),
+            (0.12, 1, |_, _, node| Action::Diverge { node }),
+        ];
+        // Such a plan tests a cluster's first moments without faults.
+        if plan.horizon_ns < 5 * SECOND {
+            return;
+        }
+
+        for ((share, max, draw), entity) in kinds.into_iter().zip(FIRST_ENTITY..) {
+            let mut draws = Draws::new(plan.seed, Domain::Plan, entity);
+            let count = u64::from(draws.chance(share)) * draws.range(1, max + 1);
+            let mut victim = None;
+            for _ in 0..count {
+                let node = draws.range(0, plan.nodes.into()) as u32;
+                let mut action = draw(self, &mut draws, node);
+                if let Action::Corrupt { node, .. } = &mut action {
+                    *node = match self.has_cluster {
+                        // Only a minority of the disks may be corrupted.
+                        true => *victim.get_or_insert(*node),
+                        // The first machines have the most data.
+                        false => draws.magnitude(1, u64::from(plan.nodes) + 1) as u32 - 1,
+                    }
+                    .min(plan.nodes - 1);
+                }
+                // Leave time for procedures of several steps, and for triggers to fire.
+                let latest = match action {
+                    Action::Upgrade { .. } | Action::ReplaceMember { .. } => plan.horizon_ns / 2,
+                    _ => plan.horizon_ns / 10 * 9,
+                };
+                let at_ns = draws.range(SECOND, latest);
+                if self.supports(&action) {
+                    plan.add_event(at_ns, action);
+                }
+            }
+        }
+    }
+
+    fn trigger(&self, draws: &mut Draws) -> Trigger {
+        let weighted = POINTS
+            .iter()
+            .flat_map(|point| std::iter::repeat_n(point, point.weight));
+        let point = *draws.pick(&Vec::from_iter(weighted));
+
+        let is_torn = PRECEDE_WRITES.contains(&point.name) && draws.chance(0.4);
+        let (then, max_times) = match draws.range(0, 5) {
+            0 | 1 if point.supports == Supports::DelayAndFailure => (Reaction::Fail, 6),
+            0..=2 if point.supports >= Supports::Delay && !is_torn => {
+                let for_ns = draws.magnitude(MS, 3 * SECOND);
+                // Short delays come in long series.
+                (Reaction::Delay { for_ns }, (3 * SECOND / for_ns).min(40))
+            }
+            _ if is_torn => {
+                let operations = draws.magnitude(1, 60) as u32 - 1;
+                let for_ns = draws.magnitude(10 * MS, SECOND);
+                (Reaction::PowerCutDuringIo { operations, for_ns }, 6)
+            }
+            _ => (node_fault(draws), 2),
+        };
+        let mut trigger = Trigger::new(point.name, then);
+        trigger.times = draws.magnitude(1, max_times + 1) as u32;
+        if point.supports != Supports::Nothing {
+            trigger.skip = draws.magnitude(1, 8) as u32 - 1;
+        }
+        // Only these points are reached by the tasks of services.
+        if point.supports == Supports::DelayAndFailure
+            && !self.tasks.is_empty()
+            && draws.chance(0.6)
+        {
+            trigger.task = (*draws.pick(self.tasks)).to_owned();
+        }
+        trigger
+    }
+
+    fn supports(&self, action: &Action) -> bool {
+        match action {
+            Action::Restore { .. } => self.restores,
+            Action::On(_) => self.has_cluster,
+            Action::Corrupt { .. } => true,
+            action => self.has_cluster || !action.needs_operator(),
+        }
+    }
+
+    /// Checks that the scenario can perform all of `events`.
+    pub fn check(&self, events: &[Event]) -> Result<(), String> {
+        for (index, Event { action, .. }) in events.iter().enumerate() {
+            let checked = match action {
+                _ if !self.supports(action) => Err(format!(
+                    "this scenario does not support `{}`",
+                    action.name()
+                )),
+                Action::On(trigger) => check_trigger(trigger),
+                _ => Ok(()),
+            };
+            checked.map_err(|problem| format!("events[{index}].action: {problem}"))?;
+        }
+        Ok(())
+    }
+}
+
+/// Draws a fault that starts at the point itself, or just after it.
+fn node_fault(draws: &mut Draws) -> Reaction {
+    let after_ns = u64::from(draws.chance(0.6)) * draws.magnitude(10 * US, 50 * MS);
+    let for_ns = draws.magnitude(10 * MS, 3 * SECOND);
+    match draws.range(0, 9) {
+        0 | 1 => Reaction::Kill { after_ns, for_ns },
+        2 | 3 => Reaction::PowerCut { after_ns, for_ns },
+        4 => Reaction::Blackout { after_ns, for_ns },
+        8 => Reaction::LoseDisk { after_ns, for_ns },
+        // These must outlast an election timeout to cause a failover.
+        5 => Reaction::Pause {
+            after_ns,
+            for_ns: for_ns + SECOND,
+        },
+        _ => Reaction::Partition {
+            after_ns,
+            for_ns: for_ns + SECOND,
+        },
+    }
+}
+
+fn check_trigger(trigger: &Trigger) -> Result<(), String> {
+    let name = &trigger.point;
+    let Some(point) = POINTS.iter().find(|point| point.name == name) else {
+        let available = Vec::from_iter(point_names()).join(", ");
+        return Err(format!(
+            "fault point `{name}` not found (available: {available})"
+        ));
+    };
+    match trigger.then {
+        Reaction::Fail if point.supports < Supports::DelayAndFailure => {
+            Err(format!("nothing can fail at `{name}`"))
+        }
+        Reaction::Delay { .. } if point.supports < Supports::Delay => {
+            Err(format!("nothing can be delayed at `{name}`"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether a node's disk is full or nearly full at some time in the run.
+pub fn fills_a_disk(world: &holdfast_sim::full::World) -> bool {
+    world.events().iter().any(|event| {
+        matches!(
+            event.action,
+            Action::FullDisk { .. } | Action::NearlyFullDisk { .. }
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use holdfast_sim::plan::FaultPlan;
+    use std::collections::BTreeSet;
+
+    fn drawn(menu: EventMenu, seed: u64) -> Plan {
+        let mut plan = Plan::from(FaultPlan::quiet("events", seed, 3, 20 * SECOND));
+        menu.draw(&mut plan);
+        plan
+    }
+
+    #[test]
+    fn seeds_draw_valid_events_of_every_kind_and_point() {
+        let menu = EventMenu::cluster(&["mail"]);
+        let (mut kinds, mut points) = (BTreeSet::new(), BTreeSet::new());
+        for plan in (0..300).map(|seed| drawn(menu, seed)) {
+            assert_eq!((plan.check(), menu.check(&plan.events)), (Ok(()), Ok(())));
+            for event in plan.events {
+                kinds.insert(event.action.name());
+                if let Action::On(trigger) = event.action {
+                    points.insert(trigger.point);
+                }
+            }
+        }
+        assert_eq!((kinds.len(), points.len()), (14, POINTS.len()));
+    }
+
+    #[test]
+    fn an_event_that_would_have_no_effect_is_rejected() {
+        let error = |menu: EventMenu, action| {
+            let mut plan = Plan::from(FaultPlan::quiet("events", 0, 3, SECOND));
+            plan.add_event(0, action);
+            menu.check(&plan.events).unwrap_err()
+        };
+        let cluster = EventMenu::cluster(&[]);
+        let fail_at = |point| Action::On(Trigger::new(point, Reaction::Fail));
+
+        assert!(error(cluster, fail_at("comit")).contains("`comit` not found"));
+        assert!(error(cluster, fail_at("elected")).contains("nothing can fail"));
+        assert!(
+            error(cluster.without_restore(), Action::Restore { node: 0 }).contains("`restore`")
+        );
+        assert!(error(EventMenu::MACHINES, Action::Backup { node: 0 }).contains("`backup`"));
+    }
+}

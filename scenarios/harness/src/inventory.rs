@@ -1,0 +1,64 @@
+//! Everything that the scenarios could exercise, against which a run's coverage is measured.
+
+use crate::events::point_names;
+use holdfast_api::table::Service;
+use holdfast_record::coverage::Inventory;
+
+/// The kinds of fault and operator action, under the names by which records count them.
+const FAULTS: [&str; 41] = [
+    "ambush",
+    "backup",
+    "bit_flip",
+    "bridge",
+    "clock_drift",
+    "clock_step",
+    "cut_candidates",
+    "delay",
+    "diverge",
+    "full_disk",
+    "hold",
+    "injected_error",
+    "isolate",
+    "kill",
+    "late_news",
+    "lose_disk",
+    "loss",
+    "lost_write",
+    "misdirected_write",
+    "missing_directory",
+    "nearly_full_disk",
+    "one_way",
+    "packet_duplicated",
+    "packet_held",
+    "packet_lost",
+    "partition",
+    "pause",
+    "power_cut",
+    "read_error",
+    "replace_member",
+    "restart",
+    "restore",
+    "rollback",
+    "slow_disk",
+    "slow_node",
+    "sync_error",
+    "transfer_leadership",
+    "trigger",
+    "upgrade",
+    "write_error",
+    "zeroed_page",
+];
+
+/// Returns the HTTP operations of `services`, the kinds of fault, and the engine's fault points.
+pub fn inventory(services: &[&Service]) -> Inventory {
+    let paths = services.iter().flat_map(|service| service.all_paths());
+    let operations = paths.flat_map(|path| path.operations);
+
+    let mut inventory = Inventory::default();
+    inventory.operations = operations
+        .map(|operation| operation.id.to_owned())
+        .collect();
+    inventory.faults = FAULTS.map(str::to_owned).into();
+    inventory.points = point_names().map(str::to_owned).collect();
+    inventory
+}

@@ -1,0 +1,477 @@
+//! The company's bookkeeper, who bills, pays, imports statements and audits the books.
+
+mod stripe;
+mod upgrade;
+
+use super::{
+    bank::{Account, Format, IBAN, Transfer},
+    cards::{self, Stripe},
+};
+use crate::{
+    SWARM,
+    api::{Api, Backoff},
+    check::{Check, Violation, ensure},
+    model::{
+        amounts::{decimal, fixed},
+        calendar::{Day, date},
+        items, text,
+    },
+    outside::Outside,
+};
+use bytes::Bytes;
+use holdfast_harness::cluster;
+use holdfast_host::Host;
+use holdfast_node::client::{Call, Effect};
+use holdfast_sim::{
+    clock::WORLD_BEGINS,
+    draw::{Domain, Draws},
+    full::World,
+};
+use http::Method;
+use serde_json::{Value, json};
+use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc, time::Duration};
+
+const CUSTOMERS: [&str; 3] = ["Anna Druck", "Bert Holzbau", "Cora Optik"];
+const THIRD_PARTY: &str = "Tax Office";
+const SUPPLIER: &str = "Dorn Logistik";
+/// Few prices, so that invoices are easy to confuse.
+const PRICES: [i64; 3] = [2_900, 11_900, 11_900];
+const FORMATS: [Format; 4] = [
+    Format::Statement,
+    Format::Notification,
+    Format::Mt940,
+    Format::Csv,
+];
+/// The maximum number of days before the faults end, and the number after them.
+const DAYS_BEFORE: i64 = 10;
+const DAYS_AFTER: i64 = 3;
+
+#[derive(Clone)]
+struct Invoice {
+    number: String,
+    customer: usize,
+    total: i64,
+    /// Whether its customer has sent money for it.
+    is_paid: bool,
+}
+
+pub struct Bookkeeper {
+    world: World,
+    api: Api,
+    draws: Draws,
+    account: Account,
+    stripe: Stripe,
+    /// Serves the objects of `stripe`.
+    outside: Arc<Outside>,
+    invoices: Vec<Invoice>,
+    /// The days so far. They are in the past, so that the clocks need not move.
+    days: RangeInclusive<Day>,
+    /// The days that no statement with balances has covered.
+    missing: BTreeSet<Day>,
+    /// Whether payouts may have booked the first day by themselves, on the day of the import.
+    has_old_entries: bool,
+    /// The credits that the bank may still reverse.
+    reversible: Vec<Transfer>,
+}
+
+fn amount(value: &Value) -> i64 {
+    fixed(value, 2).unwrap_or_default()
+}
+
+/// Returns the debits minus the credits of an account in a trial balance, in cents.
+fn balance(report: &Value, name: &str) -> Option<i64> {
+    let mut accounts = items(&report["accounts"]).iter();
+    let account = accounts.find(|account| account["account"] == name)?;
+    let side = |name: &str| fixed(&account[name], 0).unwrap_or(0);
+    Some(side("debit") - side("credit"))
+}
+
+impl Bookkeeper {
+    pub fn new(world: &World, host: &Host, outside: Arc<Outside>) -> Bookkeeper {
+        let first = (WORLD_BEGINS.as_nanos() / super::SECOND / 86_400) as i64 - 20;
+        Bookkeeper {
+            world: world.clone(),
+            api: Api::new(world, host),
+            draws: Draws::new(world.plan().seed, Domain::Workload, SWARM),
+            account: Account::default(),
+            stripe: Stripe::default(),
+            outside,
+            invoices: Vec::new(),
+            days: first..=first - 1,
+            missing: BTreeSet::new(),
+            has_old_entries: false,
+            reversible: Vec::new(),
+        }
+    }
+
+    /// Sets the company up, and works while the faults last.
+    pub async fn start(&mut self) -> Check {
+        let seller = json!({"name": "Seller", "country": "DE", "vat_id": "DE123456789", "iban": IBAN, "tax": 19});
+        self.write(Method::PATCH, "/invoices/seller", seller)
+            .await?;
+        for (id, name) in CUSTOMERS.iter().enumerate() {
+            let customer = json!({"name": name, "country": "DE"});
+            self.write(
+                Method::PATCH,
+                &format!("/invoices/customers/c{id}"),
+                customer,
+            )
+            .await?;
+        }
+        let path = format!("/invoices/customers/{}", cards::CUSTOMER);
+        self.write(
+            Method::PATCH,
+            &path,
+            json!({"name": "Card Holder", "country": "DE"}),
+        )
+        .await?;
+        let account = json!({"name": "Seller", "iban": IBAN});
+        self.write(Method::PATCH, "/payouts/accounts/main", account)
+            .await?;
+        self.write(Method::PATCH, "/payouts/rails/sepa-instant", json!({}))
+            .await?;
+        self.work_before_upgrade().await?;
+        // This waits for the end of a rolling upgrade, after which the bank book exists.
+        self.write(Method::PATCH, "/bank/accounts/main", json!({}))
+            .await?;
+
+        for _ in 0..DAYS_BEFORE {
+            self.next_day().await?;
+            if self.world.now() >= self.world.horizon() {
+                break;
+            }
+            self.world
+                .sleep(Duration::from_millis(self.draws.range(0, 2_000)))
+                .await;
+        }
+        self.api.drain().await
+    }
+
+    /// Continues on another machine, and audits the books. Returns the number of requests.
+    pub async fn finish(&mut self, host: &Host) -> Check<u64> {
+        let requests = self.api.requests;
+        self.api = Api::new(&self.world, host);
+        self.api.requests = requests;
+        if cluster::is_restored(&self.world) {
+            self.api.post("/billing/resume").await?;
+        }
+
+        for _ in 0..DAYS_AFTER {
+            self.next_day().await?;
+        }
+        self.audit().await?;
+        Ok(self.api.requests)
+    }
+
+    async fn write(&mut self, method: Method, path: &str, body: Value) -> Check<Value> {
+        let call = Call::new(method, format!("/v1{path}"), Effect::Command);
+        let call = if body.is_null() {
+            call
+        } else {
+            call.json(&body)
+        };
+        let call = self.api.with_key(call);
+        let response = self.api.send_until_ready(&call).await?;
+        response.map_err(|problem| {
+            Violation(
+                "rejection",
+                format!("{path}: expected success, got {problem}"),
+            )
+        })
+    }
+
+    async fn get(&mut self, path: &str) -> Check<Value> {
+        self.api
+            .expect(&Call::new(Method::GET, format!("/v1{path}"), Effect::Read))
+            .await
+    }
+
+    fn begin_day(&mut self) -> Day {
+        let day = self.days.end() + 1;
+        self.days = *self.days.start()..=day;
+        self.missing.insert(day);
+        day
+    }
+
+    async fn next_day(&mut self) -> Check {
+        let day = self.begin_day();
+        for _ in 0..self.draws.range(1, 4) {
+            let total = *self.draws.pick(&PRICES);
+            self.issue(day, total).await?;
+        }
+        if self.world.now() < self.world.horizon() && self.draws.chance(0.4) {
+            self.pay_supplier(day).await?;
+        }
+        for _ in 0..self.draws.range(0, 5) {
+            self.receive(day);
+        }
+        if self.draws.chance(0.6) {
+            self.sell_by_card(day).await?;
+        }
+        let events = self.draws.range(0, 8);
+        self.deliver_events(events).await?;
+
+        for _ in 0..self.draws.range(0, 4) {
+            let age = self.draws.magnitude(1, 5) as i64 - 1;
+            let last = (day - age).max(*self.days.start());
+            let first = (last - self.draws.range(0, 3) as i64).max(*self.days.start());
+            let format = *self.draws.pick(&FORMATS);
+            self.import(format, first..=last).await?;
+        }
+        if self.draws.chance(0.15) {
+            self.audit().await?;
+        }
+        Ok(())
+    }
+
+    async fn issue(&mut self, day: Day, total: i64) -> Check {
+        let customer = self.draws.range(0, CUSTOMERS.len() as u64) as usize;
+        let draft = json!({
+            "id": format!("order-{}", self.invoices.len()), "customer": format!("c{customer}"), "issue_date": date(day),
+            "lines": [{"name": "Work", "price": decimal(total, 2)}], "prices_include_tax": true, "finalize": true,
+        });
+        let number =
+            text(&self.write(Method::POST, "/invoices", draft).await?["number"]).to_owned();
+        self.invoices.push(Invoice {
+            number,
+            customer,
+            total,
+            is_paid: false,
+        });
+        Ok(())
+    }
+
+    /// Orders a payout. The bank debits it if its file is written soon.
+    async fn pay_supplier(&mut self, day: Day) -> Check {
+        let (id, amount) = (format!("bill-{day}"), *self.draws.pick(&PRICES));
+        let order = json!({"id": id, "amount": decimal(amount, 2), "name": SUPPLIER, "iban": "DE02120300000000202051"});
+        self.write(Method::POST, "/payouts", order).await?;
+        self.world.sleep(Duration::from_secs(2)).await;
+
+        let payout = self.get(&format!("/payouts/{id}")).await?;
+        let attempt = &payout["attempts"][0];
+        let Some(file) = attempt["file"].as_str() else {
+            return Ok(());
+        };
+        self.write(
+            Method::POST,
+            &format!("/payouts/files/{file}/take"),
+            Value::Null,
+        )
+        .await?;
+        self.world.mark("payout-debited");
+        self.account.0.push(Transfer {
+            day,
+            amount: -amount,
+            name: SUPPLIER,
+            text: "Freight".to_owned(),
+            end_to_end: Some(text(&attempt["end_to_end"]).to_owned()),
+            ..Transfer::default()
+        });
+        Ok(())
+    }
+
+    /// Books a payment, an unrelated credit or a reversal at the bank.
+    fn receive(&mut self, day: Day) {
+        if !self.reversible.is_empty() && self.draws.chance(0.1) {
+            let index = self.draws.range(0, self.reversible.len() as u64) as usize;
+            let original = self.reversible.remove(index);
+            self.world.mark("payment-reversed");
+            self.account.0.push(Transfer {
+                day,
+                amount: -original.amount,
+                is_reversal: true,
+                ..original
+            });
+            return;
+        }
+
+        let other = self.draws.pick(&self.invoices).clone();
+        let Some(invoice) = self.invoices.iter_mut().find(|invoice| !invoice.is_paid) else {
+            return;
+        };
+        let (name, total) = (CUSTOMERS[invoice.customer], invoice.total);
+        let (name, amount, text) = match self.draws.range(0, 9) {
+            0 => (THIRD_PARTY, total, format!("Refund {}", date(day))),
+            1 => (THIRD_PARTY, total + 1, invoice.number.clone()),
+            2 => (name, total, other.number),
+            3 => (name, total / 2, invoice.number.clone()),
+            4 | 5 => (name, total, "Thanks".to_owned()),
+            6 => (name, total, invoice.number.replace('-', " ").to_lowercase()),
+            _ => (name, total, invoice.number.clone()),
+        };
+        invoice.is_paid = name != THIRD_PARTY;
+        let transfer = Transfer {
+            day,
+            amount,
+            name,
+            text,
+            ..Transfer::default()
+        };
+        self.reversible.push(transfer.clone());
+        self.account.0.push(transfer);
+    }
+
+    async fn import(&mut self, format: Format, days: RangeInclusive<Day>) -> Check {
+        let Some(mut file) = self.account.file(format, &days) else {
+            return Ok(());
+        };
+        // A CSV file has no end marker, so it can be cut only between rows, and is then valid.
+        let is_truncated = format != Format::Csv && self.draws.chance(0.15);
+        if is_truncated {
+            let end = file.find(":62F:").unwrap_or(file.len());
+            file.truncate(self.draws.range(1, end as u64) as usize);
+        }
+        let call = Call {
+            body: Bytes::from(file).into(),
+            ..Call::new(Method::POST, "/v1/bank/statements", Effect::Command)
+        };
+
+        match self.api.send(&call).await? {
+            Err(_) if is_truncated => self.world.mark("truncated-file-rejected"),
+            Err(problem)
+                if self.has_old_entries && problem.detail.contains("before the upgrade") =>
+            {
+                let first = *self.days.start();
+                return Box::pin(self.import(Format::Statement, first..=first)).await;
+            }
+            Ok(_) if !is_truncated => {
+                let has_balances = matches!(format, Format::Statement | Format::Mt940);
+                self.missing
+                    .retain(|day| !(has_balances && days.contains(day)));
+            }
+            response => {
+                let message = format!(
+                    "{format:?} of the days {days:?}, truncated: {is_truncated}, got {response:?}"
+                );
+                return Err(Violation("import", message));
+            }
+        }
+        Ok(())
+    }
+
+    async fn lines(&mut self, state: &str) -> Check<Vec<Value>> {
+        let page = self
+            .get(&format!("/bank/lines?limit=100&state={state}"))
+            .await?;
+        Ok(items(&page["items"]).to_vec())
+    }
+
+    /// Resolves the lines that may be duplicates, by looking at the account.
+    async fn review(&mut self) -> Check {
+        for line in self.lines("possible-duplicate").await? {
+            let (day, size) = (text(&line["date"]), amount(&line["amount"]));
+            let transfers = self.account.0.iter();
+            let real = transfers
+                .filter(|transfer| date(transfer.day) == day && transfer.amount == size)
+                .count();
+            let known = [self.lines("matched").await?, self.lines("unmatched").await?].concat();
+            let known = known
+                .iter()
+                .filter(|known| known["date"] == day && known["amount"] == line["amount"]);
+
+            let action = if known.count() < real {
+                "match"
+            } else {
+                "discard"
+            };
+            let path = format!("/bank/lines/{}/{action}", text(&line["id"]));
+            self.write(Method::POST, &path, Value::Null).await?;
+        }
+        Ok(())
+    }
+
+    async fn audit(&mut self) -> Check {
+        while let Some(&day) = self.missing.last() {
+            self.import(Format::Statement, day..=day).await?;
+        }
+        self.deliver_events(u64::MAX).await?;
+        self.api.drain().await?;
+        self.resolve_payments().await?;
+        self.review().await?;
+
+        let mut backoff = Backoff::default();
+        loop {
+            let report = self.get("/bank/reconciliation").await?;
+            let gap = &report["accounts"][0]["gap"];
+            ensure(amount(gap) == 0, "ledger-equals-bank", || {
+                format!("all statements are imported, but the gap is {gap}")
+            })?;
+            if report["agrees"] == true {
+                break;
+            }
+            backoff
+                .wait(&self.world, || format!("books that agree, not {report}"))
+                .await?;
+        }
+        self.check_balances().await?;
+        self.check_stripe().await?;
+        self.check_payers().await
+    }
+
+    async fn check_balances(&mut self) -> Check {
+        // The books start with the account's first line.
+        let first = self
+            .account
+            .0
+            .first()
+            .map_or(*self.days.end(), |transfer| transfer.day);
+        let last = *self.days.end();
+        // Old entries are dated on the day of their import, so only a later day has all of them.
+        let days = if self.has_old_entries {
+            last + 100..=last + 100
+        } else {
+            first..=last
+        };
+        for day in days {
+            let report = self
+                .get(&format!(
+                    "/ledger/trial-balance?ledger=978&date={}",
+                    date(day)
+                ))
+                .await?;
+            let booked = balance(&report, "assets:bank:main");
+            let expected = self.account.balance(day);
+            ensure(booked == Some(expected), "ledger-equals-bank", || {
+                format!(
+                    "on {} the bank has {expected} cents, and the ledger {booked:?}",
+                    date(day)
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Checks that each matched line is from the invoice's customer, and that the invoices have no other money.
+    async fn check_payers(&mut self) -> Check {
+        let mut matched: i64 = self.stripe.linked().map(cards::Payment::net).sum();
+        for line in self.lines("matched").await? {
+            let numbers = items(&line["matched"]);
+            let mut invoices = self
+                .invoices
+                .iter()
+                .filter(|invoice| numbers.contains(&json!(invoice.number)))
+                .peekable();
+            if invoices.peek().is_some() {
+                self.world.mark("invoice-paid");
+                matched += amount(&line["amount"]);
+            }
+            let is_own = invoices.all(|invoice| {
+                CUSTOMERS[invoice.customer].eq_ignore_ascii_case(text(&line["name"]))
+            });
+            ensure(is_own, "own-money", || {
+                format!("a line pays the invoice of another customer: {line}")
+            })?;
+        }
+
+        let invoices = self.api.list("", 100, "").await?;
+        let cents = |invoice: &Value, field: &str| invoice[field].as_i64().unwrap_or_default();
+        let paid: i64 = invoices
+            .iter()
+            .map(|invoice| cents(invoice, "paid") - cents(invoice, "refunded"))
+            .sum();
+        ensure(paid == matched, "own-money", || {
+            format!("invoices have {paid} cents, but their lines and card payments {matched}")
+        })
+    }
+}

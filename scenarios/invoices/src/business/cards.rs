@@ -1,0 +1,317 @@
+//! Card payments at Stripe, whose events arrive late, repeatedly and in any order.
+
+use crate::{model::text, outside::provider::Objects};
+use holdfast_sim::draw::Draws;
+use serde_json::{Value, json};
+
+pub const CUSTOMER: &str = "card";
+pub const SECRET: &str = "whsec_business";
+/// The amount of every payment, in cents.
+pub const TOTAL: i64 = 4_000;
+/// The amount of every refund and dispute.
+pub const PART: i64 = TOTAL / 4;
+const FEE: i64 = 204;
+const DISPUTE_FEE: i64 = 1_500;
+/// The US cents that Stripe pays out for a euro cent.
+const EXCHANGE_RATE: i64 = 2;
+
+/// How a payment is linked to its invoice.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Link {
+    #[default]
+    Linked,
+    /// Its events name no invoice, and the bookkeeper has not resolved it yet.
+    Missing,
+    Dismissed,
+}
+
+/// Where the balance transactions of a payment's charge and refunds are. Those of disputes are always in events.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Source {
+    #[default]
+    Events,
+    /// Events have at most their ids.
+    Api,
+    /// The API does not have the payment either.
+    Nowhere,
+}
+
+/// A card payment in euros.
+#[derive(Clone, Default)]
+pub struct Payment {
+    pub invoice: String,
+    pub link: Link,
+    /// Whether Stripe settles it in US dollars.
+    pub is_converted: bool,
+    /// The refunds that have not failed.
+    pub refunded: i64,
+    /// The funds that disputes have withdrawn and not reinstated.
+    pub disputed: i64,
+    source: Source,
+    /// The fee of its dispute, in the settlement currency.
+    dispute_fee: Option<i64>,
+    /// Its events, oldest first.
+    events: Vec<Value>,
+    objects: Objects,
+    /// The number of its balance transactions.
+    transactions: u32,
+}
+
+impl Payment {
+    pub fn id(&self) -> String {
+        format!("pi_{}", self.invoice)
+    }
+
+    pub fn net(&self) -> i64 {
+        TOTAL - self.refunded - self.disputed
+    }
+
+    /// Returns whether the engine can know all fees. It looks up only those of payments that have an invoice.
+    pub fn has_all_fees(&self) -> bool {
+        match self.source {
+            Source::Events => true,
+            Source::Api => self.link == Link::Linked,
+            Source::Nowhere => false,
+        }
+    }
+
+    /// Returns the fees that the engine can know, in the settlement currency.
+    pub fn fees(&self) -> impl Iterator<Item = i64> + use<> {
+        let charge = self.has_all_fees().then_some(FEE);
+        charge.into_iter().chain(self.dispute_fee)
+    }
+
+    /// Returns the settlement currency, and the amount that the books must show for the payment in it.
+    pub fn balance(&self) -> (&'static str, i64) {
+        let fees: i64 = self.fees().sum();
+        if self.is_converted {
+            ("USD", EXCHANGE_RATE * self.net() - fees)
+        } else {
+            ("EUR", self.net() - fees)
+        }
+    }
+
+    fn emit(&mut self, kind: &str, mut object: Value) {
+        object["currency"] = json!("eur");
+        if kind != "payment_intent.succeeded" {
+            object["payment_intent"] = json!(self.id());
+        }
+        let created = self.events.len() + 1;
+        self.events
+            .push(json!({"type": kind, "created": created, "data": {"object": object}}));
+    }
+
+    /// Adds the versions of an object to the API. Returns the reference to it that events have.
+    fn publish(&mut self, collection: &str, versions: Vec<Value>) -> Value {
+        let object = versions.last().cloned().unwrap_or_default();
+        let key = format!("{collection}/{}", text(&object["id"]));
+        let (versions, reference) = match self.source {
+            Source::Events => (versions, object),
+            Source::Api => (versions, object["id"].clone()),
+            Source::Nowhere => (vec![Value::Null], object["id"].clone()),
+        };
+        self.objects.insert(key, versions);
+        reference
+    }
+
+    fn publish_transaction(&mut self, cents: i64, fee: i64) -> Value {
+        let transaction = self.transaction(cents, fee);
+        self.publish("balance_transactions", vec![transaction])
+    }
+
+    fn transaction(&mut self, cents: i64, fee: i64) -> Value {
+        self.transactions += 1;
+        let id = format!("txn_{}_{}", self.invoice, self.transactions);
+        if self.is_converted {
+            json!({"id": id, "amount": EXCHANGE_RATE * cents, "fee": fee, "currency": "usd"})
+        } else {
+            json!({"id": id, "amount": cents, "fee": fee, "currency": "eur"})
+        }
+    }
+
+    /// Reports the payment, and attempts that have moved no money. Returns the charge.
+    fn collect(&mut self, draws: &mut Draws) -> Value {
+        let metadata =
+            (self.link == Link::Linked).then(|| json!({"holdfast_invoice": self.invoice}));
+        let id = format!("ch_{}", self.invoice);
+        let mut intent =
+            json!({"id": self.id(), "amount": TOTAL, "metadata": metadata, "latest_charge": id});
+        self.publish("payment_intents", vec![intent.clone()]);
+        if draws.chance(0.5) {
+            intent["latest_charge"] = Value::Null;
+        }
+        self.emit("payment_intent.succeeded", intent);
+
+        let mut attempt = json!({"id": format!("ch_void_{}", self.invoice), "amount": 2 * TOTAL});
+        let (field, value) = draws
+            .pick(&[("status", json!("failed")), ("captured", json!(false))])
+            .clone();
+        attempt[field] = value;
+        if draws.chance(0.3) {
+            self.emit("charge.updated", attempt);
+        }
+
+        // The balance transaction may be created some time after the charge.
+        let pending = json!({"id": id, "amount": TOTAL, "balance_transaction": null});
+        let mut settled = pending.clone();
+        settled["balance_transaction"] = self.publish_transaction(TOTAL, FEE);
+        let mut versions = vec![pending.clone(); draws.range(0, 3) as usize];
+        versions.push(settled.clone());
+        self.publish("charges", versions);
+
+        let is_reported = self.source == Source::Events || draws.chance(0.3);
+        let charge = if is_reported { settled } else { pending };
+        if is_reported || draws.chance(0.3) {
+            self.emit("charge.updated", charge.clone());
+        }
+        charge
+    }
+
+    /// Refunds a part. Depending on the `style` of the webhook, Stripe reports the refund itself, the charge's total, or both.
+    fn refund(&mut self, mut charge: Value, style: u64, may_fail: bool, draws: &mut Draws) {
+        let id = format!("re_{}_{}", self.invoice, self.events.len());
+        let transaction = self.publish_transaction(-PART, 0);
+        let mut refund = json!({"id": id, "amount": PART, "status": "pending", "balance_transaction": transaction});
+        self.refunded += PART;
+        charge["amount_refunded"] = json!(self.refunded);
+        match style {
+            0 => self.emit("refund.created", refund.clone()),
+            1 if !self.is_converted => self.emit("charge.refunded", charge),
+            2 => {
+                charge["refunds"] = json!({"data": [refund]});
+                self.emit("charge.refunded", charge);
+            }
+            _ => {
+                self.emit("refund.created", refund.clone());
+                self.emit("charge.refunded", charge);
+            }
+        }
+
+        if may_fail && draws.chance(0.35) {
+            refund["failure_balance_transaction"] = self.publish_transaction(PART, 0);
+            self.refunded -= PART;
+            let endings = [
+                ("refund.failed", "pending"),
+                ("refund.updated", "failed"),
+                ("charge.refund.updated", "canceled"),
+            ];
+            let (kind, status) = *draws.pick(&endings);
+            refund["status"] = json!(status);
+            self.emit(kind, refund);
+        }
+    }
+
+    /// Opens a dispute, which may stay open, be won or be lost.
+    fn dispute(&mut self, draws: &mut Draws) {
+        let mut dispute = json!({"id": format!("dp_{}", self.invoice), "amount": PART});
+        let result = *draws.pick(&[None, Some("won"), Some("lost")]);
+        let style = if self.is_converted {
+            0
+        } else {
+            draws.range(0, 5)
+        };
+        let mut report = |payment: &mut Payment, kind: &str, status: &str, transactions: Value| {
+            dispute["status"] = json!(status);
+            dispute["balance_transactions"] = transactions;
+            payment.emit(&format!("charge.dispute.{kind}"), dispute.clone());
+        };
+
+        match style {
+            // The balance transactions show what has moved.
+            0 | 1 => {
+                self.dispute_fee = Some(DISPUTE_FEE);
+                let mut transactions = vec![self.transaction(-PART, DISPUTE_FEE)];
+                report(self, "created", "needs_response", json!(transactions));
+                if result == Some("won") {
+                    transactions.push(self.transaction(PART, 0));
+                }
+                if let Some(status) = result {
+                    report(self, "closed", status, json!(transactions));
+                }
+            }
+            // Only the types of the events show it.
+            2 => {
+                report(self, "funds_withdrawn", "under_review", json!([]));
+                if result == Some("won") {
+                    report(self, "funds_reinstated", "under_review", json!([]));
+                }
+            }
+            // Only the status shows it.
+            3 => {
+                if result != Some("lost") {
+                    report(self, "created", "needs_response", Value::Null);
+                }
+                if let Some(status) = result {
+                    report(self, "closed", status, json!([]));
+                }
+            }
+            // An inquiry moves no money.
+            _ => {
+                report(self, "created", "warning_needs_response", Value::Null);
+                return report(self, "updated", "under_review", json!([]));
+            }
+        }
+        if result != Some("won") {
+            self.disputed += PART;
+        }
+    }
+}
+
+/// The company's account at Stripe.
+#[derive(Default)]
+pub struct Stripe {
+    pub payments: Vec<Payment>,
+    /// The events that have not been acknowledged for the last time.
+    undelivered: Vec<Value>,
+}
+
+impl Stripe {
+    /// Charges an invoice, and adds the resulting objects to `api`. The charge may be refunded in part, or disputed.
+    ///
+    /// Returns the event of the payment if the bookkeeper must also record a refund that Stripe will report.
+    pub fn charge(&mut self, invoice: &str, api: &mut Objects, draws: &mut Draws) -> Option<Value> {
+        let source = *draws.pick(&[Source::Events, Source::Api, Source::Api, Source::Nowhere]);
+        let mut payment = Payment {
+            invoice: invoice.to_owned(),
+            link: *draws.pick(&[Link::Linked, Link::Linked, Link::Missing]),
+            is_converted: source != Source::Nowhere && draws.chance(0.3),
+            source,
+            ..Payment::default()
+        };
+        let charge = payment.collect(draws);
+        let refunds = draws.range(0, 3);
+        let is_recorded = refunds > 0 && payment.link == Link::Linked && draws.chance(0.3);
+        let style = draws.range(0, 4);
+        for _ in 0..refunds {
+            payment.refund(charge.clone(), style, !is_recorded, draws);
+        }
+        if draws.chance(0.6) {
+            payment.dispute(draws);
+        }
+
+        let paid = is_recorded.then(|| payment.events[0].clone());
+        self.undelivered.append(&mut payment.events);
+        api.append(&mut payment.objects);
+        self.payments.push(payment);
+        paid
+    }
+
+    /// Returns the payments that the books must show.
+    pub fn linked(&self) -> impl Iterator<Item = &Payment> {
+        let payments = self.payments.iter();
+        payments.filter(|payment| payment.link == Link::Linked)
+    }
+
+    /// Returns any undelivered event. It may be returned again later.
+    pub fn next_event(&mut self, draws: &mut Draws) -> Option<Value> {
+        if self.undelivered.is_empty() {
+            return None;
+        }
+        let index = draws.range(0, self.undelivered.len() as u64) as usize;
+        Some(if draws.chance(0.2) {
+            self.undelivered[index].clone()
+        } else {
+            self.undelivered.swap_remove(index)
+        })
+    }
+}

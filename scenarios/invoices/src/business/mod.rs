@@ -1,0 +1,128 @@
+//! `business`: invoices, payouts, the bank book and the ledger of one company, against a bank that knows the truth.
+//!
+//! The bank's statements are late, overlapping, truncated and in several formats. Its transfers are ambiguous,
+//! misdirected or reversed. Card payments are refunded and disputed. The business continues after the faults, and after a restore if the plan has one.
+//!
+//! Some seeds run the scripts of a [`migration`] instead.
+
+mod bank;
+mod bookkeeper;
+mod cards;
+mod migration;
+
+pub use bank::camt_file;
+
+use super::{
+    SECOND,
+    check::Violation,
+    outside::{self, Outside, provider},
+};
+use bookkeeper::Bookkeeper;
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    record::own_bug, zoo,
+};
+use holdfast_invoices::{Mutant, Secret};
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_sim::{full::World, plan::FaultPlan};
+
+/// The scenario.
+pub struct Business;
+
+const NAME: &str = "business";
+/// The data version of the last release.
+const RELEASED: u32 = 16;
+
+const BUGS: &[Planted] = zoo! {
+    "business" Full {
+        "BU1" "bank-line-again" "holdfast-bank" OfScenario(Mutant::StatementLineAgain as u8),
+            "common bank import bug: each format has its own ids for the same line",
+            "the ledger has more money than the bank";
+    }
+};
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 8,
+    marks: &[
+        "invoice-paid",
+        "payment-reversed",
+        "payout-debited",
+        "truncated-file-rejected",
+    ],
+    // Stripe's API, and the bookkeeper before and after the faults.
+    clients: 3,
+    faults: plan,
+    events: EventMenu::cluster(&["bank", "invoices", "payouts"]).with_frequent_upgrades(),
+    max_clock_error_ns: None,
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+impl Scenario for Business {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "the books of a company: the ledger equals the bank every day, and invoices are paid only by their customers".to_owned(),
+            finds: ["bank lines booked twice", "wrong matches"].map(str::to_owned).to_vec(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+fn plan(seed: u64) -> FaultPlan {
+    let mut plan = cluster::faults(seed, &cluster::menu(NAME, 20 * SECOND, 400 * SECOND));
+    cluster::spare_clients(&mut plan);
+    plan
+}
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let planted = cluster::plant(own_bug(&run, &[Mutant::StatementLineAgain], |bug| {
+        bug as u8
+    }));
+    holdfast_node_harness::start(&world, planted, |_, config| {
+        config.ledger.enabled = true;
+        config.invoices.enabled = true;
+        config.invoices.stripe_url = outside::WEB.to_owned();
+        config.invoices.stripe_key = Some(Secret(provider::API_KEY.to_owned()));
+        config.invoices.stripe_webhook_secret = Some(Secret(cards::SECRET.to_owned()));
+        config.payouts.enabled = true;
+    });
+    let result = if migration::is_selected(&world) {
+        migration::work(&world).await
+    } else {
+        work(&world).await
+    };
+    result.unwrap_or_else(|Violation(property, message)| {
+        world.fail(property, message, None);
+        0
+    })
+}
+
+async fn work(world: &World) -> Result<u64, Violation> {
+    let (own, outside) = (world.clone(), Outside::serve(world));
+    let first_half = world.client("bookkeeper", move |host| async move {
+        let mut bookkeeper = Bookkeeper::new(&own, &host, outside);
+        Box::pin(bookkeeper.start()).await.map(|()| bookkeeper)
+    });
+    let Some(mut bookkeeper) = first_half.await.transpose()? else {
+        return Ok(0);
+    };
+
+    cluster::settle(world).await;
+    let second_half = world.client("auditor", move |host| async move {
+        Box::pin(bookkeeper.finish(&host)).await
+    });
+    second_half.await.unwrap_or(Ok(0))
+}

@@ -1,0 +1,626 @@
+//! The syntax bindings of EN 16931: where UBL and CII state each business term of a document.
+
+use super::{
+    check::{Check, Violation, compare},
+    model::{
+        amounts::{CATEGORIES, decimal, decimals},
+        items, text,
+    },
+};
+use holdfast_node_harness::xml;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// The UNTDID 5305 codes of [`CATEGORIES`].
+const CATEGORY_CODES: [&str; 7] = ["S", "Z", "E", "AE", "K", "G", "O"];
+const BILLING_PROCESS: &str = "urn:fdc:peppol.eu:2017:poacc:billing:01:1.0";
+const TRANSACTION: &str = "SupplyChainTradeTransaction";
+
+/// The paths of a term in UBL and in CII. An empty path means that the syntax does not state it here.
+type Paths<'a> = [&'a str; 2];
+
+/// The terms of an e-invoice that its document's JSON does not have.
+pub struct Supplement<'a> {
+    pub format: &'a str,
+    pub tax_in_euros: Option<String>,
+    /// The Peppol participant ids of the seller and the buyer.
+    pub participant_ids: [Option<&'a str>; 2],
+}
+
+/// Checks that an e-invoice has exactly the terms of a document, and that the engine reads them back.
+pub fn check(subject: &str, document: &Value, supplement: &Supplement<'_>, file: &str) -> Check {
+    check_reading(subject, document, file)?;
+    let mut document = document.clone();
+    if !matches!(supplement.format, "ubl" | "cii") {
+        enclose_periods(&mut document);
+    }
+    let document = &document;
+    let mut terms = Terms {
+        document,
+        supplement,
+        syntax: usize::from(supplement.format.ends_with("cii")),
+        prefix: String::new(),
+        expected: BTreeMap::new(),
+    };
+    terms.all();
+
+    let leaves = xml::leaves(file).map_err(|problem| Violation("documents", problem))?;
+    let mut actual: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (path, text) in leaves.into_iter().filter(|(_, text)| !text.is_empty()) {
+        terms.expected.entry(path.clone()).or_default();
+        actual.entry(path).or_default().push(text);
+    }
+    compare("documents", subject, &json!(terms.expected), &json!(actual))
+}
+
+/// Applies PEPPOL-EN16931-R110 and R111: the period of a document includes those of its lines.
+fn enclose_periods(document: &mut Value) {
+    let own = document["period"].clone();
+    let lines = items(&document["lines"]).iter();
+    let periods = Vec::from_iter(lines.map(|line| &line["period"]).chain([&own]));
+    let dates = |name: &'static str| {
+        periods
+            .iter()
+            .filter_map(move |period| period[name].as_str())
+    };
+    let enclosing = json!({"start": dates("start").min(), "end": dates("end").max()});
+    if own.is_null() || own == enclosing {
+        return;
+    }
+    document["period"] = enclosing;
+    for line in document["lines"].as_array_mut().into_iter().flatten() {
+        if line["period"].is_null() {
+            line["period"] = own.clone();
+        }
+    }
+}
+
+fn check_reading(subject: &str, document: &Value, file: &str) -> Check {
+    let read = holdfast_invoice::read(file.as_bytes())
+        .map_err(|error| Violation("documents", format!("{subject} cannot be read: {error}")))?;
+    let select = |object: &Value, names: &[&str]| -> Value {
+        names
+            .iter()
+            .map(|name| (*name, object[name].clone()))
+            .collect()
+    };
+    let names = [
+        "kind",
+        "number",
+        "issue_date",
+        "due_date",
+        "currency",
+        "totals",
+        "preceding",
+        "foreign",
+    ];
+    let mut expected = select(document, &names);
+    for party in ["seller", "buyer"] {
+        expected[party] = select(
+            &document[party],
+            &["id", "name", "email", "address", "registration"],
+        );
+    }
+    let lines = items(&document["lines"]).iter();
+    expected["lines"] = lines
+        .map(|line| select(line, &["name", "quantity", "price", "amount"]))
+        .collect();
+    compare(
+        "documents",
+        &format!("{subject}, read back"),
+        &expected,
+        &json!(read),
+    )
+}
+
+struct Terms<'a> {
+    document: &'a Value,
+    supplement: &'a Supplement<'a>,
+    /// The index into [`Paths`].
+    syntax: usize,
+    prefix: String,
+    /// The texts at each path, in document order.
+    expected: BTreeMap<String, Vec<String>>,
+}
+
+impl Terms<'_> {
+    /// Expects a text, unless it is empty.
+    fn text(&mut self, paths: Paths<'_>, text: &str) {
+        let path = paths[self.syntax];
+        if !path.is_empty() && !text.is_empty() {
+            let texts = self.expected.entry(format!("{}{path}", self.prefix));
+            texts.or_default().push(text.to_owned());
+        }
+    }
+
+    fn value(&mut self, paths: Paths<'_>, value: &Value) {
+        self.text(paths, text(value));
+    }
+
+    /// Expects a text with an attribute, which may differ between the syntaxes.
+    fn attributed(&mut self, paths: Paths<'_>, text: &str, name: &str, values: [&str; 2]) {
+        let path = paths[self.syntax];
+        if !path.is_empty() && !text.is_empty() {
+            self.text(paths, text);
+            self.text(
+                [&format!("{path}@{name}"); 2].map(String::as_str),
+                values[self.syntax],
+            );
+        }
+    }
+
+    fn date(&mut self, [ubl, cii]: Paths<'_>, date: &Value) {
+        self.value([ubl, ""], date);
+        if !cii.is_empty() {
+            let path = format!("{cii}/DateTimeString");
+            self.attributed(
+                ["", &path],
+                &text(date).replace('-', ""),
+                "format",
+                ["", "102"],
+            );
+        }
+    }
+
+    fn amount(&mut self, paths: Paths<'_>, amount: &Value) {
+        let currency = text(&self.document["currency"]);
+        if let Some(amount) = amount.as_i64() {
+            let number = decimal(amount, decimals(currency));
+            let in_cii = if paths[1] == "TaxTotalAmount" {
+                currency
+            } else {
+                ""
+            };
+            self.attributed(paths, &number, "currencyID", [currency, in_cii]);
+        }
+    }
+
+    /// Adds terms below a path. An empty path adds them at the current level.
+    fn group(&mut self, paths: Paths<'_>, fill: impl FnOnce(&mut Self)) {
+        let length = self.prefix.len();
+        if !paths[self.syntax].is_empty() {
+            self.prefix += &format!("{}/", paths[self.syntax]);
+        }
+        fill(self);
+        self.prefix.truncate(length);
+    }
+
+    fn is_credit_note(&self) -> bool {
+        self.document["kind"] == "credit-note"
+    }
+
+    fn all(&mut self) {
+        let document = self.document;
+        let (root, code) = if self.is_credit_note() {
+            ("CreditNote", "381")
+        } else {
+            ("Invoice", "380")
+        };
+        self.text(
+            [root, ""],
+            &format!("urn:oasis:names:specification:ubl:schema:xsd:{root}-2"),
+        );
+        self.text(
+            ["", "CrossIndustryInvoice"],
+            "urn:un:unece:uncefact:data:standard:CrossIndustryInvoice:100",
+        );
+        let (specification, process) = match self.supplement.format {
+            "ubl" | "cii" => ("urn:cen.eu:en16931:2017", ""),
+            "peppol" => (
+                "urn:cen.eu:en16931:2017#compliant#urn:fdc:peppol.eu:2017:poacc:billing:3.0",
+                BILLING_PROCESS,
+            ),
+            _ => (
+                "urn:cen.eu:en16931:2017#compliant#urn:xeinkauf.de:kosit:xrechnung_3.0",
+                BILLING_PROCESS,
+            ),
+        };
+        self.text(
+            [
+                "CustomizationID",
+                "ExchangedDocumentContext/GuidelineSpecifiedDocumentContextParameter/ID",
+            ],
+            specification,
+        );
+        let paths = [
+            "ProfileID",
+            "ExchangedDocumentContext/BusinessProcessSpecifiedDocumentContextParameter/ID",
+        ];
+        self.text(paths, process);
+        self.group(["", "ExchangedDocument"], |it| {
+            it.value(["ID", "ID"], &document["number"]);
+            it.text([&format!("{root}TypeCode"), "TypeCode"], code);
+            it.date(["IssueDate", "IssueDateTime"], &document["issue_date"]);
+            let mut notes = Vec::from_iter(
+                items(&document["notes"])
+                    .iter()
+                    .map(|note| text(note).to_owned()),
+            );
+            // PEPPOL-EN16931-R002
+            if it.supplement.format == "peppol" {
+                notes = vec![notes.join("\n")];
+            }
+            for note in notes {
+                it.text(["Note", "IncludedNote/Content"], &note);
+            }
+        });
+
+        self.group(["", TRANSACTION], |it| {
+            for (index, line) in items(&document["lines"]).iter().enumerate() {
+                let paths = [&format!("{root}Line"), "IncludedSupplyChainTradeLineItem"];
+                it.group(paths, |it| it.line(index + 1, line));
+            }
+            it.group(["", "ApplicableHeaderTradeAgreement"], Terms::agreement);
+            it.group(["Delivery", "ApplicableHeaderTradeDelivery"], |it| {
+                let paths = [
+                    "ActualDeliveryDate",
+                    "ActualDeliverySupplyChainEvent/OccurrenceDateTime",
+                ];
+                it.date(paths, &document["delivery_date"]);
+                let paths = [
+                    "DeliveryLocation/Address",
+                    "ShipToTradeParty/PostalTradeAddress",
+                ];
+                it.group(paths, |it| it.address(&document["delivery_address"]));
+            });
+            it.group(["", "ApplicableHeaderTradeSettlement"], Terms::settlement);
+        });
+    }
+
+    fn line(&mut self, number: usize, line: &Value) {
+        self.text(
+            ["ID", "AssociatedDocumentLineDocument/LineID"],
+            &number.to_string(),
+        );
+        self.group(["Item", "SpecifiedTradeProduct"], |it| {
+            it.value(["Name", "Name"], &line["name"]);
+            it.value(["Description", "Description"], &line["description"]);
+            it.value(
+                ["SellersItemIdentification/ID", "SellerAssignedID"],
+                &line["product"],
+            );
+        });
+        let price = [
+            "Price/PriceAmount",
+            "SpecifiedLineTradeAgreement/NetPriceProductTradePrice/ChargeAmount",
+        ];
+        let currency = text(&self.document["currency"]);
+        self.attributed(price, text(&line["price"]), "currencyID", [currency, ""]);
+
+        let quantity = if self.is_credit_note() {
+            "CreditedQuantity"
+        } else {
+            "InvoicedQuantity"
+        };
+        let quantity = [quantity, "SpecifiedLineTradeDelivery/BilledQuantity"];
+        let unit = Some(text(&line["unit"])).filter(|unit| !unit.is_empty());
+        self.attributed(
+            quantity,
+            text(&line["quantity"]),
+            "unitCode",
+            [unit.unwrap_or("C62"); 2],
+        );
+
+        self.group(["", "SpecifiedLineTradeSettlement"], |it| {
+            it.group(["Item/ClassifiedTaxCategory", "ApplicableTradeTax"], |it| {
+                it.category(&line["tax"])
+            });
+            it.period(&line["period"]);
+            it.adjustments(&line["adjustments"]);
+            let paths = [
+                "LineExtensionAmount",
+                "SpecifiedTradeSettlementLineMonetarySummation/LineTotalAmount",
+            ];
+            it.amount(paths, &line["amount"]);
+        });
+    }
+
+    fn category(&mut self, tax: &Value) {
+        let Some(category) = CATEGORIES.iter().position(|name| tax["category"] == *name) else {
+            return;
+        };
+        self.text(["ID", "CategoryCode"], CATEGORY_CODES[category]);
+        self.text(["TaxScheme/ID", "TypeCode"], "VAT");
+        // BR-O-05
+        if tax["category"] != "outside-scope" {
+            self.value(["Percent", "RateApplicablePercent"], &tax["percent"]);
+        }
+    }
+
+    fn period(&mut self, period: &Value) {
+        self.group(["InvoicePeriod", "BillingSpecifiedPeriod"], |it| {
+            it.date(["StartDate", "StartDateTime"], &period["start"]);
+            it.date(["EndDate", "EndDateTime"], &period["end"]);
+        });
+    }
+
+    fn adjustments(&mut self, adjustments: &Value) {
+        let default_reasons = match text(&self.document["language"]) {
+            "de" => ["Rabatt", "Zuschlag"],
+            "fr" => ["Remise", "Frais"],
+            _ => ["Discount", "Charge"],
+        };
+        for adjustment in items(adjustments) {
+            let is_charge = adjustment["is_charge"] == true;
+            let reason = adjustment["reason"].as_str();
+            self.group(["AllowanceCharge", "SpecifiedTradeAllowanceCharge"], |it| {
+                it.text(
+                    ["ChargeIndicator", "ChargeIndicator/Indicator"],
+                    &is_charge.to_string(),
+                );
+                let reason = reason.unwrap_or(default_reasons[usize::from(is_charge)]);
+                it.text(["AllowanceChargeReason", "Reason"], reason);
+                it.value(
+                    ["MultiplierFactorNumeric", "CalculationPercent"],
+                    &adjustment["percent"],
+                );
+                it.amount(["Amount", "ActualAmount"], &adjustment["amount"]);
+                it.amount(["BaseAmount", "BasisAmount"], &adjustment["base"]);
+                it.group(["TaxCategory", "CategoryTradeTax"], |it| {
+                    it.category(&adjustment["tax"])
+                });
+            });
+        }
+    }
+
+    fn agreement(&mut self) {
+        let document = self.document;
+        self.value(
+            ["BuyerReference", "BuyerReference"],
+            &document["buyer_reference"],
+        );
+        let order = [
+            "OrderReference/ID",
+            "BuyerOrderReferencedDocument/IssuerAssignedID",
+        ];
+        self.value(order, &document["order_reference"]);
+        self.group(
+            ["AccountingSupplierParty/Party", "SellerTradeParty"],
+            |it| it.party(&document["seller"], it.supplement.participant_ids[0]),
+        );
+        self.group(["AccountingCustomerParty/Party", "BuyerTradeParty"], |it| {
+            it.party(&document["buyer"], it.supplement.participant_ids[1])
+        });
+    }
+
+    fn party(&mut self, party: &Value, participant_id: Option<&str>) {
+        self.value(["PartyIdentification/ID", "ID"], &party["id"]);
+        self.value(
+            ["PartyLegalEntity/RegistrationName", "Name"],
+            &party["name"],
+        );
+        self.value(
+            ["PartyLegalEntity/CompanyLegalForm", "Description"],
+            &party["legal"],
+        );
+        self.value(
+            [
+                "PartyLegalEntity/CompanyID",
+                "SpecifiedLegalOrganization/ID",
+            ],
+            &party["registration"],
+        );
+        let endpoint = ["EndpointID", "URIUniversalCommunication/URIID"];
+        let participant_id = participant_id.and_then(|id| id.split_once(':'));
+        let (scheme, id) = participant_id.unwrap_or(("EM", text(&party["email"])));
+        self.attributed(endpoint, id, "schemeID", [scheme; 2]);
+        self.group(["Contact", "DefinedTradeContact"], |it| {
+            it.value(["Name", "PersonName"], &party["contact"]);
+            it.value(
+                [
+                    "Telephone",
+                    "TelephoneUniversalCommunication/CompleteNumber",
+                ],
+                &party["phone"],
+            );
+            it.value(
+                ["ElectronicMail", "EmailURIUniversalCommunication/URIID"],
+                &party["email"],
+            );
+        });
+        self.group(["PostalAddress", "PostalTradeAddress"], |it| {
+            it.address(&party["address"])
+        });
+
+        // BR-O-02
+        let mut taxes = items(&self.document["taxes"]).iter();
+        let is_outside_scope = taxes.any(|total| total["tax"]["category"] == "outside-scope");
+        let vat_id = if is_outside_scope {
+            ""
+        } else {
+            text(&party["vat_id"])
+        };
+        for (id, ubl, cii) in [
+            (vat_id, "VAT", "VA"),
+            (text(&party["tax_number"]), "FC", "FC"),
+        ] {
+            if !id.is_empty() {
+                let paths = ["PartyTaxScheme/CompanyID", "SpecifiedTaxRegistration/ID"];
+                self.attributed(paths, id, "schemeID", ["", cii]);
+                self.text(["PartyTaxScheme/TaxScheme/ID", ""], ubl);
+            }
+        }
+    }
+
+    fn address(&mut self, address: &Value) {
+        let lines = [
+            ["StreetName", "LineOne"],
+            ["AdditionalStreetName", "LineTwo"],
+            ["AddressLine/Line", "LineThree"],
+        ];
+        for (paths, line) in lines.into_iter().zip(text(&address["street"]).lines()) {
+            self.text(paths, line);
+        }
+        self.value(["PostalZone", "PostcodeCode"], &address["postcode"]);
+        self.value(["CityName", "CityName"], &address["city"]);
+        self.value(
+            ["CountrySubentity", "CountrySubDivisionName"],
+            &address["region"],
+        );
+        self.value(
+            ["Country/IdentificationCode", "CountryID"],
+            &address["country"],
+        );
+    }
+
+    fn settlement(&mut self) {
+        let document = self.document;
+        self.value(
+            ["DocumentCurrencyCode", "InvoiceCurrencyCode"],
+            &document["currency"],
+        );
+        self.payment();
+        self.period(&document["period"]);
+        self.adjustments(&document["adjustments"]);
+        self.group(
+            [
+                "BillingReference/InvoiceDocumentReference",
+                "InvoiceReferencedDocument",
+            ],
+            |it| {
+                it.value(["ID", "IssuerAssignedID"], &document["preceding"]["number"]);
+                it.date(
+                    ["IssueDate", "FormattedIssueDateTime"],
+                    &document["preceding"]["issue_date"],
+                );
+            },
+        );
+
+        for total in items(&document["taxes"]) {
+            self.group(["TaxTotal/TaxSubtotal", "ApplicableTradeTax"], |it| {
+                it.amount(["TaxableAmount", "BasisAmount"], &total["taxable"]);
+                it.amount(["TaxAmount", "CalculatedAmount"], &total["amount"]);
+                it.group(["TaxCategory", ""], |it| {
+                    it.category(&total["tax"]);
+                    it.value(
+                        ["TaxExemptionReason", "ExemptionReason"],
+                        &total["tax"]["reason"],
+                    );
+                    it.value(
+                        ["TaxExemptionReasonCode", "ExemptionReasonCode"],
+                        &total["tax"]["reason_code"],
+                    );
+                });
+            });
+        }
+        self.amount(["TaxTotal/TaxAmount", ""], &document["totals"]["tax"]);
+        self.group(
+            [
+                "LegalMonetaryTotal",
+                "SpecifiedTradeSettlementHeaderMonetarySummation",
+            ],
+            Terms::totals,
+        );
+        if let Some(tax) = &self.supplement.tax_in_euros {
+            self.text(["TaxCurrencyCode"; 2], "EUR");
+            let paths = [
+                "TaxTotal/TaxAmount",
+                "SpecifiedTradeSettlementHeaderMonetarySummation/TaxTotalAmount",
+            ];
+            self.attributed(paths, tax, "currencyID", ["EUR"; 2]);
+        }
+    }
+
+    fn payment(&mut self) {
+        let document = self.document;
+        let payment = &document["payment"];
+        let due = if self.is_credit_note() {
+            "PaymentMeans/PaymentDueDate"
+        } else {
+            "DueDate"
+        };
+        self.date(
+            [due, "SpecifiedTradePaymentTerms/DueDateDateTime"],
+            &document["due_date"],
+        );
+        self.value(
+            [
+                "PaymentTerms/Note",
+                "SpecifiedTradePaymentTerms/Description",
+            ],
+            &payment["terms"],
+        );
+        self.value(
+            ["PaymentMeans/PaymentID", "PaymentReference"],
+            &payment["reference"],
+        );
+
+        self.group(
+            ["PaymentMeans", "SpecifiedTradeSettlementPaymentMeans"],
+            |it| {
+                // UNTDID 4461: 1 is unspecified, 30 a transfer and 58 a SEPA transfer.
+                if payment["iban"].is_null() {
+                    let in_cii = if it.supplement.format == "cii" {
+                        ""
+                    } else {
+                        "TypeCode"
+                    };
+                    return it.text(["PaymentMeansCode", in_cii], "1");
+                }
+                let code = if document["currency"] == "EUR" {
+                    "58"
+                } else {
+                    "30"
+                };
+                it.text(["PaymentMeansCode", "TypeCode"], code);
+                it.group(
+                    [
+                        "PayeeFinancialAccount",
+                        "PayeePartyCreditorFinancialAccount",
+                    ],
+                    |it| {
+                        it.value(["ID", "IBANID"], &payment["iban"]);
+                        it.value(["Name", "AccountName"], &payment["account_name"]);
+                    },
+                );
+                let bank = [
+                    "PayeeFinancialAccount/FinancialInstitutionBranch/ID",
+                    "PayeeSpecifiedCreditorFinancialInstitution/BICID",
+                ];
+                it.value(bank, &payment["bic"]);
+            },
+        );
+    }
+
+    fn totals(&mut self) {
+        let totals = &self.document["totals"];
+        let adjustments = items(&self.document["adjustments"]);
+        let has = |is_charge| {
+            adjustments
+                .iter()
+                .any(|it| (it["is_charge"] == true) == is_charge)
+        };
+        let is_nonzero = |name: &str| totals[name] != 0;
+        for (paths, name, is_stated) in [
+            (["LineExtensionAmount", "LineTotalAmount"], "lines", true),
+            (
+                ["AllowanceTotalAmount", "AllowanceTotalAmount"],
+                "discounts",
+                has(false),
+            ),
+            (
+                ["ChargeTotalAmount", "ChargeTotalAmount"],
+                "charges",
+                has(true),
+            ),
+            (["TaxExclusiveAmount", "TaxBasisTotalAmount"], "net", true),
+            (["", "TaxTotalAmount"], "tax", true),
+            (["TaxInclusiveAmount", "GrandTotalAmount"], "total", true),
+            (
+                ["PrepaidAmount", "TotalPrepaidAmount"],
+                "prepaid",
+                is_nonzero("prepaid"),
+            ),
+            (
+                ["PayableRoundingAmount", "RoundingAmount"],
+                "rounding",
+                is_nonzero("rounding"),
+            ),
+            (["PayableAmount", "DuePayableAmount"], "payable", true),
+        ] {
+            if is_stated {
+                self.amount(paths, &totals[name]);
+            }
+        }
+    }
+}

@@ -1,0 +1,239 @@
+//! The final checks, once no task is pending.
+
+use super::{User, drafts::CURRENCIES, files::PROFILES, reads::Filter, text_output};
+use crate::{
+    api::{Api, Backoff},
+    check::{Check, Violation, compare, ensure},
+    model::{amounts::fixed, items, text},
+    offline,
+    outside::provider::EVENT_SECRET,
+    script::{self, Interpreter},
+    third_party,
+};
+use holdfast_harness::cluster;
+use holdfast_host::Host;
+use holdfast_node::client::{Call, Effect};
+use holdfast_sim::draw::{Domain, Draws};
+use http::Method;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// Maximum number of documents whose e-invoices are checked.
+const MAX_EXPORTS: usize = 8;
+/// The codes of the ledger accounts that invoices and the bank book open.
+const LEDGER_CODES: [u16; 2] = [380, 493];
+
+impl User {
+    /// Checks the complete state from a new machine, which must be the caller's.
+    pub async fn audit(&mut self, host: &Host) -> Check {
+        let requests = self.api.requests;
+        self.api = Api::new(&self.world, host);
+        self.api.requests = requests;
+        if cluster::is_restored(&self.world) {
+            self.resume_after_restore().await?;
+        }
+        self.await_idle().await?;
+
+        self.read_invoices(&Filter::default(), 100).await?;
+        self.read_events(100).await?;
+        self.read_subscriptions(100).await?;
+        self.check_failed_tasks().await?;
+        self.check_no_charges()?;
+        self.check_deliveries()?;
+        self.check_ledger().await?;
+        let trail = cluster::check_audit_trail(&self.world, "invoices").await;
+        trail.map_err(|violation| Violation(violation.property, violation.message))?;
+        for index in 0..self.model.invoices.len() {
+            self.check_mails(index)?;
+            let invoice = &self.model.invoices[index];
+            if !invoice.entries.is_empty() {
+                let proof = self.api.get(&format!("/{}/proof", invoice.id)).await?;
+                self.check_proof(index, &proof)?;
+                compare(
+                    "books-agree",
+                    &invoice.id,
+                    &json!({"books_agree": true}),
+                    &proof,
+                )?;
+                text_output::check_proof(&proof)?;
+            }
+        }
+        self.audit_files().await?;
+        self.check_examples().await
+    }
+
+    /// Checks a part of the fixed examples. They come last, because the model does not follow their changes.
+    async fn check_examples(&mut self) -> Check {
+        self.check_sheet_examples().await?;
+        third_party::check()?;
+        offline::check()?;
+        // Other workloads share the seller, and check totals that would include the examples' invoices.
+        if self.world.is_shared_by_workloads() {
+            return Ok(());
+        }
+        match self.world.plan().seed % 3 {
+            0 => self.check_bank_examples().await?,
+            1 => self.check_file_examples().await?,
+            _ => {}
+        }
+        self.run_script().await
+    }
+
+    /// Runs one of the scripts. The seed determines which.
+    async fn run_script(&mut self) -> Check {
+        // The scripts count the tasks and the webhooks.
+        let webhooks = Vec::from_iter(self.model.records["webhooks"].keys().cloned());
+        for id in webhooks {
+            self.write_example(Method::DELETE, &format!("/webhooks/{id}"), Value::Null)
+                .await?;
+        }
+
+        let scripts = [
+            script::RULES,
+            script::LIMITS,
+            script::TASKS,
+            script::LEDGER,
+            script::STRIPE,
+        ];
+        let chosen = scripts[(self.world.plan().seed % 5) as usize];
+        let mut interpreter = Interpreter::new(&self.world, self.outside.clone(), EVENT_SECRET);
+        interpreter
+            .run(&mut self.api, &[script::SETUP, chosen])
+            .await
+    }
+
+    /// Checks the e-invoices of some documents and a part of the validation, which steps reach too rarely.
+    async fn audit_files(&mut self) -> Check {
+        let mut draws = Draws::new(self.world.plan().seed, Domain::Workload, crate::SWARM + 1);
+        let invoices = &self.model.invoices;
+        let is_issued =
+            |index: &usize| invoices[*index].number.is_some() && !invoices[*index].is_deleted;
+        let mut issued = Vec::from_iter((0..invoices.len()).filter(is_issued));
+        draws.shuffle(&mut issued);
+
+        for index in issued.into_iter().take(MAX_EXPORTS) {
+            for format in ["ubl", "cii", *draws.pick(&PROFILES)] {
+                self.export(index, format, &mut draws).await?;
+            }
+        }
+        self.read_reports(&mut draws).await?;
+        self.send_malformed(&mut draws).await
+    }
+
+    /// Follows the manual's procedure. Nothing was billed after the backup, so no subscription must be cancelled.
+    async fn resume_after_restore(&mut self) -> Check {
+        self.model.is_paused = true;
+        self.expect_paused("a backup was restored").await?;
+        let last = self
+            .model
+            .last_counter(self.model.pattern("invoice").unwrap_or_default());
+        self.set("series", "invoice", &json!({"first": last + 10}))
+            .await?;
+        self.resume().await?;
+
+        let draft = json!({"customer": "customer-probe", "lines": [{"name": "Probe", "price": "1"}], "finalize": true});
+        let mut draws = Draws::new(self.world.plan().seed, Domain::Workload, crate::SWARM);
+        self.create_from(draft, &mut draws).await
+    }
+
+    /// Waits until all tasks have ended.
+    async fn await_idle(&mut self) -> Check {
+        let mut backoff = Backoff::default();
+        loop {
+            let tasks = self.api.list("/tasks", 100, "").await?;
+            let Some(pending) = tasks.iter().rfind(|task| task["task"]["state"] != "failed") else {
+                return Ok(());
+            };
+            if pending["task"]["state"] == "waiting" {
+                self.api.post("/billing/resume").await?;
+            }
+            backoff
+                .wait(&self.world, || format!("the end of the task {pending}"))
+                .await?;
+        }
+    }
+
+    /// Checks that each webhook has received all of its events, and no others.
+    fn check_deliveries(&mut self) -> Check {
+        self.check_webhooks()?;
+        let state = self.outside.state();
+        for webhook in state.webhooks.secrets.keys() {
+            for invoice in &self.model.invoices {
+                let key = (webhook.clone(), invoice.id.clone());
+                let expected = invoice
+                    .events
+                    .iter()
+                    .filter(|event| event.webhooks.contains(webhook))
+                    .count();
+                let unchecked = state
+                    .webhooks
+                    .inbox
+                    .get(&key)
+                    .map_or(0, |queue| queue.len());
+                let actual = self.delivered.get(&key).unwrap_or(&0) + unchecked;
+                ensure(expected == actual, "webhooks", || {
+                    format!(
+                        "webhook {webhook}, invoice {}: expected {expected} events, got {actual}",
+                        invoice.id
+                    )
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the balance of each account. A new leader may first have to book entries again.
+    async fn check_ledger(&mut self) -> Check {
+        let mut expected = self.model.balances();
+        expected.retain(|_, balance| *balance != 0);
+        let mut backoff = Backoff::default();
+        loop {
+            let mut actual = BTreeMap::new();
+            for code in LEDGER_CODES {
+                actual.extend(self.read_balances(code).await?);
+            }
+            let mut accounts = expected.keys().chain(actual.keys());
+            let Some(account) =
+                accounts.find(|account| expected.get(*account) != actual.get(*account))
+            else {
+                return Ok(());
+            };
+            let [expected, actual] =
+                [&expected, &actual].map(|balances| balances.get(account).unwrap_or(&0));
+            ensure(
+                cluster::time_since_faults(&self.world).as_secs() < 60,
+                "books-agree",
+                || format!("balance of {account}: expected {expected}, got {actual}"),
+            )?;
+            backoff
+                .wait(&self.world, || format!("the balance of {account}"))
+                .await?;
+        }
+    }
+
+    /// Reads the non-zero balances of the accounts with a code in this workload's currencies.
+    async fn read_balances(&mut self, code: u16) -> Check<BTreeMap<String, i64>> {
+        let mut balances = BTreeMap::new();
+        let mut cursor = String::new();
+        loop {
+            let call = Call::new(
+                Method::GET,
+                format!("/v1/ledger/accounts?code={code}{cursor}"),
+                Effect::Read,
+            );
+            let page = self.api.expect(&call).await?;
+            for account in items(&page["accounts"]) {
+                let name = text(&account["name"]);
+                let [debits, credits] = ["debits_posted", "credits_posted"]
+                    .map(|side| fixed(&account[side], 0).unwrap_or(0));
+                if debits != credits && CURRENCIES.iter().any(|currency| name.contains(currency)) {
+                    balances.insert(name.to_owned(), debits - credits);
+                }
+            }
+            match page["next"].as_str() {
+                Some(next) => cursor = format!("&cursor={next}"),
+                None => return Ok(balances),
+            }
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The steps that read the receivables and the taxes.
+
+use super::{User, catalog::CUSTOMERS, drafts::offset, text_output};
+use crate::{
+    api::call,
+    check::{Check, agree, compare, ensure},
+    model::{calendar::date, invalid, items},
+};
+use holdfast_sim::draw::Draws;
+use http::Method;
+use serde_json::Value;
+
+impl User {
+    pub(super) async fn read_reports(&mut self, draws: &mut Draws) -> Check {
+        // The totals would include the invoices of other workloads.
+        if self.world.is_shared_by_workloads() {
+            return Ok(());
+        }
+        self.settle_all().await?;
+        self.read_receivables(draws).await?;
+        self.read_taxes(draws).await
+    }
+
+    async fn read_receivables(&mut self, draws: &mut Draws) -> Check {
+        let invoice = self.pick(draws, |invoice| invoice.open() > 0);
+        let due_date = invoice.map_or(self.model.today, |index| {
+            self.model.invoices[index].document.due_date
+        });
+        let day = due_date + offset(draws, &[-2, 0, 1, 30, 31, 60, 61, 90, 91]);
+        let customer = draws.chance(0.3).then(|| *draws.pick(&CUSTOMERS));
+        let after = draws.chance(0.3).then(|| *draws.pick(&CUSTOMERS));
+
+        let mut path = format!("/billing/receivables?as_of={}", date(day));
+        path.extend(customer.map(|customer| format!("&customer={customer}")));
+        path.extend(after.map(|customer| format!("&after={customer}")));
+        let expected = self
+            .model
+            .receivables(day, customer, after.unwrap_or_default());
+        let actual = self.api.get(&path).await?;
+        compare("reports", &path, &expected, &actual)?;
+        text_output::check_receivables(&actual)?;
+        // `compare` ignores the number of decimals.
+        let open = |report: &Value| {
+            Vec::from_iter(
+                items(&report["totals"])
+                    .iter()
+                    .map(|row| row["open"].clone()),
+            )
+        };
+        ensure(open(&expected) == open(&actual), "reports", || {
+            format!(
+                "{path}: expected the totals {:?}, got {:?}",
+                open(&expected),
+                open(&actual)
+            )
+        })
+    }
+
+    async fn read_taxes(&mut self, draws: &mut Draws) -> Check {
+        let since = self.model.today + offset(draws, &[-400, -400, -3, -1, 0]);
+        let until = self.model.today + offset(draws, &[-1, 0, 0, 400]);
+        let path = format!("/billing/taxes?since={}&until={}", date(since), date(until));
+        let predicted = if since <= until {
+            Ok(self.model.taxes(&(since..=until)))
+        } else {
+            Err(invalid("the period ends before it starts"))
+        };
+        let response = self
+            .api
+            .send(&call(Method::GET, &path, &Value::Null))
+            .await?;
+        match agree(&path, predicted, response)? {
+            Some((expected, actual)) => {
+                compare("reports", &path, &expected, &actual)?;
+                text_output::check_taxes(&actual)
+            }
+            None => Ok(()),
+        }
+    }
+}

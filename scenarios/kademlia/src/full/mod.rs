@@ -1,0 +1,124 @@
+//! `kademlia` in the full lane: production DHT nodes, each on its own machine, and clients that run lookups, announce
+//! peers and store items while all faults on the menu are injected.
+//!
+//! [`choose`] derives the parameters from the seed, [`stage`] holds the shared state, and [`ledger`] records puts and
+//! acknowledgements. [`people`] has the clients, [`census`] queries each node's store, and [`judge`] runs the final
+//! checks.
+
+mod census;
+mod choose;
+mod judge;
+mod ledger;
+mod life;
+mod people;
+mod stage;
+
+use choose::Chosen;
+use futures_util::future::LocalBoxFuture;
+use holdfast_harness::{FullLane, Run, cluster::name, corruption, events::EventMenu};
+use holdfast_sim::full::World;
+use stage::Stage;
+use std::sync::Arc;
+use tokio::sync::Notify;
+
+/// The marks that some seed must reach. The last three are set by the simulator.
+pub const MARKS: &[&str] = &[
+    "announced-peer-found",
+    "cas-refused",
+    "clock-jumped",
+    "datagram-duplicated",
+    "datagram-lost",
+    "id-kept",
+    "item-expired",
+    "item-found-after-cut",
+    "kept-item-found",
+    "kept-peer-found",
+    "lookup-during-partition",
+    "lookup-given-up",
+    "name-resolved-later",
+    "newest-item-found",
+    "node-restarted",
+    "partition-healed",
+    "peer-expired",
+    "read-only-node",
+    "salted-item-found",
+    "save-failed",
+    "several-paths",
+    "shut-down-in-order",
+    "table-restored",
+    "table-torn",
+    "v6-node",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+/// The number of clients.
+const PEOPLE: u32 = 4;
+
+pub(super) static FULL: FullLane = FullLane {
+    name: holdfast_kademlia_fast_lane::NAME,
+    default_seeds: 60,
+    marks: MARKS,
+    // Three more: the operator, the census and the checker.
+    clients: PEOPLE + 3,
+    faults: choose::plan,
+    events: EventMenu::MACHINES,
+    max_clock_error_ns: None,
+    simulate: start,
+};
+
+fn start(world: World, run: Run) -> LocalBoxFuture<'static, u64> {
+    let mutants = Mutants {
+        core: run.mutant.and_then(|planted| planted.kademlia()),
+        driver: run.mutant.and_then(|planted| planted.peers()),
+    };
+    let chosen = choose::choose(&world.plan());
+    Box::pin(simulate(Stage::new(world, chosen.clone()), chosen, mutants))
+}
+
+#[derive(Clone, Copy)]
+struct Mutants {
+    core: Option<holdfast_kademlia::Mutant>,
+    driver: Option<holdfast_peers::Mutant>,
+}
+
+/// Runs a seed. Returns the number of requests.
+async fn simulate(stage: Stage, chosen: Chosen, mutants: Mutants) -> u64 {
+    let world = stage.world.clone();
+    let nodes = world.plan().nodes;
+    let stops: Arc<Vec<Notify>> = Arc::new((0..nodes).map(|_| Notify::new()).collect());
+    for node in 0..nodes {
+        let settings = chosen.settings(node, mutants.core, mutants.driver);
+        let (stage, stops) = (stage.clone(), stops.clone());
+        world.machine(&name(node), move |host| {
+            life::live(stage.clone(), host, node, settings.clone(), stops.clone())
+        });
+    }
+    let asked: Vec<_> = (0..PEOPLE)
+        .map(|number| {
+            let stage = stage.clone();
+            world.client(&format!("person-{}", number + 1), move |host| {
+                people::ask(stage, host, number)
+            })
+        })
+        .collect();
+    let operator = {
+        let (stage, stops) = (stage.clone(), stops.clone());
+        world.client("operator", move |host| people::operate(stage, host, stops))
+    };
+    let counted = {
+        let stage = stage.clone();
+        world.client("census", move |host| census::watch(stage, host))
+    };
+    corruption::inject_all(&world, &stage).await;
+    let mut operations = 0;
+    for person in asked {
+        operations += person.await.unwrap_or(0);
+    }
+    operator.await;
+    counted.await;
+    world.sleep_until(world.horizon() + choose::SETTLING).await;
+    let judge = world.client("judge", move |host| judge::judge(stage, host, stops));
+    operations + judge.await.unwrap_or(0)
+}

@@ -1,0 +1,99 @@
+//! The settings, workloads and fast lane of the `raft-kv` scenario. The rest is in `holdfast-kv-scenario`.
+//!
+//! The fast lane's loop is generic, so it is instantiated here. This crate is small enough to compile as one unit,
+//! which lets the compiler inline that loop, and its build does not wait for the node crate.
+
+pub mod fast;
+mod raft;
+mod requests;
+mod sessions;
+pub mod workload;
+
+pub use holdfast_worker::settings;
+
+use holdfast_record::Lane;
+use holdfast_record::worker::{LaneInfo, ScenarioInfo};
+use holdfast_sim::plan::{FaultPlan, Menu, Recipe, SwarmOption};
+use holdfast_worker::record::{cpu_ns, failure, record};
+use holdfast_worker::{BLACK_BOX, Outcome, RunOptions, Source, info::lane};
+
+/// The name of the scenario.
+pub const NAME: &str = "raft-kv";
+
+/// Describes the scenario and its fast lane.
+pub fn info() -> ScenarioInfo {
+    ScenarioInfo {
+        name: NAME.into(),
+        description:
+            "replicated key-value store: linearizable, with exactly-once commands, under any faults"
+                .into(),
+        finds: [
+            "lost acknowledged writes",
+            "stale reads",
+            "commands applied twice",
+            "divergent replicas",
+            "nodes that fail to restart",
+        ]
+        .map(String::from)
+        .into(),
+        lanes: vec![LaneInfo {
+            varies: true,
+            ..lane(NAME, Lane::Fast, 2_000, fast::MARKS)
+        }],
+    }
+}
+
+/// Returns the faults from which plans are generated.
+pub fn menu(lane: Lane) -> Menu {
+    let mut menu = Menu::new(NAME);
+    let more = [Recipe::SyncError, Recipe::Ambush, Recipe::LoseDisk];
+    menu.recipes.extend(more);
+    if lane == Lane::Fast {
+        // One minute in total, most of it with faults.
+        menu.horizon_ns = 42_000_000_000;
+        menu.liveness_ns = 18_000_000_000;
+        menu.outcasts = 0.3;
+        // One seed in eight starts with a single initial member.
+        menu.node_counts = vec![3, 5, 3, 5, 3, 5, 3, 1];
+        menu.spares = 0.25;
+        menu.upgrades = 0.3;
+        menu.max_drift_ppm = 200_000;
+        menu.recipes
+            .extend([Recipe::LateNews, Recipe::CutCandidates, Recipe::Amnesia]);
+        menu.twists = vec![
+            (SwarmOption::TinyLimits, 0.25),
+            (SwarmOption::OddRequests, 0.25),
+            (SwarmOption::LongWaits, 0.2),
+        ];
+    }
+    menu
+}
+
+/// Runs one seed or plan in the fast lane.
+pub fn run(
+    run: &RunOptions,
+    mutant: Option<holdfast_replica::Mutant>,
+    kv_mutant: Option<holdfast_kv_core::Mutant>,
+) -> Outcome {
+    let began = cpu_ns();
+    let mut plan = match &run.source {
+        Source::Seed(seed) => FaultPlan::draw(*seed, &menu(Lane::Fast)),
+        Source::Plan(plan) => plan.clone(),
+    };
+    plan.lane = Lane::Fast;
+
+    let mut record = record(NAME, Lane::Fast, &plan);
+    let options = fast::Options {
+        mutant,
+        kv_mutant,
+        heeded: run.black_box.then_some(BLACK_BOX),
+        timeline: run.timeline,
+    };
+    let ended = fast::run(plan, &options, &mut record);
+    record.failure = ended.broken.as_ref().map(failure);
+    record.cpu_ns = cpu_ns() - began;
+    Outcome {
+        record,
+        timeline: ended.timeline,
+    }
+}

@@ -1,0 +1,211 @@
+//! Generates requests with boundary values for keys, values, limits and revisions.
+
+use super::{
+    super::{settings::Chosen, workload::Lengths},
+    Position, Request,
+};
+use bytes::Bytes;
+use holdfast_kv_core::{
+    Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, Put, RangeRead, Step, Txn,
+};
+use holdfast_replica::MAX_KEPT_OUTCOME;
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    plan::FaultPlan,
+};
+
+/// Keys that are prefixes and successors of each other, with bytes that commonly expose ordering bugs.
+const KEYS: [&[u8]; 10] = [
+    b"a",
+    b"b",
+    b"ab",
+    b"a\0",
+    b"\xff",
+    b"a\xff",
+    b"\0",
+    b"c",
+    b"\xff\xff",
+    b"b/",
+];
+/// Short values, few enough that comparisons often match.
+const VALUES: [&[u8]; 5] = [b"", b"x", b"y", b"xy", b"\0"];
+/// The entity of [`Domain::Workload`] used to generate the request mix.
+const TASTE: u64 = 1 << 45;
+
+/// The request mix of one seed.
+#[derive(Clone)]
+pub(super) struct Taste {
+    /// The number of [`KEYS`] in use.
+    keys: usize,
+    /// The request kinds, each repeated according to its weight.
+    kinds: Vec<Kind>,
+    /// The fraction of long values.
+    long: f64,
+    /// Long values have a length close to one of these.
+    edges: Vec<usize>,
+}
+
+#[derive(Clone, Copy)]
+enum Kind {
+    Put,
+    Delete,
+    Txn,
+    Compact,
+    Range,
+    Watch,
+}
+
+impl Taste {
+    pub fn new(plan: &FaultPlan, chosen: &Chosen) -> Self {
+        let mut draws = Draws::new(plan.seed, Domain::Workload, TASTE);
+        // Each client must write and read after the last fault.
+        let mut kinds = [Kind::Put, Kind::Range].repeat(8);
+        kinds.push(Kind::Compact);
+        for kind in [Kind::Delete, Kind::Txn, Kind::Txn, Kind::Watch] {
+            kinds.extend([kind].repeat(*draws.pick(&[0, 2, 6])));
+        }
+        let mut edges = vec![128, 512, chosen.settings.max_command_bytes.min(4_096)];
+        if chosen.lengths == Lengths::LONG {
+            edges = vec![MAX_KEPT_OUTCOME / 2, MAX_KEPT_OUTCOME, 2 * MAX_KEPT_OUTCOME];
+        }
+        Taste {
+            keys: draws.range(2, KEYS.len() as u64 + 1) as usize,
+            kinds,
+            long: 2.0 * chosen.lengths.share,
+            edges,
+        }
+    }
+}
+
+/// Generates one request. It has its own random stream, so omitting the request does not change any other.
+pub(super) struct Drawer<'a> {
+    taste: &'a Taste,
+    at: Position,
+    draws: Draws,
+}
+
+impl<'a> Drawer<'a> {
+    pub fn new(taste: &'a Taste, at: Position, seed: u64) -> Self {
+        Drawer {
+            taste,
+            at,
+            draws: Draws::new(seed, Domain::Workload, 0),
+        }
+    }
+
+    pub fn request(&mut self) -> Request {
+        let command = match *self.draws.pick(&self.taste.kinds) {
+            Kind::Put => KvCommand::Put(self.put()),
+            Kind::Delete => KvCommand::Delete(self.delete()),
+            Kind::Compact => KvCommand::Compact {
+                revision: self.revision(),
+            },
+            Kind::Txn => KvCommand::Txn(Txn {
+                compare: self.up_to(2, Self::compare),
+                success: self.up_to(3, Self::step),
+                failure: self.up_to(3, Self::step),
+            }),
+            Kind::Range => {
+                let (keys, limit) = (self.range(), self.limit());
+                let revision = self.draws.chance(0.5).then(|| self.revision());
+                return Request::Range {
+                    keys,
+                    revision,
+                    limit,
+                };
+            }
+            Kind::Watch => {
+                let (keys, from, limit) = (self.range(), self.revision(), self.limit().max(1));
+                return Request::Watch { keys, from, limit };
+            }
+        };
+        Request::Command(command.encode())
+    }
+
+    fn up_to<T>(&mut self, most: u64, draw: fn(&mut Self) -> T) -> Vec<T> {
+        (0..self.draws.range(0, most + 1))
+            .map(|_| draw(self))
+            .collect()
+    }
+
+    fn key(&mut self) -> Bytes {
+        match self.draws.chance(0.01) {
+            true => Bytes::new(),
+            false => Bytes::from_static(self.draws.pick::<&[u8]>(&KEYS[..self.taste.keys])),
+        }
+    }
+
+    fn value(&mut self) -> Bytes {
+        // Always generate both, so that a plan with only short values has otherwise identical requests.
+        let short = Bytes::from_static(self.draws.pick::<&[u8]>(&VALUES));
+        let length = self.draws.pick(&self.taste.edges) + 2 - self.draws.magnitude(1, 100) as usize;
+        match self.draws.unit() < self.taste.long {
+            true => vec![length as u8; length].into(),
+            false => short,
+        }
+    }
+
+    fn range(&mut self) -> KeyRange {
+        match self.draws.range(0, 6) {
+            0 | 1 => KeyRange::key(self.key()),
+            2 => KeyRange::between(self.key(), self.key()),
+            3 => KeyRange::from(self.key()),
+            4 => KeyRange::prefix(self.key()),
+            _ => KeyRange::all(),
+        }
+    }
+
+    fn limit(&mut self) -> usize {
+        *self.draws.pick(&[0, 1, 2, 3, 20, 20])
+    }
+
+    /// Returns a revision close to the newest or the oldest one, on either side.
+    fn revision(&mut self) -> u64 {
+        let edge = *self
+            .draws
+            .pick(&[self.at.newest, self.at.newest, self.at.oldest]);
+        edge.saturating_add_signed(*self.draws.pick(&[-9, -3, -2, -1, -1, 0, 0, 0, 1, 3]))
+    }
+
+    fn put(&mut self) -> Put {
+        Put {
+            key: self.key(),
+            value: self.value(),
+            return_previous: self.draws.chance(0.5),
+        }
+    }
+
+    fn delete(&mut self) -> Delete {
+        Delete {
+            keys: self.range(),
+            return_previous: self.draws.chance(0.5),
+        }
+    }
+
+    fn step(&mut self) -> Step {
+        match self.draws.range(0, 5) {
+            0 | 1 => Step::Put(self.put()),
+            2 => Step::Delete(self.delete()),
+            _ => Step::Range(RangeRead {
+                keys: self.range(),
+                limit: self.limit() as u64,
+            }),
+        }
+    }
+
+    fn compare(&mut self) -> Compare {
+        use Comparison::{Equal, Greater, Less, NotEqual};
+        let with = match self.draws.range(0, 6) {
+            0 => CompareWith::CreateRevision(0),
+            1 => CompareWith::CreateRevision(self.revision()),
+            2 => CompareWith::ModRevision(self.revision()),
+            3 => CompareWith::Version(self.draws.range(0, 4)),
+            _ => CompareWith::Value(self.value()),
+        };
+        Compare {
+            key: self.key(),
+            comparison: *self.draws.pick(&[Equal, NotEqual, Greater, Less]),
+            with,
+        }
+    }
+}

@@ -1,0 +1,393 @@
+//! `raft-kv` in the full lane: complete nodes and HTTP clients.
+//!
+//! [`stage`] observes every node, [`people`] has the clients, watchers and compactor, and [`judge`] runs the final
+//! checks. Some runs add a final phase: single-node recovery ([`alone`]), an old data directory ([`foreign`]), or an
+//! outdated member list ([`lists`]).
+
+mod alone;
+mod foreign;
+mod judge;
+mod lists;
+mod people;
+mod rejoin;
+mod stage;
+
+use super::{
+    RaftKv,
+    settings::choose,
+    workload::{Lengths, is_command},
+};
+use holdfast_cluster::bootstrap::JoinError;
+use holdfast_harness::{
+    FullLane, Planted, Run,
+    cluster::{self, Process, endpoints},
+    events::EventMenu,
+    full_lane::UnknownOutcomes,
+};
+use holdfast_record::Lane;
+use holdfast_replica::{StartError, StoreError};
+use holdfast_runtime::{Hooks, LaunchFailure, NodeConfig};
+use holdfast_sim::{
+    check::{
+        Violation,
+        kv::{self, Change, Operation},
+    },
+    draw::{Domain, Draws},
+    full::World,
+};
+use people::{ask, keep_compacting, watch};
+use stage::{Stage, Watched};
+use std::{sync::atomic::Ordering, time::Duration};
+
+/// Coverage marks: each must occur in some seed. The simulator itself reports the last three.
+pub const MARKS: &[&str] = &[
+    "append-conflict-repaired",
+    "compacted",
+    "duplicate-suppressed",
+    "leader-changed-during-write",
+    "leader-lost-quorum",
+    "leadership-handed-over",
+    "lease-read-served",
+    "quorum-read-served",
+    "read-forwarded",
+    "session-retry-answered",
+    "shut-down-in-order",
+    "snapshot-installed",
+    "snapshot-taken",
+    "stopped-by-a-failed-sync",
+    "torn-tail-repaired",
+    "watch-began-later",
+    "watch-lost-to-compaction",
+    "watch-of-some-keys-told",
+    "watch-resumed",
+    "disk-lost",
+    "newcomer-met",
+    "outcome-too-long-to-keep",
+    "member-taken-back",
+    "others-found-again",
+    "began-nothing-beside",
+    "went-on-alone",
+    "recovery-refused",
+    "left-behind",
+    "foreign-data-refused",
+    "old-disk-refused",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+pub(super) const CLIENTS: u32 = 6;
+const WATCHERS: u32 = 4;
+/// The timeout of one client attempt.
+const ATTEMPT: Duration = Duration::from_secs(1);
+/// The number of election timeouts after the last fault within which every client must be served again.
+const SETTLING: u32 = 5;
+/// The progress notification interval of an idle watch: well below the time left after the last fault.
+const WATCH_PROGRESS: Duration = Duration::from_millis(500);
+
+/// The [`Domain::Workload`] RNG stream for the nodes' test hooks.
+const TEST_HOOKS: u64 = 1 << 35;
+
+/// The results collected from the clients and the checker.
+struct Told {
+    history: Vec<Operation>,
+    watches: Vec<Watched>,
+    /// The changes made by the committed log.
+    changes: Vec<Change>,
+}
+
+impl Told {
+    fn check(&self) -> Result<(), Violation> {
+        kv::witness(&self.history, &self.changes)?;
+        kv::linearizable(&self.history)?;
+        let mut watches = self.watches.iter();
+        watches.try_for_each(|watched| watched.check(&self.changes))
+    }
+}
+
+pub(super) static FULL: FullLane = FullLane {
+    name: holdfast_kv_fast_lane::NAME,
+    default_seeds: 50,
+    marks: MARKS,
+    // Two more: the compactor and the checker.
+    clients: CLIENTS + WATCHERS + 2,
+    faults: |seed| RaftKv::plan(Lane::Full, seed),
+    events: EventMenu::cluster(&["kv"]).without_restore(),
+    max_clock_error_ns: None,
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let told = observe(Stage::new(world.clone(), run.black_box), run.mutant).await;
+    if let Err(violation) = told.check() {
+        world.report(violation);
+    }
+    let completed = told
+        .history
+        .iter()
+        .filter(|operation| operation.returned.is_some());
+    let completed = completed.count() as u64;
+    let unknown = told.history.len() as u64 - completed;
+    world
+        .shared::<UnknownOutcomes>()
+        .0
+        .store(unknown, Ordering::Relaxed);
+    completed
+}
+
+/// Runs the nodes and the clients, and collects what they have seen.
+async fn observe(stage: Stage, bug: Option<&'static Planted>) -> Told {
+    let world = stage.world.clone();
+    let nodes = world.plan().nodes;
+    let chosen = choose(&world.plan(), bug.and_then(Planted::replica));
+    let process = Observed {
+        stage: stage.clone(),
+        lengths: chosen.lengths,
+        bug,
+    };
+    cluster::start_processes(&world, process);
+    let endpoints = endpoints(nodes);
+    let clients: Vec<_> = (0..CLIENTS)
+        .map(|number| {
+            let (stage, endpoints) = (stage.clone(), endpoints.clone());
+            let chosen = chosen.clone();
+            world.client(&format!("client-{}", number + 1), move |host| async move {
+                ask(stage, host, number, endpoints, &chosen).await
+            })
+        })
+        .collect();
+    let watchers: Vec<_> = (0..WATCHERS)
+        .map(|number| {
+            let (stage, endpoints) = (stage.clone(), endpoints.clone());
+            world.client(&format!("watcher-{}", number + 1), move |host| {
+                watch(stage, host, number, endpoints, chosen.keys)
+            })
+        })
+        .collect();
+    let compactor = {
+        let (stage, endpoints) = (stage.clone(), endpoints.clone());
+        world.client("compactor", move |host| {
+            keep_compacting(stage, host, endpoints)
+        })
+    };
+    world.until_end().await;
+    let mut history = Vec::new();
+    for client in clients {
+        history.extend(client.await.into_iter().flatten());
+    }
+    compactor.await;
+    let timeout = Duration::from_nanos(chosen.settings.raft.election_timeout);
+    let settled = (world.horizon() + timeout * SETTLING).as_nanos() as u64;
+    let plan = world.plan();
+    let is_calm = plan.faults.is_empty() && world.events().is_empty() && plan.network.loss == 0.0;
+    let unanswered = match is_calm {
+        true => never_answered(&history),
+        false => None,
+    };
+    // Clients with planned calls may make none after the last fault. The checker always does.
+    let all_ask = plan.calls.is_none();
+    if let Some(message) = unanswered.or_else(|| unserved(&history, settled).filter(|_| all_ask)) {
+        world.fail("liveness", message, None);
+    }
+    let mut watches = Vec::new();
+    for watcher in watchers {
+        watches.extend(watcher.await.into_iter().flatten());
+    }
+    cluster::settle(&world).await;
+    let judge = {
+        let (stage, endpoints) = (stage.clone(), endpoints.clone());
+        world.client("judge", move |host| async move {
+            let told = judge::judge(
+                stage.clone(),
+                host.clone(),
+                &endpoints,
+                timeout,
+                chosen.keys,
+            )
+            .await;
+            let changes = stage.changes();
+            let scene = alone::Scene {
+                stage: &stage,
+                host: &host,
+                endpoints: &endpoints,
+                election_timeout: timeout,
+            };
+            match (alone::choose(&stage), foreign::choose(&scene)) {
+                _ if !stage.world.failures().is_empty() => {}
+                (Some(recovery), _) => alone::go_on(&scene, recovery).await,
+                (None, Some(returned)) => foreign::go_on(&scene, returned).await,
+                (None, None) => {
+                    if let Some(member) = rejoin::choose(&scene) {
+                        rejoin::go_on(&scene, member).await;
+                    } else if let Some(old) = lists::choose(&scene) {
+                        lists::go_on(&scene, old).await;
+                    }
+                }
+            }
+            (told, changes)
+        })
+    };
+    let mut changes = Vec::new();
+    if let Some(((asked, watched), seen)) = judge.await {
+        history.extend(asked);
+        watches.extend(watched);
+        changes = seen;
+    }
+    Told {
+        history,
+        watches,
+        changes,
+    }
+}
+
+/// Describes the first operation that got no response, if any.
+fn never_answered(history: &[Operation]) -> Option<String> {
+    let lost = history.iter().find(|o| o.returned.is_none())?;
+    Some(format!(
+        "{}, called at {:.3} s, got no response although no fault had occurred",
+        lost.call,
+        lost.called as f64 / 1e9
+    ))
+}
+
+/// Describes the first client that completed no write or no read started after `settled`, if any.
+fn unserved(history: &[Operation], settled: u64) -> Option<String> {
+    let is_served = |client: u32, is_write: bool| {
+        history.iter().any(|operation| {
+            operation.client == client
+                && operation.called >= settled
+                && operation.returned.is_some()
+                && is_command(&operation.call) == is_write
+        })
+    };
+    (0..CLIENTS).find_map(|client| {
+        let missing = [(true, "write"), (false, "read")];
+        let missing = missing.iter().find(|(kind, _)| !is_served(client, *kind));
+        missing.map(|(_, what)| {
+            format!(
+                "no {what} that client {} sent after {:.3} s, long after the last fault, got a response",
+                client + 1,
+                settled as f64 / 1e9
+            )
+        })
+    })
+}
+
+/// A node whose replica the stage observes.
+struct Observed {
+    stage: Stage,
+    lengths: Lengths,
+    bug: Option<&'static Planted>,
+}
+
+impl Process for Observed {
+    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut Hooks) {
+        let peers = &mut config.cluster.peers;
+        peers.retain(|peer, _| self.stage.is_told(node, *peer as u32 - 1));
+        config.limits.watch_progress = WATCH_PROGRESS;
+        hooks.mutant = self.bug.and_then(Planted::replica);
+        hooks.kv_mutant = self.bug.and_then(Planted::kv);
+        hooks.observer = Some(self.stage.observer(node));
+
+        // Small chunks and a small window make a transfer last long enough to overlap with faults. One chunk per
+        // one-way delay gives at least 50 KB/s, or 5 MB/s with long values, so the transfer does not outlast the run.
+        let plan = self.stage.world.plan();
+        let byte_ns = if self.lengths == Lengths::LONG {
+            100
+        } else {
+            10_000
+        };
+        let least = (plan.network.delay_min_ns + plan.network.delay_tail_ns) / byte_ns;
+        let mut draws = Draws::new(plan.seed, Domain::Workload, TEST_HOOKS);
+        let chunk_bytes = draws.magnitude(least.max(64), 2 * least.max(2_048));
+        hooks.snapshot_chunk_bytes = chunk_bytes as usize;
+        hooks.snapshot_window = chunk_bytes * draws.range(1, 5);
+    }
+
+    fn expects_start_error(&self, error: &LaunchFailure) -> bool {
+        match error {
+            LaunchFailure::Join(
+                JoinError::LeftBehind { .. }
+                | JoinError::Replica(StartError::Store {
+                    error: StoreError::Refused(_),
+                    ..
+                }),
+            ) => {
+                self.stage.world.mark("left-behind");
+                true
+            }
+            LaunchFailure::Join(
+                JoinError::StillThere { .. }
+                | JoinError::RecoveryRefused
+                | JoinError::OtherData { .. }
+                | JoinError::Called { .. },
+            ) => true,
+            _ => false,
+        }
+    }
+
+    fn expects_failure(&self, reason: &str) -> bool {
+        let world = &self.stage.world;
+        // Data is never rolled back before a run's final phase.
+        let is_bug = reason.contains("was committed here") && world.now() < world.horizon();
+        let is_left_behind = reason.contains("engine cluster recover") && !is_bug;
+        if is_left_behind {
+            world.mark("left-behind");
+        }
+        is_left_behind
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use holdfast_sim::check::kv::{Answer, Body, Call};
+
+    fn served(from: u64) -> Vec<Operation> {
+        let calls = [
+            (Call::Put { key: 1, value: 1 }, Body::Put),
+            (Call::Get { key: 1 }, Body::Read(Vec::new())),
+        ];
+        let all = (0..CLIENTS).flat_map(|client| calls.clone().map(|call| (client, call)));
+        all.map(|(client, (call, body))| Operation {
+            client,
+            called: from,
+            call,
+            returned: Some((from + 5, Answer { revision: 2, body })),
+        })
+        .collect()
+    }
+
+    #[test]
+    fn every_client_must_write_and_read_after_the_last_fault() {
+        assert_eq!(unserved(&served(100), 100), None);
+        let too_early = unserved(&served(99), 100).expect("nobody was served");
+        assert!(too_early.contains("no write that client 1"), "{too_early}");
+        let mut history = served(100);
+        let last = history.last_mut().expect("there are clients");
+        last.returned = None;
+        let unanswered = unserved(&history, 100).expect("one read has no answer");
+        assert!(unanswered.contains("no read that client 6"), "{unanswered}");
+    }
+
+    #[test]
+    fn a_watch_of_some_keys_is_held_against_those_keys() {
+        let change = |revision, key| Change {
+            revision,
+            key,
+            value: Some(revision),
+        };
+        let log = [change(2, 1), change(3, 7), change(4, 2)];
+        let mut watched = Watched::new(Some(1..3), 2);
+        watched.watch.complete_before = 5;
+        watched.watch.seen = vec![log[0], log[2]];
+        assert_eq!(watched.check(&log), Ok(()));
+        watched.watch.seen.insert(1, log[1]);
+        assert!(
+            watched.check(&log).is_err(),
+            "it told of a key it is not for"
+        );
+        watched.keys = None;
+        assert_eq!(watched.check(&log), Ok(()));
+    }
+}

@@ -1,0 +1,387 @@
+//! State shared by the node observers, the clients and the checker.
+//!
+//! An observer in each node's replica sees the core's actions as they happen. This provides the Raft safety checks, the
+//! coverage marks, the current leader (for faults that target leaders), and the changes made by the committed log.
+
+use super::super::fast::{changes_since, watch_from};
+use holdfast_harness::BLACK_BOX;
+use holdfast_kv::Kv;
+use holdfast_raft::{Event as RaftEvent, Role, Term};
+use holdfast_replica::{Event, Observer, Outcome, Output, Replica, StoreCommand};
+use holdfast_sim::{
+    check::{
+        Violation,
+        kv::{Change, Watch},
+        raft::RaftChecker,
+    },
+    fast,
+    full::World,
+    harness::role_name,
+};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+/// The shared state of one run. Clones refer to the same state.
+#[derive(Clone)]
+pub(super) struct Stage {
+    /// The simulation.
+    pub(super) world: World,
+    /// Whether only the properties in [`BLACK_BOX`] are checked.
+    black_box: bool,
+    seen: Arc<Mutex<Seen>>,
+    /// The member list that a node starts with, for nodes whose list is incomplete.
+    lists: Arc<Mutex<BTreeMap<u32, Vec<u32>>>>,
+}
+
+/// The observations so far.
+struct Seen {
+    checker: RaftChecker,
+    nodes: Vec<SeenOfNode>,
+    /// Whether a violation was found. Follow-on violations are not reported.
+    is_broken: bool,
+    /// Every change of the committed log, up to revision `collected`.
+    changes: Vec<Change>,
+    collected: u64,
+    /// The number of in-flight client writes.
+    writes: u64,
+    /// The highest revision returned to a client.
+    acknowledged: u64,
+    /// The value of `acknowledged` when the last fault ended.
+    acknowledged_at_horizon: u64,
+}
+
+#[derive(Clone, Default)]
+struct SeenOfNode {
+    /// The last index that was compared with the entries applied by other nodes.
+    checked: u64,
+    /// Its term and commit index when it was last observed as leader.
+    led: Option<(Term, u64)>,
+    /// Whether the leader requested that it campaign.
+    was_ordered: bool,
+}
+
+impl Stage {
+    /// Creates the initial state.
+    pub(super) fn new(world: World, black_box: bool) -> Self {
+        let nodes = vec![SeenOfNode::default(); world.plan().nodes as usize];
+        Stage {
+            world,
+            black_box,
+            seen: Arc::new(Mutex::new(Seen {
+                checker: RaftChecker::default(),
+                nodes,
+                is_broken: false,
+                changes: Vec::new(),
+                collected: 1,
+                writes: 0,
+                acknowledged: 1,
+                acknowledged_at_horizon: 1,
+            })),
+            lists: Arc::default(),
+        }
+    }
+
+    /// Sets the member list that a node uses from its next start. `None` means all members.
+    pub(super) fn tell_members(&self, node: u32, members: Option<Vec<u32>>) {
+        let mut lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
+        match members {
+            Some(members) => lists.insert(node, members),
+            None => lists.remove(&node),
+        };
+    }
+
+    /// Returns whether `other` is in the member list that `node` would start with now.
+    pub(super) fn is_told(&self, node: u32, other: u32) -> bool {
+        let lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
+        lists
+            .get(&node)
+            .is_none_or(|members| members.contains(&other))
+    }
+
+    /// Returns the observer for `node`.
+    pub(super) fn observer(&self, node: u32) -> Arc<dyn Observer<Kv>> {
+        Arc::new(NodeObserver {
+            stage: self.clone(),
+            node,
+        })
+    }
+
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records the start of a client write.
+    pub(super) fn write_begins(&self) {
+        self.seen().writes += 1;
+    }
+
+    /// Records the end of a client write, regardless of its outcome.
+    pub(super) fn write_ends(&self) {
+        self.seen().writes -= 1;
+    }
+
+    /// Records that a revision was returned to a client.
+    pub(super) fn acknowledge(&self, revision: u64) {
+        let by_horizon = self.world.now() <= self.world.horizon();
+        let mut seen = self.seen();
+        seen.acknowledged = seen.acknowledged.max(revision);
+        if by_horizon {
+            seen.acknowledged_at_horizon = seen.acknowledged;
+        }
+    }
+
+    /// Returns the highest revision returned to a client.
+    pub(super) fn acknowledged(&self) -> u64 {
+        self.seen().acknowledged
+    }
+
+    /// Returns the highest revision returned to a client before the last fault ended.
+    pub(super) fn acknowledged_at_horizon(&self) -> u64 {
+        self.seen().acknowledged_at_horizon
+    }
+
+    /// Returns all changes made by the committed log.
+    pub(super) fn changes(&self) -> Vec<Change> {
+        self.seen().changes.clone()
+    }
+
+    /// Disables the checks inside the nodes. Client-visible behaviour is still checked.
+    pub(super) fn look_away(&self) {
+        let mut seen = self.seen();
+        (seen.is_broken, seen.collected) = (true, u64::MAX);
+    }
+
+    fn check(&self, checked: Result<(), Violation>) {
+        let Err(violation) = checked else { return };
+        if self.black_box && !BLACK_BOX.contains(&violation.property) {
+            return;
+        }
+        let is_first = !std::mem::replace(&mut self.seen().is_broken, true);
+        if is_first {
+            let property = violation.property;
+            self.world.fail(property, violation.message, violation.node);
+        }
+    }
+}
+
+/// A watch and its key range.
+pub(super) struct Watched {
+    /// The watched keys, or `None` for all keys.
+    pub(super) keys: Option<std::ops::Range<u32>>,
+    /// The events received.
+    pub(super) watch: Watch,
+}
+
+impl Watched {
+    /// Creates a watch that starts at revision `from`.
+    pub(super) fn new(keys: Option<std::ops::Range<u32>>, from: u64) -> Self {
+        let watch = watch_from(from);
+        Watched { keys, watch }
+    }
+
+    /// Checks the watch against the log's changes to its keys.
+    pub(super) fn check(&self, changes: &[Change]) -> Result<(), Violation> {
+        let watch = std::slice::from_ref(&self.watch);
+        let Some(keys) = &self.keys else {
+            return holdfast_sim::check::kv::watches(watch, changes);
+        };
+        let among = changes.iter().filter(|change| keys.contains(&change.key));
+        let changes: Vec<Change> = among.copied().collect();
+        holdfast_sim::check::kv::watches(watch, &changes)
+    }
+}
+
+struct NodeObserver {
+    stage: Stage,
+    node: u32,
+}
+
+impl Observer<Kv> for NodeObserver {
+    fn started(&self, replica: &Replica<Kv>, repaired: bool) {
+        let id = self.id();
+        let mut seen = self.stage.seen();
+        seen.checker.restarted(id);
+        seen.nodes[self.node as usize] = SeenOfNode {
+            checked: replica.state().applied(),
+            ..SeenOfNode::default()
+        };
+        drop(seen);
+        if repaired {
+            self.stage.world.mark("torn-tail-repaired");
+        }
+        let term = replica.raft().term();
+        self.stage.world.note_state(self.node, "follower", term);
+    }
+
+    fn output(&self, replica: &Replica<Kv>, output: &Output<Kv>) {
+        match output {
+            Output::Store(StoreCommand::Persist { entries, .. }) => {
+                let Some(first) = entries.first() else { return };
+                // Later inputs of the same batch may have replaced these entries, and the one before them.
+                let raft = replica.raft();
+                let is_there = raft.term_at(first.index) == Some(first.term);
+                let before = raft.term_at(first.index - 1).filter(|_| is_there);
+                let checked = self
+                    .stage
+                    .seen()
+                    .checker
+                    .appended(self.id(), before, entries);
+                self.stage.check(checked);
+            }
+            Output::Reply {
+                result: Ok((_, Outcome::Duplicate(_))),
+                ..
+            } => self.stage.world.mark("session-retry-answered"),
+            Output::Event(event) => self.event(replica, event),
+            _ => {}
+        }
+    }
+
+    /// Checks the invariants that must hold after every step.
+    fn settled(&self, replica: &Replica<Kv>) {
+        let raft = replica.raft();
+        let (commit, term, last) = (raft.commit(), raft.term(), raft.last_index());
+        let leads = (raft.role() == Role::Leader).then_some((term, commit));
+        let mut seen = self.stage.seen();
+        let before = std::mem::replace(&mut seen.nodes[self.node as usize].led, leads);
+        let checked = seen.checker.progress(self.id(), commit, term, last);
+        let checked = checked.and_then(|()| match (before, leads) {
+            (Some((old_term, old)), Some(_)) if old_term == term && commit > old => {
+                let committed = raft.term_at(commit);
+                seen.checker.committed_by_leader(self.id(), term, committed)
+            }
+            _ => Ok(()),
+        });
+        drop(seen);
+        self.stage.check(checked);
+    }
+}
+
+impl NodeObserver {
+    fn id(&self) -> u64 {
+        u64::from(self.node) + 1
+    }
+
+    fn event(&self, replica: &Replica<Kv>, event: &Event) {
+        let world = &self.stage.world;
+        match event {
+            Event::Applied { index } => self.applied(replica, *index),
+            Event::SnapshotInstalled { index } => {
+                world.mark("snapshot-installed");
+                self.stage.seen().nodes[self.node as usize].checked = *index;
+                self.collect(replica);
+            }
+            Event::SnapshotTaken { .. } => world.mark("snapshot-taken"),
+            // A leader change during a transfer is rare at this rate; the fast lane covers it.
+            Event::SnapshotResumed { .. } => {}
+            Event::DuplicateSuppressed { .. } => world.mark("duplicate-suppressed"),
+            Event::Raft(event) => self.raft_event(replica, *event),
+        }
+        let is_drawn = world.is_drawn();
+        if is_drawn && let Some(words) = fast::describe(event) {
+            world.note(self.node, || words);
+        }
+    }
+
+    fn raft_event(&self, replica: &Replica<Kv>, event: RaftEvent) {
+        let world = &self.stage.world;
+        match event {
+            RaftEvent::Role { role, term } => self.role(replica, role, term),
+            RaftEvent::Conflict { .. } => world.mark("append-conflict-repaired"),
+            RaftEvent::LeaseRead => world.mark("lease-read-served"),
+            RaftEvent::QuorumRead { .. } => world.mark("quorum-read-served"),
+            RaftEvent::ReadForwarded => world.mark("read-forwarded"),
+            RaftEvent::LostQuorum => world.mark("leader-lost-quorum"),
+            RaftEvent::CampaignOrdered => {
+                self.stage.seen().nodes[self.node as usize].was_ordered = true;
+            }
+            RaftEvent::Newcomer { .. } => world.mark("newcomer-met"),
+            RaftEvent::GroupChanged
+            | RaftEvent::SnapshotWanted
+            | RaftEvent::Dismissed
+            | RaftEvent::Contradiction { .. }
+            | RaftEvent::Forgot { .. }
+            | RaftEvent::Silent { .. }
+            | RaftEvent::Answers { .. }
+            | RaftEvent::Transfer { .. }
+            | RaftEvent::Rests
+            | RaftEvent::Woke
+            | RaftEvent::SnapshotNeeded { .. }
+            | RaftEvent::Leader { .. }
+            | RaftEvent::Commit { .. } => {}
+        }
+    }
+
+    fn role(&self, replica: &Replica<Kv>, role: Role, term: Term) {
+        let world = &self.stage.world;
+        world.note_state(self.node, role_name(role), term);
+        let mut seen = self.stage.seen();
+        match role {
+            Role::Leader => {}
+            Role::Follower => {
+                seen.nodes[self.node as usize].was_ordered = false;
+                return;
+            }
+            Role::PreCandidate | Role::Candidate => return,
+        }
+        let raft = replica.raft();
+        // Its log at election time can be checked only while it is still leader.
+        let is_still = raft.role() == Role::Leader && raft.term() == term;
+        let checked = match is_still {
+            true => seen
+                .checker
+                .leader(self.id(), term, |index| raft.term_at(index)),
+            false => Ok(()),
+        };
+        let was_ordered = std::mem::take(&mut seen.nodes[self.node as usize].was_ordered);
+        let writes = seen.writes;
+        drop(seen);
+        self.stage.check(checked);
+        if writes > 0 {
+            world.mark("leader-changed-during-write");
+        }
+        if was_ordered {
+            world.mark("leadership-handed-over");
+        }
+    }
+
+    fn applied(&self, replica: &Replica<Kv>, index: u64) {
+        let raft = replica.raft();
+        let mut seen = self.stage.seen();
+        // A snapshot installed in the meantime may have replaced entries.
+        let from = (seen.nodes[self.node as usize].checked + 1).max(raft.first_index());
+        if index < from {
+            return;
+        }
+        seen.nodes[self.node as usize].checked = index;
+        let entries = raft.entries(from, index);
+        let checked = seen.checker.apply(self.id(), raft.term(), entries);
+        drop(seen);
+        self.stage.check(checked);
+        self.collect(replica);
+    }
+
+    /// Collects the log's new changes, if this node is the first to apply them.
+    fn collect(&self, replica: &Replica<Kv>) {
+        let machine = replica.state().machine();
+        let mut seen = self.stage.seen();
+        if machine.revision() < seen.collected {
+            return;
+        }
+        match changes_since(machine, seen.collected, usize::MAX) {
+            Ok((changes, next)) => {
+                seen.changes.extend(changes);
+                seen.collected = next;
+            }
+            // Clients compact only acknowledged revisions, which were collected when they were applied.
+            Err(error) => {
+                drop(seen);
+                let message = format!("history was compacted before it was observed: {error}");
+                self.stage
+                    .check(Err(Violation::new("compaction", message).at(self.node)));
+            }
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Checks the on-disk ledger against an independent model, on a machine that can lose power at any disk operation.
+//! Shorter checks follow on ledgers of their own: of the state's encoding, of a large history, and of resource use.
+//!
+//! The full lane shares the [`model`], the [`request`]s and their [`generate`]or.
+
+mod checks;
+mod encoding;
+pub mod frame;
+pub mod generate;
+mod marks;
+pub mod model;
+pub mod request;
+mod resources;
+mod scale;
+pub mod sessions;
+mod storage;
+mod workload;
+mod world;
+
+use holdfast_ledger_books::Mutant;
+use holdfast_record::{
+    Lane,
+    worker::{LaneInfo, ScenarioInfo},
+};
+use holdfast_sim::check::panics::without_panic;
+use holdfast_worker::{
+    Outcome, RunOptions,
+    record::{Stepped, cpu_ns, in_fast_lane},
+};
+use world::World;
+
+/// The name of the scenario.
+pub const NAME: &str = "ledger";
+
+/// Describes the scenario and its fast lane.
+pub fn info() -> ScenarioInfo {
+    let marks = marks::all().iter().map(|mark| mark.to_string());
+    ScenarioInfo {
+        name: NAME.to_owned(),
+        description:
+            "double-entry ledger on a cluster, accessed through the TigerBeetle protocol and HTTP"
+                .to_owned(),
+        finds: [
+            "lost or duplicated transfers",
+            "inconsistent balances",
+            "wrong results and reports",
+        ]
+        .map(str::to_owned)
+        .to_vec(),
+        lanes: vec![LaneInfo {
+            lane: Lane::Fast,
+            default_seeds: 300,
+            varies: false,
+            mark_every: marks.clone().map(|mark| (mark, 40)).collect(),
+            marks: marks.collect(),
+        }],
+    }
+}
+
+/// Runs one seed in the fast lane.
+pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
+    let began = cpu_ns();
+    let plan = run.source.steps_plan(NAME);
+    let mut world = World::new(plan.seed, mutant, run.timeline);
+    let broken = without_panic(|| world.run(&plan)).err();
+    let ended = Stepped {
+        now: world.machine.now,
+        operations: world.log.len() as u64,
+        marks: world.machine.marks.counts(),
+        trace: world.machine.trace,
+        broken,
+    };
+    in_fast_lane(NAME, &plan, began, ended)
+}

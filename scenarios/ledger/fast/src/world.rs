@@ -1,0 +1,243 @@
+//! The state of a run, and its steps.
+
+use crate::{
+    encoding,
+    generate::Generator,
+    marks,
+    model::{MAX_TIMESTAMP, Model, SECOND},
+    request::Request,
+    resources, scale,
+    sessions::{Response, Sessions},
+};
+use holdfast_ledger_books::{Books, BooksOptions, Mutant};
+use holdfast_replica::DiskCommand;
+use holdfast_sim::{
+    check::Violation,
+    disk::DiskFault,
+    draw::{Domain, Draws},
+    plan::{DiskProfile, FaultPlan},
+    steps::Steps,
+};
+use holdfast_worker::machine::Machine;
+use std::{collections::BTreeMap, path::PathBuf};
+
+/// The directory of the ledger's files.
+pub(crate) const BOOKS: &str = "books";
+const IDENTITY: u64 = 7;
+const STEP_NS: u64 = SECOND / 10;
+/// The [`Domain::Workload`] entity of the choices after the last step.
+const FINAL_CHECKS: u64 = 1;
+/// The entity of the checks that use a ledger of their own.
+const SEPARATE_CHECKS: u64 = 2;
+/// The maximum number of steps in a run with large batches, each of which makes all later steps slow.
+const BULK_STEPS: u64 = 40;
+
+pub(crate) type Checked<T = ()> = Result<T, Violation>;
+
+pub(crate) fn violation<T>(property: &'static str, message: impl Into<String>) -> Checked<T> {
+    Err(Violation::new(property, message.into()).at(0))
+}
+
+/// A command of the log, with the model's prediction.
+pub(crate) struct Entry {
+    pub command: DiskCommand,
+    pub request: Option<Request>,
+    pub expected: Response,
+}
+
+/// The shares of the steps that a seed spends on optional actions.
+pub(crate) struct Rates {
+    pub power_cut: f64,
+    pub io_error: f64,
+    pub sessions: f64,
+    pub limits: f64,
+    pub bulk: f64,
+    pub crowd: f64,
+    /// Of expiring the reservations that are due. If it is low, they stay open after their deadlines.
+    pub expiry: f64,
+}
+
+pub(crate) struct World {
+    pub machine: Machine,
+    pub profile: DiskProfile,
+    pub options: BooksOptions,
+    pub rates: Rates,
+    /// The leader's clock at the start of the run.
+    pub epoch: u64,
+    /// `None` from the time the process exits until it restarts.
+    pub books: Option<Books>,
+    pub model: Model,
+    pub sessions: Sessions,
+    pub generator: Generator,
+    pub log: Vec<Entry>,
+    /// The index of the last command known to be durable.
+    pub persisted: u64,
+    /// Other members' copies of the files that were corrupted on this disk.
+    pub copies: BTreeMap<String, Vec<u8>>,
+    /// The last digest of the state, with its log index and the number of accounts and events.
+    pub digest: Option<(u64, usize, u64)>,
+}
+
+impl World {
+    pub(crate) fn new(seed: u64, mutant: Option<Mutant>, is_drawn: bool) -> World {
+        let mut draws = Draws::new(seed, Domain::Workload, 0);
+        let profile = DiskProfile {
+            short_io: *draws.pick(&[0.0, 0.05]),
+            write_back: *draws.pick(&[0.0, 0.2]),
+            sync_error: *draws.pick(&[0.0, 0.0, 0.01]),
+            ..DiskProfile::default()
+        };
+        let options = BooksOptions {
+            // Small parts cause many merges, and large ones keep the history in memory.
+            part: *draws.pick(&[1, 4, 8, 8, 8, 32, 200, 1 << 16]),
+            mends: true,
+            mutant,
+            ..BooksOptions::new(PathBuf::from(BOOKS), IDENTITY)
+        };
+        let mut rates = Rates {
+            power_cut: *draws.pick(&[0.0, 0.05, 0.05, 0.1]),
+            sessions: *draws.pick(&[0.0, 0.3, 0.9]),
+            limits: *draws.pick(&[0.0, 0.03, 0.1]),
+            bulk: if draws.chance(0.06) { 0.12 } else { 0.0 },
+            crowd: if draws.chance(0.1) { 0.03 } else { 0.0 },
+            expiry: *draws.pick(&[0.05, 0.3, 0.8]),
+            io_error: *draws.pick(&[0.0, 0.0, 0.2]),
+        };
+        // Only large files are written in several operations.
+        if rates.bulk > 0.0 {
+            rates.io_error = 0.5;
+        }
+        // Only in the last of these can a timeout overflow.
+        let epoch = *draws.pick(&[
+            SECOND,
+            1_800_000_000 * SECOND,
+            MAX_TIMESTAMP - 1_000_000 * SECOND,
+        ]);
+        let generator = Generator::new(&mut draws, 0);
+        let lane = is_drawn.then_some(BOOKS);
+        World {
+            machine: Machine::new(seed, draws, &profile, marks::all(), lane),
+            profile,
+            options,
+            rates,
+            epoch,
+            books: None,
+            model: Model::default(),
+            sessions: Sessions::default(),
+            generator,
+            log: Vec::new(),
+            persisted: 0,
+            copies: BTreeMap::new(),
+            digest: None,
+        }
+    }
+
+    pub(crate) fn run(&mut self, plan: &FaultPlan) -> Checked {
+        self.run_steps(plan)?;
+
+        let draws = &mut Draws::new(plan.seed, Domain::Workload, SEPARATE_CHECKS);
+        encoding::check(&self.log, draws)?;
+        match draws.range(0, 30) {
+            0 => scale::check(draws),
+            1..4 => resources::check(&self.options, draws),
+            _ => Ok(()),
+        }
+    }
+
+    fn run_steps(&mut self, plan: &FaultPlan) -> Checked {
+        let mut count = self.machine.draws.magnitude(30, 400);
+        if self.rates.bulk > 0.0 {
+            count = count.min(BULK_STEPS);
+        }
+        self.create_main_accounts()?;
+
+        let mut steps = Steps::new(plan, count as u32);
+        while let Some(mut draws) = steps.next(&mut self.machine.trace) {
+            self.machine.now = (u64::from(steps.number()) + 1) * STEP_NS;
+            self.machine.draws = Draws::new(draws.bits(), Domain::DiskFault, 0);
+            self.step(&mut draws, steps.number())?;
+        }
+
+        self.machine.now += STEP_NS;
+        self.machine.draws = Draws::new(plan.seed, Domain::Workload, FINAL_CHECKS);
+        self.machine.disk.keep_power();
+        for _ in 0..100 {
+            self.books = None;
+            self.start()?;
+            self.audit()?;
+            if self.books.is_some() {
+                return Ok(());
+            }
+        }
+        violation(
+            "recovery",
+            "expected the ledger to respond, got an error after each of 100 restarts",
+        )
+    }
+
+    fn step(&mut self, draws: &mut Draws, number: u32) -> Checked {
+        if self.books.is_none() {
+            self.start()?;
+            // Replaying large batches after every restart would take most of the time.
+            if self.rates.bulk > 0.0 {
+                self.persist();
+            }
+        }
+        let operations = draws.magnitude(1, 60) - 1;
+        if draws.chance(self.rates.power_cut) && self.books.is_some() {
+            self.describe(|| format!("the power fails after {operations} disk operations"));
+            self.machine.disk.cut_after(operations);
+        }
+
+        match draws.range(0, 40) {
+            0..23 => self.with_io_error(|world| world.write(draws, number))?,
+            23..31 => self.with_io_error(|world| world.read(draws, number))?,
+            31..36 => self.with_io_error(|world| {
+                world.persist();
+                Ok(())
+            })?,
+            36 => self.copy()?,
+            37 => self.corrupt(),
+            38 => {
+                self.persist();
+                self.books = None;
+            }
+            _ => self.books = None,
+        }
+
+        if self.machine.disk.power_failed() {
+            self.books = None;
+        } else {
+            self.machine.disk.keep_power();
+        }
+        Ok(())
+    }
+
+    /// Runs an action in which one disk operation may fail. The process must then exit.
+    fn with_io_error(&mut self, action: impl FnOnce(&mut World) -> Checked) -> Checked {
+        let Machine { disk, draws, .. } = &mut self.machine;
+        let errors = disk.fatal_errors();
+        if draws.chance(self.rates.io_error) {
+            disk.fail_after(Some(draws.magnitude(1, 60) - 1));
+        } else if draws.chance(self.rates.io_error / 2.0) {
+            disk.inject(DiskFault::Read);
+        }
+        action(self)?;
+
+        let disk = &mut self.machine.disk;
+        disk.fail_after(None);
+        disk.repair();
+        if disk.fatal_errors() > errors && self.books.is_some() && !disk.power_failed() {
+            return violation(
+                "error-swallowed",
+                "the device reported an error, but the ledger returned success",
+            );
+        }
+        Ok(())
+    }
+
+    /// Adds a line to the story of the run.
+    pub(crate) fn describe(&mut self, describe: impl FnOnce() -> String) {
+        self.machine.trace.operation(self.machine.now, 0, describe);
+    }
+}

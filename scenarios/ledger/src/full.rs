@@ -1,0 +1,150 @@
+//! Ledger nodes, with TigerBeetle clients ([`Banker`]) and an HTTP client ([`RestClient`]).
+//!
+//! Each client has its own accounts and retries until it gets a response, so its model predicts every response. At the
+//! end, every node must have exactly what the models have.
+
+use super::{
+    NAME,
+    banker::Banker,
+    mock_server,
+    rest::RestClient,
+    session::{CLUSTER, PORT},
+};
+use holdfast_harness::{FullLane, Run, cluster, events::EventMenu, record::own_bug};
+use holdfast_ledger_fast_lane::model::SECOND;
+use holdfast_ledger_service::LedgerConfig;
+use holdfast_ledger_service::{LedgerTestHooks, Mutant};
+use holdfast_runtime::ServiceList;
+use holdfast_sim::{
+    check::Violation,
+    draw::{Domain, Draws},
+    full::World,
+    plan::FaultPlan,
+};
+use std::{net::SocketAddr, time::Duration};
+
+const MAX_BANKERS: u8 = 2;
+/// The time within which a request must succeed once there are no faults.
+const RECOVERY: Duration = Duration::from_secs(60);
+/// The first [`Domain::Workload`] entity of the settings: the scenario's, then each client's.
+const SETTINGS: u64 = 1 << 38;
+
+const MARKS: &[&str] = &[
+    "closing-entry-booked",
+    "invalid-frame-rejected",
+    "journal-exported",
+    "report-checked",
+    "request-retried",
+    "reservation-ran-out",
+    "transaction-booked",
+    "transaction-rejected",
+    "transaction-reversed",
+    "transfer-created",
+    "transfer-rejected",
+];
+
+pub(super) static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 40,
+    marks: MARKS,
+    // Two more: the HTTP client and the auditor.
+    clients: MAX_BANKERS as u32 + 2,
+    faults,
+    events: EventMenu::cluster(&["ledger"]),
+    max_clock_error_ns: None,
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+pub(super) type Checked<T = ()> = Result<T, Violation>;
+
+/// Returns the random stream for the settings of client `number`, counted from 1, or of the scenario.
+pub(super) fn settings(seed: u64, number: u8) -> Draws {
+    Draws::new(seed, Domain::Workload, SETTINGS + u64::from(number))
+}
+
+fn faults(seed: u64) -> FaultPlan {
+    let mut plan = cluster::faults(seed, &cluster::menu(NAME, 15 * SECOND, 120 * SECOND));
+    // Runs begin at midnight, when the nodes disagree on the date. At noon, the model knows which periods have ended.
+    if !seed.is_multiple_of(5) {
+        for clock in &mut plan.clocks {
+            clock.offset_ns += 12 * 3_600 * SECOND as i64;
+        }
+    }
+    plan
+}
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let ledger = LedgerTestHooks {
+        mutant: own_bug(&run, &Mutant::ALL, |bug| bug as u8),
+        // Small parts of the history cause many files and merges.
+        part: Some(*settings(world.plan().seed, 0).pick(&[8, 32, 64, 1_000])),
+    };
+    cluster::start(&world, cluster::plant(Some(ledger)), |node, config| {
+        let mut section = LedgerConfig::default();
+        adapt(node, &mut section);
+        config.set_services(ServiceList::new(&crate::CATALOG).with(section));
+    });
+    work(world).await
+}
+
+/// Adjusts a node's configuration for this workload.
+pub fn adapt(node: u32, config: &mut LedgerConfig) {
+    config.listen = Some(SocketAddr::new(World::ip(node), PORT));
+    config.cluster = CLUSTER;
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+pub async fn work(world: World) -> u64 {
+    let mut draws = settings(world.plan().seed, u8::MAX);
+    let bankers = *draws.pick(&[0, 1, 1, 1, 1, MAX_BANKERS]);
+    let own = world.clone();
+    let rest = world.client("rest", move |host| async move {
+        let is_alone = bankers == 0 && !own.is_shared_by_workloads();
+        report(&own, RestClient::work(&own, &host, is_alone).await)
+    });
+    let bankers = (1..=bankers).map(|number| {
+        let own = world.clone();
+        world.client(&format!("banker-{number}"), move |host| async move {
+            report(&own, Banker::work(&own, &host, number).await)
+        })
+    });
+
+    let bankers = futures_util::future::join_all(bankers).await;
+    let bankers: Option<Vec<Banker>> = bankers.into_iter().map(Option::flatten).collect();
+    let Some((mut rest, bankers)) = rest.await.flatten().zip(bankers) else {
+        return 0;
+    };
+    cluster::settle(&world).await;
+
+    let own = world.clone();
+    let auditor = world.client("auditor", move |host| async move {
+        let mut operations = 0;
+        for banker in bankers {
+            operations += report(&own, banker.audit(&host).await)?;
+        }
+        operations += report(&own, rest.audit(&host).await)?;
+        report(&own, mock_server::check_client(&host, &mut draws).await)?;
+        Some(operations)
+    });
+    auditor.await.flatten().unwrap_or(0)
+}
+
+fn report<T>(world: &World, result: Checked<T>) -> Option<T> {
+    result.map_err(|violation| world.report(violation)).ok()
+}
+
+/// Fails if a request that began at `began` has had enough time without faults to succeed.
+pub(super) fn check_liveness(world: &World, began: Duration, last_error: &str) -> Checked {
+    if cluster::time_since_faults(world).min(world.now() - began) < RECOVERY {
+        return Ok(());
+    }
+    let message =
+        format!("expected a response within {RECOVERY:?} without faults, got {last_error}");
+    Err(Violation::new("liveness", message))
+}
+
+/// Returns the wall clocks of all nodes, in nanoseconds.
+pub(super) fn clocks(world: &World) -> Vec<u64> {
+    let clock = |node| world.clock(node, |clock, now| clock.wall(now).as_nanos());
+    (0..world.plan().nodes).map(clock).collect()
+}

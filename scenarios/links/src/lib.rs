@@ -1,0 +1,299 @@
+//! `links`: a cluster's link checker checks a simulated web with known contents. Clients create, cancel and resume jobs
+//! and read their results, while all faults on the menu are injected into the nodes.
+//!
+//! The web's servers run as simulator clients, so their only faults are partitions from the nodes in some seeds. In the
+//! other seeds (see [`errand::Chosen::is_cut`]), every verdict must be correct. Their links have
+//! [constant latency](holdfast_sim::link::Links::steady), so a request's send time follows from its arrival time.
+//!
+//! [`errand`] generates the workload, [`stage`] holds the shared state, [`people`] has the clients, and [`site`] serves
+//! the web. [`judge`] runs the final checks: [`expect`] for job results, and [`polite`] for server logs.
+
+mod errand;
+mod expect;
+mod judge;
+mod people;
+mod planted_bugs;
+mod polite;
+mod requester;
+mod site;
+mod stage;
+pub mod web;
+
+#[doc(hidden)]
+pub use planted_bugs::BUGS;
+
+use crate::web::Web;
+use errand::{Chosen, LEFT_OUT, MOST_JOBS};
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario,
+    cluster::{self, Process, endpoints},
+    events::EventMenu,
+};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_links::LinksSection;
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_runtime::{Catalog, ServiceList, catalog};
+use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+    plan::{FaultKind, FaultPlan, MAX_FAULTS, Menu, Target},
+};
+use holdfast_tables::OutboxBounds;
+use people::Jobs;
+use site::{Sites, WEB_MACHINES};
+use stage::Stage;
+use std::{convert::Infallible, sync::Arc, time::Duration};
+use tokio::sync::Notify;
+
+/// The services of the full lane's nodes.
+#[doc(hidden)]
+pub static CATALOG: Catalog = catalog![holdfast_links::MANIFEST];
+
+/// The scenario.
+pub struct BrokenLinks;
+
+const NAME: &str = "links";
+const SECOND: u64 = 1_000_000_000;
+
+/// The marks that some seed must reach. The last three are set by the simulator.
+pub const MARKS: &[&str] = &[
+    "change-replayed",
+    "job-cancelled",
+    "job-completed-after-a-stop",
+    "job-resumed",
+    "job-scheduled",
+    "leader-changed-during-a-job",
+    "leadership-handed-over-during-a-job",
+    "lease-taken-over",
+    "page-turned",
+    "performed-twice",
+    "robots-forbade",
+    "row-retried",
+    "shut-down-in-order",
+    "snapshot-with-tables-installed",
+    "snapshot-with-tables-taken",
+    "throttled-and-later-alive",
+    "trap-left",
+    "verdict-alive",
+    "verdict-blocked",
+    "verdict-dead",
+    "verdict-flaky",
+    "verdict-fragment_missing",
+    "verdict-moved",
+    "verdict-redirect_loop",
+    "verdict-soft404",
+    "verdict-throttled",
+    "verdict-unverifiable",
+    "web-cut-off",
+];
+
+/// The timeout for one link. Longer than a lease plus the slowest server's response time, so that a process pause
+/// shorter than the lease causes no additional timeouts.
+pub(crate) const LINK_TIMEOUT: Duration = Duration::from_secs(8);
+/// The maximum disk slowdown factor.
+const SLOWEST_DISK: u32 = 40;
+/// The entity of the RNG stream for the number of links that a checker buffers.
+const OUTBOX: u64 = 1 << 59;
+/// The entity of the RNG stream for clock steps.
+const CLOCKS: u64 = 1 << 46;
+
+impl BrokenLinks {
+    /// Returns the fault plan for a seed.
+    pub fn plan(seed: u64) -> FaultPlan {
+        let mut plan = cluster::faults(seed, &menu());
+        for fault in &mut plan.faults {
+            // Startup reads hundreds of table pages in one disk job, all at the disk's speed at that moment.
+            if let FaultKind::SlowDisk { factor, .. } = &mut fault.kind {
+                *factor = (*factor).min(SLOWEST_DISK);
+            }
+        }
+        set_clocks(&mut plan);
+        if !errand::choose(&plan).is_cut {
+            cluster::spare_clients(&mut plan);
+        }
+        plan
+    }
+}
+
+/// In some seeds, steps every clock while a leader is partitioned. That leader keeps sending requests until its lease
+/// expires, and its successor must wait for the expiry regardless of the wall clock.
+fn set_clocks(plan: &mut FaultPlan) {
+    let mut draws = Draws::new(plan.seed, Domain::Workload, CLOCKS);
+    if !draws.chance(0.4) {
+        return;
+    }
+    let is_cut_off = |kind: &FaultKind| match kind {
+        FaultKind::Partition { side } => side.contains(&Target::Leader),
+        FaultKind::Isolate { targets } => targets.contains(&Target::Leader),
+        _ => false,
+    };
+    let cuts = plan.faults.iter().filter(|fault| is_cut_off(&fault.kind));
+    let cuts: Vec<u64> = cuts.map(|fault| fault.at_ns).collect();
+    for at in cuts {
+        let at_ns = at + draws.magnitude(SECOND / 4, 4 * SECOND);
+        let delta_ns = draws.range(5 * SECOND, 20 * SECOND) as i64;
+        let back = draws.chance(0.3);
+        if at_ns < plan.horizon_ns && plan.faults.len() < MAX_FAULTS {
+            let (targets, delta_ns) = (vec![Target::All], if back { -delta_ns } else { delta_ns });
+            plan.add(at_ns, None, FaultKind::ClockStep { targets, delta_ns });
+        }
+    }
+}
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 60,
+    marks: MARKS,
+    // The web's machines, the job owners, the reader and the checker.
+    clients: WEB_MACHINES + MOST_JOBS + 2,
+    faults: BrokenLinks::plan,
+    events: EventMenu::cluster(&["link"]).without_restore(),
+    max_clock_error_ns: None,
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+impl Scenario for BrokenLinks {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.into(),
+            description: "link checker on a cluster: each link gets exactly one correct verdict under any faults".into(),
+            finds: [
+                "wrong verdicts",
+                "jobs that lose work in a crash",
+                "exceeded per-host rate limits",
+            ]
+            .map(String::from)
+            .into(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+fn menu() -> Menu {
+    // Jobs finish well before the liveness deadline.
+    let mut menu = cluster::menu(NAME, 30 * SECOND, 300 * SECOND);
+    // Scheduled jobs start by the leader's clock.
+    menu.max_step_ns = 20 * SECOND;
+    menu
+}
+
+/// Runs a seed. Returns the number of links checked.
+async fn simulate(world: World, run: Run) -> u64 {
+    let plan = world.plan();
+    let (stage, chosen) = (Stage::new(world.clone()), errand::choose(&plan));
+    let web = Web::simulated_without(plan.seed, chosen.hosts, LEFT_OUT);
+    let sites = Sites::new(&stage, &web);
+    let process = Checker {
+        stage: stage.clone(),
+        sites: sites.clone(),
+        chosen: chosen.clone(),
+        bug: run.mutant,
+    };
+    cluster::start_processes(&world, process);
+    sites.serve(&chosen);
+    let jobs = Jobs::default();
+    let mut errands = chosen.errands.clone();
+    let asked: Vec<_> = errands
+        .iter_mut()
+        .map(|errand| {
+            errand.set_starts(&web, plan.seed);
+            let (stage, errand, jobs) = (stage.clone(), errand.clone(), jobs.clone());
+            world.client(&format!("person-{}", errand.number + 1), move |host| {
+                people::ask(stage, host, errand, jobs)
+            })
+        })
+        .collect();
+    let done = Arc::new(Notify::new());
+    let reader = {
+        let (stage, done) = (stage.clone(), done.clone());
+        world.client("reader", move |host| {
+            people::read_along(stage, host, jobs, done)
+        })
+    };
+    let mut ended = Vec::new();
+    for person in asked {
+        ended.extend(person.await.flatten());
+    }
+    done.notify_one();
+    reader.await;
+    cluster::settle(&world).await;
+    let endpoints = endpoints(plan.nodes);
+    let judge = world.client("judge", move |host| async move {
+        judge::judge(&stage, &host, endpoints, &chosen, &sites, &ended).await
+    });
+    judge.await.unwrap_or(0)
+}
+
+/// Returns the outbox bounds. Some seeds use small ones, so that small sites reach limits that otherwise only the
+/// largest do.
+fn outbox(seed: u64) -> OutboxBounds {
+    let mut draws = Draws::new(seed, Domain::Workload, OUTBOX);
+    match draws.chance(0.4) {
+        true => OutboxBounds {
+            rows: draws.magnitude(20, 400) as usize,
+            rows_of_lane: draws.magnitude(2, 20) as usize,
+            at_once: draws.magnitude(5, 50) as usize,
+        },
+        false => OutboxBounds::default(),
+    }
+}
+
+/// A node that checks links, observed by the stage.
+struct Checker {
+    stage: Stage,
+    sites: Sites,
+    chosen: Chosen,
+    bug: Option<&'static Planted>,
+}
+
+impl Process for Checker {
+    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut Hooks) {
+        // Discard the previous process's in-flight requests.
+        self.sites.observed.client_ended(World::ip(node));
+        self.stage.process_began(node);
+        self.stage.replicas.close(node);
+
+        let chosen = &self.chosen;
+        config.raft.snapshot_entries = chosen.snapshot_entries;
+        config.raft.keep_entries = config.raft.keep_entries.min(chosen.snapshot_entries / 4);
+        let links = LinksSection {
+            per_host: chosen.per_host,
+            in_flight: chosen.in_flight,
+            timeout: LINK_TIMEOUT,
+            connect_timeout: LINK_TIMEOUT,
+            lease: chosen.lease,
+            ..LinksSection::default()
+        };
+        config.set_services(ServiceList::new(&CATALOG).with(links));
+
+        hooks.mutant = self.bug.and_then(Planted::replica);
+        hooks.tables_mutant = self.bug.and_then(Planted::tables);
+        hooks.planted = cluster::plant(self.bug.and_then(Planted::links))
+            .with(Some(outbox(self.stage.world.plan().seed)));
+        hooks.observer = Some(self.stage.observer(node));
+        hooks.witness = Some(self.stage.replicas.witness(node));
+    }
+
+    fn accompany<'a>(
+        &'a self,
+        _host: &'a Host,
+        node: u32,
+        running: &'a Node,
+    ) -> BoxFuture<'a, Result<Infallible, LaunchFailure>> {
+        self.stage.replicas.open(node, running.tables().clone());
+        Box::pin(std::future::pending())
+    }
+}

@@ -1,0 +1,60 @@
+//! The planted bugs that this scenario must detect.
+
+use holdfast_harness::{
+    Planted,
+    Switch::{Links, Tables},
+    zoo,
+};
+use holdfast_links::Mutant as C;
+use holdfast_tables::Mutant as T;
+
+#[doc(hidden)]
+pub const BUGS: &[Planted] = zoo! {
+    "links" Full {
+        "T2" "outbox-row-forgotten" "holdfast-tables" Tables(T::RowForgottenAtStart),
+            "common message queue bug: acknowledging on receipt instead of on completion",
+            "an outbox row is deleted when its attempt starts: a crash loses it";
+        "T9" "row-ids-reused" "holdfast-tables" Tables(T::IdsReused),
+            "MySQL bug 199: the id counter is derived from the remaining rows",
+            "the id of the last outbox row is reused after that row is deleted";
+        "T8" "revoked-performed" "holdfast-tables" Tables(T::RevokedPerformed),
+            "found by this simulator: a worker keeps rows in memory after reading them",
+            "revoked outbox rows are still executed";
+        "T5" "sqlite-without-sync" "holdfast-sqlite" Tables(T::NoSync),
+            "SQLite, How To Corrupt, section 3.1",
+            "database fsyncs are no-ops";
+        "T7" "copy-before-commands" "holdfast-sqlite" Tables(T::HeldWithoutLog),
+            "SQLite, How To Corrupt, section 1.4",
+            "a replica is sent the database file without the latest commands, which are still in the write-ahead log";
+        "L1" "loop-without-cookies" "holdfast-http" Links(C::LoopWithoutCookies),
+            "lychee#1430 and similar: consent walls",
+            "a redirect back to an earlier URL is treated as a loop even if cookies were set in between";
+        "L2" "gap-by-wall-clock" "holdfast-http" Links(C::GapByWallClock),
+            "common bug: durations measured with an adjustable clock",
+            "the delay between requests to a host is measured with the wall clock";
+        "L3" "delay-forgotten" "holdfast-links" Links(C::DelayForgotten),
+            "leader state that is lost on failover",
+            "a link checker that takes over does not reload the hosts' crawl delays";
+        "L4" "robots-shared" "holdfast-links" Links(C::RobotsShared),
+            "RFC 9309, section 2.3: rules apply per origin",
+            "one host's robots.txt is applied to all hosts";
+        "L5" "fragments-undecoded" "holdfast-links" Links(C::FragmentsUndecoded),
+            "HTML, section 7.4.6.4; lychee#1467",
+            "fragments are compared without percent-decoding";
+        "L6" "counted-twice" "holdfast-links" Links(C::CountedTwice),
+            "common bug: cancelled work still delivers results",
+            "a cancelled job's rows stay in the outbox, and a verdict is counted each time it arrives";
+        "L7" "retry-after-ignored" "holdfast-links" Links(C::RetryAfterIgnored),
+            "RFC 9110, section 10.2.3",
+            "Retry-After is ignored, and the request is retried with the normal backoff";
+        "L8" "gap-of-the-first-job" "holdfast-links" Links(C::GapOfTheFirst),
+            "this project, found by this simulator",
+            "an origin keeps the request delay of the first job that visited it, ignoring later jobs' settings";
+        "T1" "applied-index-apart" "holdfast-tables" Tables(T::AppliedIndexApart),
+            "etcd-io/etcd#13766, #14685: the same bug in an on-disk database",
+            "the applied index is written in a separate transaction after the commands";
+        "T6" "lax-names" "holdfast-sqlite" Tables(T::LaxNames),
+            "SQLite, How To Corrupt, section 3.2: a deleted journal reappears, or the database is lost",
+            "directories are not fsynced when SQLite creates or removes files";
+    }
+};

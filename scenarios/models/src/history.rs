@@ -1,0 +1,298 @@
+//! The history of client operations, and its checks.
+
+use super::{
+    files::{fault, file},
+    people::{MODEL, draw, lock},
+};
+use holdfast_flags::bucket::{Algorithm, bucket};
+use holdfast_harness::person::Person;
+use holdfast_inference::{
+    Parameter, Reply,
+    rest::{read_examples, read_reply},
+};
+use holdfast_models::{Repeated, api::Logged};
+use holdfast_tensor::Tensor;
+use holdfast_worker::machine::mismatch;
+use http::Method;
+use serde_json::json;
+use sha2::{Digest, Sha256};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Debug,
+    sync::Mutex,
+};
+
+/// The number of predictions that are replayed at the end.
+const REPEATED: usize = 10;
+
+/// The expected routing of requests to versions.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Routes {
+    pub live: u64,
+    /// The canary version and its traffic percentage.
+    pub canary: Option<(u64, u64)>,
+    pub shadow: Option<u64>,
+    /// The version of the alias `staging`.
+    pub alias: Option<u64>,
+    pub versions: Vec<u64>,
+}
+
+#[derive(Clone)]
+pub(super) struct Inference {
+    pub id: String,
+    pub inputs: Vec<Tensor>,
+    /// The requested version or alias. Empty for default routing.
+    pub version: String,
+    pub unit: String,
+    pub priority: u64,
+    pub min_revision: u64,
+}
+
+/// A request with its reply.
+pub(super) struct Seen {
+    pub request: Inference,
+    id: String,
+    pub revision: u64,
+    version: u64,
+    prediction: Option<String>,
+    outputs: Vec<Tensor>,
+}
+
+#[derive(Default)]
+pub(super) struct History {
+    /// The mark of each version's file.
+    pub marks: BTreeMap<u64, u32>,
+    /// The expected routes, by revision.
+    pub routes: BTreeMap<u64, Routes>,
+    pub seen: Vec<Seen>,
+    /// Error messages reporting that a node is missing a file.
+    pub without_file: Vec<String>,
+}
+
+impl Seen {
+    pub fn of(request: Inference, reply: Reply) -> Seen {
+        Seen {
+            revision: reply
+                .parameter("revision")
+                .and_then(Parameter::as_u64)
+                .unwrap_or(0),
+            prediction: reply
+                .parameter("prediction")
+                .and_then(Parameter::as_str)
+                .map(str::to_owned),
+            version: reply.model_version.parse().unwrap_or(0),
+            outputs: reply
+                .outputs
+                .into_iter()
+                .map(|output| output.tensor)
+                .collect(),
+            id: reply.id,
+            request,
+        }
+    }
+}
+
+impl History {
+    /// Checks that a reply reports the version that the request is routed to at its revision, and that this version
+    /// computed it.
+    pub fn check(&self, person: &Person, seen: &Seen) -> Option<()> {
+        let Seen {
+            request,
+            version,
+            revision,
+            ..
+        } = seen;
+        let (id, routes) = (&request.id, self.routes.get(revision));
+        person.check(seen.id == *id, "answered-once", || {
+            format!(
+                "expected the response to request {id}, got that to request {}",
+                seen.id
+            )
+        })?;
+        person.check(request.is_valid(), "answered-once", || {
+            format!("expected an error for invalid request {id}, got a prediction")
+        })?;
+        let wanted = routes.and_then(|routes| match (&*request.version, routes.canary) {
+            ("", Some((canary, percent)))
+                if u64::from(bucket(
+                    Algorithm::Murmur3,
+                    &format!("{MODEL}/{canary}"),
+                    &request.unit,
+                    100,
+                )) < percent =>
+            {
+                person.world.mark("canary-answered");
+                Some(canary)
+            }
+            ("", _) => Some(routes.live),
+            ("staging", _) => routes.alias,
+            (number, _) => number
+                .parse()
+                .ok()
+                .filter(|number| routes.versions.contains(number)),
+        });
+        person.check(wanted == Some(*version), "routes", || {
+            let expected = wanted.map_or("no version".into(), |number| format!("version {number}"));
+            let unit = &request.unit;
+            format!("request {id} for {unit} at revision {revision}: expected {expected}, got version {version} ({routes:?})")
+        })?;
+        let fault = fault(self.marks[version], &request.inputs, &seen.outputs);
+        person.check(fault.is_none(), "one-version", || {
+            format!(
+                "request {id}, served by version {version}: {}",
+                fault.unwrap_or_default()
+            )
+        })
+    }
+
+    fn check_all(&self, person: &Person) -> Option<()> {
+        // The other replies were checked as soon as their routes were known.
+        let mut unchecked = self
+            .seen
+            .iter()
+            .filter(|seen| !self.routes.contains_key(&seen.revision));
+        unchecked.try_for_each(|seen| self.check(person, seen))?;
+
+        // Only a version that is being deleted may have a missing file.
+        for version in &self.routes.last_key_value()?.1.versions {
+            let hash = data_encoding::HEXLOWER.encode(&Sha256::digest(file(self.marks[version])));
+            let rejection = self
+                .without_file
+                .iter()
+                .find(|message| message.contains(&hash));
+            person.check(rejection.is_none(), "whole", || {
+                let error = rejection.map_or("", String::as_str);
+                format!("expected the file of published version {version}, got: {error}")
+            })?;
+        }
+        Some(())
+    }
+
+    /// Checks that no request is logged twice, and that the logged outputs match those that clients received.
+    fn check_log(&self, person: &Person, log: &Logged) -> Option<()> {
+        let (mut requests, seen) = (
+            BTreeSet::new(),
+            BTreeMap::from_iter(self.seen.iter().map(|seen| (&seen.request.id, seen))),
+        );
+        for entry in &log.items {
+            let is_new = requests.insert((&entry.request, entry.shadow_of.is_some()));
+            person.check(is_new, "logged-once", || {
+                format!(
+                    "expected one log entry for request {}, got two",
+                    entry.request
+                )
+            })?;
+            let Some(seen) = seen.get(&entry.request) else {
+                continue;
+            };
+            let (_, outputs) = read_examples(
+                json!({"inputs": entry.inputs, "outputs": entry.outputs})
+                    .to_string()
+                    .as_bytes(),
+            )
+            .expect("they are tensors");
+            let outputs = Vec::from_iter(outputs.into_iter().map(|(_, tensor)| tensor));
+            let problem = match entry.shadow_of {
+                Some(served) => {
+                    person.world.mark("shadow-ran");
+                    let expected = (seen.version, self.routes[&seen.revision].shadow);
+                    differs(
+                        "served and shadow version",
+                        &expected,
+                        &(served, Some(entry.version)),
+                    )
+                    .or_else(|| fault(self.marks[&entry.version], &seen.request.inputs, &outputs))
+                }
+                None => differs("version", &seen.version, &entry.version)
+                    .or_else(|| differs("id", &seen.prediction.as_ref(), &Some(&entry.id)))
+                    .or_else(|| differs("outputs", &seen.outputs, &outputs)),
+            };
+            person.check(problem.is_none(), "logged-once", || {
+                format!(
+                    "the log entry of request {}: {}",
+                    entry.request,
+                    problem.unwrap_or_default()
+                )
+            })?;
+        }
+        Some(())
+    }
+}
+
+fn differs<T: PartialEq + Debug>(field: &str, expected: &T, got: &T) -> Option<String> {
+    (expected != got).then(|| format!("{field}: {}", mismatch(expected, got)))
+}
+
+/// Waits until a node serves the latest revision to requests without a minimum revision.
+async fn await_last_revision(
+    person: &mut Person,
+    history: &Mutex<History>,
+    node: usize,
+) -> Option<()> {
+    let last = *lock(history).routes.last_key_value()?.0;
+    loop {
+        let request = Inference {
+            version: String::new(),
+            min_revision: 0,
+            ..draw(person, history, "last".to_owned())
+        };
+        if request.is_valid() {
+            let answer = person.insist(Some(node), &request.call()).await?;
+            let seen = Seen::of(request, read_reply(&answer, None).expect("it is a reply"));
+            lock(history).check(person, &seen)?;
+            if seen.revision == last {
+                return Some(());
+            }
+        }
+        person.check(person.is_early(), "liveness", || {
+            format!(
+                "expected node-{} to serve revision {last}, got an earlier one",
+                node + 1
+            )
+        })?;
+        person.pause(500).await;
+    }
+}
+
+/// Checks all replies and the log, and that each node reaches the latest revision.
+pub(super) async fn audit(person: &mut Person, history: &Mutex<History>) -> Option<()> {
+    lock(history).check_all(person)?;
+    let log = person
+        .send(
+            None,
+            Method::GET,
+            &format!("/v1/models/{MODEL}/predictions?last=1000"),
+            String::new(),
+        )
+        .await?;
+    let log: Logged = serde_json::from_slice(&log).expect("it is a log");
+    lock(history).check_log(person, &log)?;
+    let kept = lock(history).routes.last_key_value()?.1.versions.clone();
+    for entry in log
+        .items
+        .iter()
+        .filter(|entry| kept.contains(&entry.version))
+        .step_by(log.items.len() / REPEATED + 1)
+    {
+        let answer = person
+            .send(
+                None,
+                Method::GET,
+                &format!("/v1/models/{MODEL}/predictions/{}/repeat", entry.id),
+                String::new(),
+            )
+            .await?;
+        let again: Repeated = serde_json::from_slice(&answer).expect("it is a repetition");
+        person.check(again.is_identical, "same-bytes", || {
+            format!(
+                "expected a replay of prediction {} to be identical, got {again:?}",
+                entry.id
+            )
+        })?;
+        person.world.mark("repeated");
+    }
+    for node in 0..person.clients.len() {
+        await_last_revision(person, history, node).await?;
+    }
+    Some(())
+}

@@ -1,0 +1,206 @@
+//! `models`: versions are switched under load while nodes fail. Every reply reports the single version that computed
+//! it, a replay returns the same bytes, and each request gets one response.
+
+mod files;
+mod history;
+mod people;
+
+use history::{History, Routes};
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    person::Person, record::own_bug, zoo,
+};
+use holdfast_models::Mutant;
+use holdfast_node::config::EngineConfig;
+use holdfast_onnx::Mutant as Evaluator;
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_sim::full::World;
+use people::{Operator, use_model};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+/// The scenario.
+pub struct Models;
+
+const NAME: &str = "models";
+const SECOND: u64 = 1_000_000_000;
+const PROGRAMS: u64 = 3;
+
+const MARKS: &[&str] = &[
+    "canary-answered",
+    "shadow-ran",
+    "rolled-back",
+    "one-request-failed",
+    "queue-full",
+    "repeated",
+    "sent-again",
+];
+
+const MUTANTS: [Mutant; 11] = [
+    Mutant::ScatteredByArrival,
+    Mutant::OverflowLost,
+    Mutant::BatchFailsTogether,
+    Mutant::NamedAfterwards,
+    Mutant::CanaryByChance,
+    Mutant::CanaryKept,
+    Mutant::PublishedFirst,
+    Mutant::NumberReused,
+    Mutant::RevisionIgnored,
+    Mutant::PageStoredTwice,
+    Mutant::OlderRoutesInstalled,
+];
+const OF_EVALUATOR: [Evaluator; 3] = [
+    Evaluator::BinaryForestLabelledZero,
+    Evaluator::StrictSplit,
+    Evaluator::SumDependsOnBatch,
+];
+
+/// Returns the switch number of an evaluator bug. These are numbered after the service's bugs.
+const fn in_evaluator(bug: Evaluator) -> u8 {
+    MUTANTS.len() as u8 + bug as u8
+}
+
+const BUGS: &[Planted] = zoo! {
+    "models" Full {
+        "N1" "scattered-by-arrival" "holdfast-models" OfScenario(Mutant::ScatteredByArrival as u8),
+            "Triton, issue 4133: wrong results with dynamic batching",
+            "a request receives the rows of another request in its batch";
+        "N2" "overflow-lost" "holdfast-models" OfScenario(Mutant::OverflowLost as u8),
+            "common batching bug: the item that did not fit is dropped",
+            "the request after a full batch is never run";
+        "N3" "batch-fails-together" "holdfast-models" OfScenario(Mutant::BatchFailsTogether as u8),
+            "common batching bug: a poison pill",
+            "one bad request fails the requests of other clients";
+        "N4" "named-afterwards" "holdfast-models" OfScenario(Mutant::NamedAfterwards as u8),
+            "common hot reload bug: the version is read twice",
+            "a response reports a version that did not compute it";
+        "N5" "canary-by-chance" "holdfast-models" OfScenario(Mutant::CanaryByChance as u8),
+            "common bug with traffic splitting in load balancers",
+            "a user alternates between the live version and the canary";
+        "N6" "canary-kept" "holdfast-models" OfScenario(Mutant::CanaryKept as u8),
+            "KServe, issue 2130: the route to an earlier canary remains",
+            "a canary still serves requests after its rollback";
+        "N7" "published-first" "holdfast-models" OfScenario(Mutant::PublishedFirst as u8),
+            "common bug: a model directory is polled while a file is being copied",
+            "a version is published before its file is available";
+        "N8" "number-reused" "holdfast-models" OfScenario(Mutant::NumberReused as u8),
+            "common bug: ids are allocated as the current maximum plus one",
+            "two files get the same version number";
+        "N9" "revision-ignored" "holdfast-models" OfScenario(Mutant::RevisionIgnored as u8),
+            "common cache bug: no read-your-writes consistency",
+            "a client that has seen a version switch is still served the previous version";
+        "N10" "page-stored-twice" "holdfast-models" OfScenario(Mutant::PageStoredTwice as u8),
+            "common bug with at-least-once delivery",
+            "predictions are logged twice after a leader failure";
+        "N11" "older-routes-installed" "holdfast-models" OfScenario(Mutant::OlderRoutesInstalled as u8),
+            "common bug: reloads complete out of order",
+            "a slow load undoes a later rollback";
+        "N12" "binary-forest-labelled-zero" "holdfast-onnx" OfScenario(in_evaluator(Evaluator::BinaryForestLabelledZero)),
+            "tract 0.23, with two-class forests from scikit-learn",
+            "the probabilities are correct, but every label is 0";
+        "N13" "strict-split" "holdfast-onnx" OfScenario(in_evaluator(Evaluator::StrictSplit)),
+            "common converter bug: XGBoost splits on <, scikit-learn on <=",
+            "a row exactly at a split threshold takes the wrong branch";
+        "N14" "sum-depends-on-batch" "holdfast-onnx" OfScenario(in_evaluator(Evaluator::SumDependsOnBatch)),
+            "common BLAS pitfall: different kernels for vectors and matrices",
+            "a row's result is not bit-identical when other requests share its batch";
+    }
+};
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 30,
+    marks: MARKS,
+    // The operator, the programs and the checker.
+    clients: PROGRAMS as u32 + 2,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 25 * SECOND, 150 * SECOND)),
+    events: EventMenu::cluster(&["model"]),
+    max_clock_error_ns: None,
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+impl Scenario for Models {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "model serving: each response comes from exactly the version it reports, across version switches and faults".to_owned(),
+            finds: ["responses from the wrong version or request", "requests lost in a batch", "irreproducible predictions"].map(str::to_owned).to_vec(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let planted = cluster::plant(own_bug(&run, &MUTANTS, |bug| bug as u8)).with(own_bug(
+        &run,
+        &OF_EVALUATOR,
+        in_evaluator,
+    ));
+    holdfast_node_harness::start(&world, planted, adapt);
+    work(world).await
+}
+
+/// Adjusts a node's configuration for this workload.
+#[doc(hidden)]
+pub fn adapt(node: u32, config: &mut EngineConfig) {
+    // Files are stored in about ten parts, between which a node can fail. Nodes load them at different speeds.
+    (config.models.enabled, config.models.part_bytes) = (true, 100);
+    config.models.load_time = Duration::from_millis([40, 0, 700][node as usize % 3]);
+    // Makes some proposals time out and be retried even though they were applied.
+    if node.is_multiple_of(2) {
+        config.limits.request_timeout = Duration::from_millis(300);
+    }
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+#[doc(hidden)]
+pub async fn work(world: World) -> u64 {
+    let history = Arc::new(Mutex::new(History::default()));
+    let program = |number| {
+        let (own, history) = (world.clone(), history.clone());
+        world.client(&format!("program-{number}"), move |host| async move {
+            let mut person = Person::new(own, host, number);
+            use_model(&mut person, &history, number).await;
+            person.requests
+        })
+    };
+    let mut clients = Vec::from_iter((1..=PROGRAMS).map(program));
+    let (own, shared) = (world.clone(), history.clone());
+    clients.push(world.client("operator", move |host| async move {
+        let mut operator = Operator {
+            person: Person::new(own, host, 0),
+            history: &shared,
+            routes: Routes::default(),
+            earlier: Vec::new(),
+        };
+        operator.run().await;
+        operator.person.requests
+    }));
+    let mut requests = 0;
+    for client in clients {
+        requests += client.await.unwrap_or(0);
+    }
+
+    cluster::settle(&world).await;
+    let own = world.clone();
+    let checker = world.client("checker", move |host| async move {
+        let mut person = Person::new(own, host, PROGRAMS + 1);
+        history::audit(&mut person, &history).await;
+        person.requests
+    });
+    requests + checker.await.unwrap_or(0)
+}

@@ -1,0 +1,311 @@
+//! `operations`: a cluster with a cluster key and a short history. Clients write, an operator takes backups, and the
+//! key is rotated.
+//!
+//! Each backup, including [scheduled](schedule) ones, must [restore](backups) to a point-in-time state of the cluster. At
+//! the end, the history must be within its limit, and the peer port must accept only the new key. Finally, the leader's
+//! disk hangs, and another member must become leader.
+
+mod backups;
+mod schedule;
+
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario,
+    Switch::OfScenario,
+    cluster::{self, PEER_PORT, Process, endpoints, name},
+    events::EventMenu,
+    record::own_bug,
+    zoo,
+};
+use holdfast_host::{BoxFuture, Host, write_durably};
+use holdfast_http::tls::Mutual;
+use holdfast_node::{
+    Mutant,
+    client::{Call, Client, ClientConfig, Condition, Effect},
+    http::{PeerNetwork, PlainPeers},
+};
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_replica::meet;
+use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
+use holdfast_sim::full::World;
+use http::Method;
+use std::{convert::Infallible, path::Path, time::Duration};
+
+/// The scenario.
+pub struct Operations;
+
+const NAME: &str = "operations";
+const SECOND: u64 = 1_000_000_000;
+const WRITERS: u32 = 3;
+const HISTORY_VERSIONS: u64 = 20;
+const OLD_KEY: &str = "the-key-with-which-the-cluster-begins";
+const NEW_KEY: &str = "the-key-that-takes-the-place-of-the-old";
+/// The interval between key rotation steps. The last step follows the last fault, so the key must be reloaded without a
+/// restart.
+const KEY_STEP: Duration = Duration::from_secs(11);
+/// The request timeout after the last fault.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The time within which a leader with a hung disk must be replaced.
+const GIVE_WAY: Duration = Duration::from_secs(20);
+
+const MARKS: &[&str] = &[
+    "backup-failed",
+    "backup-restored",
+    "backups-rotated",
+    "history-compacted",
+    "hung-leader-gave-way",
+    "ledger-restored",
+    "restore-interrupted",
+    "stale-backup-taken",
+];
+
+const MUTANTS: [Mutant; 6] = [
+    Mutant::RestoredLogBehind,
+    Mutant::BackupStale,
+    Mutant::RestoreUnsynced,
+    Mutant::PlainPeerLetIn,
+    Mutant::FilesReadOnce,
+    Mutant::HungLeaderStays,
+];
+
+const BUGS: &[Planted] = zoo! {
+    "operations" Full {
+        "O1" "backup-stale" "holdfast-node" OfScenario(Mutant::BackupStale as u8),
+            "common bug: a backup taken from a lagging follower",
+            "a backup contains only its node's local state and misses acknowledged writes";
+        "O2" "restore-unsynced" "holdfast-node" OfScenario(Mutant::RestoreUnsynced as u8),
+            "Pillai et al., OSDI 2014: a rename becomes durable before the file's data",
+            "a restore completes before its files are durable";
+        "O3" "plain-peer-let-in" "holdfast-node" OfScenario(Mutant::PlainPeerLetIn as u8),
+            "common bug: TLS is offered but not required",
+            "a peer without a key is accepted";
+        "O4" "files-read-once" "holdfast-node" OfScenario(Mutant::FilesReadOnce as u8),
+            "common bug: certificates are read only at startup",
+            "a key that was removed from the file is still accepted";
+        "O5" "restored-log-behind" "holdfast-node" OfScenario(Mutant::RestoredLogBehind as u8),
+            "this project, found by this scenario during its development",
+            "a restored log ends before the last entry that the tables have applied";
+        "O6" "hung-leader-stays" "holdfast-node" OfScenario(Mutant::HungLeaderStays as u8),
+            "this project: heartbeats do not touch the disk, so no follower campaigns",
+            "a leader with a hung disk stays leader until it rejects all writes";
+    }
+};
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 20,
+    marks: MARKS,
+    // Two more: the client that takes backups, and the checker.
+    clients: WRITERS + 2,
+    faults: |seed| cluster::faults(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND)),
+    events: EventMenu::cluster(&["kv"]).without_restore(),
+    max_clock_error_ns: None,
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+impl Scenario for Operations {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "backups, compaction and cluster key rotation under write load".to_owned(),
+            finds: [
+                "backups that miss writes",
+                "untrusted peers that are accepted",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let mutant = own_bug(&run, &MUTANTS, |bug| bug as u8);
+    let process = WithKeyFile {
+        world: world.clone(),
+        mutant,
+    };
+    cluster::start_processes(&world, process);
+    let writers: Vec<_> = (0..WRITERS)
+        .map(|number| {
+            let outside = world.clone();
+            world.client(&format!("writer-{}", number + 1), move |host| {
+                backups::write(outside, host, number)
+            })
+        })
+        .collect();
+    let outside = world.clone();
+    let operator = world.client("operator", move |host| backups::take(outside, host));
+    let mut writes = Vec::new();
+    for writer in writers {
+        writes.extend(writer.await.unwrap_or_default());
+    }
+    let (mut taken, outside) = (operator.await.unwrap_or_default(), world.clone());
+    cluster::settle(&world).await;
+    let judge = world.client("judge", move |host| async move {
+        let settled = outside.now() + TIMEOUT;
+        match schedule::check(&outside).await {
+            Ok(newest) => taken.extend(newest),
+            Err(violation) => outside.report(violation),
+        }
+        outside.sleep_until(settled).await;
+        for node in 0..outside.plan().nodes {
+            check_history(&outside, &host, node).await;
+            check_port(&outside, &host, node).await;
+        }
+        backups::judge(&outside, &host, &writes, taken, mutant).await;
+        check_hung_leader(&outside, &host).await;
+        writes.len() as u64
+    });
+    judge.await.unwrap_or(0)
+}
+
+/// Returns the cluster key file's contents at `now`. The new key is first accepted, then used, and finally the old key
+/// is removed.
+fn key_file(now: Duration) -> String {
+    match now.as_nanos() / KEY_STEP.as_nanos() {
+        0 => OLD_KEY.to_owned(),
+        1 => format!("{OLD_KEY}\n{NEW_KEY}"),
+        2 => format!("{NEW_KEY}\n{OLD_KEY}"),
+        _ => NEW_KEY.to_owned(),
+    }
+}
+
+/// Writes the cluster key file. Returns its contents, or `None` on a disk error.
+async fn deploy(world: &World, host: &Host) -> Option<String> {
+    let text = key_file(world.now());
+    let written = host.blocking(move |disk| {
+        let folder = Path::new("/etc");
+        disk.create_dir(folder)?;
+        write_durably(disk, folder, "cluster.key", text.as_bytes()).map(|()| text)
+    });
+    written.await.ok()
+}
+
+/// A node whose cluster key file is kept up to date.
+struct WithKeyFile {
+    world: World,
+    mutant: Option<Mutant>,
+}
+
+impl Process for WithKeyFile {
+    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut Hooks) {
+        holdfast_node_harness::configure(config, |engine| {
+            engine.ledger.enabled = backups::has_ledger(&self.world);
+        });
+        schedule::configure(&self.world, node, config);
+        config.kv.history_versions = HISTORY_VERSIONS;
+        config.peer_tls.cluster_key = Some("/etc/cluster.key".into());
+        hooks.node_mutant = self.mutant;
+    }
+
+    fn prepare<'a>(&'a self, host: &'a Host) -> BoxFuture<'a, Option<()>> {
+        Box::pin(async { deploy(&self.world, host).await.map(drop) })
+    }
+
+    fn accompany<'a>(
+        &'a self,
+        host: &'a Host,
+        _node: u32,
+        _running: &'a Node,
+    ) -> BoxFuture<'a, Result<Infallible, LaunchFailure>> {
+        Box::pin(async {
+            let mut deployed = None;
+            loop {
+                host.sleep(Duration::from_millis(500)).await;
+                if deployed != Some(key_file(self.world.now())) {
+                    deployed = deploy(&self.world, host).await;
+                }
+            }
+        })
+    }
+}
+
+async fn check_history(world: &World, host: &Host, node: u32) {
+    let endpoint = endpoints(world.plan().nodes).swap_remove(node as usize);
+    let client = Client::new(host, ClientConfig::new(vec![endpoint]));
+    let metrics = Call::new(Method::GET, "/metrics", Effect::Read);
+    let page = match client.ready().await {
+        Ok(()) => client.send(&metrics).await,
+        Err(error) => Err(error),
+    };
+    let page = match page {
+        Ok(answer) => String::from_utf8_lossy(&answer.body).into_owned(),
+        Err(error) => return world.fail("liveness", error.to_string(), Some(node)),
+    };
+    let metric = |name: &str| {
+        let value = page
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok());
+        value.expect("a node that is ready has this metric")
+    };
+    if metric("holdfast_kv_compact_revision") > 1 {
+        world.mark("history-compacted");
+    }
+    let kept = metric("holdfast_kv_history_versions");
+    if kept > HISTORY_VERSIONS {
+        world.fail(
+            "storage",
+            format!("{kept} old versions are still retained"),
+            Some(node),
+        );
+    }
+}
+
+async fn check_port(world: &World, host: &Host, node: u32) {
+    let address = format!("{}:{PEER_PORT}", name(node));
+    let with = |key| {
+        let mutual = Mutual::from_secrets(host, key).expect("it is long enough");
+        PeerNetwork::new(host, mutual, PlainPeers::Refused).host()
+    };
+    for (caller, who, is_member) in [
+        (with(NEW_KEY), "the new key", true),
+        (with(OLD_KEY), "the old key", false),
+        (host.clone(), "no key", false),
+    ] {
+        let met = host
+            .timeout(TIMEOUT, meet(&caller, 99, u64::from(node) + 1, &address))
+            .await;
+        if matches!(met, Ok(Ok(_))) != is_member {
+            world.fail(
+                "refusal",
+                format!("a caller with {who} got {met:?}"),
+                Some(node),
+            );
+        }
+    }
+}
+
+/// Stalls the leader's disk while a client writes. Another member must take over and accept writes.
+async fn check_hung_leader(world: &World, host: &Host) {
+    let mut others = endpoints(world.plan().nodes);
+    let Some(hung) = world.leader().filter(|_| others.len() > 2) else {
+        return;
+    };
+    others.remove(hung as usize);
+    let client = Client::new(host, ClientConfig::new(others));
+    world.stall_disk(hung, 2 * GIVE_WAY);
+    let end = world.now() + GIVE_WAY;
+    while world.now() < end {
+        let is_written = client.put(b"last", "one", Condition::None).await.is_ok();
+        if is_written && world.leader().is_some_and(|leader| leader != hung) {
+            return world.mark("hung-leader-gave-way");
+        }
+        host.sleep(Duration::from_secs(1)).await;
+    }
+    let message = format!(
+        "the leader's disk has been hung for {GIVE_WAY:?}, but no other member has become leader and accepted writes"
+    );
+    world.fail("liveness", message, Some(hung));
+}

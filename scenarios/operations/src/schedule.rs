@@ -1,0 +1,112 @@
+//! Scheduled backups, which the first node takes in some runs.
+
+use super::backups::Taken;
+use holdfast_harness::expect::{Checked, expect_equal, require};
+use holdfast_host::{Disk, write_durably};
+use holdfast_runtime::BaseConfig;
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+};
+use std::{collections::BTreeSet, path::Path, time::Duration};
+
+const PROPERTY: &str = "scheduled-backups";
+/// The [`Domain::Workload`] entity that selects the runs.
+const ENTITY: u64 = (1 << 38) + 1;
+const NODE: u32 = 0;
+const DIRECTORY: &str = "/backups";
+const INTERVAL_SECONDS: u64 = 3;
+const KEEP: usize = 2;
+/// The time within which a healthy node replaces all of its backups.
+const TIMEOUT: Duration = Duration::from_secs(40);
+const MAX_ATTEMPTS: u32 = 16;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Files that the node must never remove.
+const FOREIGN: [&str; 2] = ["holdfast-2001-01-01T000000Z.backup", "notes.txt"];
+/// Files that it must remove: backups from a time when its clock was wrong, and an interrupted one.
+const OBSOLETE: [&str; 3] = [
+    "scheduled-2001-01-01T000000Z.backup",
+    "scheduled-2101-01-01T000000Z.backup",
+    ".scheduled-2001-01-02T000000Z.backup.0123.partial",
+];
+
+fn is_enabled(world: &World) -> bool {
+    Draws::new(world.plan().seed, Domain::Workload, ENTITY).chance(0.35)
+}
+
+pub(super) fn configure(world: &World, node: u32, config: &mut BaseConfig) {
+    if node == NODE && is_enabled(world) {
+        config.backup.directory = Some(DIRECTORY.into());
+        config.backup.interval = Duration::from_secs(INTERVAL_SECONDS);
+        config.backup.keep = KEEP as u32;
+    }
+}
+
+fn names(world: &World) -> BTreeSet<String> {
+    let files = world.disk(NODE, |disk| disk.files()).into_iter();
+    let name = |path: String| {
+        let path = format!("/{path}");
+        Some(path.strip_prefix(DIRECTORY)?.strip_prefix('/')?.to_owned())
+    };
+    files.filter_map(|(path, _)| name(path)).collect()
+}
+
+/// Returns the second of the day in a name such as `scheduled-2027-01-31T020304Z.backup`.
+fn second_of(name: &str) -> Option<u64> {
+    let time = name.strip_prefix("scheduled-")?.strip_suffix("Z.backup")?;
+    let digits: u64 = time.split_once('T')?.1.parse().ok()?;
+    Some(digits / 10_000 * 3_600 + digits / 100 % 100 * 60 + digits % 100)
+}
+
+/// Watches the node replace its backups after the faults. Returns the newest, which must have every write.
+pub(super) async fn check(world: &World) -> Checked<Option<Taken>> {
+    if !is_enabled(world) {
+        return Ok(None);
+    }
+    let directory = Path::new(DIRECTORY);
+    let plant = || {
+        world.disk(NODE, |disk| {
+            disk.create_dir(directory)?;
+            let mut names = FOREIGN.iter().chain(&OBSOLETE);
+            names.try_for_each(|name| write_durably(disk, directory, name, b"other"))
+        })
+    };
+    // Each injected disk error that is still pending fails one attempt.
+    require((0..MAX_ATTEMPTS).any(|_| plant().is_ok()), PROPERTY, || {
+        format!("{DIRECTORY} is not writable after the faults")
+    })?;
+
+    let (began, mut seen, mut fresh) = (world.now(), names(world), Vec::new());
+    loop {
+        let present = names(world);
+        let is_new = |name: &&String| second_of(name).is_some() && !seen.contains(*name);
+        fresh.extend(present.iter().filter(is_new).cloned());
+        seen.extend(fresh.iter().cloned());
+
+        let newest = &fresh[fresh.len().saturating_sub(KEEP)..];
+        let mut expected = BTreeSet::from(FOREIGN.map(str::to_owned));
+        expected.extend(newest.iter().cloned());
+        // The first one may have begun before the check, so it must have been replaced too.
+        if fresh.len() > KEEP && present == expected {
+            break;
+        }
+        require(world.now() < began + TIMEOUT, PROPERTY, || {
+            format!("after the backups {fresh:?}, expected the files {expected:?}, got {present:?}")
+        })?;
+        world.sleep(POLL_INTERVAL).await;
+    }
+
+    let [.., earlier, last] = &fresh[..] else {
+        unreachable!("more than one backup has been taken");
+    };
+    let [from, to] = [earlier, last].map(|name| second_of(name).unwrap_or_default());
+    let gap = (to + 86_400 - from) % 86_400;
+    let subject = format!("an interval of at least {INTERVAL_SECONDS} s from {earlier} to {last}");
+    expect_equal(PROPERTY, subject, true, gap >= INTERVAL_SECONDS)?;
+
+    world.mark("backups-rotated");
+    let bytes = world.disk(NODE, |disk| disk.contents(&directory.join(last)));
+    let bytes = bytes.expect("the file has just been listed");
+    Ok(Some(Taken::scheduled(bytes, began)))
+}

@@ -1,0 +1,439 @@
+//! The bank's decisions: paying, rejecting, returning and correcting transfers, and contradicting itself.
+
+use super::{Bank, Message, State, nacha, statements::Booking, xml};
+use crate::{
+    catalog::{EUR, Scheme},
+    model::{AttemptId, Correction, Fact, Model, News, Status},
+};
+use holdfast_sim::draw::Draws;
+
+const FINAL_REJECTIONS: [&str; 6] = ["MS03", "AM04", "RR04", "AC01", "AC04", "AC06"];
+const REROUTING_REJECTIONS: [&str; 6] = ["CNOR", "AB05", "AM14", "TM01", "TM01", "DT01"];
+/// In the rejection of a whole file, AC03 is about the payer's account, so it blocks no payee.
+const FILE_REJECTIONS: [&str; 3] = ["FF01", "AC03", "TM01"];
+const ISO_RETURNS: [&str; 5] = ["MS02", "MS03", "FOCR", "AC04", "MD07"];
+const ACH_RETURNS: [&str; 7] = ["R23", "R23", "R23", "R02", "R03", "R04", "R16"];
+const ACKNOWLEDGEMENTS: [(&str, News); 6] = [
+    ("RCVD", News::Received),
+    ("ACTC", News::Received),
+    ("PDNG", News::Received),
+    ("ACCP", News::Accepted),
+    ("ACSP", News::Accepted),
+    ("ACWC", News::Accepted),
+];
+
+/// A notification of change: its code and data, and the routing number, account and account type that they mean.
+type ChangeNotice = (
+    &'static str,
+    &'static str,
+    Option<&'static str>,
+    Option<&'static str>,
+    Option<bool>,
+);
+const CORRECTIONS: [ChangeNotice; 6] = [
+    ("C01", "9000-1", None, Some("9000-1"), None),
+    ("C02", "026009593", Some("026009593"), None, None),
+    (
+        "C03",
+        "111000025   90002",
+        Some("111000025"),
+        Some("90002"),
+        None,
+    ),
+    ("C05", "32", None, None, Some(true)),
+    (
+        "C06",
+        "90003               32",
+        None,
+        Some("90003"),
+        Some(true),
+    ),
+    (
+        "C07",
+        "0260095939000490004900049022",
+        Some("026009593"),
+        Some("90004900049000490"),
+        Some(false),
+    ),
+];
+
+impl Message {
+    /// Builds the report of a payment that is no payout of the service.
+    pub fn unknown_payment(end_to_end: &str) -> Message {
+        let transaction =
+            xml::transaction_status(&xml::element("OrgnlEndToEndId", end_to_end), "ACSC", None);
+        Message::new(
+            xml::pacs_002(&transaction),
+            Fact::Unknown(end_to_end.to_owned()),
+        )
+    }
+
+    pub(super) fn new(text: String, fact: Fact) -> Message {
+        Message {
+            text,
+            facts: vec![fact],
+            assignments: Vec::new(),
+        }
+    }
+}
+
+fn code_of(news: News) -> Option<&'static str> {
+    match news {
+        News::Rejected(code) | News::Returned(code) => code,
+        _ => None,
+    }
+}
+
+/// Returns an end-to-end id as the bank writes it, which is sometimes in lower case.
+pub(super) fn echo(model: &Model, draws: &mut Draws, id: AttemptId) -> String {
+    let end_to_end = model.end_to_end(id);
+    if draws.chance(0.2) {
+        end_to_end.to_lowercase()
+    } else {
+        end_to_end
+    }
+}
+
+fn file_status(draws: &mut Draws, file: &str, status: &str, news: News) -> Message {
+    let text = if draws.chance(0.6) {
+        xml::group_status(file, status, code_of(news), "")
+    } else {
+        xml::batch_status(file, status, code_of(news))
+    };
+    Message::new(text, Fact::File(file.to_owned(), news))
+}
+
+/// Identifies a transfer in one of the ways that banks do.
+fn original(model: &Model, draws: &mut Draws, id: AttemptId) -> String {
+    let order = model.order(id);
+    let file = model[id].file().unwrap_or_default();
+    let end_to_end = xml::element("OrgnlEndToEndId", &echo(model, draws, id));
+    match draws.range(0, 4) {
+        0 if model.in_file(file).len() == 1 => xml::element("OrgnlGrpInf/OrgnlMsgId", file),
+        1 => end_to_end + &xml::money("OrgnlIntrBkSttlmAmt", order.amount, order.currency),
+        _ => end_to_end,
+    }
+}
+
+fn transfer_status(
+    model: &Model,
+    draws: &mut Draws,
+    id: AttemptId,
+    status: &str,
+    news: News,
+) -> Message {
+    let transaction = xml::transaction_status(&original(model, draws, id), status, code_of(news));
+    Message::new(xml::pacs_002(&transaction), Fact::Attempt(id, news))
+}
+
+impl Bank {
+    fn with_state(&self, state: State) -> Vec<AttemptId> {
+        let matching = self
+            .transfers
+            .iter()
+            .filter(|(_, transfer)| transfer.state == state);
+        matching.map(|(id, _)| *id).collect()
+    }
+
+    /// Decides on some of the pending files and recalls.
+    pub fn process(&mut self, model: &Model, draws: &mut Draws) {
+        let pending = self.with_state(State::Pending);
+        let mut files: Vec<String> = pending
+            .iter()
+            .map(|id| self.transfers[id].file.clone())
+            .collect();
+        files.sort();
+        files.dedup();
+        draws.shuffle(&mut files);
+        for file in files.iter().take(3) {
+            let mut transfers = model.in_file(file);
+            transfers.retain(|id| pending.contains(id));
+            if model.rail(transfers[0]).scheme.is_ach() {
+                self.pay_ach(model, draws, &transfers);
+            } else {
+                self.process_file(model, draws, file, &transfers);
+            }
+        }
+
+        let recalled = self
+            .transfers
+            .iter()
+            .filter(|(_, transfer)| transfer.has_open_recall);
+        for id in Vec::from_iter(recalled.map(|(id, _)| *id)) {
+            self.decide_recall(model, draws, id);
+        }
+    }
+
+    fn process_file(
+        &mut self,
+        model: &Model,
+        draws: &mut Draws,
+        file: &str,
+        pending: &[AttemptId],
+    ) {
+        if draws.chance(0.4) {
+            let (status, news) = *draws.pick(&ACKNOWLEDGEMENTS);
+            self.outgoing.push(file_status(draws, file, status, news));
+        }
+        if draws.chance(0.08) {
+            self.outgoing.push(file_status(
+                draws,
+                file,
+                "RJCT",
+                News::Rejected(Some("DU01")),
+            ));
+        }
+
+        let is_whole = pending.len() == model.in_file(file).len();
+        if is_whole && pending.iter().all(|id| may_reroute(model, *id)) && draws.chance(0.08) {
+            let news = News::Rejected(Some(*draws.pick(&FILE_REJECTIONS)));
+            self.outgoing.push(file_status(draws, file, "RJCT", news));
+            return pending.iter().for_each(|id| self.close(*id));
+        }
+
+        let mut paid = Vec::new();
+        for id in pending.iter().copied() {
+            // The operator has resolved such an attempt as failed by mistake.
+            let must_pay = model[id].reports.has_ended_locally;
+            match draws.range(0, 100) {
+                0..8 => continue,
+                8..36 if !must_pay => {
+                    self.reject(model, draws, id);
+                    continue;
+                }
+                36..46 if !must_pay => {
+                    let news = News::Rejected(Some(*draws.pick(&["MS03", "MS03", "AM05"])));
+                    self.outgoing
+                        .push(transfer_status(model, draws, id, "RJCT", news));
+                }
+                _ => {}
+            }
+            paid.push(id);
+        }
+        self.pay(model, &paid);
+        self.confirm(model, draws, file, &paid);
+    }
+
+    /// Pays a pending transfer. Returns a report that it was rejected, and one that it was settled.
+    pub fn pay_but_reject(
+        &mut self,
+        model: &Model,
+        draws: &mut Draws,
+        id: AttemptId,
+    ) -> Option<[Message; 2]> {
+        let is_pending = self.with_state(State::Pending).contains(&id);
+        if !is_pending || model.rail(id).scheme.is_ach() || model[id].reports.has_ended_locally {
+            return None;
+        }
+        self.pay(model, &[id]);
+        let reports = [
+            ("RJCT", News::Rejected(Some("MS03"))),
+            ("ACSC", News::Settled),
+        ];
+        Some(reports.map(|(status, news)| transfer_status(model, draws, id, status, news)))
+    }
+
+    fn reject(&mut self, model: &Model, draws: &mut Draws, id: AttemptId) {
+        let codes = if may_reroute(model, id) && draws.chance(0.6) {
+            REROUTING_REJECTIONS
+        } else {
+            FINAL_REJECTIONS
+        };
+        let code = Some(*draws.pick(&codes));
+        let news = News::Rejected(code);
+        self.close(id);
+
+        let file = self.transfers[&id].file.clone();
+        let mut message = transfer_status(model, draws, id, "RJCT", news);
+        if model.in_file(&file).len() > 1 {
+            let original = xml::element("OrgnlEndToEndId", &model.end_to_end(id));
+            message.text = xml::group_status(
+                &file,
+                "PART",
+                None,
+                &xml::transaction_status(&original, "RJCT", code),
+            );
+            message.facts.push(Fact::File(file, News::Accepted));
+        }
+        self.outgoing.push(message);
+    }
+
+    /// Reports payments before the statement shows them.
+    fn confirm(&mut self, model: &Model, draws: &mut Draws, file: &str, paid: &[AttemptId]) {
+        if paid.len() == model.in_file(file).len() && draws.chance(0.25) {
+            return self
+                .outgoing
+                .push(file_status(draws, file, "ACSC", News::Settled));
+        }
+        for id in paid.iter().copied() {
+            let is_instant = matches!(model.rail(id).scheme, Scheme::SepaInstant | Scheme::Instant);
+            let message = match draws.range(0, 10) {
+                0..3 if is_instant => transfer_status(model, draws, id, "ACCC", News::Credited),
+                0..5 => transfer_status(model, draws, id, "ACSC", News::Settled),
+                5 => transfer_status(model, draws, id, "ACSP", News::Accepted),
+                6 => super::statements::notification(model, draws, id),
+                _ => continue,
+            };
+            self.outgoing.push(message);
+        }
+    }
+
+    fn pay(&mut self, model: &Model, paid: &[AttemptId]) {
+        paid.iter().for_each(|id| self.set_state(*id, State::Paid));
+        if let Some(first) = paid.first() {
+            self.book(model, *first, Booking::Debit(paid.to_vec()));
+        }
+    }
+
+    fn pay_ach(&mut self, model: &Model, draws: &mut Draws, pending: &[AttemptId]) {
+        self.pay(model, pending);
+        let mut messages = Vec::new();
+        for id in pending
+            .iter()
+            .copied()
+            .filter(|_| draws.chance(0.5))
+            .collect::<Vec<_>>()
+        {
+            let (code, data, routing, account, is_savings) = *draws.pick(&CORRECTIONS);
+            let text = self.ach_response(model, draws, id, code, data);
+            let correction = Correction {
+                account,
+                routing,
+                is_savings,
+            };
+            messages.push(Message::new(text, Fact::Correction(id, correction)));
+        }
+
+        // Some banks deliver a day's files as one.
+        if let [first, .., last] = &mut messages[..] {
+            first.text = format!("{}\n{}", first.text, last.text);
+            first.facts.append(&mut last.facts);
+            messages.pop();
+        }
+        self.outgoing.append(&mut messages);
+    }
+
+    fn ach_response(
+        &self,
+        model: &Model,
+        draws: &mut Draws,
+        id: AttemptId,
+        code: &str,
+        data: &str,
+    ) -> String {
+        let instruction = &self.transfers[&id].instruction;
+        let mut records = instruction.ach_records.clone().expect("it is an ACH entry");
+        // Without the id, the account must still be known, which a corrected one may not be.
+        if instruction.fields["account"] == model[id].payee.account && draws.chance(0.5) {
+            records = nacha::without_id(records);
+        }
+        nacha::response(&records, code, data)
+    }
+
+    fn decide_recall(&mut self, model: &Model, draws: &mut Draws, id: AttemptId) {
+        let transfer = self.transfers.get_mut(&id).expect("it was received");
+        transfer.has_open_recall = false;
+        let is_granted = transfer.state == State::Paid
+            && !model[id].reports.has_ended_locally
+            && draws.chance(0.6);
+        let (status, state) = if is_granted {
+            ("ACCR", "accepted")
+        } else {
+            ("RJCR", "refused")
+        };
+        let text = xml::camt_029(&echo(model, draws, id), status);
+        self.outgoing
+            .push(Message::new(text, Fact::Recall(id, state)));
+        if is_granted {
+            self.return_transfer(model, draws, id, "FOCR");
+        }
+    }
+
+    /// Returns one of the transfers that were paid.
+    pub fn return_any(&mut self, model: &Model, draws: &mut Draws) {
+        let mut paid = self.with_state(State::Paid);
+        paid.retain(|id| !model[*id].reports.has_ended_locally);
+        if paid.is_empty() {
+            return;
+        }
+
+        let id = *draws.pick(&paid);
+        let codes: &[&str] = if model.rail(id).scheme.is_ach() {
+            &ACH_RETURNS
+        } else {
+            &ISO_RETURNS
+        };
+        let code = *draws.pick(codes);
+        self.return_transfer(model, draws, id, code);
+    }
+
+    fn return_transfer(
+        &mut self,
+        model: &Model,
+        draws: &mut Draws,
+        id: AttemptId,
+        code: &'static str,
+    ) {
+        self.close(id);
+        let order = model.order(id);
+        let returned = Fact::Attempt(id, News::Returned(Some(code)));
+        if model.rail(id).scheme.is_ach() {
+            let text = self.ach_response(model, draws, id, code, "");
+            self.outgoing.push(Message::new(text, returned));
+            return self.book(
+                model,
+                id,
+                Booking::Return {
+                    id,
+                    code,
+                    deducted: 0,
+                },
+            );
+        }
+
+        let max_charges = order.currency.max_charges(order.amount);
+        let deducted =
+            (*draws.pick(&[0, 0, 0, 1, max_charges, max_charges + 1])).min(order.amount - 1);
+        let original = xml::element("OrgnlEndToEndId", &echo(model, draws, id));
+        let text = xml::pacs_004(&original, order.amount - deducted, order.currency, code);
+        let fact = if deducted > max_charges {
+            Fact::PartialReturn(id)
+        } else {
+            returned
+        };
+        if draws.chance(0.8) {
+            self.outgoing.push(Message::new(text, fact));
+        }
+        self.book(model, id, Booking::Return { id, code, deducted });
+    }
+
+    /// Returns a response that contradicts a payment that the service knows of, or that matches no payout.
+    pub fn surprise(&self, model: &Model, draws: &mut Draws, number: u32) -> Message {
+        let mut settled = self.with_state(State::Paid);
+        settled
+            .retain(|id| model[*id].status == Status::Settled && !model.rail(*id).scheme.is_ach());
+        if settled.is_empty() || draws.chance(0.1) {
+            return Message::unknown_payment(&format!("OTHER-{number}-A1"));
+        }
+
+        let id = *draws.pick(&settled);
+        let news = News::Rejected(Some(*draws.pick(&["TM01", "MS03", "AC04"])));
+        match draws.range(0, 6) {
+            0 => file_status(draws, &self.transfers[&id].file, "RJCT", news),
+            1 => {
+                let end_to_end = model.end_to_end(id);
+                let other_amount =
+                    xml::money("OrgnlIntrBkSttlmAmt", model.order(id).amount + 1, EUR);
+                let original = xml::element("OrgnlEndToEndId", &end_to_end) + &other_amount;
+                let transaction = xml::transaction_status(&original, "RJCT", Some("MS03"));
+                Message::new(xml::pacs_002(&transaction), Fact::Unknown(end_to_end))
+            }
+            _ => transfer_status(model, draws, id, "RJCT", news),
+        }
+    }
+}
+
+/// Which of two equal payouts is held depends on a race if both are due at once, so those are not rerouted.
+fn may_reroute(model: &Model, id: AttemptId) -> bool {
+    !model[id].reports.has_ended_locally && model.lookalikes(id.0).is_empty()
+}

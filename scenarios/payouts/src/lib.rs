@@ -1,0 +1,209 @@
+//! `payouts`: users order, approve, cancel, retry and recall payouts while nodes fail, and a bank pays them.
+//!
+//! The steps of the [workload] run one at a time, and the calendar advances only in a step. The [model] can therefore
+//! predict every response, every payout's state, the ledger's balances and the contents of every file. The faults hit
+//! the requests, and the service's worker while it carries out a step's consequences.
+//!
+//! The [bank] sends late, repeated and out-of-order responses. It is also inconsistent: it rejects transfers that it has
+//! paid, pays those that it has rejected, makes partial returns, and changes the letter case of ids.
+
+mod api;
+mod bank;
+mod calendar;
+mod catalog;
+mod json;
+mod model;
+mod mount;
+mod server;
+mod text_output;
+mod webdav;
+mod workload;
+
+use api::{Api, LIMITED_USER};
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario, Switch::OfScenario, cluster, events::EventMenu,
+    record::own_bug, zoo,
+};
+use holdfast_node::config::{AuthKey, AuthMode, EngineConfig};
+use holdfast_payouts::{CheckMutant, Mutant};
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_sim::{full::World, plan::FaultPlan};
+use mount::Mount;
+use server::BankServer;
+use workload::Workload;
+
+/// The scenario.
+pub struct Payouts;
+
+const NAME: &str = "payouts";
+/// The model must know on which side of a cut-off every node's clock is.
+const MAX_CLOCK_ERROR: u64 = 10 * SECOND;
+const SECOND: u64 = 1_000_000_000;
+
+const MARKS: &[&str] = &[
+    "corrected-account-used",
+    "file-taken",
+    "handover-answer-lost",
+    "held",
+    "held-in-file",
+    "inbox-used",
+    "line-assigned",
+    "outage-reported",
+    "paid-at-second-attempt",
+    "paid-then-rejected",
+    "rejected-then-paid",
+    "rerouted",
+    "restored",
+    "returned",
+    "unfunded",
+];
+
+/// The switch number of [`CheckMutant::Disabled`], following those of [`Mutant`].
+const UNCHECKED: u8 = Mutant::ALL.len() as u8;
+
+const BUGS: &[Planted] = zoo! {
+    "payouts" Full {
+        "P1" "silence-is-failure" "holdfast-payouts" OfScenario(Mutant::SilenceIsFailure as u8),
+            "hyperswitch#2380: a payment with no response is marked as failed without querying the provider",
+            "a payout is paid both by a slow bank and over another rail";
+        "P2" "return-again" "holdfast-payouts" OfScenario(Mutant::ReturnAgain as u8),
+            "common ACH bug: the same return file arrives twice",
+            "the source account is refunded twice";
+        "P3" "handed-in-one-step" "holdfast-payouts" OfScenario(Mutant::HandedInOneStep as u8),
+            "common file transfer bug: the upload succeeds, but the record of it is lost",
+            "the bank receives a file twice";
+        "P4" "sent-unreserved" "holdfast-payouts" OfScenario(Mutant::SentUnreserved as u8),
+            "common dual-write bug: the second write is not awaited",
+            "a payout is sent without reserved funds";
+        "P5" "latest-report-wins" "holdfast-payouts" OfScenario(Mutant::LatestReportWins as u8),
+            "common status report bug: the last report to arrive is treated as the newest",
+            "a settled payout is reopened";
+        "P6" "return-by-amount" "holdfast-payouts" OfScenario(Mutant::ReturnByAmount as u8),
+            "moov-io/ach#1024: a return cannot be matched to its trace number",
+            "the wrong one of two identical payouts is returned and paid again";
+        "P7" "duplicate-fails" "holdfast-payouts" OfScenario(Mutant::DuplicateFails as u8),
+            "common ISO 20022 bug: the rejection of a duplicate carries the id of the original",
+            "a payout that the bank pays is marked as failed";
+        "P8" "line-again" "holdfast-payouts" OfScenario(Mutant::LineAgain as u8),
+            "common bank import bug: a statement arrives twice",
+            "the ledger differs from the bank's records";
+        "P9" "answer-moved-first" "holdfast-payouts" OfScenario(Mutant::AnswerMovedFirst as u8),
+            "hyperswitch#3408: a message is marked as handled before it is processed",
+            "a return or statement is never processed";
+        "P10" "cancelled-in-file" "holdfast-payouts" OfScenario(Mutant::CancelledInFile as u8),
+            "common batch bug: the row is cancelled, but stays in the file",
+            "a cancelled payout is paid";
+        "P11" "holidays-ignored" "holdfast-payouts" OfScenario(Mutant::HolidaysIgnored as u8),
+            "common payroll bug: every weekday is treated as a banking day",
+            "a file requests execution on a bank holiday";
+        "P12" "maker-approves" "holdfast-payouts" OfScenario(Mutant::MakerApproves as u8),
+            "common approval bug: approvals are counted without checking the approver",
+            "one user sends a large payout without a second approver";
+        "P13" "sent-unchecked" "holdfast-payouts" OfScenario(UNCHECKED),
+            "common bank portal problem: a file is uploaded twice and the duplicate is rejected",
+            "a payout that the bank has paid and then rejected is paid again";
+    }
+};
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 6,
+    marks: MARKS,
+    // The bank and the users.
+    clients: 2,
+    faults: plan,
+    events: EventMenu::cluster(&[
+        "payouts",
+        "payouts-inbox",
+        "payouts-outbox",
+        "payouts-booking",
+    ]),
+    max_clock_error_ns: Some(MAX_CLOCK_ERROR),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+impl Scenario for Payouts {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "payouts on a cluster with a simulated bank: each is paid once, and the ledger matches the statements".to_owned(),
+            finds: ["duplicate payouts", "payouts that are stuck without an alarm"].map(str::to_owned).to_vec(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+fn plan(seed: u64) -> FaultPlan {
+    let mut menu = cluster::menu(NAME, 30 * SECOND, 600 * SECOND);
+    menu.max_step_ns = MAX_CLOCK_ERROR;
+    let mut plan = cluster::faults(seed, &menu);
+    cluster::spare_clients(&mut plan);
+    plan
+}
+
+fn configure(config: &mut EngineConfig) {
+    let auth_key = |user| {
+        let key = api::key(user);
+        let scopes: &[&str] = match user {
+            LIMITED_USER => &[
+                "payouts:read",
+                "payouts:write",
+                "ledger:read",
+                "status:read",
+            ],
+            _ => &["*"],
+        };
+        AuthKey {
+            id: key.id(),
+            hash: key.hash(),
+            scopes: scopes
+                .iter()
+                .map(|scope| scope.parse().expect("a scope"))
+                .collect(),
+            expires: None,
+            name: String::new(),
+        }
+    };
+    config.auth.mode = AuthMode::Keys;
+    config.auth.keys = (0..=LIMITED_USER).map(auth_key).collect();
+    config.ledger.enabled = true;
+    config.payouts.enabled = true;
+    config.payouts.outbox = Some(format!("{}/out", server::URL));
+    config.payouts.inbox = Some(format!("{}/in", server::URL));
+    config.payouts.user = Some(server::USER.to_owned());
+    config.payouts.password = serde_json::from_value(server::PASSWORD.into()).expect("a string");
+}
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let bug = own_bug(&run, &Mutant::ALL, |bug| bug as u8);
+    let check_bug = own_bug(&run, &[CheckMutant::Disabled], |_| UNCHECKED);
+    let mount = world.shared::<Mount>();
+    let planted = cluster::plant(bug).with(check_bug);
+    holdfast_node_harness::start(&world, planted, move |node, config| {
+        configure(config);
+        mount.configure(node, &mut config.payouts);
+    });
+    let server = BankServer::start(&world);
+
+    let inside = world.clone();
+    let users = world.client("users", move |host| async move {
+        let mut workload = Workload::new(inside.clone(), Api::new(&inside, &host), server);
+        if let Err(violation) = Box::pin(workload.run()).await {
+            inside.report(violation);
+        }
+        workload.requests()
+    });
+    users.await.unwrap_or(0)
+}

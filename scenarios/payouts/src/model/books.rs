@@ -1,0 +1,106 @@
+//! The ledger's balances. They follow from the attempts' statuses and from the statements, not from a list of entries.
+
+use super::{AttemptId, Model, News, Order, Status};
+use crate::catalog::Account;
+use std::collections::BTreeMap;
+
+/// The non-zero balances of ledger accounts, as debits minus credits. Reservations are under `reserved in NAME`.
+pub(crate) type Balances = BTreeMap<String, i64>;
+
+/// The meaning of a camt.053, once its unmatched lines have been assigned.
+#[derive(Clone, Debug)]
+pub(crate) struct Statement {
+    pub account: Account,
+    pub number: u32,
+    pub opening: i64,
+    pub closing: i64,
+    /// The attempts that it shows as paid or returned.
+    pub payments: Vec<(AttemptId, News)>,
+    /// The other amounts, each with the ledger account that it debits.
+    pub others: Vec<(String, i64)>,
+}
+
+impl Model {
+    pub fn balances(&self) -> Balances {
+        let mut balances = Balances::new();
+        let mut add = |name: String, amount| *balances.entry(name).or_default() += amount;
+
+        for id in self.select(|_| true) {
+            let attempt = &self[id];
+            let order = self.order(id);
+            let paid = if attempt.status == Status::Settled {
+                order.amount
+            } else {
+                0
+            };
+            let fee = if matches!(attempt.status, Status::Settled | Status::Returned) {
+                attempt.fee
+            } else {
+                0
+            };
+            let stated =
+                i64::from(attempt.reports.is_debited) - i64::from(attempt.reports.is_credited);
+
+            add(order.source(), paid + fee);
+            add(format!("income:payout-fees:{}", order.currency.code), -fee);
+            add(
+                format!("assets:in-transit:{}", self.rail(id).account.id),
+                stated * order.amount - paid,
+            );
+            if attempt.status < Status::Settled && attempt.is_reserved {
+                add(
+                    format!("reserved in {}", order.source()),
+                    order.amount + attempt.fee,
+                );
+            }
+        }
+
+        let mut previous = None;
+        for statement in self.statements.values() {
+            let Account { id, currency, .. } = statement.account;
+            if previous.replace(id) != Some(id) {
+                add(format!("assets:bank:{id}"), statement.opening);
+                add(
+                    format!("equity:opening-balances:{}", currency.code),
+                    -statement.opening,
+                );
+            }
+            add(
+                format!("assets:bank:{id}"),
+                statement.closing - statement.opening,
+            );
+            for (name, amount) in &statement.others {
+                add(name.clone(), *amount);
+            }
+        }
+        for (source, funds) in &self.funds {
+            add(source.clone(), -funds);
+            add(format!("{source}:funding"), *funds);
+        }
+
+        balances.retain(|_, amount| *amount != 0);
+        balances
+    }
+
+    /// Returns the amount that a source which cannot be overdrawn still has.
+    pub fn available(&self, source: &str) -> i64 {
+        let balances = self.balances();
+        let debits = |name: &str| balances.get(name).copied().unwrap_or(0);
+        -debits(source) - debits(&format!("reserved in {source}"))
+    }
+
+    pub(super) fn can_reserve(&self, order: &Order, amount: i64) -> bool {
+        order.source.as_ref().is_none_or(|source| {
+            let is_open = self.funds.contains_key(source) && source.ends_with(order.currency.code);
+            is_open && amount <= self.available(source)
+        })
+    }
+
+    /// Returns the statements of an account that were read, oldest first.
+    pub fn statements_of(&self, account: &str) -> Vec<&Statement> {
+        self.statements
+            .values()
+            .filter(|statement| statement.account.id == account)
+            .collect()
+    }
+}

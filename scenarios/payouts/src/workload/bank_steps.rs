@@ -1,0 +1,214 @@
+//! Steps in which the bank acts, and the delivery of its responses: late, out of order and repeatedly.
+
+use super::Workload;
+use crate::{
+    api::{request, upload},
+    bank::{Message, corrupt},
+    calendar::DAY,
+    json::{expect_fields, items, text},
+    model::{CONFLICT, Prediction},
+};
+use bytes::Bytes;
+use holdfast_harness::expect::{Checked, expect_equal};
+use holdfast_node::http::ProblemKind;
+use http::Method;
+use serde_json::json;
+use std::time::Duration;
+
+/// The duration of an upload during which the service looks at the inbox.
+const SLOW_UPLOAD: Duration = Duration::from_secs(6);
+
+impl Workload {
+    pub(super) async fn process(&mut self) -> Checked {
+        self.bank.process(&self.model, &mut self.draws);
+        self.deliver_outgoing(0.65).await
+    }
+
+    pub(super) async fn return_transfer(&mut self) -> Checked {
+        self.bank.return_any(&self.model, &mut self.draws);
+        self.deliver_outgoing(0.65).await
+    }
+
+    pub(super) async fn surprise(&mut self) -> Checked {
+        let message = self
+            .bank
+            .surprise(&self.model, &mut self.draws, self.number);
+        self.deliver(message).await
+    }
+
+    /// Puts a response in the inbox that concerns no payout, so that no step has to wait until it is read.
+    pub(super) fn send_stray(&mut self) {
+        let name = format!("stray-{}", self.number);
+        let end_to_end = format!("{name}-A1");
+        let content = Message::unknown_payment(&end_to_end).text;
+        self.log(|| format!("the bank puts {name} in the inbox"));
+        self.server
+            .lock()
+            .dav
+            .files
+            .insert(format!("/in/{name}"), content.into());
+        self.model.findings.insert(end_to_end, true);
+        self.strays.push(name);
+    }
+
+    /// Uploads all corrupt responses. Each must be rejected, or imported with only a report of its defect.
+    pub(super) async fn send_corrupt(&mut self) -> Checked {
+        // The corrupt ACH files differ from this one only in their defects.
+        self.model
+            .findings
+            .insert(corrupt::UNKNOWN_TRACE.to_owned(), true);
+        let valid = upload("/inbox?name=intact", &corrupt::ach_return());
+        let reply = self.api.succeed(valid).await?;
+        let expected = json!({"facts": 1, "faults": []});
+        expect_fields("answers-read", "an intact return", &expected, &reply)?;
+
+        self.model.findings.insert("corrupt: ".to_owned(), true);
+        let account = *self.draws.pick(&self.model.accounts);
+        for (defect, content) in corrupt::responses(account, self.model.now / DAY) {
+            let response = self
+                .api
+                .send(0, upload("/inbox?name=corrupt", &content))
+                .await?;
+            let reply = response.json();
+            let is_skipped = reply["facts"] == 0 && !items(&reply["faults"]).is_empty();
+            let is_rejected = is_skipped || response.outcome == Err(ProblemKind::BadRequest);
+            let subject = format!("whether a response with {defect} is rejected");
+            expect_equal("answers-read", &subject, true, is_rejected)?;
+        }
+        Ok(())
+    }
+
+    /// Writes a statement for each account that has new bookings. `share` of them are delivered at once.
+    pub(super) async fn send_statements(&mut self, share: f64) -> Checked {
+        for account in self.model.accounts.clone() {
+            if !self.bank.has_unstated_bookings(&account) && !self.draws.chance(0.1) {
+                continue;
+            }
+            let message = self.bank.statement(&self.model, &mut self.draws, account);
+            // A line without references could later fit a newer payout too.
+            if !message.assignments.is_empty() || self.draws.chance(share) {
+                self.deliver(message).await?;
+            } else {
+                self.bank.outgoing.push(message);
+            }
+        }
+        Ok(())
+    }
+
+    /// Delivers `share` of the outgoing responses, in a random order.
+    pub(super) async fn deliver_outgoing(&mut self, share: f64) -> Checked {
+        let mut messages = std::mem::take(&mut self.bank.outgoing);
+        self.draws.shuffle(&mut messages);
+        for message in messages {
+            if self.draws.chance(share) {
+                self.deliver(message).await?;
+            } else {
+                self.bank.outgoing.push(message);
+            }
+        }
+        Ok(())
+    }
+
+    /// Delivers a response again, and some that were delayed.
+    pub(super) async fn deliver_late(&mut self) -> Checked {
+        if let Some(index) = self.pick(&Vec::from_iter(0..self.delivered.len())) {
+            let copy = Message {
+                assignments: Vec::new(),
+                ..self.delivered[index].clone()
+            };
+            self.deliver(copy).await?;
+        }
+        self.deliver_outgoing(0.5).await
+    }
+
+    pub(super) async fn deliver(&mut self, message: Message) -> Checked {
+        self.log(|| format!("the bank reports {}", self.model.describe(&message.facts)));
+        let name = format!("response-{}", self.delivered.len());
+        if self.draws.chance(self.inbox_share) {
+            self.put_in_inbox(&name, &message.text).await?;
+        } else {
+            self.api
+                .succeed(upload(&format!("/inbox?name={name}"), &message.text))
+                .await?;
+        }
+
+        for fact in &message.facts {
+            self.model.read(fact);
+            // The payouts are compared even if the response must not change them.
+            for id in self.model.subjects(fact) {
+                self.verified[id.0] = None;
+            }
+        }
+        if message.text.contains("<Ntry>") {
+            self.assign_lines(&message).await?;
+        }
+        self.delivered.push(message);
+        self.sync().await
+    }
+
+    /// Puts a file in the inbox, and waits until the service has moved it to `read`.
+    async fn put_in_inbox(&mut self, name: &str, content: &str) -> Checked {
+        self.world.mark("inbox-used");
+        let (path, content) = (format!("/in/{name}"), Bytes::from(content.to_owned()));
+        if self.draws.chance(0.08) {
+            let part = content.slice(..40);
+            self.server.lock().dav.files.insert(path.clone(), part);
+            self.world.sleep(SLOW_UPLOAD).await;
+            let is_kept = self.server.lock().dav.files.contains_key(&path);
+            let subject = format!("whether {path} stays in place while it is being uploaded");
+            expect_equal("answers-read", subject, true, is_kept)?;
+        }
+        self.server.lock().dav.files.insert(path, content);
+        self.await_file(name, "/in/read/").await
+    }
+
+    /// Waits until the service has moved a file of the inbox to `directory`.
+    pub(super) async fn await_file(&mut self, name: &str, directory: &str) -> Checked {
+        let has_moved = |it: &Workload| {
+            let files = &it.server.lock().dav.files;
+            let path = files.keys().find(|path| path.ends_with(name));
+            path.is_some_and(|path| path.starts_with(directory))
+        };
+        let subject = format!("{name} moves to {directory}");
+        self.await_that("answers-read", &subject, has_moved).await
+    }
+
+    async fn assign_lines(&mut self, message: &Message) -> Checked {
+        for line in self.api.list("/lines?", 2).await? {
+            self.check_candidates(&line)?;
+            let mut assignments = message.assignments.iter();
+            let Some((_, assignment)) = assignments.find(|(reference, assignment)| {
+                text(&line["text"]).contains(reference) && !assignment.is_null()
+            }) else {
+                return expect_equal(
+                    "lines-matched",
+                    "unmatched line",
+                    "none".to_owned(),
+                    line.to_string(),
+                );
+            };
+
+            let target = format!("/lines/{}/assign", text(&line["id"]));
+            let assign = |body| request(Method::POST, &target, body);
+            let mirror =
+                json!({"ledger_account": format!("assets:bank:{}", text(&line["account"]))});
+            if self.draws.chance(0.2) {
+                self.api
+                    .expect(
+                        0,
+                        assign(&mirror),
+                        &Prediction::<()>::Err(ProblemKind::BadRequest),
+                    )
+                    .await?;
+            }
+            self.api.succeed(assign(assignment)).await?;
+            if self.draws.chance(0.3) {
+                self.api
+                    .expect(0, assign(assignment), &Prediction::<()>::Err(CONFLICT))
+                    .await?;
+            }
+            self.world.mark("line-assigned");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,23 @@
+//! `cargo xtask mutate`. It is a program of its own, `xtask/mutate`, so that xtask does not wait for a Rust parser.
+
+use crate::{Output, Verdict, XtaskError, cargo};
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+/// Run scenarios on a sample of mechanical mutants of the code that they test, and list the survivors
+#[derive(Debug, clap::Args)]
+#[command(disable_help_flag = true)]
+pub struct Arguments {
+    #[arg(allow_hyphen_values = true, trailing_var_arg = true)]
+    arguments: Vec<OsString>,
+}
+
+/// Builds the program, and replaces this process with it.
+pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
+    let is_json = arguments.arguments.iter().any(|word| word == "--json");
+    let program = cargo::build_one(root, "xtask-mutate", Output::of(is_json))?;
+    let error = Command::new(program).args(&arguments.arguments).exec();
+    Err(XtaskError::io("start xtask-mutate")(error))
+}
