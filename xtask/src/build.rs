@@ -233,14 +233,15 @@ mod tests {
         Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
     }
 
-    /// Returns the crates that Cargo compiles for a build.
-    fn crates(build: &Build) -> Vec<String> {
-        let programs = build.programs(root()).unwrap();
-        let mut options = vec!["--no-default-features", "--edges=normal,build"];
-        options.extend(programs.iter().flat_map(|it| ["--package", &it.package]));
-        let tree = cargo::tree(root(), &options).unwrap();
-        let names = tree.iter().filter_map(|(name, _)| name.split(' ').next());
-        names.map(str::to_owned).collect()
+    /// Asserts that the small build of `package` compiles none of the `absent` crates.
+    #[track_caller]
+    fn assert_lacks(package: &str, absent: &[&str]) {
+        let mut options = vec!["--edges=normal,build", "--no-default-features"];
+        options.extend(["--package", cargo::FEATURES, "--package", package]);
+        options.extend(absent.iter().flat_map(|name| ["--invert", name]));
+        let dependents = cargo::tree(root(), &options).unwrap();
+        let mut names = dependents.iter().map(|(name, _)| name.split(' ').next());
+        assert!(!names.any(|name| name == Some(package)), "{package}");
     }
 
     #[test]
@@ -258,14 +259,20 @@ mod tests {
 
     #[test]
     fn the_first_run_compiles_only_the_core() {
-        let fast = crates(&Build::FastLanes(CORE.map(String::from).into()));
-        assert!(!fast.iter().any(|name| name == "holdfast-api"));
-
-        let full = crates(&Build::core());
-        for absent in ["holdfast-node", "holdfast-links", "age", "parquet"] {
-            assert!(!full.iter().any(|name| name == absent), "{absent}");
+        assert_lacks("xtask", &["parquet", "polars"]);
+        let fast_lanes = Build::FastLanes(CORE.map(String::from).into());
+        for program in fast_lanes.programs(root()).unwrap() {
+            assert_lacks(&program.package, &["holdfast-api"]);
         }
-        let xtask = cargo::tree(root(), &["--package=xtask", "--edges=normal"]).unwrap();
-        assert!(!xtask.iter().any(|(name, _)| name.starts_with("parquet ")));
+        for program in Build::core().programs(root()).unwrap() {
+            let absent = ["holdfast-invoices", "holdfast-links", "age"];
+            assert_lacks(&program.package, &absent);
+        }
+    }
+
+    #[test]
+    fn a_scenario_file_compiles_nothing_heavy() {
+        let heavy = ["polars", "polars-arrow", "tantivy", "krilla", "rten"];
+        assert_lacks("holdfast-simulator", &heavy);
     }
 }
