@@ -2,3 +2,5 @@
 //! beside any other (`cargo test --tests -p holdfast-features -p holdfast-kv`) reuses what the whole workspace compiled.
 //!
 //! `cargo xtask lint` reports the features that its manifest lacks.
+
+fn main() {}
