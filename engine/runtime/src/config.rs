@@ -1,4 +1,4 @@
-//! What a node is started with.
+//! A node's configuration: validation, default sizes and shared settings.
 
 use crate::{ApiKeys, BaseConfig, ServiceList, Services, catalog};
 use holdfast_api::budget::Capacity;

@@ -21,7 +21,7 @@ pub trait Services: Send + Sync {
     /// Returns the services' routes, tables and Raft groups.
     fn catalog(&self) -> &'static Catalog;
 
-    /// Returns what starts them.
+    /// Returns their launchers, in start order.
     fn launchers(&self, base: &BaseConfig) -> Launchers<'_>;
 
     /// Lowers their default sizes on a small machine.

@@ -1,5 +1,7 @@
-//! What a scenario file needs besides the usual services, judged by its words so that it is known before the simulator is
-//! compiled. xtask and the simulator apply the same rule, so a seed gives the same run in every build that can run it.
+//! Detects by keyword whether a scenario file needs search, the column store or the report of a sweep.
+//!
+//! xtask must know this before it compiles the simulator. Both apply the same rule, so a seed gives the same run in every
+//! build that can run it.
 
 /// The words with which a file can refer to search or the column store. Experiments keep their events in the latter.
 const SEARCH_OR_COLUMNS: [&str; 5] = ["search", "columns", "experiments", "publish", "/v1/sql"];

@@ -1,4 +1,4 @@
-//! What the scenarios share: the [`Scenario`] trait, the [full lane](FullLane), and a simulated cluster with its operator.
+//! The scenario harness: the [`Scenario`] trait, the [full lane](FullLane), and a simulated cluster with its operator.
 //!
 //! The cluster runs on `holdfast-runtime`, and has no service but the key-value store and API keys until a scenario adds
 //! its own. So a scenario's crate links only what it tests. `holdfast-scenarios` lists all scenarios, and re-exports the

@@ -1,4 +1,4 @@
-//! What every scenario provides, and what it is run with.
+//! The [`Scenario`] trait, and the parameters of a run.
 
 use crate::{FullLane, Outcome, Planted, Source};
 use holdfast_record::{Lane, worker::ScenarioInfo};

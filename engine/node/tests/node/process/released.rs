@@ -16,10 +16,10 @@ fn promises_of_released_versions_are_kept() {
     let Ok(output) = Command::new("python3").arg(check).arg(ENGINE).output() else {
         return holdfast_fixtures::skip("promises of released versions: there is no python3");
     };
-    let told = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{told}");
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{report}");
     assert!(
-        told.contains("0 broken promises in versions 1, 16, 28"),
-        "{told}"
+        report.contains("0 broken promises in versions 1, 16, 28"),
+        "{report}"
     );
 }
