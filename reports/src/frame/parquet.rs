@@ -1,6 +1,6 @@
 //! Writes the simplest valid Parquet file: one row group, and for each column one uncompressed page of plain values.
 //!
-//! Every run of the simulator writes such a file, and the `parquet` crate would add a third to the first build of xtask.
+//! Every run of the simulator writes such a file, and the `parquet` crate would slow the first build of xtask.
 //! The numbers of fields and enums are those of the format's `parquet.thrift`.
 
 use super::{Cells, Named};
