@@ -8,7 +8,7 @@ use std::process::Command;
 
 /// The scenarios of a run without arguments, those with the fewest dependencies first. The fast lane of each also has a
 /// worker of its own, which needs no node.
-pub const CORE: [&str; 4] = ["kademlia", "documents", "raft-kv", "ledger"];
+pub const CORE: [&str; 4] = ["documents", "kademlia", "raft-kv", "ledger"];
 /// The package with all scenarios, and its worker.
 const ALL: (&str, &str) = ("holdfast-scenarios", "seeds");
 /// The profile overrides of [`Level::Optimised`].
@@ -262,11 +262,24 @@ mod tests {
         assert_lacks("xtask", &["parquet", "polars"]);
         let fast_lanes = Build::FastLanes(CORE.map(String::from).into());
         for program in fast_lanes.programs(root()).unwrap() {
-            assert_lacks(&program.package, &["holdfast-api"]);
+            assert_lacks(&program.package, &["holdfast-api", "hyper", "rustls"]);
         }
         for program in Build::core().programs(root()).unwrap() {
             let absent = ["holdfast-invoices", "holdfast-links", "age"];
             assert_lacks(&program.package, &absent);
+        }
+    }
+
+    #[test]
+    fn long_runs_optimise_every_state_machine_and_scenario() {
+        let read = |file| crate::read_text(&root().join(file)).unwrap();
+        let (manifest, optimised) = (read("Cargo.toml"), read(OPTIMISED));
+        for line in manifest.lines() {
+            if let Some(name) = line.strip_suffix(".opt-level = 0")
+                && (name.ends_with("-state") || name.ends_with("-scenario"))
+            {
+                assert!(optimised.contains(&format!("\n{name}.")), "{name}");
+            }
         }
     }
 

@@ -103,12 +103,12 @@ pub fn build_alone(
     Ok(built.remove(binary).expect("built checks that it is there"))
 }
 
-/// Runs a build and returns the executables that it produced. Cargo prints its own errors.
-pub(crate) fn executables(
+/// Runs a build and returns its artifacts, including those that were up to date. Cargo prints its own errors.
+pub(crate) fn artifacts(
     cargo: &mut Command,
     what: &str,
     output: Output,
-) -> Result<Vec<(Artifact, PathBuf)>, XtaskError> {
+) -> Result<Vec<Artifact>, XtaskError> {
     cargo.arg("--message-format=json-render-diagnostics");
     if output == Output::Json {
         cargo.arg("--quiet");
@@ -121,16 +121,28 @@ pub(crate) fn executables(
         return Err(XtaskError::Build(what.to_owned()));
     }
 
-    let mut executables = Vec::new();
+    let mut artifacts = Vec::new();
     for message in Message::parse_stream(&finished.stdout[..]) {
         let message = message.map_err(XtaskError::io("read cargo's build messages"))?;
-        if let Message::CompilerArtifact(artifact) = message
-            && let Some(path) = artifact.executable.clone()
-        {
-            executables.push((artifact, path.into()));
+        if let Message::CompilerArtifact(artifact) = message {
+            artifacts.push(artifact);
         }
     }
-    Ok(executables)
+    Ok(artifacts)
+}
+
+/// Runs a build and returns the executables that it produced.
+pub(crate) fn executables(
+    cargo: &mut Command,
+    what: &str,
+    output: Output,
+) -> Result<Vec<(Artifact, PathBuf)>, XtaskError> {
+    let with_path = |artifact: Artifact| {
+        let path = artifact.executable.clone()?;
+        Some((artifact, path.into()))
+    };
+    let artifacts = artifacts(cargo, what, output)?;
+    Ok(artifacts.into_iter().filter_map(with_path).collect())
 }
 
 /// Runs a build that must produce `binaries`, and returns their paths by name.

@@ -102,17 +102,23 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
     if bytes.trim_ascii_start().first() != Some(&b'{') {
         return Err(Problem::bad_request("the body must be a JSON object"));
     }
+    read_json(bytes).map_err(|(location, error)| unexpected(bytes, &location, &error))
+}
+
+/// Deserializes JSON. An error comes with the path of the invalid field.
+pub(crate) fn read_json<T: DeserializeOwned>(
+    bytes: &[u8],
+) -> Result<T, (String, serde_json::Error)> {
     let mut reader = serde_json::Deserializer::from_slice(bytes);
-    let read = serde_path_to_error::deserialize(&mut reader);
-    let read = read.map_err(|error| {
-        let location = error.path().to_string();
-        (location, error.into_inner())
-    });
-    let ended = read.and_then(|value| match reader.end() {
-        Ok(()) => Ok(value),
-        Err(error) => Err((String::new(), error)),
-    });
-    ended.map_err(|(location, error)| unexpected(bytes, &location, &error))
+    let value = serde_path_to_error::deserialize(&mut reader).map_err(with_path)?;
+    reader.end().map_err(|error| (String::new(), error))?;
+    Ok(value)
+}
+
+pub(crate) fn with_path(
+    error: serde_path_to_error::Error<serde_json::Error>,
+) -> (String, serde_json::Error) {
+    (error.path().to_string(), error.into_inner())
 }
 
 /// Returns the problem for a body that failed to decode at the path `location`.

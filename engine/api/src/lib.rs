@@ -26,7 +26,6 @@ mod dispatcher;
 pub mod events;
 pub mod grpc;
 pub mod idempotency;
-mod key;
 mod late_group;
 #[doc(hidden)]
 pub mod launch;
@@ -70,7 +69,9 @@ pub use consistency::Consistency;
 pub use disk_group::DiskGroup;
 pub use dispatcher::Dispatcher;
 pub use holdfast_http::rt::{HostExecutor, HostIo, HostTimer};
-pub use key::{ApiKey, KeyHash, KeyId, MalformedHash, MalformedId, MalformedKey};
+pub use holdfast_secrets::api_key::{
+    ApiKey, KeyHash, KeyId, MalformedHash, MalformedId, MalformedKey,
+};
 pub use late_group::{GroupCreator, LateGroup};
 pub use listeners::{Listener, Listeners};
 pub use origin::Origins;

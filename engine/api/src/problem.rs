@@ -1,6 +1,6 @@
 use crate::ReplyBody;
 use bytes::Bytes;
-use holdfast_tables::rejection::CommandError;
+use holdfast_tables::rejection::{Class, Rejection};
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -411,13 +411,17 @@ impl fmt::Display for Problem {
 
 impl std::error::Error for Problem {}
 
-impl From<CommandError> for Problem {
-    fn from(rejection: CommandError) -> Problem {
-        match rejection {
-            CommandError::NotFound(detail) => Problem::new(ProblemKind::NotFound, detail),
-            CommandError::Invalid(detail) => Problem::bad_request(detail),
-            CommandError::Conflict(detail) => Problem::new(ProblemKind::WrongStatus, detail),
-        }
+impl<E: Rejection> From<E> for Problem {
+    fn from(rejection: E) -> Problem {
+        let (class, detail) = rejection.classify();
+        let kind = match class {
+            Class::NotFound => ProblemKind::NotFound,
+            Class::Invalid => ProblemKind::BadRequest,
+            Class::Conflict => ProblemKind::WrongStatus,
+            Class::QuotaReached => ProblemKind::QuotaReached,
+            Class::Unavailable => ProblemKind::Unavailable,
+        };
+        Problem::new(kind, detail)
     }
 }
 

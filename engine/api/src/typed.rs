@@ -5,7 +5,7 @@ use crate::{
     auth::Identity,
     backend::{COMMAND, Carried, READ},
     budget::Reservation,
-    call::{cut, decode, json_reply, note_replay, reword_json_error},
+    call::{cut, decode, json_reply, note_replay, read_json, reword_json_error, with_path},
     members,
     page::{ListRequest, PageRequest, Position},
     percent_encode, show,
@@ -341,14 +341,28 @@ impl Operation {
 
 /// Deserializes a request. The error message names the invalid field.
 fn read_members<T: DeserializeOwned>(request: Value) -> Result<T, String> {
-    serde_path_to_error::deserialize(request).map_err(describe_with_path)
+    serde_path_to_error::deserialize(request).map_err(|error| describe(with_path(error)))
 }
 
-fn describe_with_path(error: serde_path_to_error::Error<serde_json::Error>) -> String {
-    let message = reword_json_error(&error.inner().to_string(), true);
-    match error.path().to_string().as_str() {
+/// Describes an invalid field. The position in the JSON text is omitted, because the user did not write that text.
+fn describe((path, error): (String, serde_json::Error)) -> String {
+    let message = error.to_string();
+    let position = format!(" at line {} column {}", error.line(), error.column());
+    let message = reword_json_error(message.strip_suffix(&position).unwrap_or(&message), true);
+    match path.as_str() {
         "." => message,
-        location => format!("{location}: {message}"),
+        path => format!("{path}: {message}"),
+    }
+}
+
+/// Checks a command's request before it is sent. A request with a body uses the decoder that [`run`] compiles for it.
+fn check<T: Typed>(request: &Value) -> Result<(), String> {
+    if const { has_body::<T>() && !has_parameters(T::PATH) } {
+        read_json::<T::Request>(request.to_string().as_bytes())
+            .map(drop)
+            .map_err(describe)
+    } else {
+        read_members::<T::Request>(request.clone()).map(drop)
     }
 }
 
@@ -356,7 +370,7 @@ const fn types_of<T: Typed>() -> Types {
     Types {
         // The inline schema with its fields, not a reference.
         request: |generator| T::Request::json_schema(generator),
-        check: |request| read_members::<T::Request>(request.clone()).map(drop),
+        check: check::<T>,
         show: |reply| match T::Reply::deserialize(reply) {
             _ if *reply == Types::HEADER => T::HEADER.to_owned(),
             Ok(reply) => T::show(&reply),

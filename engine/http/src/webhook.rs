@@ -6,19 +6,7 @@ use holdfast_host::BoxFuture;
 use http::Method;
 use ring::hmac;
 
-/// Minimum key size in bytes.
-const MIN_KEY_BYTES: usize = 24;
-
-/// Encodes random bytes as a secret.
-pub fn secret(random: [u8; 32]) -> String {
-    format!("whsec_{}", BASE64.encode(random))
-}
-
-/// Returns the key in a secret, which must be `whsec_` followed by at least 24 bytes in Base64.
-pub fn key(secret: &str) -> Option<Vec<u8>> {
-    let key = BASE64.decode(secret.strip_prefix("whsec_")?).ok();
-    key.filter(|key| key.len() >= MIN_KEY_BYTES)
-}
+pub use holdfast_secrets::webhook::{key, secret};
 
 /// Builds the signed request for a JSON event, timestamped with the client's clock. Returns `None` if the URL or the
 /// secret is invalid.

@@ -49,6 +49,7 @@ pub trait Services: Send + Sync {
 }
 
 /// Services that need nothing but their launchers.
+#[derive(Clone)]
 pub struct ServiceList {
     catalog: &'static Catalog,
     launchers: Launchers<'static>,

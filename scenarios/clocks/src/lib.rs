@@ -66,7 +66,7 @@ const BUGS: &[Planted] = zoo! {
         "V10" "journal-not-written" "holdfast-journal" OfScenario(bug_number(JournalBug::NotWritten)),
             "acknowledging a write that is only in memory",
             "a write with w=1 is lost when its node restarts during a partition";
-        "V11" "merged-twice" "holdfast-journal" OfScenario(bug_number(JournalBug::MergedTwice)),
+        "V11" "merged-twice" "holdfast-merge" OfScenario(bug_number(JournalBug::MergedTwice)),
             "at-least-once handoff without deduplication",
             "a write that several nodes hold is applied again after its value was deleted";
     }

@@ -71,19 +71,19 @@ const BUGS: &[Planted] = zoo! {
         "CR5" "crawl-robots-error-allows" "holdfast-crawl" OfScenario(Mutant::RobotsErrorAllows as u8),
             "RFC 9309, section 2.3.1.4, which early parsers did not follow",
             "a host whose robots.txt returns 500 is crawled";
-        "CR6" "resume-reseeds" "holdfast-crawl" OfScenario(Mutant::ResumeReseeds as u8),
+        "CR6" "resume-reseeds" "holdfast-crawl-state" OfScenario(Mutant::ResumeReseeds as u8),
             "scrapy#4509: seed pages are fetched again after a pause",
             "an already recorded page is fetched again";
-        "CR7" "pause-drops-results" "holdfast-crawl" OfScenario(Mutant::PauseDropsResults as u8),
+        "CR7" "pause-drops-results" "holdfast-crawl-state" OfScenario(Mutant::PauseDropsResults as u8),
             "common pause bug: in-flight requests are dropped",
             "a page is fetched twice although nothing failed";
         "CR8" "page-before-links" "holdfast-crawl" OfScenario(Mutant::PageBeforeLinks as u8),
             "common work queue bug: an item is acknowledged before its follow-up work is stored",
             "a crash loses the links of a recorded page";
-        "CR9" "calendar-endless" "holdfast-crawl" OfScenario(Mutant::CalendarEndless as u8),
+        "CR9" "calendar-endless" "holdfast-crawl-state" OfScenario(Mutant::CalendarEndless as u8),
             "crawler4j#31: an endless calendar",
             "a job follows calendar links far into the future";
-        "CR10" "unchanged-forgotten" "holdfast-crawl" OfScenario(Mutant::UnchangedForgotten as u8),
+        "CR10" "unchanged-forgotten" "holdfast-crawl-state" OfScenario(Mutant::UnchangedForgotten as u8),
             "common conditional request bug: 304 and 200 take different code paths",
             "an unchanged page is never revisited";
         "CR11" "wall-clock-schedule" "holdfast-crawl" OfScenario(Mutant::WallClockSchedule as u8),

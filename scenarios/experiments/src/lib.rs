@@ -87,7 +87,7 @@ const BUGS: &[Planted] = zoo! {
         "X9" "salt-shared" "holdfast-experiment" OfScenario(Mutant::SaltShared as u8),
             "common bucketing bug: one hash for both traffic allocation and variant",
             "all units of an experiment in a layer get the same variant";
-        "X10" "slots-overlap" "holdfast-experiments" OfScenario(Mutant::SlotsOverlap as u8),
+        "X10" "slots-overlap" "holdfast-experiments-state" OfScenario(Mutant::SlotsOverlap as u8),
             "common bug with manually assigned namespace ranges",
             "a unit is in two experiments of one layer";
         "X11" "exposures-dropped" "holdfast-experiments" OfScenario(Mutant::ExposuresDropped as u8),

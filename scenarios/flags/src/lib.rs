@@ -82,10 +82,10 @@ const BUGS: &[Planted] = zoo! {
         "F4" "older-version-told" "holdfast-flags-service" OfScenario(Mutant::OlderVersionTold as u8),
             "OFREP, flagConfigEtag: a fetch after a change returns the previous state",
             "a client that has seen a newer version is served an older one";
-        "F5" "version-ignored" "holdfast-flags-service" OfScenario(Mutant::VersionIgnored as u8),
+        "F5" "version-ignored" "holdfast-flags-state" OfScenario(Mutant::VersionIgnored as u8),
             "the lost update anomaly",
             "a flag file overwrites a version that its author has not seen";
-        "F6" "change-not-counted" "holdfast-flags-service" OfScenario(Mutant::ChangeNotCounted as u8),
+        "F6" "change-not-counted" "holdfast-flags-state" OfScenario(Mutant::ChangeNotCounted as u8),
             "unleash-dotnet-sdk#310: an ETag that does not change with the content",
             "only the first version of a flag file reaches the nodes";
         "F7" "salted-by-version" "holdfast-flags-service" OfScenario(Mutant::SaltedByVersion as u8),

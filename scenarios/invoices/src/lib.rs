@@ -61,10 +61,10 @@ const UNCHECKED: u8 = Mutant::ALL.len() as u8;
 
 const BUGS: &[Planted] = zoo! {
     "invoices" Full {
-        "I1" "number-at-draft" "holdfast-invoices" OfScenario(Mutant::NumberAtDraft as u8),
+        "I1" "number-at-draft" "holdfast-invoices-state" OfScenario(Mutant::NumberAtDraft as u8),
             "common numbering bug: the number is taken from a sequence when the row is created",
             "drafts leave gaps in the invoice numbers";
-        "I2" "finalized-again" "holdfast-invoices" OfScenario(Mutant::FinalizedAgain as u8),
+        "I2" "finalized-again" "holdfast-invoices-state" OfScenario(Mutant::FinalizedAgain as u8),
             "common retry bug: the response is lost and a second number is allocated",
             "an invoice's number changes";
         "I3" "entry-id-by-attempt" "holdfast-invoices" OfScenario(Mutant::EntryIdByAttempt as u8),
@@ -73,7 +73,7 @@ const BUGS: &[Planted] = zoo! {
         "I4" "silence-is-booked" "holdfast-invoices" OfScenario(Mutant::SilenceIsBooked as u8),
             "common dual-write bug: an error from the second write is ignored",
             "an invoice is missing from the ledger";
-        "I5" "provider-event-again" "holdfast-invoices" OfScenario(Mutant::ProviderEventAgain as u8),
+        "I5" "provider-event-again" "holdfast-invoices-state" OfScenario(Mutant::ProviderEventAgain as u8),
             "sokosumi#3120: a redelivered webhook is processed twice",
             "one charge is recorded as two payments";
         "I6" "silence-is-declined" "holdfast-invoices" OfScenario(Mutant::SilenceIsDeclined as u8),
@@ -82,25 +82,25 @@ const BUGS: &[Planted] = zoo! {
         "I7" "charged-in-one-step" "holdfast-invoices" OfScenario(Mutant::ChargedInOneStep as u8),
             "commcare-hq#33509: the provider's idempotency key expires before the retry",
             "a customer is charged twice";
-        "I8" "subscribed-again" "holdfast-invoices" OfScenario(Mutant::SubscribedAgain as u8),
+        "I8" "subscribed-again" "holdfast-invoices-state" OfScenario(Mutant::SubscribedAgain as u8),
             "storj#6501: rerunning a billing job duplicates its invoices",
             "a period is billed twice";
-        "I9" "statement-line-again" "holdfast-invoices" OfScenario(Mutant::StatementLineAgain as u8),
+        "I9" "statement-line-again" "holdfast-invoices-state" OfScenario(Mutant::StatementLineAgain as u8),
             "common bank import bug: two statements overlap",
             "one transfer is recorded as two payments";
         "I10" "hook-not-retried" "holdfast-invoices" OfScenario(Mutant::HookNotRetried as u8),
             "hyperswitch#3408: a webhook is marked as sent before it is delivered",
             "the customer's system misses an event";
-        "I11" "hook-before-change" "holdfast-invoices" OfScenario(Mutant::HookBeforeChange as u8),
+        "I11" "hook-before-change" "holdfast-invoices-state" OfScenario(Mutant::HookBeforeChange as u8),
             "hyperswitch#9278: a webhook carries the status from before the change",
             "a `paid` event carries an invoice that is still open";
-        "I12" "tasks-overtake" "holdfast-invoices" OfScenario(Mutant::TasksOvertake as u8),
+        "I12" "tasks-overtake" "holdfast-invoices-state" OfScenario(Mutant::TasksOvertake as u8),
             "common queue bug: a retry is ordered after later work",
             "the customer's system is notified of a payment before its invoice";
-        "I13" "credits-forgotten" "holdfast-invoices" OfScenario(Mutant::CreditsForgotten as u8),
+        "I13" "credits-forgotten" "holdfast-invoices-state" OfScenario(Mutant::CreditsForgotten as u8),
             "common refund bug: each refund is checked against the full amount",
             "credit notes add up to more than their invoice";
-        "I14" "clock-believed" "holdfast-invoices" OfScenario(Mutant::ClockBelieved as u8),
+        "I14" "clock-believed" "holdfast-invoices-state" OfScenario(Mutant::ClockBelieved as u8),
             "common bug in wall-clock billing: one machine's clock is a year ahead for a few seconds",
             "subscriptions are billed a year ahead, using next year's invoice numbers";
         "I15" "charged-unchecked" "holdfast-invoices" OfScenario(UNCHECKED),

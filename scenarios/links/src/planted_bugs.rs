@@ -38,10 +38,10 @@ pub const BUGS: &[Planted] = zoo! {
         "L4" "robots-shared" "holdfast-links" Links(C::RobotsShared),
             "RFC 9309, section 2.3: rules apply per origin",
             "one host's robots.txt is applied to all hosts";
-        "L5" "fragments-undecoded" "holdfast-links" Links(C::FragmentsUndecoded),
+        "L5" "fragments-undecoded" "holdfast-links-state" Links(C::FragmentsUndecoded),
             "HTML, section 7.4.6.4; lychee#1467",
             "fragments are compared without percent-decoding";
-        "L6" "counted-twice" "holdfast-links" Links(C::CountedTwice),
+        "L6" "counted-twice" "holdfast-links-state" Links(C::CountedTwice),
             "common bug: cancelled work still delivers results",
             "a cancelled job's rows stay in the outbox, and a verdict is counted each time it arrives";
         "L7" "retry-after-ignored" "holdfast-links" Links(C::RetryAfterIgnored),

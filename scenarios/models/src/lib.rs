@@ -79,19 +79,19 @@ const BUGS: &[Planted] = zoo! {
         "N5" "canary-by-chance" "holdfast-models" OfScenario(Mutant::CanaryByChance as u8),
             "common bug with traffic splitting in load balancers",
             "a user alternates between the live version and the canary";
-        "N6" "canary-kept" "holdfast-models" OfScenario(Mutant::CanaryKept as u8),
+        "N6" "canary-kept" "holdfast-models-state" OfScenario(Mutant::CanaryKept as u8),
             "KServe, issue 2130: the route to an earlier canary remains",
             "a canary still serves requests after its rollback";
         "N7" "published-first" "holdfast-models" OfScenario(Mutant::PublishedFirst as u8),
             "common bug: a model directory is polled while a file is being copied",
             "a version is published before its file is available";
-        "N8" "number-reused" "holdfast-models" OfScenario(Mutant::NumberReused as u8),
+        "N8" "number-reused" "holdfast-models-state" OfScenario(Mutant::NumberReused as u8),
             "common bug: ids are allocated as the current maximum plus one",
             "two files get the same version number";
         "N9" "revision-ignored" "holdfast-models" OfScenario(Mutant::RevisionIgnored as u8),
             "common cache bug: no read-your-writes consistency",
             "a client that has seen a version switch is still served the previous version";
-        "N10" "page-stored-twice" "holdfast-models" OfScenario(Mutant::PageStoredTwice as u8),
+        "N10" "page-stored-twice" "holdfast-models-state" OfScenario(Mutant::PageStoredTwice as u8),
             "common bug with at-least-once delivery",
             "predictions are logged twice after a leader failure";
         "N11" "older-routes-installed" "holdfast-models" OfScenario(Mutant::OlderRoutesInstalled as u8),

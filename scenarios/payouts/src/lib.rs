@@ -66,7 +66,7 @@ const BUGS: &[Planted] = zoo! {
         "P1" "silence-is-failure" "holdfast-payouts" OfScenario(Mutant::SilenceIsFailure as u8),
             "hyperswitch#2380: a payment with no response is marked as failed without querying the provider",
             "a payout is paid both by a slow bank and over another rail";
-        "P2" "return-again" "holdfast-payouts" OfScenario(Mutant::ReturnAgain as u8),
+        "P2" "return-again" "holdfast-payouts-state" OfScenario(Mutant::ReturnAgain as u8),
             "common ACH bug: the same return file arrives twice",
             "the source account is refunded twice";
         "P3" "handed-in-one-step" "holdfast-payouts" OfScenario(Mutant::HandedInOneStep as u8),
@@ -75,28 +75,28 @@ const BUGS: &[Planted] = zoo! {
         "P4" "sent-unreserved" "holdfast-payouts" OfScenario(Mutant::SentUnreserved as u8),
             "common dual-write bug: the second write is not awaited",
             "a payout is sent without reserved funds";
-        "P5" "latest-report-wins" "holdfast-payouts" OfScenario(Mutant::LatestReportWins as u8),
+        "P5" "latest-report-wins" "holdfast-payouts-state" OfScenario(Mutant::LatestReportWins as u8),
             "common status report bug: the last report to arrive is treated as the newest",
             "a settled payout is reopened";
-        "P6" "return-by-amount" "holdfast-payouts" OfScenario(Mutant::ReturnByAmount as u8),
+        "P6" "return-by-amount" "holdfast-payouts-state" OfScenario(Mutant::ReturnByAmount as u8),
             "moov-io/ach#1024: a return cannot be matched to its trace number",
             "the wrong one of two identical payouts is returned and paid again";
-        "P7" "duplicate-fails" "holdfast-payouts" OfScenario(Mutant::DuplicateFails as u8),
+        "P7" "duplicate-fails" "holdfast-payouts-state" OfScenario(Mutant::DuplicateFails as u8),
             "common ISO 20022 bug: the rejection of a duplicate carries the id of the original",
             "a payout that the bank pays is marked as failed";
-        "P8" "line-again" "holdfast-payouts" OfScenario(Mutant::LineAgain as u8),
+        "P8" "line-again" "holdfast-payouts-state" OfScenario(Mutant::LineAgain as u8),
             "common bank import bug: a statement arrives twice",
             "the ledger differs from the bank's records";
         "P9" "answer-moved-first" "holdfast-payouts" OfScenario(Mutant::AnswerMovedFirst as u8),
             "hyperswitch#3408: a message is marked as handled before it is processed",
             "a return or statement is never processed";
-        "P10" "cancelled-in-file" "holdfast-payouts" OfScenario(Mutant::CancelledInFile as u8),
+        "P10" "cancelled-in-file" "holdfast-payouts-state" OfScenario(Mutant::CancelledInFile as u8),
             "common batch bug: the row is cancelled, but stays in the file",
             "a cancelled payout is paid";
-        "P11" "holidays-ignored" "holdfast-payouts" OfScenario(Mutant::HolidaysIgnored as u8),
+        "P11" "holidays-ignored" "holdfast-payouts-state" OfScenario(Mutant::HolidaysIgnored as u8),
             "common payroll bug: every weekday is treated as a banking day",
             "a file requests execution on a bank holiday";
-        "P12" "maker-approves" "holdfast-payouts" OfScenario(Mutant::MakerApproves as u8),
+        "P12" "maker-approves" "holdfast-payouts-state" OfScenario(Mutant::MakerApproves as u8),
             "common approval bug: approvals are counted without checking the approver",
             "one user sends a large payout without a second approver";
         "P13" "sent-unchecked" "holdfast-payouts" OfScenario(UNCHECKED),

@@ -86,6 +86,9 @@ impl Layer {
 /// Crates that accept SQL statements built at run time.
 const SQL: [&str; 3] = ["holdfast-sqlite", "rusqlite", "libsqlite3-sys"];
 
+/// The crates with which a service's tests start a node that has only that service.
+const TEST_NODE: [&str; 2] = ["holdfast-runtime", "holdfast-test-node"];
+
 /// Checks the workspace at `root`.
 pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let metadata = MetadataCommand::new()
@@ -179,8 +182,12 @@ impl<'a> Workspace<'a> {
             let Some(other) = self.layer(package) else {
                 continue;
             };
+            let mut kinds = dependency.dep_kinds.iter();
+            let starts_test_node = matches!(layer, Layer::Service | Layer::Cluster)
+                && TEST_NODE.contains(&package.name.as_str())
+                && kinds.all(|kind| kind.kind == DependencyKind::Development);
             // Tests in every layer may use the fixtures.
-            if other != Layer::Fixtures && !layer.below().contains(&other) {
+            if other != Layer::Fixtures && !starts_test_node && !layer.below().contains(&other) {
                 let instead =
                     format!("it may depend on the layers {:?}", layer.below()).to_lowercase();
                 let problem = format!(

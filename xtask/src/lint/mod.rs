@@ -9,6 +9,7 @@ pub mod conventions;
 mod external;
 mod features;
 pub mod floors;
+mod size;
 pub mod source;
 mod terms;
 pub(crate) mod tests;
@@ -61,7 +62,8 @@ pub struct Arguments {
     /// Fail if a third-party linter cannot be installed, instead of skipping it
     #[arg(long, conflicts_with = "quick")]
     pub strict: bool,
-    /// Lint by building with Clippy as the compiler. This is fast after tests that were built that way, as in .ci/run
+    /// Lint by building with Clippy as the compiler, and check the code size of each library. This is fast after tests that
+    /// were built that way, as in .ci/run
     #[arg(long, conflicts_with = "quick")]
     pub build: bool,
     /// Print one JSON document instead of text
@@ -106,6 +108,8 @@ struct Report {
     cargo: Vec<(&'static str, bool)>,
     /// Linters that are not available.
     skipped: Vec<&'static str>,
+    /// The size of each library, after `--build`.
+    code_sizes: Vec<size::CodeSize>,
     findings: Vec<Finding>,
 }
 
@@ -124,13 +128,16 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         }));
         cargo_checks.extend(OTHER_CHECKS.map(|(name, options)| (name, options.to_owned())));
     }
-    for (name, options) in cargo_checks {
+    let cargo_command = |name: &str, options: &str| {
         let mut command = cargo::command(root);
         command.arg(name).args(options.split(' '));
         if arguments.build {
             command.env("RUSTC_WORKSPACE_WRAPPER", root.join(CLIPPY_WRAPPER));
         }
-        checks.push((name, command));
+        command
+    };
+    for (name, options) in cargo_checks {
+        checks.push((name, cargo_command(name, &options)));
     }
     let mut skipped = Vec::new();
     if !arguments.quick {
@@ -144,7 +151,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 
     // Most of these checks use one processor, so the built-in ones run beside them.
     let mut results = Vec::new();
-    let findings = std::thread::scope(|scope| {
+    let mut findings = std::thread::scope(|scope| {
         output.note("checking layers, source and conventions");
         let built_in = scope.spawn(|| findings(root));
         for (name, mut command) in checks {
@@ -153,6 +160,15 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         }
         built_in.join().expect("the built-in checks do not panic")
     })?;
+
+    // This build compiles nothing new. It also restores the whole `engine` binary, which the smallest one has replaced.
+    let mut code_sizes = Vec::new();
+    if arguments.build && results.iter().all(|(_, passed)| *passed) {
+        code_sizes = size::measure(root, &mut cargo_command("build", SELECTIONS[0]))?;
+        output.note(&size::summary(&code_sizes));
+        findings.extend(size::check(&code_sizes));
+    }
+
     if output == Output::Text {
         findings.iter().for_each(|finding| println!("{finding}"));
     }
@@ -162,6 +178,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
             && (skipped.is_empty() || !arguments.strict),
         cargo: results,
         skipped,
+        code_sizes,
         findings,
     };
     match output {

@@ -105,7 +105,9 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     ("sim/src/full/entropy.rs", "getrandom"),
     // Reads a plan for `--replay`, before anything is simulated.
     ("sim/src/plan/read.rs", "std::fs"),
-    // The worker reads plans and writes timelines.
+    // Tests start nodes on the real host, and connect to them.
+    ("engine/runtime/testing", "*"),
+    // The worker reads plans, writes timelines and serves the explorer.
     ("scenarios/worker/src/cli", "*"),
     // Reads scenario files and writes reports.
     ("scenarios/simulator/src/command", "*"),

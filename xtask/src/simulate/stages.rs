@@ -29,9 +29,12 @@ pub(super) fn stages(arguments: &Arguments) -> Vec<Stage> {
     if arguments.has_extent() || arguments.lane == Some(Lane::Full) {
         return vec![(last, 1.0 / workers)];
     }
-    // Each pair compiles in parallel.
-    let pair = |names: &[&str]| Build::FastLanes(names.iter().map(|it| it.to_string()).collect());
-    let mut stages = Vec::from_iter(CORE.chunks(2).map(|names| (pair(names), fast_share)));
+    // The smallest worker reports first. The others then compile in parallel.
+    let fast = |names: &[&str]| Build::FastLanes(names.iter().map(|it| it.to_string()).collect());
+    let mut stages = vec![
+        (fast(&CORE[..1]), fast_share),
+        (fast(&CORE[1..]), fast_share),
+    ];
     if last == Build::All || arguments.lane.is_none() {
         stages.push((last, (1.0 - fast_share * CORE.len() as f64) / workers));
     }
@@ -54,7 +57,7 @@ mod tests {
     fn a_run_builds_the_smallest_workers_that_have_its_scenarios() {
         let fast =
             |names: &[&str]| Build::FastLanes(names.iter().map(|it| it.to_string()).collect());
-        let early = vec![fast(&CORE[..2]), fast(&CORE[2..])];
+        let early = vec![fast(&CORE[..1]), fast(&CORE[1..])];
         let staged = |last| [early.clone(), vec![last]].concat();
         for (line, expected) in [
             ("", staged(Build::core())),

@@ -8,7 +8,8 @@ mod programs;
 mod report;
 mod runner;
 
-use crate::{Output, Verdict, XtaskError, cargo, clients, tools};
+use crate::{Output, Verdict, XtaskError, cargo, clients, lint, tools};
+use cargo_metadata::Package;
 use left_out::LeftOut;
 use programs::{Program, Selection};
 use report::Report;
@@ -73,7 +74,27 @@ struct Prerequisites {
     hints: Vec<String>,
 }
 
-fn install(root: &Path, arguments: &Arguments) -> Result<Prerequisites, XtaskError> {
+/// Returns the source of the tests of these packages, which names the variables of their clients.
+fn test_sources(packages: &[&Package]) -> Result<String, XtaskError> {
+    let mut text = String::new();
+    for package in packages {
+        let manifest = package.manifest_path.as_std_path();
+        let directories = ["src", "tests"].map(|name| manifest.with_file_name(name));
+        for directory in directories.iter().filter(|directory| directory.is_dir()) {
+            for file in lint::files(directory, Path::new(""), &[".rs", ".py", ".js", ".mjs"])? {
+                text += &crate::read_text(&directory.join(file))?;
+            }
+        }
+    }
+    Ok(text)
+}
+
+/// Installs the system programs, and the clients that the tests of `packages` use.
+fn install(
+    root: &Path,
+    arguments: &Arguments,
+    packages: &[&Package],
+) -> Result<Prerequisites, XtaskError> {
     let output = Output::of(arguments.json);
     let mut found = Prerequisites::default();
     let missing = if arguments.apt {
@@ -97,7 +118,9 @@ fn install(root: &Path, arguments: &Arguments) -> Result<Prerequisites, XtaskErr
     ]);
 
     let mut unavailable = 0;
-    for client in CLIENTS.into_iter().chain(clients::declared(root)?) {
+    let sources = test_sources(packages)?;
+    let all = CLIENTS.into_iter().chain(clients::declared(root)?);
+    for client in all.filter(|client| sources.contains(client.variable)) {
         match clients::ensure(root, &client, output)? {
             Some(location) => found.variables.push((client.variable, location.into())),
             None => unavailable += 1,
@@ -124,8 +147,9 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let allowed_path = root.join(ALLOWED_SKIPS);
     let allowed = crate::parse_json(&allowed_path, &crate::read_text(&allowed_path)?)?;
 
-    let mut packages = core.packages.iter().chain(&rest.packages);
-    let needs_clients = packages.any(|package| !left_out.contains(&package.name));
+    let packages = core.packages.iter().chain(&rest.packages);
+    let with_suites = Vec::from_iter(packages.filter(|package| !left_out.contains(&package.name)));
+    let needs_clients = !with_suites.is_empty();
     // Installing mostly waits for the network, so it runs concurrently with the first build.
     let first = if core.packages.is_empty() {
         &rest
@@ -133,7 +157,8 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         &core
     };
     let (built, prerequisites) = std::thread::scope(|scope| {
-        let installer = needs_clients.then(|| scope.spawn(|| install(root, arguments)));
+        let installer =
+            needs_clients.then(|| scope.spawn(|| install(root, arguments, &with_suites)));
         let built = first.build(output);
         let installed = installer.map(|thread| thread.join().expect("it does not panic"));
         (built, installed.transpose())

@@ -1,12 +1,9 @@
 //! Proposes pending entries whenever there is a leader.
 
-use crate::{
-    Entry, Journal, Merge, Merger,
-    journal::Support,
-    merge::{Batch, is_active},
-};
+use crate::{Entry, Journal, Merge, Merger, journal::Support};
 use holdfast_api::{Consistency, Problem, ProblemKind, budget::admit_write};
 use holdfast_host::race::both;
+use holdfast_merge::{Batch, is_active};
 use holdfast_tables::CallError;
 use std::time::Duration;
 

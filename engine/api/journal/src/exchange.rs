@@ -1,10 +1,11 @@
 //! Anti-entropy: nodes announce the writes that they hold, and pull those that they lack. It needs no leader, and tolerates lost and
 //! duplicated messages.
 
-use crate::{Entry, Journal, Ticket, encode, queue::Fragment, quorum::TIMEOUT};
+use crate::{Journal, Ticket, encode, quorum::TIMEOUT};
 use bytes::Bytes;
 use holdfast_api::{Problem, ProblemKind};
 use holdfast_host::race::{First, first};
+use holdfast_merge::Fragment;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::atomic::Ordering, time::Duration};
 use tokio::sync::broadcast::{self, error::RecvError};
@@ -239,10 +240,9 @@ impl Journal {
             if fragment.is_last() {
                 let payload = std::mem::take(bytes).into();
                 partials.remove(&actor);
-                entries.push(Entry {
-                    payload,
-                    ..fragment.part
-                });
+                let mut entry = fragment.part;
+                entry.payload = payload;
+                entries.push(entry);
             }
         }
         self.receive(entries);

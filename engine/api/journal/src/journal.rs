@@ -1,7 +1,7 @@
 //! A service's journal on one node.
 
 use crate::{
-    Entry, Merge, Mutant, Pending, commit, exchange::Status, health::Health, merge, queue::Queue,
+    Entry, Merge, Mutant, Pending, commit, exchange::Status, health::Health, queue::Queue,
     quorum::TIMEOUT, store::Store,
 };
 use bytes::Bytes;
@@ -160,12 +160,7 @@ impl Journal {
         self.activate();
         self.change(|queue| {
             let sequence = queue.held(actor) + 1;
-            let entry = Entry {
-                actor,
-                sequence,
-                key: key.to_owned(),
-                payload,
-            };
+            let entry = Entry::new(actor, sequence, key.to_owned(), payload);
             self.check_room(queue, entry.payload.len())?;
             queue.push(entry);
             Ok(Ticket {
@@ -347,9 +342,9 @@ impl Journal {
             .read_tables(Consistency::Stale, move |reader| {
                 let merged = actors
                     .into_iter()
-                    .map(|actor| Ok((actor, merge::merged(reader, service, actor)?)));
+                    .map(|actor| Ok((actor, holdfast_merge::merged(reader, service, actor)?)));
                 let merged: Result<Vec<_>, holdfast_tables::SqlError> = merged.collect();
-                Ok((merged?, merge::total(reader, service)?))
+                Ok((merged?, holdfast_merge::total(reader, service)?))
             });
 
         let (merged, total) = read.await?;

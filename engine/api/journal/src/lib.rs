@@ -16,24 +16,12 @@ mod quorum;
 mod store;
 mod writer;
 
+pub use holdfast_merge::{Entry, MIGRATION, Mutant, SINCE, is_active, merged};
 pub use journal::{Journal, Progress, Ticket};
-pub use merge::{MIGRATION, Merge, Merger, is_active, merged};
-pub use queue::{Entry, Pending};
+pub use merge::{Merge, Merger};
+pub use queue::Pending;
 pub use quorum::Quorum;
 pub use store::verify;
-
-/// The data version that introduced journals.
-pub const SINCE: u32 = 19;
-
-/// A planted bug, used to check that the simulator detects it. Has an effect only with debug assertions enabled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Mutant {
-    /// A write is acknowledged without being written to the disk.
-    NotWritten,
-    /// A write that several nodes hold is merged once for each.
-    MergedTwice,
-}
 
 fn encode(value: &impl serde::Serialize) -> Vec<u8> {
     postcard::to_stdvec(value).expect("plain data encodes")

@@ -1,63 +1,7 @@
 //! The writes that a node holds and does not know to be committed.
 
-use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use crate::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The memory and wire size of an entry, besides its key and payload.
-const OVERHEAD_BYTES: usize = 128;
-
-/// One write.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Entry {
-    /// The random id of the process that accepted the write. It is never zero, and never reused after a restart.
-    pub actor: u64,
-    /// The write's number among those of its actor, starting at 1.
-    pub sequence: u64,
-    /// The name of the object that it changes.
-    pub key: String,
-    /// The service's encoding of the write.
-    pub payload: Bytes,
-}
-
-impl Entry {
-    pub(crate) fn bytes(&self) -> usize {
-        OVERHEAD_BYTES + self.key.len() + self.payload.len()
-    }
-
-    /// Returns the part of the payload that begins at `start`, with at most `max_bytes`.
-    pub(crate) fn fragment(&self, start: usize, max_bytes: usize) -> Fragment {
-        let total = self.payload.len();
-        let payload = self
-            .payload
-            .slice(start.min(total)..total.min(start.saturating_add(max_bytes)));
-        Fragment {
-            part: Entry {
-                payload,
-                ..self.clone()
-            },
-            start,
-            total,
-        }
-    }
-}
-
-/// A part of an entry, in a command or a message.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Fragment {
-    pub part: Entry,
-    /// The offset of the part in the payload.
-    pub start: usize,
-    /// The length of the whole payload.
-    pub total: usize,
-}
-
-impl Fragment {
-    pub fn is_last(&self) -> bool {
-        self.start + self.part.payload.len() == self.total
-    }
-}
 
 /// An entry in a node's journal.
 #[derive(Clone, Debug)]
@@ -210,17 +154,13 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use bytes::Bytes;
 
     fn queue(writes: &[(u64, u64)]) -> Queue {
         let mut queue = Queue::default();
         for &(actor, sequence) in writes {
             let (key, payload) = ("key".to_owned(), Bytes::new());
-            queue.push(Entry {
-                actor,
-                sequence,
-                key,
-                payload,
-            });
+            queue.push(Entry::new(actor, sequence, key, payload));
         }
         queue
     }

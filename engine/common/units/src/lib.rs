@@ -1,6 +1,8 @@
 //! Parses and formats durations, sizes and RFC 3339 timestamps. This crate never reads a clock.
 
 mod quantity;
+#[doc(hidden)]
+pub mod time;
 mod timestamp;
 
 pub use quantity::{

@@ -6,7 +6,5 @@
 )]
 
 mod api;
-#[path = "../../../services/kv/tests/on_node/etcd_flags.rs"]
 mod etcd_flags;
 mod process;
-mod site;

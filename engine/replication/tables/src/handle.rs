@@ -18,6 +18,9 @@ use std::{
 };
 use tokio::sync::watch;
 
+/// A read whose result type is erased.
+type ErasedRead = Box<dyn FnOnce(Reader<'_>) -> Result<Box<dyn Any + Send>, SqlError> + Send>;
+
 /// An error from a command or a read.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
@@ -238,14 +241,29 @@ impl TablesHandle {
         consistency: Consistency,
         read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
     ) -> Result<T, CallError> {
-        // This future is dropped when the client disconnects or its deadline passes, and the read is then skipped.
-        let waiting = Arc::new(());
-        let waiter = Arc::downgrade(&waiting);
-        let response = self.disk.call_as(execution, consistency, move |access| {
-            let is_wanted = waiter.strong_count() > 0;
-            is_wanted.then(|| tables_of(access.machine).read(access.disk, access.now, read))
-        });
-        Ok(response.await?.expect("the caller is waiting")?)
+        let read: ErasedRead = Box::new(move |reader| Ok(Box::new(read(reader)?)));
+        let value = self.read_erased(execution, consistency, read).await?;
+        Ok(*value.downcast().expect("the read returned this type"))
+    }
+
+    /// The part of a read that does not depend on its type. Services have hundreds of reads, and each would otherwise compile
+    /// its own copy of the channel and the futures.
+    fn read_erased(
+        &self,
+        execution: Execution,
+        consistency: Consistency,
+        read: ErasedRead,
+    ) -> BoxFuture<'_, Result<Box<dyn Any + Send>, CallError>> {
+        Box::pin(async move {
+            // This future is dropped when the client disconnects or its deadline passes, and the read is then skipped.
+            let waiting = Arc::new(());
+            let waiter = Arc::downgrade(&waiting);
+            let response = self.disk.call_as(execution, consistency, move |access| {
+                let is_wanted = waiter.strong_count() > 0;
+                is_wanted.then(|| tables_of(access.machine).read(access.disk, access.now, read))
+            });
+            Ok(response.await?.expect("the caller is waiting")?)
+        })
     }
 
     /// Runs `call` with direct access to the tables.

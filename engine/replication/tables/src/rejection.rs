@@ -24,6 +24,35 @@ impl CommandError {
     }
 }
 
+/// A state machine's error that the API can report. Every such error converts into a problem document.
+#[doc(hidden)]
+pub trait Rejection {
+    /// Returns the class of the error, and its message for the client.
+    fn classify(self) -> (Class, String);
+}
+
+/// The class of a [`Rejection`], which determines the status of the response.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    NotFound,
+    Invalid,
+    Conflict,
+    QuotaReached,
+    /// Another attempt, or another node, may succeed.
+    Unavailable,
+}
+
+impl Rejection for CommandError {
+    fn classify(self) -> (Class, String) {
+        match self {
+            CommandError::NotFound(message) => (Class::NotFound, message),
+            CommandError::Invalid(message) => (Class::Invalid, message),
+            CommandError::Conflict(message) => (Class::Conflict, message),
+        }
+    }
+}
+
 /// The result of one step of a command.
 pub type Applied<T = ()> = Result<T, Fault<CommandError>>;
 

@@ -5,9 +5,8 @@ use crate::{
     conditional::Conditional,
     events::{self, Place},
     extended::Extended,
-    keys,
-    merge::JournalWrites,
-    riak, service,
+    journal::JournalWrites,
+    keys, riak, service,
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
@@ -73,7 +72,11 @@ pub const READS: Scope = Scope::new("clocks:read");
 /// The scope required for writes.
 pub const WRITES: Scope = Scope::new("clocks:write");
 
-impl Position for Place {
+/// The last event of a page.
+#[derive(Serialize, Deserialize)]
+struct EventPosition(Place);
+
+impl Position for EventPosition {
     const LIST: u8 = 8;
 }
 
@@ -578,9 +581,11 @@ async fn list(asked: RequestContext<'_>, request: EventsRequest) -> HandlerResul
         cursor: request.cursor,
         consistency: request.consistency,
     };
-    let read =
-        move |reader: Reader<'_>, from, limit| events::list(reader, &request.log, from, limit);
-    let found = asked.list(&page, events::MAX_PAGE, read, Place::of).await?;
+    let read = move |reader: Reader<'_>, from: Option<EventPosition>, limit| {
+        events::list(reader, &request.log, from.map(|from| from.0), limit)
+    };
+    let position = |event: &Event| EventPosition(Place::of(event));
+    let found = asked.list(&page, events::MAX_PAGE, read, position).await?;
     let (events, next) = found;
     let reply = EventsReply {
         events,

@@ -3,7 +3,8 @@
 use crate::{
     Stored, Values,
     api::to_problem,
-    merge::{self, JournalWrites, Write},
+    journal::{self, JournalWrites},
+    merge::Write,
     service::{check_limits, check_name, check_value},
 };
 use holdfast_api::{
@@ -83,7 +84,7 @@ impl Keys {
     }
 
     pub async fn values(&self, key: &str, quorum: Quorum) -> Result<Values, Problem> {
-        self.read(key, quorum, merge::values).await
+        self.read(key, quorum, journal::values).await
     }
 
     /// Fails unless the log can take a write with this context. Replacing a pending write needs a tombstone, which older versions lack.

@@ -5,16 +5,10 @@
 //! Riak-compatible HTTP interface to the same keys.
 
 pub mod api;
-mod command;
 mod compat;
-mod conditional;
-mod events;
-mod extended;
+mod journal;
 mod keys;
-mod merge;
-mod mutant;
 pub mod riak;
-mod service;
 
 pub use command::{ClocksError, Command, Event, Outcome, Stored, Values};
 pub use compat::*;
@@ -22,4 +16,6 @@ pub use keys::ClocksLauncher;
 pub use mutant::Mutant;
 pub use service::Clocks;
 
-const SERVICE_NAME: &str = "clocks";
+use holdfast_clocks_state::{command, conditional, events, extended, merge, mutant, service};
+
+use holdfast_clocks_state::SERVICE_NAME;

@@ -125,13 +125,3 @@ impl CrawlHandle {
         })
     }
 }
-
-impl From<CrawlError> for Problem {
-    fn from(rejection: CrawlError) -> Problem {
-        let kind = match rejection {
-            CrawlError::NoJob(_) => ProblemKind::NotFound,
-            CrawlError::NotNow(_) | CrawlError::Fenced => ProblemKind::WrongStatus,
-        };
-        Problem::new(kind, rejection.to_string())
-    }
-}

@@ -1,13 +1,13 @@
 //! Starts the crawler and its Raft group.
 
 use crate::{
-    Chromium, ChromiumSection, CrawlHandle, CrawlSection, Crawls, ExtendedCrawls, Worker,
-    WorkerSettings, api::SERVICE, with_frontier,
+    Chromium, ChromiumSection, CrawlHandle, CrawlSection, Crawls, Worker, WorkerSettings,
+    api::SERVICE, with_frontier,
 };
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step,
 };
-use holdfast_tables::{Services, TablesHandle};
+use holdfast_tables::TablesHandle;
 use std::sync::Arc;
 
 #[doc(hidden)]
@@ -54,13 +54,6 @@ impl Launcher for ChromiumSection {
                 .insert(Arc::new(Chromium::new(self.path.clone(), self.sandbox)));
         }
         Box::pin(std::future::ready(Ok(())))
-    }
-}
-
-impl Crawls {
-    /// Returns all table services of the crawler's group.
-    pub fn services(self) -> Services {
-        Services::new().with(self).with(ExtendedCrawls(self))
     }
 }
 

@@ -10,24 +10,13 @@
 
 pub mod api;
 mod chromium;
-mod command;
 mod compat;
 mod config;
-mod extended;
-mod foreign;
-mod frontier;
 mod grpc;
 mod handle;
 mod index;
-mod job;
 mod launch;
 mod lifecycle;
-mod mutant;
-mod options;
-mod page;
-mod record;
-mod rules;
-mod service;
 pub mod sitemap;
 mod worker;
 
@@ -52,25 +41,8 @@ pub use job::find as find_job;
 /// Reads the newest jobs.
 pub use job::newest as newest_jobs;
 
-fn encode(value: &impl serde::Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("plain data encodes")
-}
+use holdfast_crawl_state::{
+    command, extended, foreign, frontier, job, mutant, options, page, rules, service,
+};
 
-/// Decodes a column written by [`encode`].
-fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, holdfast_tables::SqlError> {
-    postcard::from_bytes(bytes).map_err(unreadable)
-}
-
-fn unreadable(error: impl std::error::Error + Send + Sync + 'static) -> holdfast_tables::SqlError {
-    holdfast_tables::SqlError::ToSqlConversionFailure(Box::new(error))
-}
-
-fn millis(time: holdfast_host::UnixTime) -> i64 {
-    (time.as_nanos() / 1_000_000) as i64
-}
-
-/// Formats a Unix time in milliseconds as RFC 3339, with second precision.
-fn date(millis: i64) -> String {
-    let nanos = (millis.max(0) as u64).saturating_mul(1_000_000);
-    holdfast_api::rfc3339(holdfast_host::UnixTime::from_nanos(nanos))
-}
+use holdfast_crawl_state::{date, decode, encode, millis, unreadable};

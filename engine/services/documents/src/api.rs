@@ -15,8 +15,8 @@ pub use versions::{
 use crate::{
     Change, Command, Documents, DocumentsError, Rooms, SERVICE_NAME, content,
     extended::Extended,
+    journal::JournalWrites,
     load::{AS_VALUES, DECODED, Loaded, Wanted},
-    merge::JournalWrites,
     session,
     store::{self, Listed},
 };

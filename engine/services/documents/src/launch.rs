@@ -3,7 +3,7 @@
 use crate::{
     DocumentsSection, Rooms, SearchIndex,
     consumers::{Consumer, Sink},
-    merge::JournalWrites,
+    journal::JournalWrites,
 };
 use holdfast_api::{
     SocketAuthentication,

@@ -9,28 +9,23 @@ pub mod api;
 mod awareness;
 mod cache;
 mod change;
-mod command;
 mod commit;
 mod compat;
 mod consumers;
 pub mod content;
 mod edit;
-mod extended;
 mod feed;
+mod journal;
 mod launch;
 mod load;
 mod member;
-mod merge;
 mod mutant;
 mod protocol;
 mod replica;
 mod room;
 mod rooms;
 mod section;
-mod service;
 mod session;
-mod store;
-mod versions;
 
 pub use change::Change;
 pub use command::{Command, DocumentsError, Outcome};
@@ -41,4 +36,6 @@ pub use rooms::Rooms;
 pub use section::{DocumentsSection, Secret};
 pub use service::Documents;
 
-const SERVICE_NAME: &str = "documents";
+use holdfast_documents_state::{command, extended, merge, service, store, versions};
+
+use holdfast_documents_state::SERVICE_NAME;

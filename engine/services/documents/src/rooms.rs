@@ -6,7 +6,7 @@ use crate::{
     cache::{Cache, MEMORY_FACTOR},
     commit::EditQueues,
     edit::new_author,
-    merge::JournalWrites,
+    journal::JournalWrites,
     room::{Event, Room},
     store::{self, News},
 };

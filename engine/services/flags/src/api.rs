@@ -28,7 +28,7 @@ pub use read::{
 
 use crate::{
     DEFAULT_SET, Drafts, Flags, LiveFlags, grpc::with_flagd, holds::Holds, libraries::PATHS,
-    usage::UsageTables,
+    usage_tables::UsageTables,
 };
 use apply::{ApplyFile, Restore};
 use browse::{ListSets, ShowTargeting};

@@ -9,19 +9,18 @@ pub mod api;
 mod audience;
 mod compat;
 mod connect;
-mod drafts;
 mod export;
 pub mod grpc;
-pub mod holds;
 pub mod libraries;
 mod live;
-mod mutant;
 pub mod ofrep;
-mod service;
 mod usage;
 
 pub use compat::*;
 pub use drafts::{Drafts, MAX_DRAFTS};
+pub use holdfast_flags_state::holds;
 pub use live::{FRESH, LiveFlags, LiveSet, Sets, Witness};
 pub use mutant::Mutant;
 pub use service::{Command, DEFAULT_SET, Flags, FlagsError, MAX_SETS, MAX_VERSIONS};
+
+use holdfast_flags_state::{drafts, mutant, service, usage_tables};

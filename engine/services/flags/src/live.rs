@@ -4,7 +4,8 @@ use crate::{
     export::Export,
     holds::{self, Hold},
     service::{changes, definition_of, sets},
-    usage::{Counts, Usage},
+    usage::Usage,
+    usage_tables::Counts,
 };
 use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
 use holdfast_flags::{Answer, AttributeTypes, Flag, FlagSet, Format, LeftOut, Library, Step};

@@ -6,10 +6,7 @@
 //! checks that they exist and that the creator may grant them.
 
 pub mod api;
-mod command;
 mod compat;
-pub mod query;
-mod service;
 mod spelling;
 mod store;
 mod types;
@@ -20,6 +17,9 @@ pub use command::{
 };
 pub use compat::*;
 pub use holdfast_api::{ApiKey, KeyHash, KeyId, MalformedHash, MalformedId, MalformedKey};
+pub use holdfast_keys_state::query;
 pub use service::{Keys, MAX_ENDED};
 pub use store::ReplicatedKeys;
 pub use types::{ApiKeyInfo, CreatedKey, KeysReply, NewKeyRequest};
+
+use holdfast_keys_state::{command, service};

@@ -15,7 +15,6 @@ mod client;
 mod compat;
 mod frame;
 mod handle;
-mod journal;
 mod launch;
 mod section;
 mod server;
@@ -28,3 +27,5 @@ pub use journal::Journal;
 pub use launch::{LedgerTestHooks, MANIFEST};
 pub use section::LedgerConfig;
 pub use server::TigerBeetleServer;
+
+use holdfast_ledger_state as journal;

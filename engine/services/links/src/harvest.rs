@@ -2,7 +2,7 @@
 
 use crate::{
     Choice,
-    command::{Found, FoundTarget},
+    command::{Found, FoundTarget, is_complete},
     userinfo,
 };
 use holdfast_web::{Limits, Link, LinkKind, Problem, Target, urls};
@@ -114,14 +114,6 @@ impl<'a> Harvest<'a> {
         let is_over = |problem: &Problem| matches!(problem, Problem::TooManyLinks { .. });
         self.left_out += u32::from(is_truncated) + u32::from(problems.iter().any(is_over));
     }
-}
-
-/// Whether links of this kind are absolute URLs. Their text is omitted if it equals the target.
-pub(crate) fn is_complete(kind: LinkKind) -> bool {
-    matches!(
-        kind,
-        LinkKind::SitemapPage | LinkKind::SitemapImage | LinkKind::SitemapVideo
-    )
 }
 
 /// Whether a fragment is a route of a single-page application, such as `#/orders/7` or `#!orders`, rather than an `id`.

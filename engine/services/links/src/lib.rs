@@ -10,27 +10,17 @@
 
 pub mod api;
 mod choice;
-mod command;
 mod compat;
 mod config;
 pub mod folder;
 mod harvest;
-mod identity;
-mod intake;
-mod job;
 mod judge;
 mod launch;
 mod perform;
 mod probe;
-pub mod query;
-mod redirects;
 pub mod report;
 mod robots;
-mod service;
 mod stream;
-mod sweep;
-mod userinfo;
-mod verdict;
 mod worker;
 
 pub use choice::{Choice, InvalidChoice};
@@ -41,6 +31,7 @@ pub use command::{
 pub use compat::*;
 pub use config::{LinksSection, SiteSection};
 pub use holdfast_api::time;
+pub use holdfast_links_state::query;
 pub use holdfast_planted::links::Mutant;
 pub use holdfast_web::address;
 pub use job::{CheckJob, InvalidJobId, JobId, JobOptions, LinkResult, Redirect, Status, Timings};
@@ -49,3 +40,5 @@ pub use service::{Links, MAX_RUNNING};
 pub use stream::{ReportError, ReportStream};
 pub use verdict::Verdict;
 pub use worker::{LinksSettings, LinksWorker};
+
+use holdfast_links_state::{command, identity, job, redirects, service, sweep, userinfo, verdict};

@@ -1,7 +1,7 @@
 //! A node's in-memory models, kept in sync with the tables.
 
 use crate::{
-    Model, ModelsConfig, Mutant, Version, VersionStats, lock, record::no_model, runner::Runner,
+    Model, ModelsConfig, Mutant, Version, VersionStats, lock, names::no_model, runner::Runner,
     runtimes::Runtimes, store::Store, tally::Tally,
 };
 use holdfast_api::{Consistency, Problem, ProblemKind};

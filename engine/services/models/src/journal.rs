@@ -1,10 +1,13 @@
 //! The prediction log. Each node buffers predictions in pages, and proposes them asynchronously, off the response path.
 
-use crate::{apply::Command, entry::Entry, lock, store::Store};
-use bytes::Bytes;
+use crate::{
+    apply::{Command, Page},
+    entry::Entry,
+    lock,
+    store::Store,
+};
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_tables::params;
-use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, VecDeque},
     fmt,
@@ -26,16 +29,6 @@ const MAX_WAITING_BYTES: usize = 4 << 20;
 /// The bytes of pages fetched per read. The next constant limits a whole search.
 const READ_BYTES: i64 = 1 << 20;
 const SEARCH_BYTES: usize = 256 << 20;
-
-/// A batch of one writer's predictions for one model.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Page {
-    pub(crate) name: String,
-    pub(crate) writer: u64,
-    /// The sequence number of the first entry.
-    pub(crate) first: u64,
-    pub(crate) entries: Bytes,
-}
 
 /// A prediction ID.
 #[derive(Clone, Copy, PartialEq, Eq)]

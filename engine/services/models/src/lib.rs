@@ -10,7 +10,6 @@
 
 mod admit;
 pub mod api;
-mod apply;
 mod cache;
 mod compat;
 mod config;
@@ -20,10 +19,9 @@ mod inputs;
 mod journal;
 mod launch;
 mod lifecycle;
-mod mutant;
+mod names;
 mod oip;
 mod queue;
-mod record;
 mod runner;
 mod runtimes;
 mod server;
@@ -43,6 +41,8 @@ pub use record::{Blob, Changed, Model, Role, Share, Tuning, Version};
 pub use server::Server;
 pub use tally::VersionStats;
 pub use watch::{Drift, Prediction, Repeated, Shadowing};
+
+use holdfast_models_state::{apply, mutant, record};
 
 use std::sync::{Mutex, MutexGuard};
 

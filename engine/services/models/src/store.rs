@@ -3,12 +3,11 @@
 use crate::{
     Blob, Changed, Model, Models, Version,
     apply::{Command, Order},
-    record::no_model,
+    names::no_model,
 };
 use bytes::Bytes;
 use holdfast_api::{Backend, Consistency, LateGroup, Problem, ProblemKind};
 use holdfast_tables::{Caller, Reader, SqlError, params};
-use sha2::{Digest, Sha256};
 use std::sync::Arc;
 
 /// A handle to the Raft group, usable from any node.
@@ -16,15 +15,6 @@ pub(crate) struct Store {
     pub group: LateGroup,
     pub backend: Arc<Backend>,
     pub part_bytes: usize,
-}
-
-impl Blob {
-    pub(crate) fn of(bytes: &[u8]) -> Blob {
-        Blob {
-            sha256: data_encoding::HEXLOWER.encode(&Sha256::digest(bytes)),
-            bytes: bytes.len() as u64,
-        }
-    }
 }
 
 impl Store {

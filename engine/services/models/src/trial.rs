@@ -4,8 +4,8 @@
 //! a failure on them counts only if the version being replaced accepts them, or if the inputs cannot be the cause.
 
 use crate::{
-    Role, Server, Version,
-    apply::{Order, Placing},
+    Server, Version,
+    apply::Order,
     runner::{Runner, rows_of, run},
 };
 use holdfast_api::{Problem, ProblemKind};
@@ -54,20 +54,6 @@ impl Verdict {
         Some(format!(
             "warning: no trial run has succeeded ({error}); verify the version with --golden or --sample"
         ))
-    }
-}
-
-impl Placing {
-    /// Returns whether the version serves requests that do not specify it.
-    pub fn gives_traffic(&self) -> bool {
-        self.role == Role::Live || (self.role == Role::Canary && self.percent > 0.0)
-    }
-}
-
-impl Version {
-    /// Returns whether the record shows that the version ran successfully when it was added.
-    pub(crate) fn has_run(&self) -> bool {
-        self.is_batched || self.sample.is_some()
     }
 }
 

@@ -2,11 +2,12 @@
 
 use crate::{
     WorkerFailures,
+    course::now,
     course::{Course, DAY},
-    proposer::now,
     rails::{self, MAX_RECORDS, Terms},
     store::{self, Attempt, kind, select_attempts},
     types::{Account, FileState, Status, Webhook, time},
+    view::describe_hold,
 };
 use holdfast_bank::{Filter, State};
 use holdfast_host::{BoxFuture, Host};
@@ -117,30 +118,6 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
     Ok(Backlog {
         waiting,
         troubles: warnings,
-    })
-}
-
-/// Describes why an attempt is held, and which commands end the hold.
-pub(crate) fn describe_hold(tables: Reader<'_>, attempt: &Attempt) -> Result<String, SqlError> {
-    let name = attempt.end_to_end();
-    let reason: String =
-        store::note(tables, kind::HELD, &attempt.id.to_string())?.unwrap_or_default();
-    let approve = format!("`engine payouts approve {name}` releases it unchanged");
-
-    Ok(match attempt.file {
-        None if attempt.status != Status::Settled => format!(
-            "{name} is held and awaits an approval: {reason}. {approve}, and `engine payouts cancel {name}` cancels it"
-        ),
-        Some(place) if attempt.status == Status::Batched => format!(
-            "{name} is held, and its file is held too: {reason}. {approve}, and `engine payouts resolve-file {} \
-             withdrawn` fails all payouts in the file",
-            store::file(tables, place)?.id
-        ),
-        // After a restore, the bank may have paid an attempt that is in no file.
-        _ => format!(
-            "{name} remains settled: {reason}. Unless the funds are returned, ask the bank and run `engine payouts \
-             resolve {name} settled` or `failed`"
-        ),
     })
 }
 

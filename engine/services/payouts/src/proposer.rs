@@ -4,6 +4,7 @@ use crate::{
     Payouts,
     apply::AT_ONCE,
     command::{Applied, Command, Done, Order, separated},
+    course::now,
     fact::Fact,
     formats::{Heard, Response, statement::old_facts},
     rails::{MAX_RECORDS, Timetable},
@@ -12,18 +13,12 @@ use crate::{
 };
 use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_bank::{Filter, Importer, Operation, Trust, statement::File};
-use holdfast_host::Host;
 use holdfast_money::Date;
 use holdfast_tables::{CallError, Caller, Reader, Service};
 use std::collections::BTreeSet;
 
 /// The maximum number of errors reported for a bank response.
 const MAX_FAULTS: usize = 20;
-
-/// Returns the Unix time in seconds.
-pub(crate) fn now(host: &Host) -> i64 {
-    (host.unix_time().as_nanos() / 1_000_000_000).cast_signed()
-}
 
 /// Reads the tables, converting errors to `Problem`.
 pub(crate) async fn read<T: Send + 'static>(

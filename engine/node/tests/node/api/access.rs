@@ -1,6 +1,6 @@
 //! API keys that the cluster keeps: made, used, listed and revoked through the interface.
 
-use crate::api::node::{Answer, TestNode};
+use crate::api::node::TestNode;
 use holdfast_node::{
     auth::ApiKey,
     client::{Client, ClientConfig},
@@ -8,6 +8,7 @@ use holdfast_node::{
     http::ProblemKind,
     wire::keys::NewKeyRequest,
 };
+use holdfast_test_node::{Response, wait_for};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -34,7 +35,7 @@ fn start(scopes: &[&[&str]], cache_ttl: Duration) -> TestNode {
 
 const LONG: Duration = Duration::from_secs(600);
 
-fn ask(node: &TestNode, secret: &str, method: &str, target: &str, body: &str) -> Answer {
+fn ask(node: &TestNode, secret: &str, method: &str, target: &str, body: &str) -> Response {
     let bearer = format!("Authorization: Bearer {secret}");
     let headers = [&bearer[..], "Content-Type: application/json"];
     node.request(method, target, &headers, body.as_bytes())
@@ -318,7 +319,7 @@ fn a_key_ends_when_its_time_has_come() {
         json!({"scopes": ["kv:read"], "expires_at": soon}),
     );
     let mut was_taken = false;
-    crate::api::node::wait_for("the key's end", || {
+    wait_for("the key's end", || {
         let answer = ask(&node, text(&made["key"]), "GET", "/v1/kv/range?prefix=", "");
         was_taken |= answer.status == 200;
         answer.status == 401

@@ -1,9 +1,6 @@
 //! Who may ask for what, and what is remembered of who asked.
 
-use crate::api::{
-    node::{Answer, TestNode},
-    watches::Watch,
-};
+use crate::api::node::TestNode;
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_host::UnixTime;
 use holdfast_node::{
@@ -14,6 +11,7 @@ use holdfast_node::{
     config::{AuthKey, AuthMode, EngineConfig},
     http::ProblemKind,
 };
+use holdfast_test_node::{Response, Watch, wait_for};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
     io::Write,
@@ -56,7 +54,7 @@ pub fn bearer(key: &ApiKey) -> String {
 }
 
 #[track_caller]
-fn expect_401(answer: &Answer, word: &str) {
+fn expect_401(answer: &Response, word: &str) {
     let problem = answer.expect_problem(401, "unauthenticated");
     let detail = problem["detail"].as_str().expect("text");
     assert!(detail.contains(word), "{detail}");
@@ -420,7 +418,7 @@ fn every_change_is_audited_whatever_comes_of_it() {
         format!("5 {all} kvPut /v1/kv/keys/a 413"),
         format!("7 {all} transferLeadership /v1/cluster/transfer 415"),
     ];
-    crate::api::node::wait_for("the last record", || {
+    wait_for("the last record", || {
         kept.0.lock().expect("unpoisoned").len() > 6
     });
     let records = kept.0.lock().expect("unpoisoned");

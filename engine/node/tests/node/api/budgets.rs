@@ -1,7 +1,8 @@
 //! A node under pressure: memory, disk space, quotas and connections.
 
-use crate::api::node::{Answer, TestNode, wait_for};
+use crate::api::node::TestNode;
 use holdfast_http::grpc::{Channel, Status};
+use holdfast_test_node::{Response, wait_for};
 use serde_json::json;
 use std::{
     io::{Read, Write},
@@ -11,11 +12,11 @@ use std::{
 
 const JSON: &str = "Content-Type: application/json";
 
-fn sql(node: &TestNode, statement: &str) -> Answer {
+fn sql(node: &TestNode, statement: &str) -> Response {
     node.post("/v1/columns/sql", &json!({"sql": statement}).to_string())
 }
 
-fn write_document(node: &TestNode, name: &str, bytes: usize) -> Answer {
+fn write_document(node: &TestNode, name: &str, bytes: usize) -> Response {
     let changes = json!({"changes": [{"write": {"text": "x".repeat(bytes)}}]});
     node.post(&format!("/v1/documents/{name}"), &changes.to_string())
 }
@@ -200,7 +201,7 @@ fn a_keyless_node_on_loopback_rejects_unknown_domains() {
         TestNode::start_with(|config| config.http.origins = vec!["https://app.example".into()]);
     let status = |target: &str, host: &str| {
         let request = format!("GET {target} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");
-        node.ask_raw(request.as_bytes())[9..12].to_owned()
+        node.exchange(request.as_bytes())[9..12].to_owned()
     };
     assert_eq!(status("/v1/status", "other.example:7480"), "403");
     assert_eq!(status("/healthz", "other.example:7480"), "200");

@@ -1,8 +1,9 @@
 //! What is the same for every service: conditional requests and pages.
 
-use crate::api::node::{Answer, TestNode};
+use crate::api::node::TestNode;
+use holdfast_test_node::Response;
 
-fn ask(node: &TestNode, method: &str, conditions: &[&str]) -> Answer {
+fn ask(node: &TestNode, method: &str, conditions: &[&str]) -> Response {
     node.request(method, "/v1/kv/keys/a", conditions, b"v")
 }
 

@@ -1,8 +1,9 @@
 //! Groups beside the first, as operators see them.
 
-use crate::api::node::{TestNode, wait_for};
+use crate::api::node::TestNode;
 use holdfast_kv::{Kv, KvCommand, Put};
 use holdfast_replica::{Consistency, ReplicaHandle};
+use holdfast_test_node::wait_for;
 use serde_json::Value;
 
 fn start(node: &TestNode) -> ReplicaHandle<Kv> {

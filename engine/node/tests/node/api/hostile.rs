@@ -1,6 +1,7 @@
 //! Whatever arrives at a node's ports, the node lives on.
 
-use crate::api::node::{TestNode, raw};
+use crate::api::node::TestNode;
+use holdfast_test_node::raw;
 use proptest::{
     collection::vec,
     prelude::*,
@@ -40,7 +41,7 @@ fn malformed_http_is_turned_away() {
         404,
         "half a request changes nothing"
     );
-    assert!(node.is_well());
+    assert!(node.is_healthy());
 }
 
 #[test]
@@ -59,7 +60,7 @@ fn no_bytes_at_the_clients_port_kill_the_node() {
     ];
     check(96, (start, vec(any::<u8>(), 0..300)), |(start, rest)| {
         node.raw(&[start, &rest].concat());
-        prop_assert!(node.is_well());
+        prop_assert!(node.is_healthy());
         Ok(())
     });
 }
@@ -80,7 +81,7 @@ fn no_change_to_a_good_request_kills_the_node() {
             request[at] = byte;
         }
         node.raw(&request);
-        prop_assert!(node.is_well());
+        prop_assert!(node.is_healthy());
         Ok(())
     });
 }
@@ -96,7 +97,7 @@ fn no_bytes_at_the_peers_port_kill_the_node() {
     ];
     check(96, (start, vec(any::<u8>(), 0..200)), |(start, rest)| {
         raw(node.peer_address, &[start, rest].concat());
-        prop_assert!(node.is_well());
+        prop_assert!(node.is_healthy());
         Ok(())
     });
     assert_eq!(node.put("a", "1").status, 200);

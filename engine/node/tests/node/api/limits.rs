@@ -1,7 +1,8 @@
 //! Clients that are slow, idle, deaf or not to be trusted, and a node that cannot serve.
 
-use crate::api::node::{TestNode, wait_for};
+use crate::api::node::TestNode;
 use holdfast_fixtures::free_ports;
+use holdfast_test_node::wait_for;
 use std::{
     io::{Read, Write},
     net::TcpStream,
@@ -39,7 +40,7 @@ fn a_head_that_does_not_come_is_not_waited_for() {
         stream.write_all(begun.as_bytes()).expect("sent");
         read_to_the_end(&mut stream);
     }
-    assert!(node.is_well());
+    assert!(node.is_healthy());
 }
 
 #[test]
@@ -193,7 +194,7 @@ fn a_node_without_a_leader_says_so() {
     node.get("/v1/kv/keys/a").expect_problem(503, "no-leader");
     node.get("/v1/kv/keys/a?consistency=stale")
         .expect_problem(404, "key-not-found");
-    assert!(node.is_well(), "it lives, and waits for the others");
+    assert!(node.is_healthy(), "it lives, and waits for the others");
 }
 
 #[test]
@@ -208,7 +209,7 @@ fn a_node_that_leaves_says_so_before_it_turns_clients_away() {
     node.put("a", "2").expect_json();
     node.get("/v1/kv/watch?key=a")
         .expect_problem(503, "unavailable");
-    assert!(node.is_well());
+    assert!(node.is_healthy());
 }
 
 /// Its log cannot go on where there is no folder for it.

@@ -3,13 +3,15 @@
 mod files;
 
 use crate::api::{
-    dht, discovery, links,
-    node::{Answer, TestNode, read_head},
+    node::TestNode,
     schema::{Schemas, array, object, text},
 };
-use crate::site::Site;
 use files::{see_experiments, see_gnutella, see_invoices, see_models, see_payouts};
 use holdfast_links::report::Format;
+use holdfast_test_node::{
+    Response, dht, events, read_head,
+    site::{Site, start_check, wait_until_over},
+};
 use serde_json::Value;
 use std::{
     collections::BTreeSet,
@@ -271,7 +273,7 @@ struct Judge<'a> {
 
 impl Judge<'_> {
     #[track_caller]
-    fn see(&mut self, id: &str, answer: &Answer) {
+    fn see(&mut self, id: &str, answer: &Response) {
         match answer.headers.get("content-type") {
             None => {
                 assert!(answer.body.is_empty(), "{id}: {answer:?}");
@@ -346,7 +348,11 @@ impl Judge<'_> {
 #[test]
 fn answers_are_as_described() {
     let node = TestNode::start_with(|config| {
-        discovery::discover(config);
+        let key_file = config.node.data.with_file_name("cluster-key");
+        std::fs::write(&key_file, "5e".repeat(32)).expect("written");
+        config.discovery.key_file = Some(key_file);
+        config.dht = dht::section();
+        config.cluster.peers = [(config.node.id, config.node.peer_listen.to_string())].into();
         config.blobs.enabled = true;
         config.gnutella.listen = "127.0.0.1:0".parse().ok();
         config.ledger.enabled = true;
@@ -498,11 +504,11 @@ fn answers_are_as_described() {
 fn see_links(node: &TestNode, judge: &mut Judge<'_>) {
     let site = Site::start();
     // So that there is a run to be compared with.
-    let first = links::begin(node, &site);
-    links::wait_until_over(node, &first);
-    let job = links::begin(node, &site);
+    let first = start_check(node, &site);
+    wait_until_over(node, &first);
+    let job = start_check(node, &site);
     let id = &job["/v1/links/jobs/".len()..];
-    links::wait_until_over(node, &job);
+    wait_until_over(node, &job);
     let order = |verb: &str| node.post(&format!("{job}/{verb}"), "");
     judge.see("linksCancelJob", &order("cancel"));
     judge.see("linksListJobs", &node.get("/v1/links/jobs?limit=1"));
@@ -514,7 +520,7 @@ fn see_links(node: &TestNode, judge: &mut Judge<'_>) {
     judge.see("linksListResults", &node.get(&format!("{job}/results")));
     for format in Format::ALL {
         let target = format!("{job}/report?format={}", format.name());
-        let (head, body) = links::stream(node, &target, &[]);
+        let (head, body) = node.stream(&target, &[]);
         let media_type = &head["content-type"];
         let value = match format {
             Format::Json => serde_json::from_str(&body).expect("JSON"),
@@ -523,8 +529,8 @@ fn see_links(node: &TestNode, judge: &mut Judge<'_>) {
         judge.see_value("linksReport", 200, media_type, &value);
     }
     judge.see("linksReport", &node.get(&format!("{job}/report?format=x")));
-    let (head, body) = links::stream(node, &format!("{job}/events"), &[]);
-    for (_, data) in links::events(&body) {
+    let (head, body) = node.stream(&format!("{job}/events"), &[]);
+    for (_, data) in events(&body) {
         judge.see_value("linksEvents", 200, &head["content-type"], &data);
     }
     judge.see(
@@ -672,7 +678,7 @@ fn see_blobs(node: &TestNode, judge: &mut Judge<'_>) {
 }
 
 fn see_dht(node: &TestNode, judge: &mut Judge<'_>) {
-    let network = dht::network(node);
+    let network = dht::network_around(node, node.host(), &node.runtime);
     judge.see("dhtStatus", &node.get("/v1/dht"));
     judge.see("dhtNodes", &node.get("/v1/dht/nodes"));
     judge.see("dhtPublishCluster", &node.post("/v1/dht/cluster", "{}"));

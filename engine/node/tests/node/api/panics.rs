@@ -1,10 +1,11 @@
 //! A panic fails one request or stops one service; the node keeps serving.
 
-use crate::api::node::{TestNode, wait_for};
+use crate::api::node::TestNode;
 use holdfast_host::TaskEnd;
 use holdfast_http::grpc::Channel;
 use holdfast_node::{TestHooks, http::table::Access};
 use holdfast_replica::Consistency;
+use holdfast_test_node::wait_for;
 
 fn alarms(node: &TestNode) -> Vec<String> {
     let status = node.get("/v1/status").expect_json();

@@ -2,10 +2,11 @@
 
 use crate::api::{
     auth::{bearer, entry, guarded, key, start},
-    node::{Answer, TestNode},
+    node::TestNode,
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use holdfast_host::UnixTime;
+use holdfast_test_node::Response;
 use serde_json::{Value, json};
 
 const ADMIN: u64 = 0;
@@ -14,7 +15,7 @@ const FLAGS: &str =
     r#"{"flags": {"f": {"state": "ENABLED", "variants": {"a": 1}, "defaultVariant": "a"}}}"#;
 
 /// Sends a request that is written as `METHOD TARGET BODY`.
-fn send(node: &TestNode, seed: u64, request: &str) -> Answer {
+fn send(node: &TestNode, seed: u64, request: &str) -> Response {
     let (method, rest) = request.split_once(' ').unwrap();
     let (target, body) = rest.split_once(' ').unwrap_or((rest, ""));
     let headers = [&bearer(&key(seed)), "Content-Type: application/json"];

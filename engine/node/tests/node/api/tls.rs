@@ -1,6 +1,6 @@
 //! Clients that connect by TLS.
 
-use crate::api::node::{TestNode, connect, raw, read_head, wait_for};
+use crate::api::node::TestNode;
 use holdfast_host::tokio_host;
 use holdfast_node::{
     Node,
@@ -8,6 +8,7 @@ use holdfast_node::{
     config::EngineConfig,
     http::TlsConnector,
 };
+use holdfast_test_node::{connect, raw, read_head, wait_for};
 use rustls::{ClientConnection, RootCertStore, StreamOwned, pki_types::ServerName};
 use std::{
     io::{BufReader, Read, Write},

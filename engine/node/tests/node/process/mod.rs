@@ -3,6 +3,7 @@
 mod agreement;
 mod audit;
 mod backup;
+mod blobs;
 mod bounds;
 mod cli;
 mod cluster;
@@ -10,12 +11,19 @@ mod console;
 mod curl;
 mod demo;
 mod deploy;
+mod dht;
+mod discovery;
+mod documents;
 mod encryption;
 mod engine;
+mod etcd_flags;
 mod folder;
+mod gnutella;
 mod integrity;
+mod keys;
 mod large;
 mod life;
+mod links;
 mod listeners;
 mod load;
 mod members;
@@ -26,21 +34,3 @@ mod schemathesis;
 mod service;
 mod tasks;
 mod telemetry;
-
-// Tests of one service are in its directory. They are linked here, so that one test binary contains the node.
-#[path = "../../../../services/blobs/tests/on_node/process.rs"]
-mod blobs;
-#[path = "../../../../services/peers/tests/on_node/process.rs"]
-mod dht;
-#[path = "../../../../services/discovery/tests/on_node/process.rs"]
-mod discovery;
-#[path = "../../../../services/documents/tests/on_node/process.rs"]
-mod documents;
-#[path = "../../../../services/kv/tests/on_node/process_etcd_flags.rs"]
-mod etcd_flags;
-#[path = "../../../../services/gnutella/tests/on_node/process.rs"]
-mod gnutella;
-#[path = "../../../../services/keys/tests/on_node/process.rs"]
-mod keys;
-#[path = "../../../../services/links/tests/on_node/process.rs"]
-mod links;

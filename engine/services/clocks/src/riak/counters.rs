@@ -4,8 +4,9 @@ use super::{Options, name, options, response};
 use crate::{
     api::{READS, to_problem},
     extended::{self, Extended, ExtendedCommand},
+    journal,
     keys::Keys,
-    merge::{self, Write},
+    merge::Write,
     service::check_name,
 };
 use holdfast_api::{Problem, Query, ReplyBody, table::Call};
@@ -26,7 +27,7 @@ pub async fn get(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     options::finish(call.head, query, options::OF_OBJECTS)?;
     Ok(reply(
         Keys::of(call.parts)
-            .read(&name(&call)?, read, merge::counter)
+            .read(&name(&call)?, read, journal::counter)
             .await?,
     ))
 }
@@ -60,11 +61,11 @@ pub async fn increment(mut call: Call<'_>) -> Result<Response<ReplyBody>, Proble
     let (keys, caller) = (Keys::of(call.parts), call.caller(&body)?);
     let counter = if keys.journal.serves(write).await && caller.idempotency.is_none() {
         let before = keys
-            .read(&key, keys.read_before(write), merge::counter)
+            .read(&key, keys.read_before(write), journal::counter)
             .await?;
         extended::add(before, increment).map_err(to_problem)?;
         keys.append(&key, &Write::Count(increment), write).await?;
-        keys.read(&key, Quorum::Nodes(1), merge::counter).await?
+        keys.read(&key, Quorum::Nodes(1), journal::counter).await?
     } else {
         let proposed = call
             .backend

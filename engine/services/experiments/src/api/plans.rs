@@ -4,7 +4,7 @@ use super::{OF_CHANGES, OF_READS, READS, WRITES, experiments_handle};
 use crate::{
     Experiment, Experiments, FlagChange, FlagRule, Refresh, State,
     apply::{Command, Order},
-    ramps,
+    lookup, ramps,
     record::{Place, Record},
 };
 use holdfast_api::{
@@ -192,7 +192,7 @@ async fn start(
 ) -> Result<Answer<Experiment>, Problem> {
     let (handle, record) = (
         experiments_handle(asked.parts),
-        Record::get(asked.backend, &id).await?,
+        lookup::record(asked.backend, &id).await?,
     );
     handle.store()?;
     let design = record.design(handle.mutant)?;
@@ -226,9 +226,7 @@ async fn stop(
     StopRequest { id, reason }: StopRequest,
 ) -> Result<Answer<Experiment>, Problem> {
     let (design, actor) = (
-        Record::get_started(asked.backend, &id)
-            .await?
-            .design(None)?,
+        lookup::started(asked.backend, &id).await?.design(None)?,
         asked.identity.actor.to_string(),
     );
     let reason = reason.unwrap_or_else(|| "manual stop".to_owned());
@@ -255,9 +253,7 @@ async fn ship(
     asked: RequestContext<'_>,
     ShipRequest { id, variant }: ShipRequest,
 ) -> Result<Answer<Experiment>, Problem> {
-    let design = Record::get_started(asked.backend, &id)
-        .await?
-        .design(None)?;
+    let design = lookup::started(asked.backend, &id).await?.design(None)?;
     let flags = giving(
         &asked,
         &design,
@@ -340,7 +336,7 @@ operations! {
 }
 
 async fn get(asked: RequestContext<'_>, request: Named) -> HandlerResult<Experiment> {
-    Ok(Record::get(asked.backend, &request.id)
+    Ok(lookup::record(asked.backend, &request.id)
         .await?
         .view()?
         .into())

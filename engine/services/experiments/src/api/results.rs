@@ -1,7 +1,7 @@
 //! Operations that return a unit's variant and an experiment's results.
 
 use super::{Named, OF_READS, READS, experiments_handle};
-use crate::record::Record;
+use crate::lookup;
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody, RequestContext,
     operations,
@@ -76,7 +76,7 @@ async fn assign(asked: RequestContext<'_>, request: AssignRequest) -> HandlerRes
     let mut context = given
         .map_err(|error| Problem::bad_request(format!("context: must be a JSON object: {error}")))?
         .into();
-    let record = Record::get_started(asked.backend, &request.id).await?;
+    let record = lookup::started(asked.backend, &request.id).await?;
     let design = experiments_handle(asked.parts)
         .current_design(&record)
         .await?;
@@ -122,7 +122,7 @@ async fn get_report(asked: RequestContext<'_>, request: Named) -> HandlerResult<
 }
 
 async fn report(handle: &crate::ExperimentsHandle, id: &str) -> Result<Report, Problem> {
-    let record = Record::get_started(&handle.backend, id).await?;
+    let record = lookup::started(&handle.backend, id).await?;
     // Exposures that cannot be stored now are retried, and have their own alarm.
     let _ = handle.flush().await;
     let mut report = handle

@@ -4,7 +4,7 @@ use super::{
     Get, Named, experiments_handle,
     plans::{changing, giving, text},
 };
-use crate::{Experiment, ExperimentsHandle, Ramps, Refresh, record::Record};
+use crate::{Experiment, ExperimentsHandle, Ramps, Refresh, lookup, record::Record};
 use holdfast_api::{Answer, HandlerResult, Problem, RequestContext, operations, table::Operation};
 use holdfast_experiment::{Share, events::format_time, plan::Role};
 use http::Method;
@@ -135,7 +135,7 @@ async fn view(handle: &ExperimentsHandle, record: Record) -> Result<Rollout, Pro
 }
 
 async fn get(context: RequestContext<'_>, Named { id }: Named) -> HandlerResult<Rollout> {
-    let record = Record::get(context.backend, &id).await?;
+    let record = lookup::record(context.backend, &id).await?;
     Ok(view(experiments_handle(context.parts), record)
         .await?
         .into())
@@ -147,7 +147,7 @@ async fn ramp(
 ) -> HandlerResult<Rollout> {
     let (handle, record) = (
         experiments_handle(context.parts),
-        Record::get_started(context.backend, &id).await?,
+        lookup::started(context.backend, &id).await?,
     );
     let design = handle.current_design(&record).await?;
     let is_approved =

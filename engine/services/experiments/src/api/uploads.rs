@@ -4,7 +4,7 @@ use super::{OF_CHANGES, OF_READS, READS, SENDS, experiments_handle, results};
 use crate::{
     ExperimentsHandle,
     intake::{self, Batches, FileOptions},
-    record::Record,
+    lookup,
 };
 use holdfast_api::{
     Problem, ProblemKind as P, Query, ReplyBody,
@@ -244,7 +244,7 @@ async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     };
     let mut designs = BTreeMap::new();
     for id in ids {
-        let design = match Record::get_started(&handle.backend, &id).await {
+        let design = match lookup::started(&handle.backend, &id).await {
             Err(problem)
                 if only.is_none() && matches!(problem.kind, P::NotFound | P::WrongStatus) =>
             {

@@ -4,7 +4,7 @@ use super::{READS, apply::newest, default_set, live, read::ListFlagsRequest};
 use crate::{
     DEFAULT_SET, LiveSet,
     service::{self, MAX_VERSIONS},
-    usage::{self, Stored},
+    usage_tables::{self, Stored},
 };
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, backend::READ,
@@ -100,7 +100,7 @@ async fn load(
     let stored = context
         .backend
         .read_tables(Consistency::Linearizable, move |reader| {
-            usage::stored(reader, &name)
+            usage_tables::stored(reader, &name)
         });
     Ok((set, stored.await?))
 }
@@ -152,7 +152,7 @@ async fn list_stale(
         .backend
         .read_tables(Consistency::Stale, move |reader| {
             Ok((
-                usage::counted_since(reader, &name)?,
+                usage_tables::counted_since(reader, &name)?,
                 definition_at(reader, &name, cutoff)?,
             ))
         });

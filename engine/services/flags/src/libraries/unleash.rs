@@ -4,7 +4,7 @@ use crate::{
     LiveSet,
     api::live,
     ofrep::{finish, json_body, selected, tagged},
-    usage::Counts,
+    usage_tables::Counts,
 };
 use holdfast_api::{Problem, ProblemKind as P, Query, ReplyBody, table::Call};
 use holdfast_flags::{Flag, Library};

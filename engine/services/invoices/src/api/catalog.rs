@@ -11,7 +11,7 @@ use crate::{
         Customer, CustomerRecord, ExchangeRate, Product, RateRecord, Record, SELLER, Seller,
         SellerRecord, Series, TaxRate, Webhook,
     },
-    upgrade,
+    upgrader,
 };
 use holdfast_api::{
     Answer, Consistency, Problem, RequestContext, Typed, operations,
@@ -33,9 +33,9 @@ fn found<R: Record>(tables: Reader<'_>, id: &str) -> Applied<R> {
 async fn set<R: Record>(asked: RequestContext<'_>, mut record: R) -> Result<Answer<R>, Problem> {
     record.tidy().map_err(Problem::bad_request)?;
     if record.needs_upgrade() {
-        upgrade::require(asked.backend).await?;
+        upgrader::require(asked.backend).await?;
     } else if R::KIND == Seller::KIND {
-        let enabled = upgrade::enable_if_supported(&asked.backend.tables).await;
+        let enabled = upgrader::enable_if_supported(&asked.backend.tables).await;
         enabled.map_err(|error| asked.backend.not_carried_out(error))?;
     }
 

@@ -1,7 +1,7 @@
 //! Operations that carry a customer's credit forward.
 
 use super::{InvoiceName, OF_CHANGES, OF_READS, READS, WRITES, invoices::change, propose, show};
-use crate::{apply::is_credit_automatic, command::Order, store::word, types::Invoice, upgrade};
+use crate::{apply::is_credit_automatic, command::Order, store::word, types::Invoice, upgrader};
 use holdfast_api::{
     Answer, Consistency, HandlerResult, RequestContext, operations,
     table::{Operation, Reply},
@@ -86,7 +86,7 @@ operations! {
 }
 
 async fn apply_credit(context: RequestContext<'_>, request: InvoiceName) -> HandlerResult<Invoice> {
-    upgrade::require(context.backend).await?;
+    upgrader::require(context.backend).await?;
     let invoice = request.invoice;
     change(&context, Order::ApplyCredit { invoice }).await
 }
@@ -110,7 +110,7 @@ async fn set_policy(
     context: RequestContext<'_>,
     policy: CreditPolicy,
 ) -> HandlerResult<CreditPolicy> {
-    upgrade::require(context.backend).await?;
+    upgrader::require(context.backend).await?;
     let order = Order::AutomaticCredit(policy.mode == CreditMode::Automatic);
     let (_, is_replayed) = propose(&context, order).await?;
     Ok(Answer::from(policy).replayed(is_replayed))

@@ -1,7 +1,7 @@
 //! Receives Stripe's webhook events.
 
 use super::{OF_CHANGES, command, outcome, outside};
-use crate::{Invoices, command::Order, stripe::events, upgrade, worker::check_signature};
+use crate::{Invoices, command::Order, stripe::events, upgrade, upgrader, worker::check_signature};
 use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind as P, ReplyBody,
     call::json_reply,
@@ -101,7 +101,7 @@ async fn apply_event(backend: &Backend, operation: &str, event: &Value) -> Resul
             .await
     };
 
-    let enabled = upgrade::enable_if_supported(&backend.tables).await;
+    let enabled = upgrader::enable_if_supported(&backend.tables).await;
     enabled.map_err(|error| backend.not_carried_out(error))?;
     let mut paid = Ok(());
     if let Some(order) = events::payment(event, &notice) {
@@ -116,7 +116,7 @@ async fn apply_event(backend: &Backend, operation: &str, event: &Value) -> Resul
     }
 
     // A payment that its invoice has rejected is recorded too, so that it raises the alarm.
-    upgrade::require(backend).await?;
+    upgrader::require(backend).await?;
     outcome(propose(Order::StripeEvent(notice)).await?)?;
     paid
 }

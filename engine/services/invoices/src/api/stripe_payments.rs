@@ -3,7 +3,7 @@
 use super::{
     AtRow, OF_CHANGES, OF_READS, PAGE, Page, READS, WRITES, invoices::change, propose, show,
 };
-use crate::{command::Order, store, stripe::Tracked, types::Invoice, upgrade};
+use crate::{command::Order, store, stripe::Tracked, types::Invoice, upgrader};
 use holdfast_api::{
     Answer, HandlerResult, Problem, RequestContext, list_request, operations,
     table::{Operation, Reply},
@@ -207,7 +207,7 @@ async fn assign(
     context: RequestContext<'_>,
     request: StripeAssignRequest,
 ) -> HandlerResult<Invoice> {
-    upgrade::require(context.backend).await?;
+    upgrader::require(context.backend).await?;
     let StripeAssignRequest { payment, invoice } = request;
     change(&context, Order::StripeAssign { payment, invoice }).await
 }
@@ -221,7 +221,7 @@ async fn dismiss(
         return Err(Problem::bad_request("specify either `payment` or `all`"));
     }
 
-    upgrade::require(context.backend).await?;
+    upgrader::require(context.backend).await?;
     let (outcome, is_replayed) = propose(&context, Order::StripeDismiss { payment }).await?;
     let dismissed = outcome.done;
     Ok(Answer::from(StripeDismissal { dismissed }).replayed(is_replayed))

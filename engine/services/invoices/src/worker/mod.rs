@@ -164,7 +164,7 @@ impl Worker {
         };
         let mut tasks = vec![
             scheduler::spawn(host, &tables, outside),
-            crate::upgrade::spawn(host, &tables),
+            crate::upgrader::spawn(host, &tables),
         ];
         tasks.extend(batcher_task);
         let stripe = stripe::Stripe::new(client(Addresses::Any)?, &outside.section);

@@ -1,7 +1,8 @@
-//! The store against a model that keeps every revision whole, and its bytes.
+//! The store against a model that keeps every revision whole, its encoding, and its REST interface.
 
 mod bytes;
 mod random;
+mod rest;
 mod retention;
 mod rules;
 

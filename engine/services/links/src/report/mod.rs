@@ -8,7 +8,6 @@
 //! Content from a checked site cannot change the structure of a report. Each format has its own escaping, described in
 //! its module.
 
-mod compare;
 mod csv;
 mod escape;
 mod format;
@@ -24,9 +23,8 @@ mod unread;
 pub(crate) mod when;
 mod words;
 
-pub use compare::{Change, Comparison, ComparisonCounts, NotCompared};
 pub use format::{Format, InvalidFormat};
-pub(crate) use occurrences::fingerprint;
+pub use holdfast_links_state::compare::{Change, Comparison, ComparisonCounts, NotCompared};
 pub use places::Places;
 pub use totals::Totals;
 pub use words::{Severity, meaning, severity, title};

@@ -10,10 +10,10 @@
 //! file, so larger reports need other tools.
 
 use super::{
-    Change, Severity, Writer, json, kind_name, meaning,
-    occurrences::{Occurrences, fingerprint},
-    page_of, severity, title,
+    Change, Severity, Writer, json, kind_name, meaning, occurrences::Occurrences, page_of,
+    severity, title,
 };
+use crate::identity::fingerprint;
 use crate::{CheckJob, LinkResult, Status, Verdict};
 use holdfast_api::time::Rfc3339;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};

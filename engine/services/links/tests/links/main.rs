@@ -1,4 +1,5 @@
 //! Integration tests of the link checker.
 
+mod api;
 mod report;
 mod tables;

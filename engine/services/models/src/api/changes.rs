@@ -4,7 +4,7 @@ use super::{OF_CHANGES, WRITES};
 use crate::{
     Changed, Role, Server,
     apply::{Order, Placing, Retuning},
-    record::check_alias,
+    names::check_alias,
 };
 use holdfast_api::{
     Answer, Problem, RequestContext, Typed, operations,
@@ -147,43 +147,6 @@ fn percent(text: &str) -> Result<f64, Problem> {
     )
 }
 
-impl Retuning {
-    pub(crate) fn check(&self) -> Result<(), Problem> {
-        let count = |count: Option<usize>| count.map(|count| count as u64);
-        let bounds = [
-            (
-                count(self.batch_rows),
-                1..=100_000,
-                "the batch size must be between 1 and 100,000 rows",
-            ),
-            (
-                self.delay_micros,
-                0..=10_000_000,
-                "the delay must be at most 10s",
-            ),
-            (
-                count(self.queue),
-                1..=100_000,
-                "the queue size must be between 1 and 100,000 requests",
-            ),
-            (
-                count(self.instances),
-                1..=256,
-                "the number of instances must be between 1 and 256",
-            ),
-            (
-                self.log_bytes,
-                0..=16 << 30,
-                "the log size must be at most 16GiB",
-            ),
-        ];
-        let broken = bounds
-            .into_iter()
-            .find(|(value, range, _)| value.is_some_and(|value| !range.contains(&value)));
-        broken.map_or(Ok(()), |(.., why)| Err(Problem::bad_request(why)))
-    }
-}
-
 type Made = Result<(String, Order), Problem>;
 
 fn deploy(request: DeployRequest) -> Made {
@@ -262,17 +225,8 @@ fn set(request: SetRequest) -> Made {
             "no settings specified; run `engine models show` to see the current settings",
         ));
     }
-    retuning
-        .check()
-        .map(|()| (request.name, Order::Tune(retuning)))
-}
-
-impl Changed {
-    /// Formats the result for display.
-    pub fn text(&self) -> String {
-        let lines = [&self.done].into_iter().chain(&self.notes);
-        lines.map(|line| format!("{line}\n")).collect()
-    }
+    retuning.check()?;
+    Ok((request.name, Order::Tune(retuning)))
 }
 
 async fn carry(asked: RequestContext<'_>, made: Made) -> Result<Answer<Changed>, Problem> {

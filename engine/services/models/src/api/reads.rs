@@ -1,7 +1,7 @@
 //! The operations that show models.
 
 use super::{Named, OF_READS, READS};
-use crate::{Model, Server, Version, VersionStats, record::no_model};
+use crate::{Model, Server, Version, VersionStats, names::no_model};
 use holdfast_api::{
     Answer, Carrying, Consistency, Problem, RequestContext, Typed,
     call::cut,
@@ -11,7 +11,6 @@ use holdfast_api::{
     table::Operation,
     units::{format_bytes, format_duration},
 };
-use holdfast_tensor::Spec;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -106,40 +105,6 @@ async fn get(server: &Server, Named { name }: Named) -> Result<Shown, Problem> {
     match read.await? {
         (Some(model), versions) if !model.is_deleted() => Ok(Shown { model, versions }),
         _ => Err(no_model(&name)),
-    }
-}
-
-impl Version {
-    /// Formats the version's inputs, outputs and runtime for display.
-    pub fn text(&self) -> String {
-        let specs = |specs: &[Spec]| {
-            let classes = |spec: &Spec| match spec.labels.len() {
-                0 => String::new(),
-                1..=20 => format!(" for {}", spec.labels.join(", ")),
-                count => format!(" for {count} classes"),
-            };
-            Vec::from_iter(specs.iter().map(|spec| format!("{spec}{}", classes(spec)))).join("; ")
-        };
-        let bits = if self.is_exact {
-            ", bit-identical on every machine"
-        } else {
-            ""
-        };
-        let batches = if self.is_batched {
-            ""
-        } else {
-            ", without batching"
-        };
-        let mut lines = vec![
-            ("inputs", specs(&self.signature.inputs)),
-            ("outputs", specs(&self.signature.outputs)),
-            ("runtime", format!("{}{bits}{batches}", self.runtime)),
-        ];
-        lines.extend(
-            (!self.columns.is_empty())
-                .then(|| ("columns", format!("{:.400}", self.columns.join(", ")))),
-        );
-        show::lines(&lines)
     }
 }
 

@@ -38,7 +38,8 @@ pub(super) fn read(config: &str) -> Result<Retuning, Problem> {
     })?;
     let mut retuning = Retuning::default();
     visit("", &config, &mut retuning)?;
-    retuning.check().map(|()| retuning)
+    retuning.check()?;
+    Ok(retuning)
 }
 
 fn visit(path: &str, value: &Value, retuning: &mut Retuning) -> Result<(), Problem> {

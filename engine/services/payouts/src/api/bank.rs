@@ -8,12 +8,11 @@ use crate::{
     Payouts,
     command::{Applied, Order, conflict},
     formats::statement::to_line,
-    health,
     proposer::read,
     rails::MAX_RECORDS,
     store::{self, Book, FileRow, OpenLine, column},
     types::{self, Account, Amount, BankLine, File, FileVerdict, Finding, Reconciliation, time},
-    worker,
+    view, worker,
 };
 use holdfast_api::{
     Answer, Consistency, Problem, ProblemKind, RequestContext, operations,
@@ -216,7 +215,7 @@ async fn take(
             return Ok(store::file(tables, done.place)?.view());
         }
         Err(conflict(match store::held_in_file(tables, done.place)? {
-            Some(attempt) => health::describe_hold(tables, &attempt)?,
+            Some(attempt) => view::describe_hold(tables, &attempt)?,
             None => {
                 "the file was on hold at the time of this request: send a new request".to_owned()
             }

@@ -4,8 +4,9 @@ use super::{TREASURY, WRITES, books, outside, posting, proposer, read_back, read
 use crate::{
     command::{Order, not_found},
     course::Course,
+    course::now,
     health,
-    proposer::{now, read},
+    proposer::read,
     rails, store,
     store::FileRow,
     types::{File, FileState},

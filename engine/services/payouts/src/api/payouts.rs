@@ -8,8 +8,9 @@ use crate::{
     Books,
     command::{Applied, OVERRULES_SINCE, Order, PayoutSpec, Targets, invalid},
     course::DAY,
+    course::now,
     ids::SPAN,
-    proposer::{Proposer, now, read},
+    proposer::{Proposer, read},
     rails::MAX_RECORDS,
     store::{self, Attempt, Book, select_attempts},
     types::{

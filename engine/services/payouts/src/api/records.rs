@@ -3,7 +3,8 @@
 use super::{OF_CHANGES, OF_READS, PAGE, READS, TREASURY, WRITES, books, proposer, read_back};
 use crate::{
     command::{Applied, Order, invalid, not_found},
-    proposer::{now, read},
+    course::now,
+    proposer::read,
     rails::{MAX_RECORDS, Timetable},
     store,
     types::{

@@ -1,7 +1,8 @@
 //! Human-readable formatting of replies.
 
 use super::{CheckReply, CountReply, ImportReply, SendReply};
-use crate::types::{Answer, AttemptView, BankLine, File, FileState, Payout, Reconciliation, word};
+use crate::types::{AttemptView, BankLine, File, FileState, Payout, Reconciliation, word};
+use crate::view::plain;
 use holdfast_api::{page::Page, show::lines};
 use std::fmt::Write;
 
@@ -29,10 +30,6 @@ pub(super) fn reconciliation_failure(page: &Page<Reconciliation>) -> Option<Stri
         "the ledger balance of `{}` differs from the bank statement: run `engine payouts check` for possible causes",
         differing.account
     ))
-}
-
-fn plain(text: &str) -> String {
-    text.replace(char::is_control, " ")
 }
 
 /// Formats a payout as one line that begins with its id.
@@ -181,28 +178,6 @@ pub(super) fn reconciliation(it: &Reconciliation) -> String {
         ("in transit", it.in_transit.to_string()),
         ("suspense", it.suspense.to_string()),
     ])
-}
-
-impl Answer {
-    /// Formats the result as human-readable text.
-    pub fn text(&self) -> String {
-        let head = format!(
-            "{}: {}, {} records, {} new, {} unmatched\n",
-            plain(&self.name),
-            self.format,
-            self.facts,
-            self.new,
-            self.unmatched
-        );
-        let head = if self.unmatched > 0 {
-            head + "    `engine payouts unmatched` and `findings` list the unmatched records\n"
-        } else {
-            head
-        };
-        self.faults.iter().fold(head, |text, fault| {
-            text + &format!("    skipped: {}\n", plain(fault))
-        })
-    }
 }
 
 impl ImportReply {

@@ -11,8 +11,9 @@ use crate::{
     Mutant,
     command::Order,
     course::Course,
+    course::now,
     formats,
-    proposer::{now, read},
+    proposer::read,
     store::{self, FileRow},
     types::FileState,
 };

@@ -3,34 +3,25 @@
 //! A fault plan determines the whole run. Each action on the page adds a fault to the plan and replays it, so the
 //! server keeps no state.
 
+mod server;
+
 use super::{
     RunArgs,
     runner::{Runner, Source, load, plan_of},
 };
 use crate::Catalog;
-use bytes::Bytes;
-use holdfast_host::{Host, Stream, tokio_host};
-use holdfast_http::rt::{HostIo, HostTimer};
 use holdfast_record::{Lane, SeedRecord, Timeline};
 use holdfast_sim::plan::{FaultPlan, NetworkProfile, Plan};
-use http::{Method, Request, Response, StatusCode, header};
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use serde::Serialize;
+use server::{Request, Response};
 use std::{
-    convert::Infallible,
-    net::{Ipv4Addr, SocketAddr},
+    net::{Ipv4Addr, SocketAddr, TcpListener},
     path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
 };
 
 const PAGE: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
-/// The largest plan accepted, in bytes.
-const MAX_PLAN: usize = 8 << 20;
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// The CPU time limit of a run, in seconds.
 const RUN_SECONDS: u64 = 30;
 /// The only scenario whose fast lane draws its nodes and messages.
@@ -90,17 +81,20 @@ pub fn explore(
             })
         }
     };
-    let explorer = Arc::new(Explorer {
+    let explorer = Explorer {
         runner,
         scenario: args.scenario,
         first,
         folder: folder.to_owned(),
-    });
+    };
     // Fail now if this scenario cannot be played, before the user opens the page.
     explorer.play(&explorer.first)?;
-    let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
-    let host = tokio_host::host(folder.to_owned(), runtime.handle().clone());
-    runtime.block_on(serve(host, explorer, port))
+
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    let describe = |error: std::io::Error| format!("{address}: {error}");
+    let listener = TcpListener::bind(address).map_err(describe)?;
+    println!("open http://{}", listener.local_addr().map_err(describe)?);
+    server::serve(&listener, &|request| explorer.handle(request)).map_err(describe)
 }
 
 /// Returns the lane in which a scenario has nodes and messages to show.
@@ -113,79 +107,27 @@ fn default_lane(catalog: &dyn Catalog, scenario: &str) -> Lane {
     lanes.max().unwrap_or(Lane::Fast)
 }
 
-async fn serve(host: Host, explorer: Arc<Explorer>, port: u16) -> Result<(), String> {
-    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let listener = host.network.listen(address).await;
-    let mut listener = listener.map_err(|error| format!("{address}: {error}"))?;
-    println!("open http://{}", listener.local_addr());
-    loop {
-        let accepted = listener.accept().await;
-        let (stream, _) = accepted.map_err(|error| error.to_string())?;
-        host.spawn("browser", speak(host.clone(), stream, explorer.clone()));
-    }
-}
-
-async fn speak(host: Host, stream: Stream, explorer: Arc<Explorer>) {
-    let service = service_fn(|request| {
-        let explorer = explorer.clone();
-        async move { Ok::<_, Infallible>(explorer.answer(request).await) }
-    });
-    let io = HostIo::new(&host, stream, Bytes::new(), TIMEOUT);
-    let mut builder = http1::Builder::new();
-    // Ignore errors, which only mean that the browser's connection has ended.
-    let _ = builder
-        .timer(HostTimer::new(&host))
-        .serve_connection(io, service)
-        .await;
-}
-
 impl Explorer {
-    async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Response<Full<Bytes>> {
-        let path = request.uri().path().to_owned();
-        if !is_from_here(&request) {
-            let why =
-                "this page is only served to browsers on this machine, at 127.0.0.1 or localhost";
-            return reply(StatusCode::FORBIDDEN, "text/plain", why);
-        }
-        match (request.method(), path.as_str()) {
-            (&Method::GET, "/") => {
+    fn handle(&self, request: Request) -> Response {
+        let plan = || {
+            let plan = Plan::from_json("the plan", &String::from_utf8_lossy(&request.body));
+            plan.map_err(|error| error.to_string())
+        };
+        let json = |result: Result<String, String>| match result {
+            Ok(json) => Response::ok("application/json", json),
+            Err(message) => Response::error("400 Bad Request", message),
+        };
+        match (request.method.as_str(), request.path.as_str()) {
+            ("GET", "/") => {
                 let page = PAGE.replace("{{scenario}}", &self.first.scenario);
-                reply(StatusCode::OK, "text/html; charset=utf-8", page)
+                Response::ok("text/html; charset=utf-8", page)
             }
-            (&Method::GET, "/page.css") => reply(StatusCode::OK, "text/css", STYLE),
-            (&Method::GET, "/page.js") => reply(StatusCode::OK, "text/javascript", SCRIPT),
-            (&Method::GET, "/plan") => {
-                reply(StatusCode::OK, "application/json", self.first.to_json())
-            }
-            (&Method::POST, "/play" | "/save") => {
-                let body = Limited::new(request.into_body(), MAX_PLAN).collect().await;
-                let Ok(body) = body else {
-                    return reply(
-                        StatusCode::PAYLOAD_TOO_LARGE,
-                        "text/plain",
-                        "the plan is too large",
-                    );
-                };
-                let body = body.to_bytes();
-                let done = tokio::task::spawn_blocking(move || {
-                    let plan = Plan::from_json("the plan", &String::from_utf8_lossy(&body));
-                    let plan = plan.map_err(|error| error.to_string())?;
-                    match path.as_str() {
-                        "/play" => self.play(&plan),
-                        _ => self.save(&plan),
-                    }
-                });
-                match done.await {
-                    Ok(Ok(json)) => reply(StatusCode::OK, "application/json", json),
-                    Ok(Err(why)) => reply(StatusCode::BAD_REQUEST, "text/plain", why),
-                    Err(error) => reply(
-                        StatusCode::INTERNAL_SERVER_ERROR,
-                        "text/plain",
-                        error.to_string(),
-                    ),
-                }
-            }
-            _ => reply(StatusCode::NOT_FOUND, "text/plain", "page not found"),
+            ("GET", "/page.css") => Response::ok("text/css", STYLE),
+            ("GET", "/page.js") => Response::ok("text/javascript", SCRIPT),
+            ("GET", "/plan") => json(Ok(self.first.to_json())),
+            ("POST", "/play") => json(plan().and_then(|plan| self.play(&plan))),
+            ("POST", "/save") => json(plan().and_then(|plan| self.save(&plan))),
+            _ => Response::error("404 Not Found", "page not found"),
         }
     }
 
@@ -210,35 +152,4 @@ impl Explorer {
         );
         serde_json::to_string(&again).map_err(|error| error.to_string())
     }
-}
-
-/// Checks `Host` and `Origin`, so that other websites cannot send requests through the user's browser.
-fn is_from_here(request: &Request<Incoming>) -> bool {
-    let header = |name| {
-        request
-            .headers()
-            .get(name)
-            .and_then(|value| value.to_str().ok())
-    };
-    let is_local = |host: &str| {
-        let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
-        matches!(name, "127.0.0.1" | "localhost")
-    };
-    let origin = header(header::ORIGIN).map(|origin| origin.strip_prefix("http://"));
-    header(header::HOST).is_some_and(is_local)
-        && origin.is_none_or(|origin| origin == header(header::HOST))
-}
-
-fn reply(status: StatusCode, kind: &str, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
-    let response = Response::builder()
-        .status(status)
-        .header(header::CONTENT_TYPE, kind)
-        .header(header::CACHE_CONTROL, "no-store")
-        .header(
-            header::CONTENT_SECURITY_POLICY,
-            "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'",
-        );
-    response
-        .body(Full::new(body.into()))
-        .expect("all of it is known")
 }

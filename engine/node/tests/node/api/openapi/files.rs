@@ -1,6 +1,7 @@
 //! The answers of the services that take or give files.
 
 use super::*;
+use holdfast_test_node::wait_for;
 
 pub(super) fn see_invoices(node: &TestNode, judge: &mut Judge<'_>) {
     let send = |method: &str, path: &str, body: &[u8]| {
@@ -145,7 +146,7 @@ pub(super) fn see_gnutella(node: &TestNode, judge: &mut Judge<'_>) {
     let request = format!(r#"{{"hash": "{hash}"}}"#);
     let begun = node.post("/v1/gnutella/downloads", &request);
     judge.see("gnutellaStartDownload", &begun);
-    crate::api::node::wait_for("the download", || node.get(&file).status == 200);
+    wait_for("the download", || node.get(&file).status == 200);
     judge.see("gnutellaFile", &node.get(&file));
     judge.see("gnutellaPeers", &node.get("/v1/gnutella/peers"));
 }

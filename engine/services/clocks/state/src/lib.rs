@@ -1,0 +1,18 @@
+//! The tables of keys with siblings, counters and events, and the commands that change them.
+//!
+//! `holdfast-clocks` serves it, and re-exports the stable items.
+#![doc(hidden)]
+
+pub mod command;
+pub mod conditional;
+pub mod events;
+pub mod extended;
+pub mod merge;
+pub mod mutant;
+pub mod service;
+
+use command::{ClocksError, Command, Event, Outcome, Stored, Values};
+use mutant::Mutant;
+use service::Clocks;
+
+pub const SERVICE_NAME: &str = "clocks";

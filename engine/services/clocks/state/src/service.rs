@@ -1,0 +1,241 @@
+use crate::{
+    ClocksError, Command, Event, Mutant, Outcome, SERVICE_NAME, Stored, Values,
+    command::{MAX_HOSTS, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_SIBLINGS, MAX_TEXT_BYTES},
+    events, merge,
+};
+use holdfast_causality::Clock;
+use holdfast_merge::{is_active, merged};
+use holdfast_planted::planted;
+use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+
+/// The number of actors beyond which a key's clock is pruned. Until then, its contexts also replace the values of lagging nodes.
+const MAX_ACTORS: usize = 16;
+
+/// The state machine that applies commands to the key and event tables.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Clocks {
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+impl Service for Clocks {
+    type Command = Command;
+    type Outcome = Outcome;
+    type Refusal = ClocksError;
+
+    const SCHEMA: Schema = Schema {
+        name: SERVICE_NAME,
+        migrations: &[Migration {
+            number: 1,
+            name: "clocks",
+            sql: include_str!("schema/001-clocks.sql"),
+        }],
+    };
+
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        command: Command,
+    ) -> Result<Outcome, Fault<ClocksError>> {
+        match command {
+            Command::Put {
+                key,
+                context,
+                value,
+                is_new,
+            } => {
+                let number = self.own_number(**change, &key)?;
+                put(change, &key, &context, value, is_new, number)
+            }
+            Command::Delete { key, context } => {
+                let mut values = values(**change, &key)?;
+                values.delete(&context);
+                keep(change, &key, &context, values)
+            }
+            Command::Record { log, events } => record(change, &log, &events),
+        }
+    }
+}
+
+impl Clocks {
+    /// Returns a key's next write number if the planted bug numbers writes per key.
+    fn own_number(self, reader: Reader<'_>, key: &str) -> Result<Option<u64>, SqlError> {
+        if !planted!(self.mutant, NumbersBeginAnew) {
+            return Ok(None);
+        }
+        Ok(Some(values(reader, key)?.context().get(&0) + 1))
+    }
+}
+
+/// Reads the values of a key.
+pub fn values(reader: Reader<'_>, key: &str) -> Result<Values, SqlError> {
+    let sql = "SELECT siblings FROM clock_keys WHERE name = ?1";
+    let found = reader.first(sql, [key], |row| row.get::<_, Vec<u8>>(0))?;
+    Ok(found.map_or_else(Values::default, |bytes| {
+        postcard::from_bytes(&bytes).expect("written as values")
+    }))
+}
+
+/// The maximum number of keys per page.
+pub const MAX_KEYS: usize = 10_000;
+
+/// Lists the keys after `after`, in byte order.
+pub fn keys(reader: Reader<'_>, after: &str, limit: usize) -> Result<Vec<String>, SqlError> {
+    let sql = "SELECT name FROM clock_keys WHERE name > ?1 ORDER BY name LIMIT ?2";
+    reader.all(sql, params![after, limit as i64], |row| row.get(0))
+}
+
+fn put(
+    change: &mut Change<'_>,
+    key: &str,
+    context: &Clock<u64>,
+    mut value: Stored,
+    is_new: bool,
+    own_number: Option<u64>,
+) -> Result<Outcome, Fault<ClocksError>> {
+    check_name("key", key)
+        .and(check_value(&value))
+        .map_err(Fault::Refused)?;
+    let mut values = values(**change, key)?;
+    if is_new && !values.values().is_empty() {
+        return Err(Fault::Refused(ClocksError::Exists));
+    }
+    value.written_at = change.time().as_nanos();
+    change.execute(
+        "INSERT INTO clock_writes (id, last) VALUES (1, ?1)
+         ON CONFLICT (id) DO UPDATE SET last = max(last + 1, excluded.last)",
+        [value.written_at.cast_signed()],
+    )?;
+    let number: i64 = change.one("SELECT last FROM clock_writes", [], |row| row.get(0))?;
+    let number = own_number.unwrap_or(number.cast_unsigned());
+    values.put((0, number), context, value);
+    check_limits(&values).map_err(Fault::Refused)?;
+    keep(change, key, context, values)
+}
+
+pub fn check_value(value: &Stored) -> Result<(), ClocksError> {
+    let kind = value.content_type.as_bytes();
+    if kind.len() > 255 || !kind.iter().all(|byte| (b' '..=b'~').contains(byte)) {
+        return Err(invalid(
+            "content_type",
+            "must be a media type, such as text/plain",
+        ));
+    }
+    Ok(())
+}
+
+pub fn check_limits(values: &Values) -> Result<(), ClocksError> {
+    let bytes: usize = values.values().iter().map(|(_, one)| one.bytes.len()).sum();
+    if values.values().len() > MAX_SIBLINGS || bytes > MAX_KEY_BYTES {
+        return Err(ClocksError::TooManyValues);
+    }
+    Ok(())
+}
+
+/// Stores the result of a command that has replaced the values in `context`.
+fn keep(
+    change: &mut Change<'_>,
+    key: &str,
+    context: &Clock<u64>,
+    mut values: Values,
+) -> Result<Outcome, Fault<ClocksError>> {
+    change.concerns(format!("key {key}"));
+    if context.iter().any(|(actor, _)| *actor != 0) && is_active(**change, SERVICE_NAME)? {
+        merge::note_replaced(change, key, context)?;
+    }
+    store(change, key, &mut values)?;
+    Ok(Outcome::Key {
+        values: values.values().len() as u64,
+        context: values.context(),
+    })
+}
+
+pub(crate) fn store(change: &Change<'_>, key: &str, values: &mut Values) -> Result<(), SqlError> {
+    // Write numbers are never reused, so a key without values needs no clock.
+    if values.values().is_empty() {
+        return change
+            .execute("DELETE FROM clock_keys WHERE name = ?1", [key])
+            .map(drop);
+    }
+
+    let context = values.context();
+    if context.iter().count() > MAX_ACTORS {
+        let stable = context
+            .iter()
+            .map(|(actor, _)| Ok((*actor, merged(**change, SERVICE_NAME, *actor)?)));
+        values.prune(&stable.collect::<Result<_, SqlError>>()?);
+    }
+    let sql = "INSERT INTO clock_keys (name, siblings) VALUES (?1, ?2)
+               ON CONFLICT (name) DO UPDATE SET siblings = excluded.siblings";
+    change
+        .execute(
+            sql,
+            params![key, postcard::to_stdvec(values).expect("values encode")],
+        )
+        .map(drop)
+}
+
+fn record(
+    change: &mut Change<'_>,
+    log: &str,
+    events: &[Event],
+) -> Result<Outcome, Fault<ClocksError>> {
+    check_name("log", log).map_err(Fault::Refused)?;
+    change.concerns(format!("log {log}"));
+    let mut new = 0;
+    for event in events {
+        check_event(event).map_err(Fault::Refused)?;
+        let number = event.clock.get(&event.host);
+        match events::find(**change, log, &event.host, number)? {
+            // A duplicate.
+            Some(known) if known == *event => {}
+            Some(_) => {
+                let host = event.host.clone();
+                return Err(Fault::Refused(ClocksError::OtherEvent { host, number }));
+            }
+            None => new += events::insert(change, log, number, event)? as u64,
+        }
+    }
+    Ok(Outcome::Recorded(new))
+}
+
+fn invalid(field: &str, reason: impl Into<String>) -> ClocksError {
+    ClocksError::Invalid {
+        field: field.to_owned(),
+        reason: reason.into(),
+    }
+}
+
+pub fn check_name(field: &str, name: &str) -> Result<(), ClocksError> {
+    match (1..=MAX_NAME_BYTES).contains(&name.len()) {
+        true => Ok(()),
+        false => Err(invalid(
+            field,
+            format!("must be 1 to {MAX_NAME_BYTES} bytes long"),
+        )),
+    }
+}
+
+fn check_event(event: &Event) -> Result<(), ClocksError> {
+    let Event { host, clock, text } = event;
+    check_name("host", host)?;
+    if host.contains(char::is_whitespace) {
+        return Err(invalid("host", "must not contain whitespace"));
+    }
+    if clock.get(host) == 0 {
+        let reason = format!("must have an entry above 0 for `{host}`, the number of this event");
+        return Err(invalid("clock", reason));
+    }
+    let sum = clock
+        .iter()
+        .try_fold(0_u64, |sum, (_, n)| sum.checked_add(n));
+    if clock.iter().count() > MAX_HOSTS || sum.is_none_or(|sum| sum > i64::MAX as u64) {
+        let reason = format!("must have at most {MAX_HOSTS} entries, with a sum below 2^63");
+        return Err(invalid("clock", reason));
+    }
+    if text.len() > MAX_TEXT_BYTES || text.contains(['\n', '\r']) {
+        let reason = format!("must be one line of at most {MAX_TEXT_BYTES} bytes");
+        return Err(invalid("text", reason));
+    }
+    Ok(())
+}

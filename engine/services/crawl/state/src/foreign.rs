@@ -1,0 +1,311 @@
+//! Crawls run by URLFrontier clients, which fetch the pages themselves. All times are log timestamps.
+
+use crate::{
+    frontier::{self, DONE, Entry, LEASED, NEW, PIECE, Queue, SCHEDULED, Touched},
+    millis,
+};
+use bytes::Bytes;
+use holdfast_tables::{Change, Reader, SqlError, params};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The maximum number and total size in bytes of the URLs that one call leases.
+const TAKEN: (usize, usize) = (10_000, 4 << 20);
+/// The maximum number of crawls that one call lists or takes URLs from.
+const CRAWLS: i64 = 10_000;
+
+/// A change requested by a client.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Call {
+    Put(Vec<Item>),
+    Take(Take),
+    SetActive(bool),
+    SetDefaultDelay(i64),
+    Set {
+        crawl: String,
+        key: String,
+        setting: Setting,
+    },
+    DeleteQueue {
+        crawl: String,
+        key: String,
+    },
+    DeleteCrawl(String),
+    /// Removes the URLs that are older than `age` from one chunk of a queue.
+    Purge {
+        crawl: String,
+        key: String,
+        after: String,
+        age: i64,
+    },
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum Setting {
+    Delay(i64),
+    BlockedUntil(i64),
+    Limit(i64),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Item {
+    pub crawl: String,
+    pub key: String,
+    pub url: String,
+    pub metadata: Bytes,
+    /// For a URL that was fetched: the time of its next visit, or 0 for none.
+    pub refetch: Option<i64>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Take {
+    /// `None` matches any.
+    pub crawl: Option<String>,
+    pub key: Option<String>,
+    pub queues: usize,
+    pub urls_per_queue: usize,
+    pub lease: i64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Answer {
+    Nothing,
+    /// For each item, false if it was submitted as discovered but was already known.
+    Put(Vec<bool>),
+    Taken(Vec<Item>),
+    /// The number of URLs removed and, if more remain, the last URL examined.
+    Removed(u64, Option<String>),
+}
+
+pub fn number(reader: Reader<'_>, crawl: &str) -> Result<Option<i64>, SqlError> {
+    reader.first(
+        "SELECT number FROM crawl_crawls WHERE name = ?1 AND is_job = 0",
+        [crawl],
+        |row| row.get(0),
+    )
+}
+
+pub fn queue(reader: Reader<'_>, crawl: &str, key: &str) -> Result<Option<Queue>, SqlError> {
+    number(reader, crawl)?.map_or(Ok(None), |crawl| Queue::find(reader, crawl, key))
+}
+
+pub fn crawls(reader: Reader<'_>) -> Result<Vec<String>, SqlError> {
+    let sql = "SELECT name FROM crawl_crawls WHERE is_job = 0 AND name IS NOT NULL ORDER BY name LIMIT ?1";
+    reader.all(sql, [CRAWLS], |row| row.get(0))
+}
+
+pub fn is_active(reader: Reader<'_>) -> Result<bool, SqlError> {
+    reader.one("SELECT is_active FROM crawl_state", [], |row| row.get(0))
+}
+
+/// Reads the queues that a call may take URLs from, each with its crawl.
+pub fn ripe(
+    reader: Reader<'_>,
+    take: &Take,
+    now: i64,
+    most: usize,
+) -> Result<Vec<(String, Queue)>, SqlError> {
+    let mut all = Vec::new();
+    let names = match &take.crawl {
+        _ if !is_active(reader)? => Vec::new(),
+        Some(name) => vec![name.clone()],
+        None => crawls(reader)?,
+    };
+    for name in names {
+        let Some(crawl) = number(reader, &name)? else {
+            continue;
+        };
+        let queues = match &take.key {
+            Some(key) => Queue::find(reader, crawl, key)?.into_iter().collect(),
+            None => Queue::ripe(reader, crawl, now, most)?,
+        };
+        let is_ready =
+            |queue: &Queue| queue.open > 0 && queue.ready_at.max(queue.blocked_until) <= now;
+        all.extend(
+            queues
+                .into_iter()
+                .filter(is_ready)
+                .map(|queue| (name.clone(), queue)),
+        );
+        all.sort_by_key(|(_, queue)| queue.ready_at);
+        all.truncate(most);
+    }
+    Ok(all)
+}
+
+fn opened(change: &Change<'_>, crawl: &str, now: i64) -> Result<Touched, SqlError> {
+    let sql = "INSERT INTO crawl_crawls (is_job, name, is_running) VALUES (0, ?1, 0)";
+    let number = number(**change, crawl)?.map_or_else(|| change.insert(sql, [crawl]), Ok)?;
+    Ok(Touched::new(number, now))
+}
+
+fn save(change: &Change<'_>, queue: &Queue) -> Result<(), SqlError> {
+    match queue.room(queue.most) {
+        0 => queue.save(change, &[]),
+        _ => queue.save(change, &[NEW, SCHEDULED, LEASED]),
+    }
+}
+
+pub(crate) fn apply(change: &Change<'_>, call: Call) -> Result<Answer, SqlError> {
+    let now = millis(change.time());
+    match call {
+        Call::Put(items) => return put(change, items, now).map(Answer::Put),
+        Call::Take(asked) => return take(change, &asked, now).map(Answer::Taken),
+        Call::SetActive(is_active) => {
+            change.execute("UPDATE crawl_state SET is_active = ?1", [is_active])?;
+        }
+        Call::SetDefaultDelay(delay) => {
+            change.execute("UPDATE crawl_state SET default_delay = ?1", [delay])?;
+        }
+        Call::Set {
+            crawl,
+            key,
+            setting,
+        } => {
+            let mut queues = opened(change, &crawl, now)?;
+            let queue = queues.open(change, &key)?;
+            match setting {
+                Setting::Delay(delay) => {
+                    // The delay runs from the last time that URLs were leased from the queue.
+                    if queue.leased(**change, now)? > 0 || queue.ready_at > now {
+                        queue.ready_at +=
+                            delay - queue.delay.map_or_else(|| default_delay(change), Ok)?;
+                    }
+                    queue.delay = Some(delay);
+                }
+                Setting::BlockedUntil(time) => queue.blocked_until = time,
+                Setting::Limit(most) => queue.most = most,
+            }
+            save(change, queue)?;
+        }
+        Call::DeleteQueue { crawl, key } => {
+            let found = queue(**change, &crawl, &key)?;
+            found.iter().try_for_each(|queue| queue.discard(change))?;
+            return Ok(Answer::Removed(
+                found.map_or(0, |queue| queue.known as u64),
+                None,
+            ));
+        }
+        Call::DeleteCrawl(name) => {
+            let crawl = number(**change, &name)?.unwrap_or(-1);
+            let sql = "SELECT coalesce(sum(known), 0) FROM crawl_queues WHERE crawl = ?1";
+            let known: i64 = change.one(sql, params![crawl], |row| row.get(0))?;
+            frontier::discard_crawl(change, crawl)?;
+            return Ok(Answer::Removed(known as u64, None));
+        }
+        Call::Purge {
+            crawl,
+            key,
+            after,
+            age,
+        } => {
+            let Some(mut queue) = queue(**change, &crawl, &key)? else {
+                return Ok(Answer::Removed(0, None));
+            };
+            let (known, mut entries) = (queue.known, queue.entries_after(**change, &after, PIECE)?);
+            let mut old = entries.iter().filter(|entry| entry.created <= now - age);
+            old.try_for_each(|entry| queue.remove(change, entry))?;
+            save(change, &queue)?;
+            let last = (entries.len() == PIECE).then(|| entries.pop()).flatten();
+            return Ok(Answer::Removed(
+                (known - queue.known) as u64,
+                last.map(|entry| entry.url),
+            ));
+        }
+    }
+    Ok(Answer::Nothing)
+}
+
+fn default_delay(change: &Change<'_>) -> Result<i64, SqlError> {
+    change.one("SELECT default_delay FROM crawl_state", [], |row| {
+        row.get(0)
+    })
+}
+
+fn put(change: &Change<'_>, items: Vec<Item>, now: i64) -> Result<Vec<bool>, SqlError> {
+    let (mut crawls, mut stored) = (BTreeMap::new(), Vec::with_capacity(items.len()));
+    for item in items {
+        if !crawls.contains_key(&item.crawl) {
+            crawls.insert(item.crawl.clone(), opened(change, &item.crawl, now)?);
+        }
+        let queue = crawls
+            .get_mut(&item.crawl)
+            .expect("it was opened")
+            .open(change, &item.key)?;
+        let (state, rank) = match item.refetch {
+            None => (NEW, 0),
+            Some(0) => (DONE, 0),
+            Some(time) => (SCHEDULED, time),
+        };
+        let (known, note) = (queue.entry(**change, &item.url)?, item.metadata.into());
+        let was_done = known.as_ref().is_some_and(|entry| entry.state == DONE);
+        stored.push(known.is_none() || state != NEW);
+        match known {
+            Some(_) if state == NEW => continue,
+            Some(entry) => queue.update(change, &Entry { note, ..entry }, state, rank)?,
+            None => queue.insert(
+                change,
+                &Entry {
+                    url: item.url,
+                    state,
+                    rank,
+                    created: now,
+                    note,
+                    ..Entry::default()
+                },
+            )?,
+        }
+        queue.fetched += i64::from(state == DONE) - i64::from(was_done);
+    }
+    crawls
+        .values()
+        .flat_map(Touched::all)
+        .try_for_each(|queue| save(change, queue))?;
+    Ok(stored)
+}
+
+fn take(change: &Change<'_>, asked: &Take, now: i64) -> Result<Vec<Item>, SqlError> {
+    let (usual, mut items) = (default_delay(change)?, Vec::new());
+    let (mut queues, mut bytes) = (0, 0);
+    // Read extra queues, because some already have all their URLs leased.
+    let most = asked
+        .queues
+        .saturating_mul(4)
+        .saturating_add(64)
+        .min(TAKEN.0);
+    for (crawl, mut queue) in ripe(**change, asked, now, most)? {
+        if queues == asked.queues || items.len() == TAKEN.0 || bytes > TAKEN.1 {
+            break;
+        }
+        let room = asked.urls_per_queue.min(queue.room(queue.most));
+        let room = room
+            .saturating_sub(queue.leased(**change, now)? as usize)
+            .min(TAKEN.0 - items.len());
+        let entries = queue.next(**change, now, room, room)?;
+        queues += usize::from(!entries.is_empty());
+        // A queue that yields no URLs also moves to the back of the order.
+        queue.ready_at = now
+            + if entries.is_empty() {
+                0
+            } else {
+                queue.delay.unwrap_or(usual)
+            };
+        for entry in entries {
+            if bytes > TAKEN.1 {
+                break;
+            }
+            queue.update(change, &entry, LEASED, now + asked.lease)?;
+            bytes += entry.url.len() + entry.note.len();
+            let (crawl, key) = (crawl.clone(), queue.key.clone());
+            items.push(Item {
+                crawl,
+                key,
+                url: entry.url,
+                metadata: entry.note.into(),
+                refetch: None,
+            });
+        }
+        save(change, &queue)?;
+    }
+    Ok(items)
+}

@@ -1,0 +1,381 @@
+//! The frontier: a queue of URLs for each host. No state is kept in memory between commands.
+//!
+//! New URLs are ordered by rank, and the others by due time. Queues are ordered by the time at which they next have a
+//! URL ready.
+
+use holdfast_tables::{Change, Reader, Row, SqlError, params};
+use std::collections::BTreeMap;
+
+/// The states of a URL.
+pub const NEW: i64 = 0;
+pub(crate) const SCHEDULED: i64 = 1;
+pub(crate) const LEASED: i64 = 2;
+pub const DONE: i64 = 3;
+/// The maximum number of rows that one command removes or scans.
+pub const PIECE: usize = 4000;
+/// The number of low bits of a rank that keep URLs of equal priority in arrival order.
+pub(crate) const SERIAL_BITS: u32 = 40;
+
+/// Prepends the column list of a [`Queue`] or an [`Entry`] to the rest of a statement.
+macro_rules! queues {
+    ($rest:literal) => {
+        concat!(
+            "SELECT id, key, known, open, fetched, most, delay, ready_at, blocked_until FROM crawl_queues ",
+            $rest
+        )
+    };
+}
+macro_rules! entries {
+    ($rest:literal) => {
+        concat!(
+            "SELECT url, state, rank, created, kind, depth, cash, spent, attempts, page, note FROM crawl_urls ",
+            $rest
+        )
+    };
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Queue {
+    pub id: i64,
+    pub key: String,
+    /// The numbers of URLs in total, not yet done, and counted against `most`.
+    pub known: i64,
+    pub open: i64,
+    pub fetched: i64,
+    /// The URL budget; 0 means unlimited.
+    pub most: i64,
+    pub delay: Option<i64>,
+    pub ready_at: i64,
+    pub blocked_until: i64,
+}
+
+/// A URL in its queue. The fields are documented in the schema.
+#[derive(Clone, Debug, Default)]
+pub struct Entry {
+    pub url: String,
+    pub state: i64,
+    pub rank: i64,
+    pub created: i64,
+    pub kind: u8,
+    pub depth: u32,
+    pub cash: i64,
+    pub spent: i64,
+    pub attempts: u32,
+    pub page: Option<i64>,
+    pub note: Vec<u8>,
+}
+
+impl Queue {
+    fn read(row: &Row<'_>) -> Result<Queue, SqlError> {
+        Ok(Queue {
+            id: row.get(0)?,
+            key: row.get(1)?,
+            known: row.get(2)?,
+            open: row.get(3)?,
+            fetched: row.get(4)?,
+            most: row.get(5)?,
+            delay: row.get(6)?,
+            ready_at: row.get(7)?,
+            blocked_until: row.get(8)?,
+        })
+    }
+
+    pub fn find(reader: Reader<'_>, crawl: i64, key: &str) -> Result<Option<Queue>, SqlError> {
+        reader.first(
+            queues!("WHERE crawl = ?1 AND key = ?2"),
+            params![crawl, key],
+            Queue::read,
+        )
+    }
+
+    /// Reads the queues of a crawl in key order.
+    pub fn after(
+        reader: Reader<'_>,
+        crawl: i64,
+        key: &str,
+        most: usize,
+    ) -> Result<Vec<Queue>, SqlError> {
+        let sql = queues!("WHERE crawl = ?1 AND key > ?2 ORDER BY key LIMIT ?3");
+        reader.all(sql, params![crawl, key, most as i64], Queue::read)
+    }
+
+    /// Reads the queues that have a URL ready, longest-waiting first.
+    pub fn ripe(
+        reader: Reader<'_>,
+        crawl: i64,
+        now: i64,
+        most: usize,
+    ) -> Result<Vec<Queue>, SqlError> {
+        let sql = queues!("WHERE crawl = ?1 AND next_at <= ?2 ORDER BY next_at, id LIMIT ?3");
+        reader.all(sql, params![crawl, now, most as i64], Queue::read)
+    }
+
+    /// Returns the number of new URLs that the budget still allows.
+    pub fn room(&self, most: i64) -> usize {
+        match most {
+            0 => usize::MAX,
+            most => (most - self.fetched).max(0) as usize,
+        }
+    }
+
+    pub fn entry(&self, reader: Reader<'_>, url: &str) -> Result<Option<Entry>, SqlError> {
+        reader.first(
+            entries!("WHERE queue = ?1 AND url = ?2"),
+            params![self.id, url],
+            Entry::read,
+        )
+    }
+
+    /// Reads the queue's URLs in lexicographic order.
+    pub fn entries_after(
+        &self,
+        reader: Reader<'_>,
+        url: &str,
+        most: usize,
+    ) -> Result<Vec<Entry>, SqlError> {
+        let sql = entries!("WHERE queue = ?1 AND url > ?2 ORDER BY url LIMIT ?3");
+        reader.all(sql, params![self.id, url, most as i64], Entry::read)
+    }
+
+    /// Reads the next URLs, including at most `most_new` new ones. Due and new URLs alternate, so that neither kind
+    /// starves.
+    pub fn next(
+        &self,
+        reader: Reader<'_>,
+        now: i64,
+        most: usize,
+        most_new: usize,
+    ) -> Result<Vec<Entry>, SqlError> {
+        let sql = entries!(
+            "INDEXED BY crawl_open WHERE queue = ?1 AND state = ?2 AND state < 3 AND rank <= ?3 ORDER BY rank LIMIT ?4"
+        );
+        let first = |state: i64, until: i64, most: usize| {
+            reader.all(
+                sql,
+                params![self.id, state, until, most as i64],
+                Entry::read,
+            )
+        };
+        let mut due = first(LEASED, now, most)?;
+        due.extend(first(SCHEDULED, now, most - due.len())?);
+        let mut new = first(NEW, i64::MAX, most.min(most_new))?.into_iter();
+        let mut all = Vec::new();
+        for entry in due {
+            all.push(entry);
+            all.extend(new.next());
+        }
+        all.extend(new);
+        all.truncate(most);
+        Ok(all)
+    }
+
+    /// Counts the URLs with an unexpired lease.
+    pub fn leased(&self, reader: Reader<'_>, now: i64) -> Result<i64, SqlError> {
+        let sql = "SELECT count(*) FROM crawl_urls INDEXED BY crawl_open \
+                   WHERE queue = ?1 AND state = 2 AND state < 3 AND rank > ?2";
+        reader.one(sql, params![self.id, now], |row| row.get(0))
+    }
+
+    /// Adds a URL. If it is new, its serial number is added to its rank.
+    pub fn insert(&mut self, change: &Change<'_>, entry: &Entry) -> Result<(), SqlError> {
+        let rank = entry.rank + if entry.state == NEW { self.known } else { 0 };
+        change.execute(
+            "INSERT INTO crawl_urls (queue, url, state, rank, created, kind, depth, cash, note) \
+             VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
+            params![
+                self.id,
+                entry.url,
+                entry.state,
+                rank,
+                entry.created,
+                entry.kind,
+                entry.depth,
+                entry.cash,
+                entry.note
+            ],
+        )?;
+        self.known += 1;
+        self.open += i64::from(entry.state != DONE);
+        Ok(())
+    }
+
+    /// Writes back a modified entry with a new state and rank.
+    pub fn update(
+        &mut self,
+        change: &Change<'_>,
+        entry: &Entry,
+        state: i64,
+        rank: i64,
+    ) -> Result<(), SqlError> {
+        change.execute(
+            "UPDATE crawl_urls SET state = ?3, rank = ?4, kind = ?5, depth = ?6, cash = ?7, spent = ?8, attempts = ?9, \
+             page = ?10, note = ?11 WHERE queue = ?1 AND url = ?2",
+            params![
+                self.id, entry.url, state, rank, entry.kind, entry.depth, entry.cash, entry.spent, entry.attempts, entry.page,
+                entry.note
+            ],
+        )?;
+        self.open += i64::from(state != DONE) - i64::from(entry.state != DONE);
+        Ok(())
+    }
+
+    pub fn remove(&mut self, change: &Change<'_>, entry: &Entry) -> Result<(), SqlError> {
+        change.execute(
+            "DELETE FROM crawl_urls WHERE queue = ?1 AND url = ?2",
+            params![self.id, entry.url],
+        )?;
+        self.known -= 1;
+        self.open -= i64::from(entry.state != DONE);
+        Ok(())
+    }
+
+    /// Stores the queue and the time at which it next has a URL ready, considering only URLs in `states`.
+    pub fn save(&self, change: &Change<'_>, states: &[i64]) -> Result<(), SqlError> {
+        let mut due: Option<i64> = None;
+        for state in states {
+            let sql = "SELECT rank FROM crawl_urls INDEXED BY crawl_open \
+                       WHERE queue = ?1 AND state = ?2 AND state < 3 ORDER BY rank LIMIT 1";
+            let first: Option<i64> =
+                change.first(sql, params![self.id, state], |row| row.get(0))?;
+            let first = first.map(|rank| if *state == NEW { 0 } else { rank });
+            due = due.into_iter().chain(first).min();
+        }
+        let next_at = due.map(|due| due.max(self.ready_at).max(self.blocked_until));
+        change.execute(
+            "UPDATE crawl_queues SET known = ?2, open = ?3, fetched = ?4, most = ?5, delay = ?6, ready_at = ?7, \
+             blocked_until = ?8, next_at = ?9 WHERE id = ?1",
+            params![
+                self.id, self.known, self.open, self.fetched, self.most, self.delay, self.ready_at, self.blocked_until, next_at
+            ],
+        )?;
+        Ok(())
+    }
+
+    /// Detaches the queue from its crawl. [`sweep`] removes its rows.
+    pub fn discard(&self, change: &Change<'_>) -> Result<(), SqlError> {
+        let sql = "UPDATE crawl_queues SET crawl = 0, key = CAST(id AS TEXT), next_at = NULL WHERE id = ?1";
+        change.execute(sql, [self.id]).map(drop)
+    }
+}
+
+impl Entry {
+    fn read(row: &Row<'_>) -> Result<Entry, SqlError> {
+        Ok(Entry {
+            url: row.get(0)?,
+            state: row.get(1)?,
+            rank: row.get(2)?,
+            created: row.get(3)?,
+            kind: row.get(4)?,
+            depth: row.get(5)?,
+            cash: row.get(6)?,
+            spent: row.get(7)?,
+            attempts: row.get(8)?,
+            page: row.get(9)?,
+            note: row.get(10)?,
+        })
+    }
+}
+
+/// The queues of one crawl that a command has touched. Each is read once, and saved at the end.
+#[derive(Debug)]
+pub(crate) struct Touched {
+    crawl: i64,
+    now: i64,
+    queues: BTreeMap<String, Queue>,
+}
+
+impl Touched {
+    pub fn new(crawl: i64, now: i64) -> Touched {
+        Touched {
+            crawl,
+            now,
+            queues: BTreeMap::new(),
+        }
+    }
+
+    /// Returns a queue, creating it if necessary.
+    pub fn open(&mut self, change: &Change<'_>, key: &str) -> Result<&mut Queue, SqlError> {
+        if !self.queues.contains_key(key) {
+            let queue = match Queue::find(**change, self.crawl, key)? {
+                Some(queue) => queue,
+                None => Queue {
+                    id: change.insert(
+                        "INSERT INTO crawl_queues (crawl, key) VALUES (?1, ?2)",
+                        params![self.crawl, key],
+                    )?,
+                    key: key.to_owned(),
+                    ready_at: self.now,
+                    ..Queue::default()
+                },
+            };
+            self.queues.insert(key.to_owned(), queue);
+        }
+        Ok(self.queues.get_mut(key).expect("it was put there"))
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &Queue> {
+        self.queues.values()
+    }
+}
+
+/// Returns the earliest time after `now` at which a queue of the crawl has a URL ready.
+pub fn next_after(reader: Reader<'_>, crawl: i64, now: i64) -> Result<Option<i64>, SqlError> {
+    let sql = "SELECT next_at FROM crawl_queues WHERE crawl = ?1 AND next_at > ?2 ORDER BY next_at LIMIT 1";
+    reader.first(sql, params![crawl, now], |row| row.get(0))
+}
+
+/// Marks a crawl as deleted by clearing its name. [`sweep`] removes its rows.
+pub(crate) fn discard_crawl(change: &Change<'_>, crawl: i64) -> Result<(), SqlError> {
+    let sql = "UPDATE crawl_crawls SET name = NULL, is_running = 0, job = NULL WHERE number = ?1";
+    change.execute(sql, [crawl]).map(drop)
+}
+
+fn discarded_crawl(reader: Reader<'_>) -> Result<Option<i64>, SqlError> {
+    reader.first(
+        "SELECT number FROM crawl_crawls WHERE name IS NULL LIMIT 1",
+        [],
+        |row| row.get(0),
+    )
+}
+
+pub fn has_garbage(reader: Reader<'_>) -> Result<bool, SqlError> {
+    Ok(discarded_crawl(reader)?.is_some() || !Queue::after(reader, 0, "", 1)?.is_empty())
+}
+
+/// Removes one batch of discarded rows.
+pub(crate) fn sweep(change: &Change<'_>) -> Result<(), SqlError> {
+    const OF_QUEUE: [&str; 5] = [
+        "DELETE FROM crawl_urls WHERE queue = ?1 AND url IN (SELECT url FROM crawl_urls WHERE queue = ?1 ORDER BY url LIMIT ?2)",
+        "DELETE FROM crawl_prints WHERE queue = ?1 AND (quarter, page) IN \
+         (SELECT quarter, page FROM crawl_prints WHERE queue = ?1 ORDER BY quarter, page LIMIT ?2)",
+        "DELETE FROM crawl_families WHERE queue = ?1 AND family IN \
+         (SELECT family FROM crawl_families WHERE queue = ?1 ORDER BY family LIMIT ?2)",
+        "DELETE FROM crawl_robots WHERE queue = ?1 AND ?2",
+        "DELETE FROM crawl_queues WHERE id = ?1 AND ?2",
+    ];
+    const OF_CRAWL: [&str; 3] = [
+        "DELETE FROM crawl_pages WHERE id IN (SELECT id FROM crawl_pages WHERE crawl = ?1 ORDER BY id LIMIT ?2)",
+        "DELETE FROM crawl_roots WHERE crawl = ?1 AND ?2",
+        "DELETE FROM crawl_crawls WHERE number = ?1 AND ?2",
+    ];
+    let mut left = PIECE as i64;
+    // A statement runs only when the previous ones have no rows left to delete.
+    let mut remove = |statements: &[&'static str], id: i64| {
+        statements.iter().try_for_each(|sql| {
+            if left > 0 {
+                left -= change.execute(sql, params![id, left])? as i64;
+            }
+            Ok::<_, SqlError>(())
+        })
+    };
+    for queue in Queue::after(**change, 0, "", PIECE)? {
+        remove(&OF_QUEUE, queue.id)?;
+    }
+    let Some(crawl) = discarded_crawl(**change)? else {
+        return Ok(());
+    };
+    match &Queue::after(**change, crawl, "", PIECE)?[..] {
+        [] => remove(&OF_CRAWL, crawl),
+        queues => queues.iter().try_for_each(|queue| queue.discard(change)),
+    }
+}

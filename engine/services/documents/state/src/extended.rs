@@ -1,0 +1,63 @@
+//! The commands that need data version 19. They are proposed only once the journal is active.
+
+use crate::{DocumentsError, Outcome, service, versions};
+use holdfast_tables::{Change, Fault, Schema, Service, params};
+use serde::{Deserialize, Serialize};
+
+#[derive(Serialize, Deserialize)]
+pub enum ExtendedCommand {
+    /// Appends a user's update.
+    Edit {
+        name: String,
+        update: Vec<u8>,
+        user: String,
+    },
+    /// Saves a version unless the document is unchanged since its last one, and deletes the oldest automatic versions beyond a limit.
+    KeepAutomatic { name: String, max_versions: u32 },
+    /// Moves a consumer's cursor in the change feed forward.
+    Advance { consumer: String, number: i64 },
+    /// Sets the key that signs tokens, unless there is one.
+    CreateSecret([u8; 32]),
+}
+
+pub struct Extended;
+
+impl Service for Extended {
+    type Command = ExtendedCommand;
+    type Outcome = Outcome;
+    type Refusal = DocumentsError;
+
+    const SINCE: u32 = holdfast_merge::SINCE;
+    const SCHEMA: Schema = Schema {
+        name: "documents-extended",
+        migrations: &[],
+    };
+
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        command: ExtendedCommand,
+    ) -> Result<Outcome, Fault<DocumentsError>> {
+        match command {
+            ExtendedCommand::Edit { name, update, user } => {
+                service::append(change, &name, &[update])?;
+                service::note_author(change, &name, &user)?;
+            }
+            ExtendedCommand::KeepAutomatic { name, max_versions } => {
+                versions::keep_automatic(change, &name, max_versions)?
+            }
+            ExtendedCommand::Advance { consumer, number } => {
+                let sql = "INSERT INTO document_cursors (consumer, number) VALUES (?1, ?2)
+                           ON CONFLICT (consumer) DO UPDATE SET number = max(number, ?2)";
+                change.execute(sql, params![consumer, number])?;
+            }
+            ExtendedCommand::CreateSecret(secret) => {
+                change.execute(
+                    "INSERT OR IGNORE INTO document_secret (id, secret) VALUES (1, ?1)",
+                    [&secret[..]],
+                )?;
+            }
+        }
+        Ok(Outcome)
+    }
+}

@@ -1,0 +1,15 @@
+//! The tables of documents' updates and versions, and the commands that change them.
+//!
+//! `holdfast-documents` serves it, and re-exports the stable items.
+#![doc(hidden)]
+
+pub mod command;
+pub mod extended;
+pub mod merge;
+pub mod service;
+pub mod store;
+pub mod versions;
+
+use command::{Command, DocumentsError, Outcome};
+
+pub const SERVICE_NAME: &str = "documents";

@@ -1,0 +1,215 @@
+//! Applies commands to the document tables.
+
+use crate::{
+    Command, DocumentsError, Outcome, SERVICE_NAME,
+    command::{MAX_DOCUMENT_BYTES, MAX_STORED_BYTES, check_name},
+    store::{self, Stored},
+    versions,
+};
+use holdfast_crdt::{StateVector, authors};
+use holdfast_merge::is_active;
+use holdfast_tables::{Change, Fault, Migration, Schema, Service, SqlError, params};
+
+/// Unmerged updates are merged once they exceed both this many bytes and half the size of the merged state.
+const MAX_REST: usize = 64 << 10;
+/// The minimum time between two merges that only free space, in nanoseconds.
+const RECLAIM_INTERVAL: i64 = 600_000_000_000;
+/// A deletion's tombstone is dropped after this many updates across all documents. By then all nodes have seen it, and
+/// old copies are rare.
+const REMEMBERED: i64 = 10_000_000;
+
+/// The state machine that applies commands to the document tables.
+pub struct Documents;
+
+impl Service for Documents {
+    type Command = Command;
+    type Outcome = Outcome;
+    type Refusal = DocumentsError;
+
+    const SCHEMA: Schema = Schema {
+        name: SERVICE_NAME,
+        migrations: &[
+            Migration {
+                number: 1,
+                name: "documents",
+                sql: include_str!("schema/001-documents.sql"),
+            },
+            Migration {
+                number: 2,
+                name: "versions",
+                sql: include_str!("schema/002-versions.sql"),
+            },
+        ],
+    };
+
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        command: Command,
+    ) -> Result<Outcome, Fault<DocumentsError>> {
+        match command {
+            Command::Append { name, updates } => append(change, &name, &updates),
+            Command::Delete { name } => delete(change, &name),
+            Command::Keep { name, version } => versions::keep(change, &name, &version),
+            Command::Forget { name, version } => versions::forget(change, &name, &version),
+        }
+    }
+}
+
+/// Validates and stores updates.
+pub(crate) fn append(
+    change: &mut Change<'_>,
+    name: &str,
+    updates: &[Vec<u8>],
+) -> Result<Outcome, Fault<DocumentsError>> {
+    check_name(name).map_err(Fault::Refused)?;
+    let grave = store::grave(**change, name)?;
+    let mut inserts = false;
+    for update in updates {
+        inserts |= grave.check(update).map_err(Fault::Refused)?;
+    }
+
+    let new = updates.iter().map(Vec::len).sum::<usize>();
+    let known = make_room(change, name, new)?;
+    if known.bytes + known.rest + new > MAX_STORED_BYTES && inserts {
+        return Err(Fault::Refused(DocumentsError::TooLarge));
+    }
+    insert(change, name, known, updates)?;
+    change.concerns(name);
+    Ok(Outcome)
+}
+
+/// Merges the updates of a document that seems to be full, which may reduce its size. Returns its metadata.
+pub(crate) fn make_room(change: &Change<'_>, name: &str, bytes: usize) -> Result<Stored, SqlError> {
+    let known = store::stored(**change, name)?.unwrap_or_default();
+    if known.bytes + known.rest + bytes <= MAX_DOCUMENT_BYTES || known.rest <= MAX_REST {
+        return Ok(known);
+    }
+    merge(change, name, known.merged)?;
+    Ok(store::stored(**change, name)?.unwrap_or_default())
+}
+
+/// Stores valid updates, and merges them if they have grown large.
+pub(crate) fn insert(
+    change: &Change<'_>,
+    name: &str,
+    known: Stored,
+    updates: &[Vec<u8>],
+) -> Result<(), SqlError> {
+    let time = change.time().as_nanos() as i64;
+    if known.is_inline && is_active(**change, SERVICE_NAME)? {
+        set_state(change, name, &store::state(**change, name)?)?;
+    }
+    let rest = known.rest + updates.iter().map(Vec::len).sum::<usize>();
+    change.execute(
+        "INSERT INTO documents (name, state, merged, dropped, rest, changed_at) VALUES (?1, x'', 0, 0, ?2, ?3)
+         ON CONFLICT (name) DO UPDATE SET rest = ?2, changed_at = ?3",
+        params![name, rest as i64, time],
+    )?;
+    for update in updates {
+        let sql = "INSERT INTO document_updates (name, bytes) VALUES (?1, ?2)";
+        change.insert(sql, params![name, update])?;
+    }
+
+    // Merging a deletion frees space in a nearly full document.
+    let frees_space = known.bytes + rest > MAX_DOCUMENT_BYTES / 4 * 3
+        && known
+            .merged_at
+            .is_none_or(|merged_at| time - merged_at > RECLAIM_INTERVAL)
+        && updates
+            .iter()
+            .all(|update| authors(update).is_ok_and(|authors| authors.is_empty()));
+    if rest > MAX_REST.max(known.bytes / 2) || frees_space {
+        merge(change, name, known.merged)?;
+    }
+    Ok(())
+}
+
+/// Merges all updates into the stored state, and drops those covered by the previous merge. Nodes that follow the
+/// updates have either read them or will read the whole state.
+fn merge(change: &Change<'_>, name: &str, merged: i64) -> Result<(), SqlError> {
+    let updates = store::updates(**change, name, merged)?;
+    let last = updates.last().map_or(merged, |update| update.0);
+    let state = store::state(**change, name)?;
+    let (document, overflow) = store::decode(&state, &updates);
+    let mut waiting = Vec::from_iter(document.waiting());
+    if is_active(**change, SERVICE_NAME)? {
+        // Their dependencies may be in the journal of a node that is still partitioned.
+        waiting.extend(overflow);
+    }
+    change.execute(
+        "DELETE FROM document_updates WHERE name = ?1 AND number <= ?2",
+        params![name, merged],
+    )?;
+
+    // Updates with missing dependencies are kept unmerged.
+    for update in &waiting {
+        let sql = "INSERT INTO document_updates (name, bytes) VALUES (?1, ?2)";
+        change.insert(sql, params![name, update])?;
+    }
+    let rest: usize = waiting.iter().map(|update| update.len()).sum();
+    change.execute(
+        "UPDATE documents SET state = x'', merged = ?2, dropped = ?3, rest = ?4 WHERE name = ?1",
+        params![name, last, merged, rest as i64],
+    )?;
+    set_state(change, name, &document.encode(&StateVector::default()))
+}
+
+fn set_state(change: &Change<'_>, name: &str, mut state: &[u8]) -> Result<(), SqlError> {
+    if is_active(**change, SERVICE_NAME)? {
+        change.execute(
+            "INSERT OR REPLACE INTO document_states (name, merged_at, state) VALUES (?1, ?2, ?3)",
+            params![name, change.time().as_nanos() as i64, state],
+        )?;
+        state = &[];
+    }
+    change
+        .execute(
+            "UPDATE documents SET state = ?2 WHERE name = ?1",
+            params![name, state],
+        )
+        .map(drop)
+}
+
+/// Records that a user has made the latest update.
+pub(crate) fn note_author(change: &Change<'_>, name: &str, user: &str) -> Result<(), SqlError> {
+    let sql = "INSERT OR REPLACE INTO document_authors (name, user, number) VALUES (?1, ?2, ?3)";
+    change
+        .execute(sql, params![name, user, store::last(**change)?])
+        .map(drop)
+}
+
+fn delete(change: &mut Change<'_>, name: &str) -> Result<Outcome, Fault<DocumentsError>> {
+    let Some(encoded) = store::read(**change, name)? else {
+        return Err(Fault::Refused(DocumentsError::NotFound));
+    };
+    let mut authors = store::grave(**change, name)?.authors;
+    authors.0.extend(encoded.decode().state_vector().0);
+    for sql in [
+        "DELETE FROM documents WHERE name = ?1",
+        "DELETE FROM document_states WHERE name = ?1",
+        "DELETE FROM document_updates WHERE name = ?1",
+        "DELETE FROM document_authors WHERE name = ?1",
+        "DELETE FROM document_versions WHERE name = ?1",
+        "DELETE FROM document_history WHERE name = ?1",
+    ] {
+        change.execute(sql, [name])?;
+    }
+
+    let number = change.insert(
+        "INSERT INTO document_updates (name, bytes) VALUES (?1, x'')",
+        [name],
+    )?;
+    change.execute(
+        "INSERT OR REPLACE INTO document_graves (name, authors, number) VALUES (?1, ?2, ?3)",
+        params![name, authors.encode(), number],
+    )?;
+    for sql in [
+        "DELETE FROM document_updates WHERE number <= ?1 AND length(bytes) = 0",
+        "DELETE FROM document_graves WHERE number <= ?1",
+    ] {
+        change.execute(sql, [number - REMEMBERED])?;
+    }
+    change.concerns(name);
+    Ok(Outcome)
+}

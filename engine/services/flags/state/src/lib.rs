@@ -1,0 +1,12 @@
+//! The tables of flag sets, drafts, holds and usage, and the commands that change them.
+//!
+//! `holdfast-flags-service` serves it, and re-exports the stable items.
+#![doc(hidden)]
+
+pub mod drafts;
+pub mod holds;
+pub mod mutant;
+pub mod service;
+pub mod usage_tables;
+
+use mutant::Mutant;

@@ -1,0 +1,288 @@
+//! The service's part in the bank book's commands.
+
+use super::{
+    ApplyContext,
+    evidence::{Decision, index_payer},
+    payments::unsettled,
+};
+use crate::{
+    Invoices,
+    command::{Applied, conflict},
+    store::{self, Placed},
+    types::{
+        BankLine, Customer, LineState, Method, Payment, Record, SELLER, Seller, SellerOptions,
+    },
+    upgrade,
+};
+use holdfast_bank_state::{
+    Account,
+    participant::{Context, KnownAccount, Match, Offer, OldLine, Participant, Review, Verdict},
+    statement::Line,
+};
+use holdfast_invoice::Currency;
+use holdfast_tables::{Change, Reader, Service, SqlError, params};
+
+/// The number of old records, or of old lines, that one command migrates.
+const MIGRATED: i64 = 1_000;
+/// The number of recent payments, and of days around a line, among which a payment recorded by hand may be that line.
+const RECENT_PAYMENTS: i64 = 2_000;
+const DAYS_AROUND: i64 = 14;
+
+/// Returns the ledger account that payments by bank are debited to.
+fn clearing_account(currency: Currency) -> String {
+    format!("assets:bank:{currency}")
+}
+
+fn to_match(items: Vec<(String, i64)>, currency: Currency) -> Match {
+    let amount = items.iter().map(|(_, amount)| amount).sum();
+    let noun = if amount < 0 { "Refund" } else { "Payment" };
+    let numbers = Vec::from_iter(items.iter().map(|(number, _)| number.as_str()));
+    Match {
+        description: format!("{noun} for invoice {}", numbers.join(", ")),
+        postings: vec![(clearing_account(currency), amount)],
+        items,
+        is_provisional: false,
+    }
+}
+
+impl Participant for Invoices {
+    fn name(&self) -> &'static str {
+        Invoices::SCHEMA.name
+    }
+
+    fn accounts(&self, tables: Reader<'_>) -> Result<Vec<KnownAccount>, SqlError> {
+        let seller = store::seller(tables)?;
+        let old_line = tables.first("SELECT 1 FROM invoices_bank_lines", [], |_| Ok(()))?;
+        if seller.name.is_none() && old_line.is_none() {
+            return Ok(Vec::new());
+        }
+
+        let options: Option<SellerOptions> = store::any_record(tables, Seller::KIND, SELLER)?;
+        Ok(vec![KnownAccount {
+            id: None,
+            number: seller
+                .iban
+                .or(options.and_then(|options| options.account_number)),
+            currency: seller.currency.unwrap_or(Currency::EUR),
+            totals: None,
+            has_unbooked_history: old_line.is_some(),
+        }])
+    }
+
+    fn migrate(
+        &self,
+        change: &mut Change<'_>,
+        account: &Account,
+    ) -> Result<Option<Vec<OldLine>>, SqlError> {
+        // A command of the bank book shows that all members have data version 20.
+        upgrade::record(change)?;
+        if let Some(last) = upgrade::last_old_record(**change)?.filter(|last| *last > 0) {
+            let first = (last - MIGRATED).max(0);
+            let sql = "SELECT body FROM invoices_records NOT INDEXED WHERE rowid > ?1 AND rowid <= ?2 AND kind = ?3";
+            for customer in change.all(sql, params![first, last, Customer::KIND], store::body)? {
+                index_payer(change, None, &customer)?;
+            }
+            upgrade::set_last_old_record(change, first)?;
+            return Ok(Some(Vec::new()));
+        }
+
+        let iban = store::seller(**change)?.iban;
+        let is_sellers = iban.is_some_and(|iban| account.has_number(&iban));
+        if !is_sellers && account.id != account.currency.code() {
+            return Ok(None);
+        }
+        let sql = "SELECT body FROM invoices_bank_lines WHERE body ->> 'currency' = ?1 ORDER BY place LIMIT ?2";
+        let mut lines = Vec::new();
+        for line in change.all(sql, params![account.currency.code(), MIGRATED], store::body)? {
+            lines.push(hand_over(change, line, account.currency)?);
+        }
+        Ok((!lines.is_empty()).then_some(lines))
+    }
+
+    fn match_lines(
+        &self,
+        change: &mut Change<'_>,
+        context: &Context<'_>,
+        lines: &[Offer<'_>],
+    ) -> Result<Vec<Verdict>, SqlError> {
+        let currency = context.account.currency;
+        let mut context = ApplyContext::new(change, context.now, self.mutant)?;
+        let verdict = |offer: &Offer<'_>| {
+            Ok(match context.decide(offer.line, currency)? {
+                Decision::Pay(invoices) => {
+                    Verdict::Matched(to_match(context.share(offer, invoices)?, currency))
+                }
+                Decision::Review(review) => Verdict::Review(review),
+                Decision::Unrelated => Verdict::Unrelated,
+            })
+        };
+        lines.iter().map(verdict).collect()
+    }
+
+    fn assign(
+        &self,
+        change: &mut Change<'_>,
+        context: &Context<'_>,
+        offer: &Offer<'_>,
+        items: &[String],
+    ) -> Applied<Match> {
+        let currency = context.account.currency;
+        let mut context = ApplyContext::new(change, context.now, self.mutant)?;
+        let invoices = context.assignable(items, currency.major(offer.line.amount), currency)?;
+        Ok(to_match(context.share(offer, invoices)?, currency))
+    }
+
+    fn unmatch(
+        &self,
+        change: &mut Change<'_>,
+        context: &Context<'_>,
+        offer: &Offer<'_>,
+        matched: &Match,
+    ) -> Applied {
+        let mut context = ApplyContext::new(change, context.now, self.mutant)?;
+        match context.take_back(offer, matched, "The match with the bank line was undone")? {
+            Ok(_) => Ok(()),
+            Err(number) => Err(conflict(format!(
+                "the payment of {number} has been refunded or carried forward, so it cannot be undone"
+            ))),
+        }
+    }
+
+    fn reverse(
+        &self,
+        change: &mut Change<'_>,
+        context: &Context<'_>,
+        offer: &Offer<'_>,
+        original: &Match,
+    ) -> Result<Option<Match>, SqlError> {
+        let currency = context.account.currency;
+        let mut context = ApplyContext::new(change, context.now, self.mutant)?;
+        let items = context.take_back(offer, original, "Reversed by the bank")?;
+        Ok(items.ok().map(|items| to_match(items, currency)))
+    }
+
+    fn booked_by_hand(
+        &self,
+        tables: Reader<'_>,
+        currency: Currency,
+        line: &Line,
+    ) -> Result<Option<String>, SqlError> {
+        let sql = "SELECT place, body FROM invoices_payments ORDER BY rowid DESC LIMIT ?1";
+        let read = |row: &holdfast_tables::Row<'_>| Ok((row.get(0)?, store::column(row, 1)?));
+        let payments: Vec<(i64, Payment)> = tables.all(sql, [RECENT_PAYMENTS], read)?;
+        for (place, payment) in payments {
+            let is_near = (payment.date.number() - line.date.number()).abs() <= DAYS_AROUND;
+            if is_near
+                && is_by_hand(&payment, line.amount)
+                && store::at(tables, place)?.is_some_and(|found| found.summary.currency == currency)
+            {
+                return Ok(Some(clearing_account(currency)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Returns whether a payment is a transfer of this amount that a user has recorded.
+pub(super) fn is_by_hand(payment: &Payment, amount: i64) -> bool {
+    payment.amount == amount && payment.method == Method::Bank && !payment.id.starts_with("bank:")
+}
+
+/// Deletes a line that was imported before data version 20, and converts it for the bank book.
+fn hand_over(change: &Change<'_>, old: BankLine, currency: Currency) -> Result<OldLine, SqlError> {
+    change.execute("DELETE FROM invoices_bank_lines WHERE id = ?1", [&old.id])?;
+    let mut line = Line::new(old.date, currency.round(old.amount).unwrap_or_default());
+    line.name = old.payer;
+    line.account = old.iban;
+    line.text = old.text;
+
+    let verdict = match old.state {
+        LineState::Matched => {
+            let sql =
+                "SELECT p.body ->> 'amount' FROM invoices i JOIN invoices_payments p USING (place)
+                       WHERE i.number = ?1 AND p.id = 'bank:' || ?2";
+            let mut items = Vec::new();
+            for number in old.invoices {
+                let amount = change.one(sql, [&number, &old.id], |row| row.get(0))?;
+                items.push((number, amount));
+            }
+            Verdict::Matched(to_match(items, currency))
+        }
+        LineState::Unmatched => Verdict::Review(Review {
+            reason: old.reason.unwrap_or_default(),
+            candidates: old.invoices,
+        }),
+        LineState::Dismissed => Verdict::Unrelated,
+    };
+    Ok(OldLine {
+        id: old.id,
+        line,
+        verdict,
+    })
+}
+
+fn payment(offer: &Offer<'_>, amount: i64, note: Option<String>) -> Payment {
+    let id = match offer.revision {
+        0 => format!("bank:{}", offer.id),
+        revision => format!("bank:{}:{revision}", offer.id),
+    };
+    Payment {
+        id,
+        amount,
+        date: offer.line.date,
+        method: Method::Bank,
+        note,
+    }
+}
+
+impl ApplyContext<'_, '_> {
+    /// Pays invoices from a line, in order. The last one receives the remainder. Returns each one's number and share.
+    pub(super) fn share(
+        &mut self,
+        offer: &Offer<'_>,
+        mut invoices: Vec<Placed>,
+    ) -> Result<Vec<(String, i64)>, SqlError> {
+        let mut left = offer.line.amount;
+        let mut shares = Vec::new();
+        let last = invoices.len() - 1;
+        for (index, invoice) in invoices.iter_mut().enumerate() {
+            let amount = if index == last {
+                left
+            } else {
+                left.min(unsettled(&invoice.summary))
+            };
+            if amount != 0 {
+                left -= amount;
+                self.take_payment(invoice, payment(offer, amount, offer.line.name.clone()))?;
+                shares.push((invoice.summary.name().to_owned(), amount));
+            }
+        }
+        Ok(shares)
+    }
+
+    /// Records the opposite of a match's payments, and returns the shares. If an invoice no longer has the money, it
+    /// changes nothing and returns that invoice's number.
+    fn take_back(
+        &mut self,
+        offer: &Offer<'_>,
+        matched: &Match,
+        note: &str,
+    ) -> Result<Result<Vec<(String, i64)>, String>, SqlError> {
+        let mut invoices = Vec::new();
+        for (number, amount) in &matched.items {
+            let invoice = store::by_number(self.tables(), number)?;
+            let invoice = invoice.expect("a finalised invoice is never deleted");
+            if invoice.summary.paid - invoice.summary.refunded < *amount {
+                return Ok(Err(number.clone()));
+            }
+            invoices.push(invoice);
+        }
+
+        let mut shares = Vec::new();
+        for (invoice, (number, amount)) in invoices.iter_mut().zip(&matched.items) {
+            self.take_payment(invoice, payment(offer, -amount, Some(note.to_owned())))?;
+            shares.push((number.clone(), -amount));
+        }
+        Ok(Ok(shares))
+    }
+}

@@ -1,0 +1,150 @@
+//! The single code path for changing the state of an invoice.
+
+use super::{ApplyContext, catalog::MAX_WEBHOOKS, entries::Cause, invariants};
+use crate::{
+    Mutant,
+    store::{self, Placed, json, word},
+    types::{Event, EventKind, Status, Summary, Webhook, Work},
+};
+use holdfast_bank_state::text::key;
+use holdfast_invoice::Date;
+use holdfast_planted::planted;
+use holdfast_tables::{SqlError, params};
+
+/// Computes the outstanding and overpaid amounts, and the resulting status as of `today`.
+fn derive(it: &mut Summary, today: Date) {
+    let owed = it.payable - it.paid + it.refunded - it.credited;
+    // A payment received after a write-off reduces the loss.
+    it.written_off = it.written_off.min(owed.max(0));
+    (it.open, it.overpaid) = (owed.max(0) - it.written_off, (-owed).max(0));
+    it.status = match it.status {
+        fixed @ (Status::Draft | Status::Void | Status::Issued) => fixed,
+        _ if it.open > 0 && it.due_date.is_some_and(|due| due < today) => Status::Overdue,
+        // A node with a slow clock must not revert the overdue status.
+        Status::Overdue if it.open > 0 => Status::Overdue,
+        _ if it.open > 0 && it.paid > it.refunded => Status::PartlyPaid,
+        _ if it.open > 0 && it.sent_on.is_some() => Status::Sent,
+        _ if it.open > 0 => Status::Open,
+        _ if it.written_off > 0 => Status::Uncollectible,
+        _ if it.credited > 0 && it.credited >= it.payable => Status::Credited,
+        _ => Status::Paid,
+    };
+}
+
+impl ApplyContext<'_, '_> {
+    /// Changes an invoice. Records the event, and writes the tasks for the ledger and for webhooks.
+    pub(super) fn record(
+        &mut self,
+        invoice: &mut Placed,
+        kind: EventKind,
+        detail: Option<String>,
+        cause: Option<Cause>,
+        change: impl FnOnce(&mut Summary),
+    ) -> Result<(), SqlError> {
+        let before = invoice.summary.clone();
+        change(&mut invoice.summary);
+        self.record_since(before, invoice, kind, detail, cause)
+    }
+
+    fn record_since(
+        &mut self,
+        before: Summary,
+        invoice: &mut Placed,
+        kind: EventKind,
+        detail: Option<String>,
+        cause: Option<Cause>,
+    ) -> Result<(), SqlError> {
+        derive(&mut invoice.summary, self.today);
+        invoice.summary.version += 1;
+        invariants::assert_change(&before, &invoice.summary);
+        self.save(invoice)?;
+        let after = &invoice.summary;
+        match cause {
+            Some(cause) => {
+                if let Some(entry) = cause.entry(&before, after) {
+                    self.add_task(
+                        invoice.place,
+                        format!("invoice:{}:{}", after.id, after.version),
+                        Work::Entry(entry),
+                    )?;
+                }
+            }
+            None => assert_eq!(
+                (before.open, before.overpaid),
+                (after.open, after.overpaid),
+                "amounts change only with a ledger entry"
+            ),
+        }
+        let event = Event {
+            kind,
+            timestamp: holdfast_units::time::format_seconds(self.now),
+            invoice: after.id.clone(),
+            version: after.version,
+            detail,
+        };
+        self.change.execute(
+            "INSERT INTO invoices_events (place, body) VALUES (?1, ?2)",
+            params![invoice.place, json(&event)],
+        )?;
+        let told = if planted!(self.mutant, HookBeforeChange) {
+            &Summary {
+                version: after.version,
+                ..before.clone()
+            }
+        } else {
+            after
+        };
+        self.tell_webhooks(invoice.place, &event, told)?;
+        let is_newly_overdue = after.status == Status::Overdue && before.status != Status::Overdue;
+        match is_newly_overdue && kind != EventKind::Overdue {
+            true => self.record_since(after.clone(), invoice, EventKind::Overdue, None, None),
+            false => Ok(()),
+        }
+    }
+
+    fn tell_webhooks(
+        &mut self,
+        place: i64,
+        event: &Event,
+        invoice: &Summary,
+    ) -> Result<(), SqlError> {
+        let webhooks = store::records::<Webhook>(self.tables(), "", MAX_WEBHOOKS)?;
+        for webhook in webhooks
+            .into_iter()
+            .filter(|webhook| webhook.hears(event.kind))
+        {
+            let body = serde_json::json!({"type": event.kind, "timestamp": event.timestamp, "detail": event.detail, "data": invoice});
+            let id = self.new_id("msg");
+            self.add_task(
+                place,
+                id,
+                Work::Webhook {
+                    webhook: webhook.id,
+                    body: body.to_string(),
+                },
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Writes an invoice's summary and lookup columns.
+    pub(super) fn save(&self, Placed { place, summary }: &Placed) -> Result<(), SqlError> {
+        let sql = "UPDATE invoices SET number = ?2, number_key = ?3, customer = ?4, status = ?5, open = ?6, next_day = ?7, summary = ?8
+                   WHERE place = ?1";
+        let (number, next_day) = (
+            summary.number.as_deref(),
+            self.next_day(summary).map(Date::number),
+        );
+        let values = params![
+            place,
+            number,
+            number.map(key),
+            summary.customer,
+            word(&summary.status),
+            summary.open,
+            next_day,
+            json(summary)
+        ];
+        self.change.execute(sql, values).map(drop)
+    }
+}

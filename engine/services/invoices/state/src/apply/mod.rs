@@ -1,0 +1,251 @@
+//! Applies commands, as pure functions of the tables and the command.
+
+mod amounts;
+mod bank;
+mod brake;
+mod catalog;
+mod compose;
+mod conformity;
+mod credit;
+mod credit_lines;
+mod customer_credit;
+mod drafts;
+mod dunning;
+mod entries;
+mod events;
+mod evidence;
+mod invariants;
+mod old_matching;
+mod payments;
+mod references;
+mod stripe;
+mod subscriptions;
+mod supplement;
+mod tasks;
+
+pub use conformity::{missing_field, tax_error};
+pub use customer_credit::is_credit_automatic;
+pub use entries::{Account, account};
+
+use crate::{
+    Mutant,
+    command::{Applied, Command, CommandError, Order, Outcome, Report, invalid},
+    course::{Bearing, Pause},
+    store::{self, Placed},
+    types::Seller,
+    upgrade,
+};
+use holdfast_invoice::Date;
+use holdfast_tables::{Change, Effect, Migration, Reader, Schema, Service, SqlError};
+
+/// The maximum number of invoices, subscriptions or tasks processed per scheduler command.
+const AT_ONCE: i64 = 100;
+
+/// The invoices service, built on the replicated tables.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Invoices {
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+impl Service for Invoices {
+    type Command = Command;
+    type Outcome = Outcome;
+    type Refusal = CommandError;
+
+    const SCHEMA: Schema = Schema {
+        name: "invoices",
+        migrations: &[Migration {
+            number: 1,
+            name: "invoices",
+            sql: include_str!("../schema/001-invoices.sql"),
+        }],
+    };
+    const SINCE: u32 = 9;
+
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Outcome> {
+        let mut context = ApplyContext::new(change, command.now, self.mutant)?;
+        if command.order.is_dated() {
+            if context.bearing.is_clock_in_doubt {
+                context.check_brake()?;
+            }
+            context.begin_course()?;
+        }
+        context.carry_out(command.order)
+    }
+
+    fn performed(
+        &self,
+        change: &mut Change<'_>,
+        effect: Effect,
+        result: &[u8],
+    ) -> Result<(), SqlError> {
+        let unread = || {
+            (
+                change.time().as_nanos(),
+                Report::Later("a newer node has done it".to_owned()),
+            )
+        };
+        let (now, report) = serde_json::from_slice(result).unwrap_or_else(|_| unread());
+        ApplyContext::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
+    }
+
+    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
+        let context = ApplyContext::new(change, 0, None)?;
+        context
+            .bearing
+            .course
+            .map_or(Ok(()), |_| context.pause(Pause::Restore))
+    }
+
+    fn buried(
+        &self,
+        change: &mut Change<'_>,
+        effect: Effect,
+        reason: &str,
+    ) -> Result<(), SqlError> {
+        let (now, report) = (change.time().as_nanos(), Report::Later(reason.to_owned()));
+        ApplyContext::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
+    }
+}
+
+/// The context for applying one command: the tables, the command's time, and the seller.
+struct ApplyContext<'a, 'b> {
+    change: &'a mut Change<'b>,
+    now: u64,
+    bearing: Bearing,
+    /// The current date, from `bearing`.
+    today: Date,
+    seller: Seller,
+    /// Whether the rules of [data version 20](crate::upgrade) apply.
+    is_upgraded: bool,
+    mutant: Option<Mutant>,
+}
+
+impl<'a, 'b> ApplyContext<'a, 'b> {
+    fn new(change: &'a mut Change<'b>, now: u64, mutant: Option<Mutant>) -> Result<Self, SqlError> {
+        let seller = store::seller(**change)?;
+        let bearing = Bearing::of(**change, seller.day(now), mutant)?;
+        Ok(ApplyContext {
+            today: bearing.today,
+            is_upgraded: upgrade::is_upgraded(**change)?,
+            change,
+            now,
+            bearing,
+            seller,
+            mutant,
+        })
+    }
+
+    fn tables(&self) -> Reader<'b> {
+        **self.change
+    }
+
+    /// Generates a new id.
+    fn new_id(&mut self, prefix: &str) -> String {
+        format!("{prefix}_{:032x}", self.change.new_id())
+    }
+
+    /// Rejects a date that is probably a typo.
+    fn plausible(&self, member: &str, date: Date, days_ahead: i64) -> Applied<Date> {
+        match date.parts().0 >= 2000 && date <= self.today.plus(days_ahead) {
+            true => Ok(date),
+            false => Err(invalid(format!(
+                "`{member}`: {date} is before 2000, or more than {days_ahead} days ahead"
+            ))),
+        }
+    }
+
+    /// Finds an invoice and changes it.
+    fn with(
+        &mut self,
+        name: &str,
+        act: impl FnOnce(&mut Self, &mut Placed) -> Applied,
+    ) -> Applied<Outcome> {
+        let mut invoice = store::find(self.tables(), name)?;
+        self.change.concerns(&invoice.summary.id);
+        act(self, &mut invoice)?;
+        Ok(Outcome {
+            place: invoice.place,
+            done: 1,
+        })
+    }
+
+    fn carry_out(&mut self, order: Order) -> Applied<Outcome> {
+        let counted = |done: usize| Outcome {
+            place: 0,
+            done: done as u32,
+        };
+        let one = |()| counted(1);
+        match order {
+            Order::Put {
+                kind,
+                id,
+                members,
+                defaults,
+            } => self.put(&kind, &id, members, defaults).map(one),
+            Order::Remove { kind, id } => self.remove(&kind, &id).map(one),
+            Order::Logo(logo) => self.set_logo(logo).map(one),
+            Order::Create(draft) => self.create(draft),
+            Order::Replace { invoice, draft } => {
+                self.with(&invoice, |context, it| context.replace(it, draft))
+            }
+            Order::Delete { invoice } => self.with(&invoice, Self::delete),
+            Order::Finalize { invoice } => self.with(&invoice, Self::finalize),
+            Order::Send { invoice, to } => self.with(&invoice, |context, it| context.send(it, to)),
+            Order::MarkSent { invoice } => self.with(&invoice, Self::mark_sent),
+            Order::Remind { invoice } => self.with(&invoice, Self::remind),
+            Order::Pay(request) => {
+                self.with(&request.invoice, |context, it| context.pay(it, &request))
+            }
+            Order::Refund(request) => {
+                self.with(&request.invoice, |context, it| context.refund(it, &request))
+            }
+            Order::Credit(request) => self.credit(&request),
+            Order::Void { invoice, reason } => {
+                self.with(&invoice, |context, it| context.void(it, reason))
+            }
+            Order::WriteOff { invoice, reason } => {
+                self.with(&invoice, |context, it| context.write_off(it, reason))
+            }
+            Order::Collect { invoice } => self.with(&invoice, Self::collect),
+            Order::Collected {
+                invoice,
+                intent,
+                amount,
+                currency,
+            } => self.with(&invoice, |context, it| {
+                context.reported(it, &intent, amount, currency)
+            }),
+            Order::StripeEvent(notice) => Ok(self.stripe_event(notice).map(one)?),
+            Order::StripeLookup(lookup) => self.stripe_lookup(lookup).map(one),
+            Order::StripeAssign { payment, invoice } => self.with(&invoice, |context, it| {
+                context.assign_stripe_payment(it, &payment)
+            }),
+            Order::StripeDismiss { payment } => self
+                .dismiss_stripe_payments(payment.as_deref())
+                .map(counted),
+            Order::ApplyCredit { invoice } => self.with(&invoice, Self::apply_credit),
+            Order::AutomaticCredit(is_on) => Ok(self.set_automatic_credit(is_on).map(one)?),
+            Order::Subscribe(request) => self.subscribe(request).map(one),
+            Order::Change(request) => self.change_lines(request).map(one),
+            Order::Cancel { id, from } => self.cancel(&id, from).map(one),
+            Order::Statement(lines) => self.import(lines).map(counted),
+            Order::Assign { line, invoices } => self.assign(&line, &invoices).map(one),
+            Order::Retry {
+                invoice: Some(invoice),
+            } => self.with(&invoice, Self::retry),
+            Order::Retry { invoice: None } => Ok(counted(
+                self.wake_all()? + self.retry_failed()? + self.wake_lookups()?,
+            )),
+            Order::DropTasks { invoice } => self.with(&invoice, Self::drop_tasks),
+            Order::Wake => Ok(counted(self.wake_all()?)),
+            Order::Pause => self.pause(Pause::Operator).map(one).map_err(Into::into),
+            Order::Recovered => self.pause(Pause::Restore).map(one).map_err(Into::into),
+            Order::Resume => self.resume().map(one).map_err(Into::into),
+            Order::Tick => Ok(counted(self.tick()?)),
+            Order::BookAgain { after } => Ok(counted(self.book_again(after)?)),
+            Order::Release => Ok(counted(self.release_held()?)),
+        }
+    }
+}

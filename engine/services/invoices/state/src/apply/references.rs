@@ -1,0 +1,128 @@
+//! Finds the invoices that a bank line or an operator names.
+
+use super::{ApplyContext, bank::is_by_hand, payments::only_standing};
+use crate::{
+    command::{Applied, conflict, invalid},
+    store::{self, Placed},
+};
+use holdfast_bank_state::text::key;
+use holdfast_invoice::{Currency, Kind, MAX_AMOUNT, Number};
+use holdfast_tables::SqlError;
+
+/// The maximum runs of letters or digits read from the remittance text, and the maximum runs per invoice number.
+const MAX_RUNS: usize = 400;
+const RUNS_OF_A_NUMBER: usize = 7;
+/// A number with fewer letters and digits may occur by chance, so it counts only if the amount also matches.
+const SURE_LENGTH: usize = 6;
+/// The maximum number of invoices suggested for a line.
+pub(super) const MAX_SUGGESTED: usize = 5;
+
+/// Returns the keys of all candidate invoice numbers in a text. Payers change separators, and banks break lines
+/// anywhere.
+pub(super) fn keys(text: &str) -> Vec<String> {
+    let letters: Vec<char> = text.chars().collect();
+    let runs = letters.chunk_by(|one, next| {
+        (one.is_numeric(), one.is_alphabetic()) == (next.is_numeric(), next.is_alphabetic())
+    });
+    let runs = runs
+        .map(|run| key(&run.iter().collect::<String>()))
+        .filter(|run| !run.is_empty());
+    let runs: Vec<String> = runs.take(MAX_RUNS).collect();
+    let spans = (0..runs.len()).flat_map(|first| {
+        (first..runs.len().min(first + RUNS_OF_A_NUMBER)).map(move |last| first..=last)
+    });
+    spans
+        .map(|span| runs[span].concat())
+        .filter(|key| key.contains(char::is_numeric))
+        .collect()
+}
+
+impl ApplyContext<'_, '_> {
+    /// Finds the invoices whose numbers appear in a text.
+    pub(super) fn named(&self, text: &str, amount: i64) -> Result<Vec<Placed>, SqlError> {
+        let mut named: Vec<Placed> = Vec::new();
+        for key in keys(text) {
+            for found in self.tables().all(
+                "SELECT place, summary FROM invoices WHERE number_key = ?1",
+                [&key],
+                store::placed,
+            )? {
+                let is_meant = key.len() >= SURE_LENGTH
+                    || [found.summary.open, found.summary.paid].contains(&amount);
+                if is_meant
+                    && found.summary.kind == Kind::Invoice
+                    && named.iter().all(|known| known.place != found.place)
+                {
+                    named.push(found);
+                }
+            }
+        }
+        Ok(named)
+    }
+
+    pub(super) fn has_payment_by_hand(
+        &self,
+        invoice: &Placed,
+        amount: i64,
+    ) -> Result<bool, SqlError> {
+        let payments = store::payments(self.tables(), invoice.place)?;
+        Ok(payments.iter().any(|payment| is_by_hand(payment, amount)))
+    }
+
+    /// Finds the invoices that an operator assigns a line to, and checks that they can take its amount.
+    pub(super) fn assignable(
+        &self,
+        names: &[String],
+        amount: Number,
+        currency: Currency,
+    ) -> Applied<Vec<Placed>> {
+        let mut invoices: Vec<Placed> = Vec::new();
+        for name in names {
+            let invoice = store::find(self.tables(), name)?;
+            only_standing(&invoice.summary)?;
+            let most = currency.major(invoice.summary.paid - invoice.summary.refunded);
+            if amount < Number::ZERO && (names.len() > 1 || -amount > most) {
+                return Err(conflict(format!(
+                    "a refund must apply to a single invoice and not exceed its payments, which are {most} for {name}. \
+                     Use `refund`, and dismiss the line"
+                )));
+            }
+            if invoice.summary.currency != currency {
+                return Err(invalid(format!(
+                    "{name} is not in {currency}. Record the payment with `pay`, and dismiss the line"
+                )));
+            }
+            if currency
+                .exact(amount)
+                .is_some_and(|amount| invoice.summary.paid + amount > MAX_AMOUNT)
+            {
+                return Err(invalid(format!(
+                    "the sum of the payments for {name} would exceed 15 digits"
+                )));
+            }
+            if invoices.iter().all(|known| known.place != invoice.place) {
+                invoices.push(invoice);
+            }
+        }
+        Ok(invoices)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_is_found_however_a_payer_has_written_it() {
+        let has = |text: &str| keys(text).contains(&key("INV-2027-0042"));
+        for text in [
+            "INV-2027-0042",
+            "Rg. inv 2027/0042 vom 3.1.",
+            "SVWZ+INV20270042Danke",
+            "INV-2027-00 42",
+        ] {
+            assert!(has(text), "{text}");
+        }
+        assert!(!has("INV-2027-00421") && !has("INV-2027-004"));
+    }
+}

@@ -1,0 +1,207 @@
+//! Replicated log commands, their errors, and task results.
+
+use crate::{
+    stripe::{Lookup, Notice},
+    types::{BankLine, ChangeRequest, CreditRequest, Draft, PayRequest, SubscribeRequest},
+};
+use holdfast_invoice::{Currency, Date};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use serde_json::{Map, Value};
+
+pub use holdfast_tables::rejection::CommandError;
+pub use holdfast_tables::rejection::{Applied, conflict, invalid, not_found, separated};
+
+/// An operation with the proposing node's timestamp. The log's own time is not used, because one wrong clock would
+/// leave it permanently ahead.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Command {
+    /// Nanoseconds since the Unix epoch.
+    pub now: u64,
+    #[serde(with = "as_json")]
+    pub order: Order,
+}
+
+/// Serialises a field as a JSON string, because postcard cannot omit fields.
+mod as_json {
+    use super::{Deserialize, Deserializer, Order, Serializer, de, ser};
+
+    pub fn serialize<S: Serializer>(order: &Order, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(&serde_json::to_string(order).map_err(ser::Error::custom)?)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Order, D::Error> {
+        serde_json::from_str(&String::deserialize(from)?).map_err(de::Error::custom)
+    }
+}
+
+/// A change to the tables. Invoices are identified by id or number.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Order {
+    /// Sets fields of a record. `defaults` apply to fields that are not set.
+    Put {
+        kind: String,
+        id: String,
+        members: Map<String, Value>,
+        defaults: Map<String, Value>,
+    },
+    /// Deletes a record.
+    Remove {
+        kind: String,
+        id: String,
+    },
+    /// Sets the Base64-encoded logo, or removes it.
+    Logo(Option<String>),
+    Create(Draft),
+    Replace {
+        invoice: String,
+        draft: Draft,
+    },
+    Delete {
+        invoice: String,
+    },
+    Finalize {
+        invoice: String,
+    },
+    Send {
+        invoice: String,
+        to: Vec<String>,
+    },
+    MarkSent {
+        invoice: String,
+    },
+    Remind {
+        invoice: String,
+    },
+    Pay(PayRequest),
+    Refund(PayRequest),
+    Credit(CreditRequest),
+    Void {
+        invoice: String,
+        reason: Option<String>,
+    },
+    WriteOff {
+        invoice: String,
+        reason: Option<String>,
+    },
+    Collect {
+        invoice: String,
+    },
+    /// Records a payment reported by the provider.
+    Collected {
+        invoice: String,
+        intent: String,
+        amount: i64,
+        currency: Currency,
+    },
+    /// Records what an event reports about a payment at Stripe.
+    StripeEvent(Notice),
+    /// Records the balance transactions that were read from Stripe.
+    StripeLookup(Lookup),
+    /// Assigns a Stripe payment that has no invoice.
+    StripeAssign {
+        payment: String,
+        invoice: String,
+    },
+    /// Ends the alarm for one Stripe payment, or for a batch of all.
+    StripeDismiss {
+        payment: Option<String>,
+    },
+    /// Pays an invoice with its customer's credit.
+    ApplyCredit {
+        invoice: String,
+    },
+    /// Sets whether finalisation applies the customer's credit.
+    AutomaticCredit(bool),
+    Subscribe(SubscribeRequest),
+    Change(ChangeRequest),
+    /// Cancels a subscription effective on a date, or at the end of its period.
+    Cancel {
+        id: String,
+        from: Option<Date>,
+    },
+    Statement(Vec<BankLine>),
+    /// Assigns a bank line to invoices, or dismisses it if there are none.
+    Assign {
+        line: String,
+        invoices: Vec<String>,
+    },
+    /// Retries the waiting and failed tasks of one invoice, or of all invoices.
+    Retry {
+        invoice: Option<String>,
+    },
+    /// Drops an invoice's waiting and failed tasks where that is safe.
+    DropTasks {
+        invoice: String,
+    },
+    /// Makes all waiting tasks due.
+    Wake,
+    Pause,
+    /// Pauses billing as a restore does, after a recovery that may have lost commands.
+    Recovered,
+    /// Resumes billing, and accepts the proposer's clock as correct.
+    Resume,
+    /// Runs a bounded batch of due work.
+    Tick,
+    /// Moves a batch of held entries back into the outbox.
+    Release,
+    /// Rebooks the entries with a booking sequence number above `after`.
+    BookAgain {
+        after: i64,
+    },
+}
+
+impl Order {
+    /// Returns whether the command derives a date from the proposer's clock.
+    pub(crate) fn is_dated(&self) -> bool {
+        use Order::*;
+        !matches!(
+            self,
+            Put { .. }
+                | Remove { .. }
+                | Logo(_)
+                | Delete { .. }
+                | Retry { .. }
+                | DropTasks { .. }
+                | StripeEvent(_)
+                | StripeLookup(_)
+                | StripeDismiss { .. }
+                | AutomaticCredit(_)
+                | Wake
+                | Pause
+                | Recovered
+                | Resume
+                | Tick
+                | Release
+                | BookAgain { .. }
+        )
+    }
+}
+
+/// The result of a command.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Outcome {
+    /// The row id of the invoice that was created or changed.
+    pub place: i64,
+    /// The number of items processed, or 0 for a duplicate command.
+    pub done: u32,
+}
+
+/// The result of running a task in the outbox.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Report {
+    Done,
+    /// The task failed or its outcome is unknown, and it should be retried.
+    Later(String),
+    /// The task failed permanently.
+    Failed(String),
+    /// The task was not attempted because billing is paused.
+    Braked(String),
+    /// The node has no ledger.
+    NoLedger,
+    /// The provider has created a charge with this id, but has not moved money yet.
+    Prepared(String),
+    /// The provider has collected the charge with this id.
+    Charged(String),
+}

@@ -1,0 +1,14 @@
+//! The table of API keys, with its commands and queries.
+//!
+//! `holdfast-keys` serves it, and re-exports the stable items.
+#![doc(hidden)]
+
+pub mod command;
+pub mod query;
+pub mod service;
+
+use command::{
+    Command, KeyRecord, KeysError, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES, MAX_SCOPES, NewKey,
+    Outcome,
+};
+use holdfast_secrets::api_key::{KeyHash, KeyId};

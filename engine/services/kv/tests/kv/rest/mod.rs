@@ -1,0 +1,10 @@
+//! The REST interface, on a node without other services.
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the tests use real sockets, threads and files"
+)]
+
+mod commands;
+mod leases;
+mod watches;

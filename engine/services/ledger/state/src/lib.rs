@@ -1,0 +1,16 @@
+//! The ledger's metadata tables: account names, and transaction dates and descriptions. The amounts are in the ledger
+//! itself.
+//!
+//! `holdfast-ledger-service` serves them.
+#![doc(hidden)]
+
+mod batches;
+mod command;
+mod service;
+
+pub use batches::{Batches, Outcome};
+pub use command::{Class, Command, Description, JournalError};
+pub use service::Journal;
+pub use service::{
+    DAY, Moved, Named, Naming, chart, closed_until, described, id_of, moved, names, naming,
+};

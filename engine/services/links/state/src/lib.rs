@@ -1,0 +1,21 @@
+//! The tables of check jobs, pages and links, with their commands and queries.
+//!
+//! `holdfast-links` serves it, and re-exports the stable items.
+#![doc(hidden)]
+
+pub mod command;
+pub mod compare;
+pub mod identity;
+mod intake;
+pub mod job;
+pub mod query;
+pub mod redirects;
+pub mod service;
+pub mod sweep;
+pub mod userinfo;
+pub mod verdict;
+
+use holdfast_planted::links::Mutant;
+use holdfast_units::time;
+use job::{CheckJob, JobId, JobOptions, LinkResult, Redirect, Status, Timings};
+use verdict::Verdict;

@@ -1,0 +1,400 @@
+//! Redirect handling in the tables.
+//!
+//! A redirect's destination is a separate target, requested once however many links and redirects lead to it. The
+//! redirecting target *waits* for that verdict, or takes it immediately if it exists. Each URL is thus requested once
+//! regardless of order, no task holds a queue slot while waiting for another's response, and a new leader has the same
+//! state as the previous one.
+//!
+//! Waiting never forms a cycle: the target that would close one gets a verdict instead. Waiting is not used where its
+//! result could differ from following the chain: after a cookie was set, for a redirect to the same key
+//! ([`RobotsGate`](crate::robots::RobotsGate) detects these), and in the middle of chains that exceed the redirect
+//! limit. Such a target is requested again, following its chain to the end ([`Task::follow`]).
+
+use crate::{
+    Redirect, Timings, Verdict,
+    command::{Checked, MAX_REDIRECTS, Task},
+    intake::{Intake, Known},
+};
+use holdfast_tables::{SqlError, params};
+use std::collections::VecDeque;
+use url::Url;
+
+/// The reason code for chains that are too long.
+const TOO_MANY: &str = "too_many_redirects";
+/// The reason code for redirect loops.
+const LOOP: &str = "redirect_loop";
+/// The reason code for a target that succeeded on a retry.
+pub const RECOVERED: &str = "recovered";
+
+/// A stored target, with the fields that redirect handling needs.
+struct Asked {
+    id: i64,
+    url: String,
+    hops: u32,
+    found_on: Option<i64>,
+    depth: u32,
+    is_crawled: bool,
+    next: Option<i64>,
+    /// The result so far. For a waiting target, this is its own response.
+    checked: Checked,
+    has_verdict: bool,
+}
+
+/// The end of a chain of targets that have no verdict.
+enum Way {
+    /// A target whose check is in progress.
+    Open,
+    /// The chain loops back to its start.
+    Round(Vec<Redirect>),
+    /// The chain exceeds the redirect limit.
+    Far(Vec<Redirect>),
+}
+
+impl Intake<'_, '_> {
+    /// Stores a target's verdict, and propagates it to all targets that wait for it.
+    pub fn judge(&mut self, target: i64, checked: &Checked) -> Result<(), SqlError> {
+        if !self.judge_one(target, checked)? {
+            return Ok(());
+        }
+        let mut judged = VecDeque::from([target]);
+        while let Some(next) = judged.pop_front() {
+            let waiting = self.change.all(
+                "SELECT id FROM links_targets WHERE next = ?1 AND verdict IS NULL ORDER BY id",
+                [next],
+                |row| row.get::<_, i64>(0),
+            )?;
+            if waiting.is_empty() {
+                continue;
+            }
+            let end = self.asked(next)?;
+            for target in waiting {
+                let own = self.asked(target)?;
+                if self.judge_by(&own, &end)? {
+                    judged.push_back(target);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Handles a target that redirects to `url`, which its task did not request.
+    pub fn hand_over(&mut self, task: &Task, checked: &Checked, url: &str) -> Result<(), SqlError> {
+        let Ok(url) = Url::parse(url) else {
+            // The URL was written by a version that parses URLs differently.
+            return self.ask_to_the_end(&self.asked(task.target)?);
+        };
+        self.remember(task.target, checked)?;
+        let own = self.asked(task.target)?;
+        if own.has_verdict {
+            return Ok(());
+        }
+        let known = self.known(&url)?;
+        if known.is_none() && own.hops as usize >= MAX_REDIRECTS {
+            let far = too_many(&own.checked, own.checked.redirects.clone());
+            return self.judge(own.id, &far);
+        }
+        let next = self.target_of_redirect(task, &url)?;
+        let way = match next.verdict {
+            Some(_) => Way::Open,
+            None => self.way(&own, next.id)?,
+        };
+        match way {
+            Way::Open => {
+                self.change.execute(
+                    "UPDATE links_targets SET next = ?2 WHERE id = ?1",
+                    params![own.id, next.id],
+                )?;
+                if next.verdict.is_some() {
+                    let end = self.asked(next.id)?;
+                    if let Some(checked) = through(&own, &end) {
+                        return self.judge(own.id, &checked);
+                    }
+                    return self.ask_to_the_end(&own);
+                }
+                Ok(())
+            }
+            Way::Far(redirects) => {
+                let far = too_many(&own.checked, redirects);
+                self.judge(own.id, &far)
+            }
+            Way::Round(redirects) => {
+                // A different spelling of the same key may get a different response.
+                let is_same = redirects.last().is_some_and(|last| last.to == own.url);
+                if !is_same {
+                    return self.ask_to_the_end(&own);
+                }
+                let detail = format!("redirect loop at {}", Url::parse(&own.url).unwrap_or(url));
+                let round = leads_nowhere(&own.checked, redirects, LOOP, detail);
+                self.judge(own.id, &round)
+            }
+        }
+    }
+
+    /// Returns the new or existing target that a redirect leads to.
+    pub(crate) fn target_of_redirect(&mut self, task: &Task, url: &Url) -> Result<Known, SqlError> {
+        if let Some(known) = self.known(url)? {
+            return Ok(known);
+        }
+        let from = self.asked(task.target)?;
+        let depth = from.depth + 1;
+        // The redirect destination of a start page counts as a start page.
+        let is_crawled = task.referer.is_none() || self.is_page_to_crawl(url, depth)?;
+        self.skipped += u64::from(!is_crawled && self.scope().contains(url));
+        let next = Task {
+            target: 0,
+            url: url.as_str().to_owned(),
+            follow: false,
+            scope: is_crawled.then(|| self.scope().clone()),
+            ..task.clone()
+        };
+        self.add_target(next, url, from.found_on, depth, from.hops + 1)
+    }
+
+    /// Records the first direct link to a target that was previously reached only through redirects.
+    pub(crate) fn linked(&mut self, known: Known) -> Result<Known, SqlError> {
+        self.change.execute(
+            "UPDATE links_targets SET hops = 0 WHERE id = ?1",
+            [known.id],
+        )?;
+        let known = Known { hops: 0, ..known };
+        if known.verdict != Some(Verdict::RedirectLoop) {
+            return Ok(known);
+        }
+        let own = self.asked(known.id)?;
+        if !is_cut(&own) {
+            return Ok(known);
+        }
+        // The chain was only too long when counted from an earlier hop, so check it again from here.
+        self.change.execute(
+            "UPDATE links_targets SET verdict = NULL WHERE id = ?1",
+            [known.id],
+        )?;
+        self.pending += 1;
+        self.ask_to_the_end(&own)?;
+        Ok(Known {
+            verdict: None,
+            ..known
+        })
+    }
+
+    /// Derives a waiting target's verdict from the target that it waits for. Returns whether a verdict was stored.
+    fn judge_by(&mut self, own: &Asked, end: &Asked) -> Result<bool, SqlError> {
+        match through(own, end) {
+            Some(checked) => self.judge_one(own.id, &checked),
+            None => self.ask_to_the_end(own).map(|()| false),
+        }
+    }
+
+    /// Enqueues a target again, this time following its redirects to the end.
+    fn ask_to_the_end(&mut self, own: &Asked) -> Result<(), SqlError> {
+        let page: Option<String> = match own.found_on {
+            None => None,
+            Some(page) => self.change.first(
+                "SELECT url FROM links_targets WHERE id = ?1",
+                [page],
+                |row| row.get(0),
+            )?,
+        };
+        let options = &self.job.options;
+        let task = Task {
+            job: self.number,
+            target: own.id,
+            url: own.url.clone(),
+            follow: true,
+            sitemaps: page.is_none() && options.sitemaps,
+            referer: page,
+            scope: own.is_crawled.then(|| self.scope().clone()),
+            kind: holdfast_web::LinkKind::Anchor,
+            retries: options.retries,
+            retry_after_ms: options.retry_after_ms,
+            gap_ms: options.gap_ms,
+        };
+        self.change.execute(
+            "UPDATE links_targets SET next = NULL WHERE id = ?1",
+            [own.id],
+        )?;
+        match Url::parse(&own.url) {
+            Ok(url) => self.enqueue(task, &url),
+            Err(_) => Ok(()),
+        }
+    }
+
+    /// Stores the target's own response.
+    fn remember(&self, target: i64, checked: &Checked) -> Result<(), SqlError> {
+        let redirects = serde_json::to_string(&checked.redirects).expect("plain data encodes");
+        self.change.execute(
+            "UPDATE links_targets SET effect = NULL, reason = ?2, detail = ?3, redirects = ?4, attempts = ?5,
+                wait_ms = ?6, head_ms = ?7, total_ms = ?8
+             WHERE id = ?1 AND verdict IS NULL",
+            params![
+                target,
+                checked.reason,
+                checked.detail,
+                redirects,
+                checked.attempts,
+                checked.timings.wait_ms,
+                checked.timings.head_ms,
+                checked.timings.total_ms
+            ],
+        )?;
+        Ok(())
+    }
+
+    /// Follows the chain of waiting targets that starts at `from`.
+    fn way(&self, own: &Asked, from: i64) -> Result<Way, SqlError> {
+        let mut redirects = own.checked.redirects.clone();
+        let mut at = from;
+        while redirects.len() <= MAX_REDIRECTS {
+            if at == own.id {
+                return Ok(Way::Round(redirects));
+            }
+            let step = self.asked(at)?;
+            let Some(next) = step.next.filter(|_| !step.has_verdict) else {
+                return Ok(Way::Open);
+            };
+            redirects.extend(step.checked.redirects);
+            at = next;
+        }
+        Ok(Way::Far(redirects))
+    }
+
+    fn asked(&self, target: i64) -> Result<Asked, SqlError> {
+        self.change.one(
+            "SELECT url, hops, found_on, depth, crawled, next, verdict, reason, detail, status, final_url, redirects,
+                attempts, wait_ms, head_ms, total_ms, names
+             FROM links_targets WHERE id = ?1",
+            [target],
+            |row| {
+                let verdict: Option<String> = row.get(6)?;
+                let verdict = verdict.and_then(|name| Verdict::named(&name));
+                let redirects: String = row.get(11)?;
+                let names: Option<Vec<u8>> = row.get(16)?;
+                Ok(Asked {
+                    id: target,
+                    url: row.get(0)?,
+                    hops: row.get(1)?,
+                    found_on: row.get(2)?,
+                    depth: row.get(3)?,
+                    is_crawled: row.get(4)?,
+                    next: row.get(5)?,
+                    has_verdict: verdict.is_some(),
+                    checked: Checked {
+                        verdict: verdict.unwrap_or(Verdict::Alive),
+                        reason: row.get(7)?,
+                        detail: row.get(8)?,
+                        status: row.get(9)?,
+                        final_url: row.get(10)?,
+                        redirects: serde_json::from_str(&redirects).unwrap_or_default(),
+                        timings: Timings {
+                            wait_ms: row.get(13)?,
+                            head_ms: row.get(14)?,
+                            total_ms: row.get(15)?,
+                        },
+                        attempts: row.get(12)?,
+                        names: names.and_then(|names| postcard::from_bytes(&names).ok()),
+                        is_page: false,
+                        links: Vec::new(),
+                        left_out: 0,
+                        onward: None,
+                    },
+                })
+            },
+        )
+    }
+}
+
+/// Whether the target's chain was cut short only because redirects leading to the target counted against the limit.
+fn is_cut(asked: &Asked) -> bool {
+    let checked = &asked.checked;
+    checked.verdict == Verdict::RedirectLoop
+        && checked.reason == TOO_MANY
+        && checked.redirects.len() <= MAX_REDIRECTS
+}
+
+/// Derives the result of `own`, which redirects to `end`. Returns `None` if it cannot be derived.
+fn through(own: &Asked, end: &Asked) -> Option<Checked> {
+    let (first, last) = (&own.checked, &end.checked);
+    let redirects: Vec<Redirect> = first
+        .redirects
+        .iter()
+        .chain(&last.redirects)
+        .cloned()
+        .collect();
+    let is_long = redirects.len() > MAX_REDIRECTS;
+    if is_cut(end) && !is_long && own.hops == 0 {
+        return None;
+    }
+    if last.verdict == Verdict::RedirectLoop && last.reason == LOOP {
+        return Some(Checked {
+            redirects: until_repeated(redirects),
+            ..joined(own, end)
+        });
+    }
+    if is_long {
+        return Some(too_many(first, redirects));
+    }
+    let mut checked = joined(own, end);
+    if matches!(last.verdict, Verdict::Alive | Verdict::Moved) {
+        let is_permanent = |hop: &&Redirect| matches!(hop.status, 301 | 308);
+        match redirects.iter().take_while(is_permanent).last() {
+            Some(hop) => checked = checked.moved_to(&hop.to),
+            None if last.verdict == Verdict::Moved => {
+                checked.verdict = Verdict::Alive;
+                checked.reason = "ok".into();
+                checked.detail.clear();
+            }
+            None => {}
+        }
+        if first.reason == RECOVERED {
+            checked.verdict = Verdict::Flaky;
+            checked.reason.clone_from(&first.reason);
+            checked.detail.clone_from(&first.detail);
+        }
+    }
+    checked.redirects = redirects;
+    Some(checked)
+}
+
+/// Returns the verdict of `end`, with the attempts and timings of both targets combined.
+fn joined(own: &Asked, end: &Asked) -> Checked {
+    let (first, last) = (&own.checked, &end.checked);
+    Checked {
+        final_url: Some(last.final_url.clone().unwrap_or_else(|| end.url.clone())),
+        attempts: first.attempts.max(last.attempts),
+        timings: Timings {
+            total_ms: first.timings.total_ms.saturating_add(last.timings.total_ms),
+            ..last.timings
+        },
+        ..last.clone()
+    }
+}
+
+fn too_many(own: &Checked, redirects: Vec<Redirect>) -> Checked {
+    let detail = format!("more than {MAX_REDIRECTS} redirects");
+    leads_nowhere(own, redirects, TOO_MANY, detail)
+}
+
+fn leads_nowhere(own: &Checked, redirects: Vec<Redirect>, reason: &str, detail: String) -> Checked {
+    Checked {
+        verdict: Verdict::RedirectLoop,
+        reason: reason.to_owned(),
+        detail,
+        status: None,
+        final_url: redirects.last().map(|hop| hop.to.clone()),
+        redirects,
+        names: None,
+        ..own.clone()
+    }
+}
+
+/// Truncates a redirect loop after the first hop that returns to an earlier URL.
+fn until_repeated(mut redirects: Vec<Redirect>) -> Vec<Redirect> {
+    let is_back = |at: &usize| {
+        let to = &redirects[*at].to;
+        redirects[..=*at].iter().any(|hop| hop.url == *to)
+    };
+    if let Some(at) = (0..redirects.len()).find(is_back) {
+        redirects.truncate(at + 1);
+    }
+    redirects
+}

@@ -1,0 +1,303 @@
+//! Applies commands, as pure functions of the tables and the command.
+
+mod answers;
+mod bank;
+mod booking;
+mod files;
+mod holds;
+mod invariants;
+mod lines;
+mod matching;
+mod news;
+mod orders;
+mod planted;
+mod records;
+mod restore;
+
+use crate::{
+    Mutant,
+    command::{Applied, Command, CommandError, Done, Order, Targets, conflict, not_found},
+    course::Course,
+    ids,
+    plan::Planner,
+    rails::{Terms, Timetable},
+    store,
+    types::time,
+};
+use bytes::Bytes;
+use holdfast_tables::{Change, Migration, Reader, Schema, Service, SqlError, params};
+
+/// The maximum number of payouts that one command processes, plus those of one file.
+pub const AT_ONCE: usize = 2_000;
+/// The maximum seconds by which a planning node's clock may be ahead of the leader's.
+const MAX_LEAD: i64 = 3_600;
+/// The maximum number of findings that one command records.
+const MAX_FINDINGS: usize = 20;
+
+/// The payouts state machine, implemented as a table service.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Payouts {
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+impl Service for Payouts {
+    type Command = Command;
+    type Outcome = Done;
+    type Refusal = CommandError;
+
+    const SCHEMA: Schema = Schema {
+        name: "payouts",
+        migrations: &[Migration {
+            number: 1,
+            name: "payouts",
+            sql: include_str!("../schema/001-payouts.sql"),
+        }],
+    };
+    const SINCE: u32 = 10;
+
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Done> {
+        let Command {
+            now,
+            actor,
+            timetable,
+            order,
+            bytes,
+        } = command;
+        let mut context = ApplyContext::new(change, now, actor, timetable, self.mutant)?;
+        let before = context.course;
+        let done = context.carry_out(order, &bytes)?;
+        if context.course != before {
+            context.course.write(context.change)?;
+        }
+        Ok(done)
+    }
+
+    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
+        let now = (change.time().as_nanos() / 1_000_000_000).cast_signed();
+        let mut context =
+            ApplyContext::new(change, now, String::new(), Timetable::default(), None)?;
+        if context.planner.rails.is_empty() {
+            return Ok(());
+        }
+        context.restored()?;
+        context.course.write(context.change)
+    }
+}
+
+/// The state for applying one command.
+struct ApplyContext<'a, 'b> {
+    change: &'a mut Change<'b>,
+    /// The proposer's clock.
+    clock: i64,
+    /// The proposer's clock, or the last recorded time if that clock is suspect.
+    now: i64,
+    actor: String,
+    planner: Planner<'b>,
+    course: Course,
+    findings: usize,
+    memo: matching::Memo,
+    mutant: Option<Mutant>,
+}
+
+impl<'a, 'b> ApplyContext<'a, 'b> {
+    fn new(
+        change: &'a mut Change<'b>,
+        clock: i64,
+        actor: String,
+        timetable: Timetable,
+        mutant: Option<Mutant>,
+    ) -> Result<Self, SqlError> {
+        let course = Course::read(**change)?;
+        Ok(ApplyContext {
+            planner: Planner::new(**change, timetable)?,
+            now: course
+                .seen
+                .filter(|_| course.is_clock_suspect(clock))
+                .unwrap_or(clock),
+            findings: 0,
+            memo: matching::Memo::default(),
+            change,
+            clock,
+            actor,
+            course,
+            mutant,
+        })
+    }
+
+    fn tables(&self) -> Reader<'b> {
+        **self.change
+    }
+
+    /// Returns false while a bug is planted, so that the simulator's checkers have to detect it.
+    fn asserts_invariants(&self) -> bool {
+        !holdfast_planted::ENABLED || self.mutant.is_none()
+    }
+
+    /// Returns the terms of a rail that has been used. Such a rail cannot be deleted.
+    fn terms(&self, rail: &str) -> Result<&Terms, SqlError> {
+        self.planner
+            .rails
+            .get(rail)
+            .ok_or(SqlError::QueryReturnedNoRows)
+    }
+
+    /// Fails while payouts are paused.
+    fn check_brake(&self) -> Applied {
+        self.course
+            .brake(self.clock)
+            .map_or(Ok(()), |brake| Err(conflict(brake)))
+    }
+
+    /// Fails if the proposer's clock is suspect, so that nothing is scheduled by it.
+    fn check_clock(&self) -> Applied {
+        let logged = (self.change.time().as_nanos() / 1_000_000_000).cast_signed();
+        if self.clock > logged + MAX_LEAD {
+            let (own, leaders) = (time(self.clock), time(logged));
+            return Err(conflict(format!(
+                "clock skew: this node's clock reads {own}, but the leader's reads {leaders}. Correct the clock that is wrong"
+            )));
+        }
+        if self.course.is_clock_suspect(self.clock) {
+            self.check_brake()
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Records a finding for an operator. Identical texts are recorded once.
+    fn find(&mut self, text: String) -> Result<(), SqlError> {
+        if self.findings < MAX_FINDINGS {
+            let sql = "INSERT OR IGNORE INTO payouts_findings (id, time, text, is_open) VALUES (?1, ?2, ?3, 1)";
+            self.findings += self
+                .change
+                .execute(sql, params![ids::hashed(&[&text]), self.now, text])?;
+        }
+        Ok(())
+    }
+
+    fn carry_out(&mut self, order: Order, bytes: &Bytes) -> Applied<Done> {
+        let one = |()| Done::counted(1);
+        match order {
+            Order::Put {
+                kind,
+                id,
+                members,
+                defaults,
+            } => self.put(&kind, &id, members, defaults).map(one),
+            Order::Remove { kind, id } => self.remove(&kind, &id).map(one),
+            Order::Create {
+                wishes: specs,
+                list,
+            } => self.create(specs, list),
+            Order::Approve(targets @ Targets::List { .. }) => {
+                self.each(targets, Self::approve_in_list)
+            }
+            Order::Approve(targets) => self.each(targets, Self::approve),
+            Order::Cancel(targets) => self.each(targets, Self::cancel),
+            Order::Retry { payout, rail } => {
+                self.with(&payout, |context, last| context.retry(last, rail))
+            }
+            Order::Recall { payout, reason } => {
+                self.with(&payout, |context, it| context.recall(it, reason))
+            }
+            Order::Resolve {
+                payout,
+                outcome,
+                note,
+                overrules_debits,
+            } => {
+                // An end-to-end id may identify an attempt other than the current one.
+                let named = store::attempt_by_end_to_end(self.tables(), &payout)?
+                    .filter(|it| it.is_in_doubt() || it.more.rejection.is_some());
+                self.with(&payout, |context, it| {
+                    context.resolve(named.unwrap_or(it), outcome, note, overrules_debits)
+                })
+            }
+            Order::Cut {
+                rail,
+                until,
+                leaving,
+                reservations,
+            } => self.cut(&rail, until, leaving, &reservations),
+            Order::Written { file, name } => self.written(file, name, bytes),
+            Order::Staged {
+                file,
+                round,
+                token,
+                unreserved,
+            } => self.staged(file, round, token, &unreserved),
+            Order::HandedOver { file, token } => self.handed_over(file, &token),
+            Order::Take { file, unreserved } => self.take(&file, &unreserved),
+            Order::ResolveFile { file, verdict } => self.resolve_file(&file, verdict),
+            Order::Booked {
+                after,
+                through,
+                refused,
+            } => self.booked(after, through, refused),
+            Order::BookAgain => {
+                self.course.booked = 0;
+                Ok(Done::counted(1))
+            }
+            Order::Facts { name, facts } => self.take_facts(&name, facts),
+            Order::Answered(answer) => self.answered(&answer),
+            Order::Assign {
+                line,
+                to,
+                ledger_account,
+            } => self.assign(&line, &to, ledger_account).map(one),
+            Order::Dismiss { finding } => self.dismiss(finding),
+            Order::Delivered { webhook, through } => self.delivered(&webhook, through).map(one),
+            Order::Tick => self.tick(),
+            Order::Pause => {
+                self.course.is_paused = true;
+                Ok(Done::counted(1))
+            }
+            Order::Recovered => Ok(self.restored().map(one)?),
+            Order::Resume => Ok(self.resume().map(one)?),
+            Order::EnableChecks => self.enable_checks(),
+        }
+    }
+
+    fn dismiss(&mut self, finding: Option<i64>) -> Applied<Done> {
+        let closed = match finding {
+            Some(place) => self.change.execute(
+                "UPDATE payouts_findings SET is_open = 0 WHERE place = ?1",
+                [place],
+            )?,
+            None => {
+                let lists = self.change.execute(
+                    "DELETE FROM payouts_records WHERE kind = ?1",
+                    [store::kind::UNFINISHED],
+                )?;
+                lists
+                    + self.change.execute(
+                        "UPDATE payouts_findings SET is_open = 0 WHERE is_open = 1",
+                        [],
+                    )?
+            }
+        };
+        match (finding, closed) {
+            (Some(place), 0) => Err(not_found(format!("finding {place} not found"))),
+            _ => Ok(Done::counted(closed)),
+        }
+    }
+
+    fn delivered(&self, webhook: &str, through: i64) -> Applied {
+        let known: Option<i64> = store::note(self.tables(), store::kind::DELIVERED, webhook)?;
+        if known.is_some_and(|known| known < through) {
+            store::write_note(self.change, store::kind::DELIVERED, webhook, &through)?;
+        }
+        Ok(())
+    }
+
+    fn tick(&mut self) -> Applied<Done> {
+        if self.course.is_stale(self.clock) {
+            self.course.seen = Some(self.clock);
+        }
+        match self.course.brake(self.clock) {
+            Some(_) => Ok(Done::default()),
+            None => self.end_silence(),
+        }
+    }
+}

@@ -1,0 +1,384 @@
+//! Client commands on payouts.
+
+use super::{AT_ONCE, ApplyContext};
+use crate::{
+    Mutant,
+    command::{
+        Applied, Done, OVERRULES_SINCE, PayoutSpec, Targets, conflict, not_found, separated,
+    },
+    fact::{News, Refused},
+    ids::{self, SPAN},
+    plan::Plan,
+    store::{self, Attempt, Book, Mark, More, Ordered, Step, json, kind, select_attempts},
+    types::{Account, Outcome, Rail, Reason, Record, Status},
+};
+use holdfast_money::Date;
+use holdfast_planted::planted;
+use holdfast_tables::{SqlError, params};
+
+/// The actor on a node without API keys.
+const ANONYMOUS: &str = "anonymous";
+
+impl ApplyContext<'_, '_> {
+    pub(super) fn create(
+        &mut self,
+        specs: Vec<PayoutSpec>,
+        list: Option<(String, usize)>,
+    ) -> Applied<Done> {
+        self.check_clock()?;
+        match &list {
+            Some((list, 0)) => store::delete_note(self.change, kind::UNFINISHED, list).map(drop)?,
+            Some((list, left)) => {
+                store::write_note(self.change, kind::UNFINISHED, list, &(self.now, left))?
+            }
+            None => {}
+        }
+        let list = list.as_ref().map(|(list, _)| list.as_str());
+        self.course.seen.get_or_insert(self.now);
+        let mut done = Done::default();
+        for mut spec in specs {
+            if let Some(place) = self.planner.known(&spec)? {
+                done.place = place;
+                continue;
+            }
+            let plan = self.planner.plan(&spec)?;
+            let id = spec
+                .id
+                .get_or_insert_with(|| format!("PO-{}", ids::letters(self.change.new_id())));
+            self.change.concerns(list.unwrap_or(id));
+            let code = ids::code(id);
+            let source = spec
+                .source
+                .clone()
+                .unwrap_or_else(|| Book::Owed.of(spec.currency.code()));
+            spec.payee = plan.payee.clone();
+            let ordered = Ordered {
+                spec,
+                maker: self.actor.clone(),
+                list: None,
+            };
+            let sql =
+                "INSERT INTO payouts_orders (code, list, source, body) VALUES (?1, ?2, ?3, ?4)";
+            done.place = self
+                .change
+                .insert(sql, params![code, list, source, json(&ordered)])?;
+            self.begin(done.place * SPAN + 1, (code, source), &ordered.spec, plan)?;
+            done.count += 1;
+        }
+        Ok(done)
+    }
+
+    /// Creates attempt `id` for the order with the given code and source, and requests its reservation.
+    pub(super) fn begin(
+        &mut self,
+        id: i64,
+        (code, source): (String, String),
+        spec: &PayoutSpec,
+        mut plan: Plan,
+    ) -> Result<(), SqlError> {
+        let maker = (plan.needs > 0).then(|| self.actor.clone());
+        if self.was_forgotten(&code, id, spec.amount)? {
+            plan.needs = plan.needs.max(1);
+        }
+        let is_company = plan.payee.company == Some(true);
+        let mut attempt = Attempt {
+            id,
+            status: if planted!(self.mutant, SentUnreserved) && plan.needs == 0 {
+                Status::Approved
+            } else {
+                Status::Created
+            },
+            since: self.now,
+            amount: spec.amount,
+            fee: plan.fee,
+            needs: plan.needs,
+            earliest: spec.on.map_or(0, Date::number),
+            // With a suspect clock, the planned departure could be years away.
+            due: Some(if self.now == self.clock {
+                plan.slot.departs
+            } else {
+                self.now
+            }),
+            arrives: plan.slot.arrives.number(),
+            file: None,
+            trace: None,
+            marks: Mark::Counts as i64,
+            more: More {
+                payee: (plan.payee != spec.payee).then_some(plan.payee),
+                maker,
+                rules: plan.rules,
+                ..More::default()
+            },
+            rail: plan.rail,
+            code,
+            source,
+        };
+        if is_company {
+            attempt.mark(Mark::Company);
+        }
+        let account = self.terms(&attempt.rail)?.account.id.clone();
+        self.note_use(Rail::KIND, &attempt.rail)?;
+        self.note_use(Account::KIND, &account)?;
+        attempt.insert(self.change)?;
+        self.check_new(&mut attempt)?;
+        self.book(&attempt, Step::Reserve)
+    }
+
+    /// Finds a payout and applies `act` to its current attempt. `act` returns whether it changed anything.
+    pub(super) fn with(
+        &mut self,
+        payout: &str,
+        act: impl FnOnce(&mut Self, Attempt) -> Applied<bool>,
+    ) -> Applied<Done> {
+        let attempt = store::find(self.tables(), payout)?;
+        self.change.concerns(payout);
+        Ok(Done {
+            place: attempt.place(),
+            count: act(self, attempt)?.into(),
+            left: 0,
+        })
+    }
+
+    /// Applies `act` to a payout or to one chunk of a list. `act` must not write anything before it fails.
+    pub(super) fn each(
+        &mut self,
+        targets: Targets,
+        act: fn(&mut Self, Attempt) -> Applied<bool>,
+    ) -> Applied<Done> {
+        let (list, after) = match targets {
+            Targets::Payout(payout) => return self.with(&payout, act),
+            Targets::List { list, after } => (list.to_ascii_uppercase(), after),
+        };
+        let sql = "SELECT place FROM payouts_orders WHERE list = ?1 AND place > ?2 ORDER BY place LIMIT ?3";
+        let places: Vec<i64> =
+            self.tables()
+                .all(sql, params![list, after, AT_ONCE as i64], |row| row.get(0))?;
+        if places.is_empty() && after == 0 {
+            return Err(not_found(format!("list `{list}` not found")));
+        }
+        self.change.concerns(list);
+        let (mut done, mut rejection) = (Done::default(), None);
+        for place in places {
+            let counts =
+                select_attempts!("WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 AND a.marks & 1");
+            let attempt = self.tables().one(counts, [place], Attempt::from_row)?;
+            done.place = place;
+            match separated(act(self, attempt))? {
+                Ok(has_changed) => done.count += u32::from(has_changed),
+                Err(why) => (done.left, rejection) = (done.left + 1, rejection.or(Some(why))),
+            }
+        }
+        // If nothing changed, the error is more useful than a count of 0.
+        match rejection {
+            Some(why) if done.count == 0 && after == 0 && (done.left as usize) < AT_ONCE => {
+                Err(conflict(why.words()))
+            }
+            _ => Ok(done),
+        }
+    }
+
+    /// Approves a payout as part of a list. A held payout must be approved individually.
+    pub(super) fn approve_in_list(&mut self, attempt: Attempt) -> Applied<bool> {
+        if attempt.is(Mark::Held) && attempt.needs > 0 {
+            return Err(conflict(crate::view::describe_hold(
+                self.tables(),
+                &attempt,
+            )?));
+        }
+        self.approve(attempt)
+    }
+
+    pub(super) fn approve(&mut self, mut attempt: Attempt) -> Applied<bool> {
+        self.check_clock()?;
+        let (actor, name) = (&self.actor, &attempt.code);
+        if attempt.more.approvals.contains(actor) && (actor != ANONYMOUS || attempt.needs == 0) {
+            return Ok(false);
+        }
+        if attempt.status.is_unpaid() {
+            return Err(conflict(format!("{name} is {}", attempt.status)));
+        }
+        let is_held_in_file = attempt.status == Status::Batched && attempt.is(Mark::Held);
+        if attempt.needs == 0 || attempt.status > Status::AwaitingApproval && !is_held_in_file {
+            return Ok(false);
+        }
+        let mut rules = self
+            .planner
+            .rules
+            .iter()
+            .filter(|rule| attempt.more.rules.contains(&rule.id));
+        let closed = rules.find(|rule| {
+            rule.approvers
+                .as_ref()
+                .is_some_and(|all| !all.is_empty() && !all.contains(actor))
+        });
+        if let Some(rule) = closed {
+            return Err(conflict(format!(
+                "API key {actor} is not an approver for rule `{}`",
+                rule.id
+            )));
+        }
+        if attempt.more.approvals.contains(actor) {
+            return Err(conflict(format!(
+                "{name} needs a different approver, and approvers can be distinguished only by API key"
+            )));
+        }
+        if attempt.more.maker.as_ref() == Some(actor)
+            && actor != ANONYMOUS
+            && !planted!(self.mutant, MakerApproves)
+        {
+            return Err(conflict(format!(
+                "API key {actor} created {name}, so a different key must approve it"
+            )));
+        }
+        attempt.more.approvals.push(actor.clone());
+        attempt.needs -= 1;
+        if attempt.needs == 0 {
+            self.release(&mut attempt)?;
+        }
+        let slot = self.planner.timetable.slot(&attempt.rail, 0);
+        if let Some(slot) = slot.filter(|slot| {
+            attempt.needs == 0 && !is_held_in_file && Some(slot.departs) > attempt.due
+        }) {
+            (attempt.due, attempt.arrives) = (Some(slot.departs), slot.arrives.number());
+        }
+        if attempt.needs == 0 && attempt.status == Status::AwaitingApproval {
+            self.set_status(&mut attempt, Status::Approved);
+        }
+        attempt.update(self.change)?;
+        Ok(true)
+    }
+
+    pub(super) fn cancel(&mut self, mut attempt: Attempt) -> Applied<bool> {
+        let name = attempt.code.clone();
+        match attempt.status {
+            Status::Cancelled => return Ok(false),
+            Status::Batched | Status::Sent if planted!(self.mutant, CancelledInFile) => {}
+            Status::Batched => {
+                return Err(conflict(format!(
+                    "{name} is already in a payment file. Use `engine payouts resolve-file` to withdraw the whole file"
+                )));
+            }
+            status if status.is_unpaid() => {
+                return Err(conflict(format!("{name} is already {status}")));
+            }
+            status if status > Status::Batched => {
+                return Err(conflict(format!(
+                    "{name} is {status}, so it can only be recalled"
+                )));
+            }
+            _ => {}
+        }
+        self.end_here(&mut attempt, Status::Cancelled, None)?;
+        Ok(true)
+    }
+
+    pub(super) fn retry(&mut self, mut last: Attempt, rail: Option<String>) -> Applied<bool> {
+        self.check_clock()?;
+        let (name, attempts) = (&last.code, store::attempts_of(self.tables(), last.place())?);
+        if let Some(open) = attempts.iter().find(|attempt| !attempt.status.is_unpaid()) {
+            return Err(conflict(format!(
+                "{name} is {}, so another attempt could pay it twice",
+                open.status
+            )));
+        }
+        if let Some(end) = attempts
+            .iter()
+            .find(|attempt| attempt.is_in_doubt())
+            .map(Attempt::end_to_end)
+        {
+            return Err(conflict(format!(
+                "the bank also reports {end} as paid, so another attempt could pay it twice. Ask the bank, and `resolve` {end}"
+            )));
+        }
+        let number = attempts.len() as i64 + 1;
+        if number == SPAN {
+            return Err(conflict(format!(
+                "{name} has reached the limit of {} attempts: create a new payout",
+                attempts.len()
+            )));
+        }
+        let spec = store::ordered(self.tables(), last.place())?.spec;
+        let again = PayoutSpec {
+            rail: rail.or(spec.rail.clone()),
+            arrive_by: None,
+            ..spec.clone()
+        };
+        let plan = self.planner.plan(&again)?;
+        last.unmark(Mark::Counts);
+        last.update(self.change)?;
+        self.begin(
+            last.place() * SPAN + number,
+            (last.code, last.source),
+            &spec,
+            plan,
+        )?;
+        Ok(true)
+    }
+
+    /// Applies a bank outcome reported by an operator.
+    pub(super) fn resolve(
+        &mut self,
+        mut attempt: Attempt,
+        outcome: Outcome,
+        note: String,
+        overrules_debits: bool,
+    ) -> Applied<bool> {
+        let reason = Reason::words(format!("resolved by {}: {note}", self.actor));
+        if attempt.status.is_unpaid() && attempt.is_in_doubt() {
+            if overrules_debits && attempt.is(Mark::Suspect) {
+                self.change.require_version(OVERRULES_SINCE)?;
+                attempt.mark(Mark::Overruled);
+            }
+            return self.end_doubt(attempt, outcome);
+        }
+        if attempt.more.rejection.is_some() {
+            return Ok(self.end_dispute(attempt, outcome, reason)?);
+        }
+        let (name, status) = (&attempt.code, attempt.status);
+        let is_at_bank = matches!(status, Status::Sent | Status::Accepted);
+        match (outcome, status) {
+            (Outcome::Settled, Status::Settled)
+            | (Outcome::Failed, Status::Failed)
+            | (Outcome::Returned, Status::Returned) => Ok(false),
+            // After a restore, the bank may have paid an attempt that the tables show as unsent.
+            (Outcome::Settled, _)
+                if is_at_bank || status == Status::AwaitingApproval && self.course.was_restored =>
+            {
+                Ok(self.hear(attempt, &News::Settled)?)
+            }
+            (Outcome::Returned, _) if is_at_bank || status == Status::Settled => Ok(self.hear(
+                attempt,
+                &News::Returned(Refused {
+                    reason,
+                    ..Refused::default()
+                }),
+            )?),
+            (Outcome::Failed, _) if is_at_bank => Ok(self
+                .end_here(&mut attempt, Status::Failed, Some(reason))
+                .map(|()| true)?),
+            (Outcome::Failed, Status::Settled) => Err(conflict(format!(
+                "{name} is settled: if the funds came back, resolve it as `returned`"
+            ))),
+            _ => Err(conflict(format!(
+                "{name} is {status} and is not awaiting a bank response"
+            ))),
+        }
+    }
+
+    /// Applies an operator's decision to an attempt with conflicting bank reports.
+    fn end_doubt(&mut self, mut attempt: Attempt, outcome: Outcome) -> Applied<bool> {
+        attempt.unmark(Mark::Suspect);
+        match outcome {
+            Outcome::Settled if attempt.is(Mark::Posted) => {
+                return Err(conflict(format!(
+                    "{} was already returned once: leave the payout unchanged, and `assign` the line to its source account",
+                    attempt.end_to_end()
+                )));
+            }
+            Outcome::Settled => self.revive(&mut attempt)?,
+            _ => attempt.mark(Mark::CameBack),
+        }
+        self.save(&mut attempt)?;
+        Ok(true)
+    }
+}

@@ -1,0 +1,144 @@
+//! The interface between the service and the payment schemes: writes a file from its attempts, and parses a bank
+//! response into facts.
+
+mod ach;
+mod iso;
+pub mod statement;
+
+use crate::{
+    fact::Fact,
+    store::{self, Attempt, FileRow, select_attempts},
+    types::{Format, Payee, word},
+};
+use data_encoding::HEXLOWER;
+use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
+use holdfast_bank_state::statement::{File, Options, is_statement};
+use holdfast_money::Currency;
+use holdfast_tables::{Reader, SqlError};
+use ring::digest::{SHA256, digest};
+use std::io::{self, Read, Write};
+
+/// An attempt as it appears in a file.
+pub struct Item {
+    pub attempt: Attempt,
+    pub payee: Payee,
+    pub reference: Option<String>,
+}
+
+/// All inputs for writing a file.
+pub struct Draft {
+    pub file: FileRow,
+    pub items: Vec<Item>,
+    /// For a recall, the file that contained the attempt.
+    pub original: Option<FileRow>,
+}
+
+impl Draft {
+    pub fn read(tables: Reader<'_>, file: FileRow) -> Result<Draft, SqlError> {
+        let attempts = match &file.recalls {
+            Some((attempt, _)) => store::attempt(tables, *attempt)?.into_iter().collect(),
+            None => tables.all(
+                select_attempts!("WHERE a.file = ?1 ORDER BY a.trace, a.id"),
+                [file.place],
+                Attempt::from_row,
+            )?,
+        };
+        let first = attempts
+            .first()
+            .and_then(|it| it.file)
+            .filter(|_| file.recalls.is_some());
+        let item = |mut attempt: Attempt| {
+            let spec = store::ordered(tables, attempt.place())?.spec;
+            let payee = attempt.more.payee.take().unwrap_or(spec.payee);
+            let payee = if file.scheme.is_ach() {
+                store::corrected(tables, payee)?
+            } else {
+                payee
+            };
+            Ok(Item {
+                attempt,
+                payee,
+                reference: spec.reference,
+            })
+        };
+        let items = attempts
+            .into_iter()
+            .map(item)
+            .collect::<Result<_, SqlError>>()?;
+        Ok(Draft {
+            original: first.map(|place| store::file(tables, place)).transpose()?,
+            file,
+            items,
+        })
+    }
+
+    /// Writes the file. Returns its name and its compressed bytes.
+    pub fn write(self) -> Result<(String, Vec<u8>), String> {
+        let (date, scheme, format) = (self.file.date(), word(&self.file.scheme), self.file.format);
+        let (bytes, kind, end) = match format {
+            Format::Nacha => (ach::write(self)?, scheme.as_str(), "ach"),
+            Format::Camt056 => (iso::write(self), "recall", "xml"),
+            _ => (iso::write(self), scheme.as_str(), "xml"),
+        };
+        let mut deflated = DeflateEncoder::new(Vec::new(), Compression::fast());
+        let deflated = deflated
+            .write_all(&bytes)
+            .and_then(|()| deflated.finish())
+            .expect("memory takes what is written");
+        Ok((format!("{date}-{kind}-{}.{end}", hash(&bytes)), deflated))
+    }
+}
+
+pub fn inflate(deflated: &[u8]) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    DeflateDecoder::new(deflated)
+        .read_to_end(&mut bytes)
+        .map(|_| bytes)
+}
+
+/// Returns the first 16 hex digits of the SHA-256.
+pub fn hash(bytes: &[u8]) -> String {
+    HEXLOWER.encode(&digest(&SHA256, bytes).as_ref()[..8])
+}
+
+/// A parsed bank response.
+pub struct Heard {
+    pub format: String,
+    pub facts: Vec<Fact>,
+    /// The errors of skipped records.
+    pub faults: Vec<String>,
+}
+
+/// A parsed file from a bank.
+pub enum Response {
+    Facts(Heard),
+    /// Statements, which go to the bank book.
+    Statements(Vec<File>),
+}
+
+/// Parses a file from a bank, detecting the format from the content.
+pub fn read(bytes: &[u8]) -> Result<Response, String> {
+    if !is_statement(bytes) {
+        return read_facts(bytes).map(Response::Facts);
+    }
+    // Only CSV, which is not accepted here, can lack its currency.
+    let files = holdfast_bank_state::statement::read(bytes, &Options::new(Currency::EUR));
+    files
+        .map(Response::Statements)
+        .map_err(|error| error.to_string())
+}
+
+fn read_facts(bytes: &[u8]) -> Result<Heard, String> {
+    match bytes {
+        [b'P', b'K', 3, 4, ..] | [0x1F, 0x8B, ..] => {
+            Err("it is an archive without statements: unpack it first".to_owned())
+        }
+        _ if bytes.trim_ascii().is_empty() => Err("it is empty".to_owned()),
+        _ if holdfast_iso20022::is_xml(bytes) => iso::read(bytes),
+        _ if holdfast_nacha::is_nacha(bytes) => ach::read(bytes),
+        _ => Err(
+            "it is neither an ACH file nor a message of ISO 20022, such as pain.002, nor a statement in camt, MT940, BAI2 or OFX"
+                .to_owned(),
+        ),
+    }
+}

@@ -1,0 +1,147 @@
+//! Storage of payment files.
+
+use super::{column, json};
+use crate::{
+    command::{Applied, not_found},
+    rails::Leaving,
+    types::{Account, Amount, File, FileState, Format, Scheme, time},
+};
+use holdfast_money::{Currency, Date};
+use holdfast_tables::{Change, Reader, Row, SqlError, params};
+use serde::{Deserialize, Serialize};
+
+/// A payment file, with all inputs for writing it except its attempts.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FileRow {
+    #[serde(skip)]
+    pub place: i64,
+    pub id: String,
+    pub state: FileState,
+    /// The time of the last state change.
+    pub since: i64,
+    pub created: i64,
+    pub rail: String,
+    pub scheme: Scheme,
+    pub format: Format,
+    pub account: Account,
+    pub currency: Currency,
+    pub payouts: u32,
+    pub total: i64,
+    pub leaving: Leaving,
+    pub batch_booking: bool,
+    pub description: Option<String>,
+    /// For a balanced ACH file, the first of the two trace numbers that its offset entries may have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offset_trace: Option<u32>,
+    /// Whether a pain.001 has version 03.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_version_3: bool,
+    /// The number of ACH files that the account created earlier that day.
+    pub modifier: u32,
+    /// For a recall, the attempt id and the reason code.
+    pub recalls: Option<(i64, String)>,
+    pub name: Option<String>,
+    /// The number of times an operator has reported the file as lost.
+    pub round: u32,
+    /// The name of the only copy that may be moved into the outbox.
+    pub token: Option<String>,
+}
+
+impl FileRow {
+    pub fn from_row(row: &Row<'_>) -> Result<FileRow, SqlError> {
+        Ok(FileRow {
+            place: row.get(0)?,
+            ..column(row, 1)?
+        })
+    }
+
+    /// Returns the requested payment date: the arrival date for ACH, and the debit date for ISO 20022.
+    pub fn date(&self) -> Date {
+        if self.scheme.is_ach() {
+            self.leaving.arrives
+        } else {
+            self.leaving.day
+        }
+    }
+
+    pub fn insert(&mut self, change: &Change<'_>) -> Result<(), SqlError> {
+        // Matching by total is needed only for files with several payouts, and for ACH files, whose payouts are rarely
+        // identified on statements.
+        let awaits_debit = self.recalls.is_none() && (self.payouts > 1 || self.scheme.is_ach());
+        let sql =
+            "INSERT INTO payouts_files (id, state, awaits_debit, body) VALUES (?1, ?2, ?3, ?4)";
+        self.place = change.insert(
+            sql,
+            params![self.id, self.state as i64, awaits_debit, json(self)],
+        )?;
+        Ok(())
+    }
+
+    pub fn update(&self, change: &Change<'_>) -> Result<(), SqlError> {
+        change
+            .execute(
+                "UPDATE payouts_files SET state = ?2, body = ?3 WHERE place = ?1",
+                params![self.place, self.state as i64, json(self)],
+            )
+            .map(drop)
+    }
+
+    pub fn view(self) -> File {
+        File {
+            date: self.date(),
+            total: Amount::of(self.total, self.currency),
+            created: time(self.created),
+            id: self.id,
+            state: self.state,
+            name: self.name,
+            rail: self.rail,
+            format: self.format,
+            payouts: self.payouts,
+            currency: self.currency,
+        }
+    }
+}
+
+pub fn file(tables: Reader<'_>, place: i64) -> Result<FileRow, SqlError> {
+    tables.one(
+        "SELECT place, body FROM payouts_files WHERE place = ?1",
+        [place],
+        FileRow::from_row,
+    )
+}
+
+pub(crate) fn file_by_id(tables: Reader<'_>, id: &str) -> Result<Option<FileRow>, SqlError> {
+    tables.first(
+        "SELECT place, body FROM payouts_files WHERE id = ?1",
+        [id.trim().to_ascii_uppercase()],
+        FileRow::from_row,
+    )
+}
+
+pub fn find_file(tables: Reader<'_>, id: &str) -> Applied<FileRow> {
+    file_by_id(tables, id)?.ok_or_else(|| {
+        not_found(format!(
+            "file `{id}` not found: `engine payouts files` lists the files"
+        ))
+    })
+}
+
+/// Reads the oldest files in a pre-handover state, with row ids above `after`.
+pub fn files_in(
+    tables: Reader<'_>,
+    state: FileState,
+    after: i64,
+    limit: i64,
+) -> Result<Vec<FileRow>, SqlError> {
+    let sql = "SELECT place, body FROM payouts_files WHERE state < 3 AND state = ?1 AND place > ?2 ORDER BY place LIMIT ?3";
+    tables.all(sql, [state as i64, after, limit], FileRow::from_row)
+}
+
+/// Reads the compressed content of a written file.
+pub fn content(tables: Reader<'_>, place: i64) -> Result<Option<Vec<u8>>, SqlError> {
+    tables.first(
+        "SELECT deflated FROM payouts_contents WHERE file = ?1",
+        [place],
+        |row| row.get(0),
+    )
+}
