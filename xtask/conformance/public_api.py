@@ -13,6 +13,7 @@ Exit code: 0 if compatible, 1 if not, 2 for unusable input.
 """
 
 import argparse
+import re
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -185,6 +186,15 @@ def differences(old: Contract, new: Contract) -> Iterator[str]:
             yield from (f"new {member}" for member in sorted(new.members - old.members))
 
 
+def is_covered_by_generic(path: str, new: dict[Name, Contract]) -> bool:
+    """Returns whether `<X as Trait<A>>` follows from a generic `<X as Trait<T0>>`, because `A` satisfies its bounds."""
+    parts = re.fullmatch(r"(<.+ as [\w:]+)<(.+)>>", path)
+    generic = parts and new.get((f"{parts[1]}<T0>>", "impl"))
+    if not parts or not generic:
+        return False
+    return all((f"<{parts[2]} as {bound.removeprefix('T0: ')}>", "impl") in new for bound in generic.requires)
+
+
 def compare(old: Workspace, new: Workspace) -> tuple[int, list[str]]:
     """Returns the number of compared items, and the incompatible changes."""
     assign_names(old, new)
@@ -194,7 +204,7 @@ def compare(old: Workspace, new: Workspace) -> tuple[int, list[str]]:
     for (path, namespace), contract in sorted(before.items()):
         if successor := after.get((path, namespace)):
             findings += [f"{path}: {difference}" for difference in differences(contract, successor)]
-        elif path.rpartition("::")[0] not in removed:
+        elif path.rpartition("::")[0] not in removed and not is_covered_by_generic(path, after):
             findings.append(f"{path}: removed")
     return len(before), findings
 

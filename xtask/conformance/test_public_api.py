@@ -18,6 +18,8 @@ MOVED = """
 """
 USER = "pub fn f(_: S<u8>, _: &dyn Tr<A = E>) -> R { Ok(()) }"
 MACRO = "#[macro_export] macro_rules! m { () => {} }"
+FROM = "pub struct P; pub struct E; impl From<E> for P { fn from(_: E) -> P { P } }"
+GENERIC_FROM = "pub struct P; pub struct E; pub trait R {} impl<X: R> From<X> for P { fn from(_: X) -> P { P } }"
 NEW_BASE = f"mod private {{ pub mod inner {{ {MOVED} }} }} pub use private::*; {MACRO}"
 
 COMPATIBLE = [
@@ -40,6 +42,7 @@ COMPATIBLE = [
         "pub trait T {} pub struct S; impl T for S {}",
         "pub trait T {} pub trait U {} impl<X: U> T for X {} pub struct S; impl U for S {}",
     ),
+    (FROM, GENERIC_FROM + "impl R for E {}"),
     ("mod m { pub struct S; impl S { pub fn f() {} } }", ""),
 ]
 INCOMPATIBLE = [
@@ -70,6 +73,7 @@ INCOMPATIBLE = [
     ("pub trait T {}", "pub trait T: Send {}", "T: changed"),
     ("pub trait T {}", "pub trait T { fn f() {} }", "T: lost dyn compatibility"),
     ("pub trait T {} impl T for u8 {}", "pub trait T {}", "T>: removed"),
+    (FROM, GENERIC_FROM, "E>>: removed"),
     ("pub fn f(_: &u8) {}", "pub fn f(_: &mut u8) {}", "f: changed"),
     ("pub fn f(_: std::io::Error) {}", "pub fn f(_: std::fmt::Error) {}", "f: changed"),
     ("pub fn f<T>(_: T) {}", "pub fn f<T: Send>(_: T) {}", "f: now requires"),

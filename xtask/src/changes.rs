@@ -80,6 +80,9 @@ impl Changes {
         let Some(package) = self.package(package_name) else {
             return true;
         };
+        if package.metadata["services"].is_array() {
+            return self.reaches_change(package, listed(package, "services"), &AGGREGATES);
+        }
         let Some(service) = self.service_of(package) else {
             return self.reaches_change(package, Vec::new(), &[]);
         };
@@ -213,8 +216,10 @@ mod tests {
             .get_or_init(|| cargo::members(root).unwrap())
             .clone();
 
-        let mut nodes = packages.iter_mut().filter(|package| *package.name == *NODE);
-        nodes.next().unwrap().metadata =
+        let mut owners = packages
+            .iter_mut()
+            .filter(|package| *package.name == *"holdfast-node-harness");
+        owners.next().unwrap().metadata =
             serde_json::json!({"scenarios": ["example"], "services": ["holdfast-bank"]});
         Changes::new(root, packages, &[file.into()])
     }
@@ -236,6 +241,8 @@ mod tests {
             ("node/src/main.rs", "holdfast-clocks", true),
             ("cluster/src/lib.rs", "holdfast-clocks", true),
             ("node/src/main.rs", "holdfast-sql", false),
+            ("services/ledger/src/lib.rs", "holdfast-simulator", true),
+            ("services/flags/src/lib.rs", "holdfast-simulator", false),
         ] {
             let changes = changing(&format!("engine/{file}"));
             assert_eq!(changes.affects(package), expected, "{file}, {package}");

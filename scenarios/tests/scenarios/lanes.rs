@@ -63,6 +63,9 @@ fn a_seed_of_the_link_checker_is_the_same_in_two_processes() {
 
 #[test]
 fn what_stands_in_every_node_of_the_full_lane_sees_a_commit_by_counting() {
+    if holdfast_fixtures::suite_left_out("raft-kv") {
+        return;
+    }
     // Each seed takes seconds, so the search starts with one that has found the bug before.
     let found = [25].into_iter().chain(0..200).find_map(|seed: u64| {
         let seed = seed.to_string();

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// The limit for one library in the `dev` profile.
-const MAX_MEGABYTES: u64 = 50;
+const MAX_MEGABYTES: u64 = 40;
 
 /// The object code of a library.
 #[derive(Debug, serde::Serialize)]

@@ -60,7 +60,7 @@ impl LeftOut {
     pub(super) fn reason(&self) -> &'static str {
         match self {
             LeftOut::All => {
-                "they use third-party programs or search for planted bugs; --all runs them"
+                "they use third-party programs, search for planted bugs or run many seeds; --all runs them"
             }
             LeftOut::Suites(_) => "the changes do not affect them; --all without --since runs them",
         }

@@ -9,10 +9,11 @@ use tokio::runtime::Runtime;
 
 /// Returns the section of a node that is part of the DHT, on loopback.
 pub fn section() -> DhtSection {
-    let mut section = DhtSection::default();
-    section.enabled = true;
-    section.listen = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
-    section
+    DhtSection {
+        enabled: true,
+        listen: SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0),
+        ..DhtSection::default()
+    }
 }
 
 /// Starts twelve more DHT nodes, which join through `node`.

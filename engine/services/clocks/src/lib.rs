@@ -16,6 +16,6 @@ pub use keys::ClocksLauncher;
 pub use mutant::Mutant;
 pub use service::Clocks;
 
-use holdfast_clocks_state::{command, conditional, events, extended, merge, mutant, service};
-
-use holdfast_clocks_state::SERVICE_NAME;
+use holdfast_clocks_state::{
+    SERVICE_NAME, command, conditional, events, extended, merge, mutant, service,
+};

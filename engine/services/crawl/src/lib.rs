@@ -42,7 +42,6 @@ pub use job::find as find_job;
 pub use job::newest as newest_jobs;
 
 use holdfast_crawl_state::{
-    command, extended, foreign, frontier, job, mutant, options, page, rules, service,
+    command, date, decode, encode, extended, foreign, frontier, job, millis, mutant, options, page,
+    rules, service, unreadable,
 };
-
-use holdfast_crawl_state::{date, decode, encode, millis, unreadable};

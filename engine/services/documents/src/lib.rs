@@ -36,6 +36,4 @@ pub use rooms::Rooms;
 pub use section::{DocumentsSection, Secret};
 pub use service::Documents;
 
-use holdfast_documents_state::{command, extended, merge, service, store, versions};
-
-use holdfast_documents_state::SERVICE_NAME;
+use holdfast_documents_state::{SERVICE_NAME, command, extended, merge, service, store, versions};

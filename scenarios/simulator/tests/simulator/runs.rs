@@ -34,12 +34,18 @@ fn the_examples_pass() {
     let has_reporter = Path::new(env!("CARGO_BIN_EXE_holdfast-sim"))
         .with_file_name("holdfast-what-if")
         .exists();
+    // `--all` runs as many seeds as each file specifies.
+    let seeds: &[&str] = if holdfast_fixtures::left_out() {
+        &["--seeds", "2"]
+    } else {
+        &[]
+    };
     assert_eq!(examples().len(), 10);
     for example in examples() {
         if !has_reporter && fs::read_to_string(&example).unwrap().contains("[sweep]") {
             return holdfast_fixtures::skip("sweeps: `holdfast-what-if` has not been built");
         }
-        let (code, output) = run(&directory, &example, &[]);
+        let (code, output) = run(&directory, &example, seeds);
         assert_eq!(code, 0, "{output}");
     }
 

@@ -106,6 +106,9 @@ fn an_order_is_charged_once(sim: &mut Sim) {
 
 #[test]
 fn a_new_id_for_each_attempt_charges_twice() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     let name = concat!(module_path!(), "::a_new_id_for_each_attempt_charges_twice");
     let found = Simulation::new(name)
         .config(CONFIG)

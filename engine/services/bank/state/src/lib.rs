@@ -5,7 +5,7 @@
 //! - A line has at most one match, whose postings add up to the line's amount.
 //! - Entries are only added. A change to a line is booked as the difference to its earlier entries.
 //!
-//! `holdfast-bank` serves it, and re-exports the stable items.
+//! `holdfast-bank` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod account;

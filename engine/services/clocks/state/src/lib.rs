@@ -1,6 +1,6 @@
 //! The tables of keys with siblings, counters and events, and the commands that change them.
 //!
-//! `holdfast-clocks` serves it, and re-exports the stable items.
+//! `holdfast-clocks` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod command;

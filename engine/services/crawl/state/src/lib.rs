@@ -1,6 +1,6 @@
 //! The tables of crawl jobs, their pages and the URL frontier, and the commands that change them.
 //!
-//! `holdfast-crawl` serves it, and re-exports the stable items.
+//! `holdfast-crawl` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod command;

@@ -1,6 +1,6 @@
 //! The tables of documents' updates and versions, and the commands that change them.
 //!
-//! `holdfast-documents` serves it, and re-exports the stable items.
+//! `holdfast-documents` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod command;

@@ -5,7 +5,7 @@
 //! - Running experiments in the same layer share no slot.
 //! - An experiment's rules are installed in its flags if and only if it is running.
 //!
-//! `holdfast-experiments` serves it, and re-exports the stable items.
+//! `holdfast-experiments` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod apply;

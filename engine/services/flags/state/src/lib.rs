@@ -1,6 +1,6 @@
 //! The tables of flag sets, drafts, holds and usage, and the commands that change them.
 //!
-//! `holdfast-flags-service` serves it, and re-exports the stable items.
+//! `holdfast-flags-service` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod drafts;

@@ -5,7 +5,7 @@
 //! - The document of a finalised invoice never changes.
 //! - `payable - paid + refunded - credited - written_off = open - overpaid`, and an invoice's entries add up to these amounts.
 //!
-//! `holdfast-invoices` serves it, and re-exports the stable items.
+//! `holdfast-invoices` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod apply;

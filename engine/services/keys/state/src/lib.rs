@@ -1,6 +1,6 @@
 //! The table of API keys, with its commands and queries.
 //!
-//! `holdfast-keys` serves it, and re-exports the stable items.
+//! `holdfast-keys` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod command;

@@ -1,6 +1,6 @@
 //! The tables of check jobs, pages and links, with their commands and queries.
 //!
-//! `holdfast-links` serves it, and re-exports the stable items.
+//! `holdfast-links` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod command;

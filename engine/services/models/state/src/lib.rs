@@ -1,6 +1,6 @@
 //! The tables of models, their versions, files and prediction logs, and the commands that change them.
 //!
-//! `holdfast-models` serves it, and re-exports the stable items.
+//! `holdfast-models` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod apply;

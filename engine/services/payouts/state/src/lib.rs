@@ -8,7 +8,7 @@
 //! - The bytes of a file never change.
 //! - Each statement line is booked once: against payouts, or into suspense.
 //!
-//! `holdfast-payouts` serves it, and re-exports the stable items.
+//! `holdfast-payouts` has the handlers, and re-exports the stable items.
 #![doc(hidden)]
 
 pub mod apply;

@@ -2,6 +2,10 @@
 //!
 //! A fault plan determines the whole run. Each action on the page adds a fault to the plan and replays it, so the
 //! server keeps no state.
+#![allow(
+    clippy::disallowed_types,
+    reason = "the explorer runs outside the simulation"
+)]
 
 mod server;
 

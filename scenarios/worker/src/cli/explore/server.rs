@@ -1,10 +1,6 @@
 //! Serves a browser on this machine, with one thread and one connection for each request.
 //!
 //! Every worker links this module. The engine's HTTP server would have to be compiled before the first seed could run.
-#![allow(
-    clippy::disallowed_types,
-    reason = "the explorer runs outside the simulation"
-)]
 
 use std::{
     io::{self, BufRead, BufReader, Read, Write},

@@ -21,6 +21,9 @@ fn no_case_alarms_far_too_often() {
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "planted bugs need debug assertions")]
 fn planted_bugs_alarm_far_too_often() {
+    if holdfast_fixtures::left_out() {
+        return;
+    }
     for (name, mutant) in [
         ("sequential-proportion", Mutant::Peeking),
         ("sequential-skewed-mean", Mutant::Peeking),
