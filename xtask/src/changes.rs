@@ -10,15 +10,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const NODE: &str = "holdfast-node";
-/// The optional dependencies of these packages are services, of which a scenario or a suite uses only some.
-const AGGREGATES: [&str; 2] = [NODE, "holdfast-client"];
+const SCENARIOS: &str = "holdfast-scenarios";
+/// These packages depend on all services or all scenarios, of which a scenario or a suite uses only some.
+const AGGREGATES: [&str; 3] = [NODE, "holdfast-client", SCENARIOS];
 /// Packages that can change the result of any test or seed. The last one holds the files that scenarios share.
-const GLOBAL: [&str; 4] = [
-    "xtask",
-    cargo::FEATURES,
-    "holdfast-fixtures",
-    "holdfast-scenarios",
-];
+const GLOBAL: [&str; 4] = ["xtask", cargo::FEATURES, "holdfast-fixtures", SCENARIOS];
 /// Scenarios that run all services.
 const WHOLE_NODE: [&str; 2] = ["together", "api"];
 /// The services that a service's suites use although its feature of the node does not require them.
@@ -153,8 +149,8 @@ impl Changes {
         enabled
     }
 
-    /// Returns whether `package`, one of `used`, or any of their dependencies changed. It ignores the optional dependencies
-    /// of `aggregates`, and the dev-dependencies of all but `package`.
+    /// Returns whether `package`, one of `used`, or any of their dependencies changed. It ignores the services and
+    /// scenarios of `aggregates`, and the dev-dependencies of all but `package`.
     fn reaches_change(&self, package: &Package, used: Vec<&str>, aggregates: &[&str]) -> bool {
         let mut pending = used;
         pending.push(&package.name);
@@ -166,7 +162,7 @@ impl Changes {
             for dependency in &current.dependencies {
                 let is_unused = match dependency.kind {
                     DependencyKind::Development => current.id != package.id,
-                    _ => dependency.optional && aggregates.contains(&name),
+                    _ => (dependency.optional || name == SCENARIOS) && aggregates.contains(&name),
                 };
                 if !is_unused {
                     pending.push(&dependency.name);

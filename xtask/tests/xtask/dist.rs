@@ -74,9 +74,12 @@ fn what_is_packed_can_be_unpacked_and_serves() {
     let Some(engine) = engine() else { return };
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let work = tempfile::tempdir().unwrap();
+    // A release has no symbols either, and they are slow to compress.
+    let stripped = work.path().join("engine");
+    run(Command::new("strip").arg("-o").arg(&stripped).arg(engine));
     let files = dist::pack(
         &root,
-        &engine,
+        &stripped,
         "notices",
         &work.path().join("dist"),
         1,
