@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from rustdoc import InputError, Item, Json, Name, Printer, Workspace, parameters_of, untag
+from rustdoc import UNNAMEABLE, InputError, Item, Json, Name, Printer, Workspace, parameters_of, untag
 
 TYPES = {"struct", "enum", "union", "trait"}
 UNSTABLE_TRAITS = {
@@ -173,8 +173,14 @@ def contracts(workspace: Workspace) -> Contracts:
             yield from type_definition(workspace.names[item], item, workspace)
 
 
+def is_same_signature(old: str, new: str) -> bool:
+    """Compares signatures. A type of ours that had no importable path may gain one."""
+    any_type = rf"(?:{UNNAMEABLE}|(?!(?:core|alloc|std)::)\w+(?:::\w+)+)"
+    return old == new or re.fullmatch(any_type.join(map(re.escape, old.split(UNNAMEABLE))), new) is not None
+
+
 def differences(old: Contract, new: Contract) -> Iterator[str]:
-    if old.signature != new.signature:
+    if not is_same_signature(old.signature, new.signature):
         yield f"changed\n    old: {old.signature}\n    new: {new.signature}"
         return
     yield from (f"lost {feature}" for feature in sorted(old.provides - new.provides))

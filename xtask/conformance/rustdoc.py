@@ -11,6 +11,7 @@ from typing import Any
 Json = Any
 Name = tuple[str, str]  # A name or path, and its namespace.
 
+UNNAMEABLE = "<unnameable>"
 FORMAT_VERSION = 57
 NAMESPACES = {
     **dict.fromkeys(("function", "constant", "static"), "value"),
@@ -213,7 +214,7 @@ class Printer:
             return item.path + angled(arguments)
         self.mentioned.add(item)
         # Users cannot spell the name of a type that has no importable path, so it may be renamed.
-        return self.workspace.names.get(item, "<unnameable>") + angled(arguments)
+        return self.workspace.names.get(item, UNNAMEABLE) + angled(arguments)
 
     def arguments(self, arguments: Json) -> list[str]:
         if not arguments:

@@ -42,6 +42,7 @@ COMPATIBLE = [
         "pub trait T {} pub struct S; impl T for S {}",
         "pub trait T {} pub trait U {} impl<X: U> T for X {} pub struct S; impl U for S {}",
     ),
+    ("mod m { pub struct S; } pub fn f(_: m::S) {}", "pub mod m { pub struct S; } pub fn f(_: m::S) {}"),
     (FROM, GENERIC_FROM + "impl R for E {}"),
     ("mod m { pub struct S; impl S { pub fn f() {} } }", ""),
 ]
@@ -73,6 +74,7 @@ INCOMPATIBLE = [
     ("pub trait T {}", "pub trait T: Send {}", "T: changed"),
     ("pub trait T {}", "pub trait T { fn f() {} }", "T: lost dyn compatibility"),
     ("pub trait T {} impl T for u8 {}", "pub trait T {}", "T>: removed"),
+    ("mod m { pub struct S; } pub fn f(_: m::S) {}", "pub fn f(_: String) {}", "f: changed"),
     (FROM, GENERIC_FROM, "E>>: removed"),
     ("pub fn f(_: &u8) {}", "pub fn f(_: &mut u8) {}", "f: changed"),
     ("pub fn f(_: std::io::Error) {}", "pub fn f(_: std::fmt::Error) {}", "f: changed"),
