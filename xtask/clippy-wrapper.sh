@@ -3,7 +3,8 @@
 # It needs Bash: dash drops variables whose names contain a hyphen, such as those that Cargo sets for binaries.
 
 # Tests also build other workspaces.
-if [ "$(pwd -P)/xtask" = "$(cd "$(dirname "$0")" && pwd -P)" ]; then
-    exec clippy-driver "$@" -D warnings
-fi
+xtask=$(cd "$(dirname "$0")" && pwd -P)
+case $(pwd -P) in
+"${xtask%/*}" | "$xtask/proto") exec clippy-driver "$@" -D warnings ;;
+esac
 exec "$@"

@@ -20,10 +20,6 @@ use serde::Serialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// A subcommand of Cargo with its options.
-type CargoCheck = (&'static str, &'static str);
-
-const FORMAT: CargoCheck = ("fmt", "--all --check");
 /// The targets to check: all of them, and those of the reduced builds. Selecting `holdfast-features` reuses the third-party
 /// crates of the first.
 const SELECTIONS: [&str; 4] = [
@@ -37,17 +33,8 @@ const SELECTIONS: [&str; 4] = [
 ];
 /// The script that makes Clippy the compiler.
 const CLIPPY_WRAPPER: &str = "xtask/clippy-wrapper.sh";
-const OTHER_CHECKS: [CargoCheck; 3] = [
-    ("fmt", "--manifest-path xtask/proto/Cargo.toml --check"),
-    (
-        "clippy",
-        "--locked --manifest-path xtask/proto/Cargo.toml -- -D warnings",
-    ),
-    (
-        "run",
-        "--locked --manifest-path xtask/proto/Cargo.toml -- --check",
-    ),
-];
+/// The gRPC message generator, which is a workspace of its own.
+const GENERATOR: &str = "--manifest-path xtask/proto/Cargo.toml";
 
 /// Check formatting, clippy, layering, source conventions, licences, workflows and scripts
 ///
@@ -117,17 +104,6 @@ struct Report {
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
     let mut checks = Vec::new();
-    let mut cargo_checks = vec![(FORMAT.0, FORMAT.1.to_owned())];
-    if !arguments.quick {
-        cargo_checks.extend(SELECTIONS.map(|selection| {
-            if arguments.build {
-                ("build", selection.to_owned())
-            } else {
-                ("clippy", format!("{selection} -- -D warnings"))
-            }
-        }));
-        cargo_checks.extend(OTHER_CHECKS.map(|(name, options)| (name, options.to_owned())));
-    }
     let cargo_command = |name: &str, options: &str| {
         let mut command = cargo::command(root);
         command.arg(name).args(options.split(' '));
@@ -136,7 +112,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         }
         command
     };
-    for (name, options) in cargo_checks {
+    for (name, options) in cargo_checks(arguments) {
         checks.push((name, cargo_command(name, &options)));
     }
     let mut skipped = Vec::new();
@@ -186,6 +162,26 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         Output::Text => println!("{}", closing(&report)),
     }
     Ok(Verdict::of(report.passed))
+}
+
+/// Returns the Cargo subcommands to run, each with its options.
+fn cargo_checks(arguments: &Arguments) -> Vec<(&'static str, String)> {
+    let mut checks = vec![("fmt", "--all --check".to_owned())];
+    if arguments.quick {
+        return checks;
+    }
+
+    checks.push(("fmt", format!("{GENERATOR} --check")));
+    if arguments.build {
+        // With Clippy as the compiler, running the generator lints it too.
+        checks.extend(SELECTIONS.map(|selection| ("build", selection.to_owned())));
+    } else {
+        let clippy = |selection: &str| ("clippy", format!("{selection} -- -D warnings"));
+        checks.extend(SELECTIONS.map(clippy));
+        checks.push(clippy(&format!("--locked {GENERATOR}")));
+    }
+    checks.push(("run", format!("--locked {GENERATOR} -- --check")));
+    checks
 }
 
 fn closing(report: &Report) -> String {

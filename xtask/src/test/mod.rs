@@ -44,8 +44,8 @@ pub struct Arguments {
     /// Stop after the core packages, without building the `engine` binary
     #[arg(long)]
     pub core: bool,
-    /// Add the suites with third-party programs and the search for planted bugs. Installs clients from PyPI and npm in the
-    /// target directory
+    /// Add the suites with third-party programs, the search for planted bugs and all seeds of the example files. Installs
+    /// clients from PyPI and npm in the target directory
     #[arg(long, group = "everything")]
     pub all: bool,
     /// With --all, add only the suites and planted bugs that the changes since this commit affect
