@@ -106,7 +106,8 @@ impl ClientConfig {
 /// The error of a failed call.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum ClientError {
-    /// A node rejected the request. It was not applied and never will be (but see [`ProblemKind::OutcomeNotKept`]).
+    /// A node rejected the request. It was not applied and never will be, unless the kind is
+    /// [`ProblemKind::OutcomeNotKept`] or [`ProblemKind::Internal`].
     #[error("{0}")]
     Refused(Problem),
     /// No node accepted the request. It was not applied and never will be.
@@ -126,7 +127,10 @@ impl ClientError {
     /// Whether it is certain that the request was not applied and never will be.
     pub fn is_definite(&self) -> bool {
         match self {
-            ClientError::Refused(problem) => problem.kind != ProblemKind::OutcomeNotKept,
+            ClientError::Refused(problem) => !matches!(
+                problem.kind,
+                ProblemKind::OutcomeNotKept | ProblemKind::Internal
+            ),
             ClientError::Unreachable { .. } => true,
             ClientError::Unknown(_) => false,
         }
@@ -577,5 +581,17 @@ impl Shared {
             client: u128::from(opens_at) << 64 | u128::from(rng.next_u64()),
             sequence: 1,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_that_ended_in_an_internal_error_may_have_been_applied() {
+        let rejection = |kind| ClientError::Refused(Problem::new(kind, "detail"));
+        assert!(!rejection(ProblemKind::Internal).is_definite());
+        assert!(rejection(ProblemKind::NoLeader).is_definite());
     }
 }
