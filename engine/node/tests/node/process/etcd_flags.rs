@@ -205,6 +205,31 @@ fn one_member_starts_by_flags_by_variables_and_by_a_file() {
 }
 
 #[test]
+fn a_member_may_be_stopped_as_soon_as_its_removal_is_confirmed() {
+    let (directory, ports) = (TempDir::new().expect("a directory"), free_ports(4));
+    let (clients, peers) = ports.split_at(2);
+    let cluster = format!("m0={},m1={}", url(peers[0]), url(peers[1]));
+    let mut running = [0, 1].map(|index| {
+        let (client, peer) = (url(clients[index]), url(peers[index]));
+        let flags = format!(
+            "--name m{index} --listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls {peer} \
+             --initial-advertise-peer-urls {peer} --initial-cluster {cluster}"
+        );
+        Member::start(&directory, &mut etcd(&flags))
+    });
+    running
+        .iter_mut()
+        .for_each(|member| member.await_line(READY));
+
+    let status = call(clients[1], "maintenance/status", &json!({}));
+    let leaving = json!({"ID": status["header"]["member_id"]});
+    call(clients[0], "cluster/member/remove", &leaving);
+    let [_staying, removed] = running;
+    drop(removed);
+    put(clients[0], "alone");
+}
+
+#[test]
 fn three_members_gain_a_fourth_lose_one_and_start_again() {
     let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(8));
     let (clients, peers) = ports.split_at(4);

@@ -1,6 +1,6 @@
 //! The Cluster service, backed by the membership of the Raft group.
 
-use super::{Caller, Etcd, RETRY, VERSION_TIMEOUT, unanswered};
+use super::{Caller, Etcd, RETRY, unanswered};
 use crate::{
     Card, Kv,
     etcd::{
@@ -13,9 +13,14 @@ use crate::{
 use bytes::Bytes;
 use holdfast_etcd::{Code, Error, Method, messages::*};
 use holdfast_replica::{GroupCommand, MemberRole, MemberStatus, MembershipError, meet};
+use std::time::Duration;
 
 /// The maximum number of times that a request polls for completion, at intervals of [`RETRY`].
 const LOOKS: usize = 40;
+/// The timeout for a member to show that it is reachable.
+const CONTACT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time for which a request waits for a removal to take effect. A leader hands over before it is removed.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// Validates a member's peer URLs and returns the address of the first.
 fn address_in(urls: &[String]) -> Result<String, Error> {
@@ -44,6 +49,7 @@ impl Etcd {
                 let MemberId { id: node } = read(request)?;
                 self.check_quorum_without(node).await?;
                 self.regroup(GroupCommand::Remove { node }).await?;
+                self.await_removal(node).await?;
             }
             Method::MemberUpdate => self.move_member(read(request)?).await?,
             Method::MemberPromote => self.promote(read(request)?).await?,
@@ -155,7 +161,7 @@ impl Etcd {
         }
         let mut answering = 0;
         for member in voters.iter().filter(|member| member.id != node) {
-            let met = host.timeout(VERSION_TIMEOUT, meet(host, own, member.id, &member.address));
+            let met = host.timeout(CONTACT_TIMEOUT, meet(host, own, member.id, &member.address));
             answering += usize::from(member.id == own || matches!(met.await, Ok(Ok(_))));
         }
         match voters.len() {
@@ -166,6 +172,20 @@ impl Etcd {
             )),
             _ => Ok(()),
         }
+    }
+
+    /// Waits until the member no longer counts towards the quorum, because the client may stop it next.
+    async fn await_removal(&self, node: u64) -> Result<(), Error> {
+        let deadline = self.host.now().saturating_add(REMOVAL_TIMEOUT);
+        while self.host.now() < deadline {
+            let status = self.parts.replica.status().await.map_err(unanswered)?;
+            let is_listed = status.members.iter().any(|member| member.id == node);
+            if !is_listed || node == status.id && status.is_outside {
+                return Ok(());
+            }
+            self.host.sleep(RETRY).await;
+        }
+        Err(Error::TIMED_OUT)
     }
 
     async fn move_member(&self, request: MemberUpdateRequest) -> Result<(), Error> {

@@ -34,8 +34,9 @@ use holdfast_etcd::{Error, Message, Method, messages::*};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_http::grpc::{PREFIX_BYTES, put_prefix};
 use holdfast_replica::{
-    Consistency, DATA_VERSION, Outcome, Rejection, ReplicaHandle, RequestError, lowest_version,
+    Consistency, DATA_VERSION, Outcome, Rejection, ReplicaHandle, RequestError,
 };
+use holdfast_tables::CallError;
 use rand_chacha::ChaCha8Rng;
 use std::{
     ops::Deref,
@@ -47,8 +48,6 @@ use tokio::sync::{Notify, mpsc};
 /// The data version that introduced [`Order`]s.
 const SINCE_VERSION: u32 = 14;
 const _: () = assert!(SINCE_VERSION <= DATA_VERSION);
-/// The timeout for a member to report its data version.
-const VERSION_TIMEOUT: Duration = Duration::from_secs(1);
 /// The delay before retrying a request that found no leader.
 const RETRY: Duration = Duration::from_millis(25);
 
@@ -299,14 +298,14 @@ impl Etcd {
         if self.parts.pulse.is_extended() || self.current().await?.metadata.is_used {
             return Ok(());
         }
-        let status = self.parts.replica.status().await.map_err(unanswered)?;
-        let members = status.members.into_iter();
-        let members = members.map(|member| (member.id, member.address)).collect();
-        let host = self.parts.replica.host();
-        if lowest_version(host, self.parts.node, &members, VERSION_TIMEOUT).await < SINCE_VERSION {
-            let text = "etcdserver: not capable: before leases or the etcd API are first used, every member must report a version \
-             that supports them. Start or upgrade all members";
-            return Err(Error::new(Error::NOT_CAPABLE.code, text));
+        match self.parts.backend.tables.require(SINCE_VERSION).await {
+            Ok(()) => {}
+            Err(CallError::Request(error)) => return Err(unanswered(error)),
+            Err(_) => {
+                let text = "etcdserver: not capable: before leases or the etcd API are first used, every member must report a \
+                    version that supports them. Start or upgrade all members";
+                return Err(Error::new(Error::NOT_CAPABLE.code, text));
+            }
         }
         // Record the result in the log, so that waiting requests skip the check.
         let first = Order::encode(&Who::Node, &Action::Sweep { changes: 0 }, &[]);
