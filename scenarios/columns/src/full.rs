@@ -17,7 +17,7 @@ use holdfast_node::{
         idempotency::IDEMPOTENCY_KEY_HEADER,
     },
 };
-use holdfast_sim::full::World;
+use holdfast_sim::{full::World, plan::Action};
 use holdfast_worker::machine::mismatch;
 use http::{HeaderName, Method};
 use serde::{Deserialize, de::DeserializeOwned};
@@ -29,7 +29,6 @@ const SECOND: u64 = 1_000_000_000;
 const WRITERS: u32 = 3;
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS t (writer int, batch int, n int) ORDER BY n WITH (history = '100000 days')";
 
-/// The key is not stored if a member is unreachable when this runs.
 const CREATE_CLAIMS: &str =
     "CREATE TABLE IF NOT EXISTS claims (slot bigint PRIMARY KEY, ticket bigint)";
 const CLAIM: &str = "INSERT INTO claims SELECT coalesce(max(slot), 0) + 1, nextval('tickets') FROM claims ON CONFLICT DO NOTHING";
@@ -129,13 +128,18 @@ pub(crate) async fn execute<T: DeserializeOwned>(
     Some(serde_json::from_slice(&body).expect("the node responds in JSON"))
 }
 
-/// Creates the table of claims. Returns whether it has its key.
+/// Creates the table of claims, and returns whether it did. During an upgrade, its key would make the writer wait until the end.
 async fn create_claims(client: &mut Person) -> Option<bool> {
-    execute::<serde_json::Value>(client, None, CREATE_CLAIMS, None).await?;
-    let keys: Rows = execute(client, None, "SELECT 0, count(*) FROM pg_constraint", None).await?;
-    if keys.rows == [(0, 0)] {
+    let mut events = client.world.events().into_iter();
+    if events.any(|event| matches!(event.action, Action::Upgrade { .. })) {
         return Some(false);
     }
+
+    execute::<serde_json::Value>(client, None, CREATE_CLAIMS, None).await?;
+    let keys: Rows = execute(client, None, "SELECT 0, count(*) FROM pg_constraint", None).await?;
+    client.check(keys.rows != [(0, 0)], "model", || {
+        "a table was created without its primary key".to_owned()
+    })?;
     execute::<serde_json::Value>(client, None, "CREATE SEQUENCE IF NOT EXISTS tickets", None)
         .await?;
     Some(true)
@@ -165,7 +169,7 @@ impl Model {
     /// In each step, changes the table and reads it again.
     async fn write(&mut self, client: &mut Person) -> Option<()> {
         execute::<serde_json::Value>(client, None, CREATE, None).await?;
-        let has_key = create_claims(client).await?;
+        let has_claims = create_claims(client).await?;
         let mut steps = client.world.steps(5..1_200);
         while let Some(draws) = steps.next().await {
             client.draws = draws;
@@ -175,7 +179,7 @@ impl Model {
                 .await?;
             if reads_earlier {
                 self.check_earlier(client).await?;
-            } else if has_key {
+            } else if has_claims {
                 claim(client).await?;
             }
         }

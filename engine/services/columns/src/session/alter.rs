@@ -49,7 +49,7 @@ pub(super) fn comment(
             }),
         None => schema.details.comment = comment,
     }
-    relation.redefine(table, false).map(|()| relation.changes)
+    relation.redefine(table).map(|()| relation.changes)
 }
 
 /// Applies changes until one needs other jobs. The rest follow those jobs.
@@ -73,7 +73,7 @@ pub(super) fn alter(
         schema: Schema::clone(table.schema()),
         changes,
     };
-    let (mut rest, mut is_basic) = (all, true);
+    let mut rest = all;
     match all {
         [TableChange::Basic(Alteration::RenameTable(new)), later @ ..] => {
             relation.rename(new)?;
@@ -85,7 +85,7 @@ pub(super) fn alter(
             relation.schema.retype(at, *ty);
             relation.default_value(at)?;
             relation.schema.details.revision += 1;
-            relation.redefine(table, false)?;
+            relation.redefine(table)?;
             let plan = scene
                 .planner()
                 .write(update, &relation.schema.rules(name))?;
@@ -110,16 +110,13 @@ pub(super) fn alter(
                 )
             {
                 relation.change(change, table)?;
-                is_basic &= matches!(change, TableChange::Basic(_))
-                    || matches!(change, TableChange::AddColumn(_, options, _) if options.is_basic());
                 rest = later;
             }
             if relation.schema.details.revision != table.schema().details.revision {
                 // An error would reveal rows.
                 scene.names.check(READS, name)?;
-                is_basic = false;
             }
-            relation.redefine(table, is_basic)?;
+            relation.redefine(table)?;
         }
     }
     if !rest.is_empty() {
@@ -131,8 +128,8 @@ pub(super) fn alter(
 }
 
 impl Definition<'_> {
-    fn redefine(&mut self, table: &Table, is_basic: bool) -> Result<()> {
-        self.check_upgrade(is_basic)?;
+    fn redefine(&mut self, table: &Table) -> Result<()> {
+        self.check_upgrade()?;
         if self.schema != **table.schema() {
             self.changes
                 .step(Step::Redefine(self.name.clone(), self.schema.clone()));

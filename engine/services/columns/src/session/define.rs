@@ -11,7 +11,7 @@ use crate::{
     job::Job,
 };
 use holdfast_columnar::{
-    Details, Schema, Sequence, Step, Temporary, UniqueKey,
+    Schema, Sequence, Step, Temporary, UniqueKey,
     sql::{
         Dialect, Error, ErrorKind, Field, Name, Result, SqlType, Subtype, Type, Value,
         command::{
@@ -310,23 +310,17 @@ impl Definition<'_> {
         Ok(())
     }
 
-    /// Ensures that all nodes can read the definition. During an upgrade, it drops the details that earlier versions
-    /// ignored, with a notice.
-    pub fn check_upgrade(&mut self, is_basic: bool) -> Result<()> {
+    /// Ensures that all nodes can read the definition.
+    pub fn check_upgrade(&self) -> Result<()> {
         if self.schema.details.is_empty()
             || self.scene.names.is_temporary(&self.name)
             || self.scene.is_upgraded()?
         {
             return Ok(());
         }
-        let reason = "until all members of the cluster are upgraded and reachable";
-        if !is_basic {
-            return Err(ErrorKind::Unavailable
-                .because(format!("this definition is not available {reason}")));
-        }
-        self.schema.details = Details::default();
-        self.changes.notices.push(format!("the keys, comments and length limits of {} are not stored or enforced; they are not available {reason}", self.name));
-        Ok(())
+        Err(ErrorKind::Unavailable.because(
+            "this definition is not available until all members of the cluster are upgraded and have been reachable",
+        ))
     }
 
     /// Adds the step that creates the relation.
@@ -433,12 +427,7 @@ pub(super) fn create(
         )?;
     }
     table.apply_options(create, options)?;
-    let has_arrays = table
-        .schema
-        .columns
-        .iter()
-        .any(|column| table.schema.type_of(column).subtype.is_composite());
-    table.check_upgrade(options.is_basic() && !has_arrays)?;
+    table.check_upgrade()?;
 
     let (table, mut changes) = table.create(options.lifetime);
     match (query, create.query.as_ref().filter(|_| !options.is_empty)) {
@@ -495,13 +484,13 @@ pub(super) fn create_sequence(
     else {
         return Ok(changes);
     };
-    let mut definition = Definition {
+    let definition = Definition {
         scene,
         name,
         schema: sequence(scene, options)?,
         changes,
     };
-    definition.check_upgrade(false)?;
+    definition.check_upgrade()?;
     Ok(definition.create(Lifetime::Permanent).1)
 }
 

@@ -148,7 +148,7 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &CreateView) -> R
         view.is_materialized && view.destination.is_none(),
     );
     (details.view, details.comment) = (Some(view), details.comment.take().or(comment));
-    relation.check_upgrade(false)?;
+    relation.check_upgrade()?;
 
     if replaced.is_some() {
         let Definition {
