@@ -56,6 +56,7 @@ const ALL: &[&dyn Scenario] = &[
     &flags::Flags,
     &groups::Groups,
     &operations::Operations,
+    &holdfast_minority_scenario::FaultyMinority,
     &ledger::Ledger,
     &invoices::Invoices,
     &payouts::Payouts,

@@ -5,6 +5,7 @@ use crate::{
     consistency::Consistency, metrics::Metrics,
 };
 use holdfast_host::{Execution, Host};
+use holdfast_planted::{minority::Mutant, planted};
 use holdfast_replica::{Rejection, RequestError};
 use holdfast_tables::{CallError, Caller, Proposed, Reader, Service, SqlError, TablesHandle};
 use std::{
@@ -78,6 +79,16 @@ pub struct Backend {
 }
 
 impl Backend {
+    /// Fails if this node is not, or no longer, a member of its cluster.
+    #[doc(hidden)]
+    pub fn check_member(&self) -> Result<(), Problem> {
+        let replica = self.tables.replica();
+        if replica.is_outside() && !planted!(replica.planted(), RemovedMemberServes) {
+            return Err(to_problem(Rejection::NotMember.into()));
+        }
+        Ok(())
+    }
+
     /// Reads the tables with the given consistency.
     pub async fn read_tables<T: Send + 'static>(
         &self,

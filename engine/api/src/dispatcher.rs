@@ -24,6 +24,8 @@ use std::{net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 const REQUEST_ID: HeaderName = HeaderName::from_static(REQUEST_ID_HEADER);
 /// The memory that a gRPC call needs per byte of its message: as received, decoded and converted, and for the response.
 const GRPC_MEMORY_FACTOR: u64 = 8;
+/// The services that a node offers without being a member of its cluster.
+const LOCAL_SERVICES: [&str; 3] = [SYSTEM, "dht", "gnutella"];
 
 /// Dispatches requests by the route table: checks origin, rate limit, key and scope, runs the operation, and records
 /// changes in the audit log.
@@ -78,6 +80,7 @@ impl Dispatcher {
             operation.access
         };
         let identity = self.admit(access, guard).await?;
+        self.check_member(guard.service)?;
 
         let host = &self.backend.host;
         let service = operation.scope().map_or("", Scope::area);
@@ -135,6 +138,15 @@ impl Dispatcher {
         Box::pin(log.administer(actor, subject, change, Outcome::of))
     }
 
+    /// Rejects requests for the cluster's data on a node that is not a member: its copy is outdated, and its writes would
+    /// never reach the others.
+    fn check_member(&self, service: &str) -> Result<(), Problem> {
+        if LOCAL_SERVICES.contains(&service) {
+            return Ok(());
+        }
+        self.backend.check_member()
+    }
+
     fn is_authenticated_by_handler(&self, operation: &Operation, headers: &HeaderMap) -> bool {
         let is_listed = |own: &socket::SocketAuthentication| own.0.contains(&operation.id);
         socket::is_wanted(headers)
@@ -157,6 +169,7 @@ impl Dispatcher {
         let found = self.grpc.find(head.uri.path())?;
         guard.service = service_of(found.access);
         let identity = self.admit(found.access, guard).await?;
+        self.check_member(guard.service)?;
         let host = &self.backend.host;
         let service = match found.access {
             Access::Scope(scope) => scope.area(),
@@ -307,7 +320,7 @@ impl Handler for Dispatcher {
             }
             if let Some(switch) = switch.filter(|_| response.status() == StatusCode::OK) {
                 let timeout = self.backend.limits.write_timeout;
-                let stops = self.backend.listeners.closing();
+                let stops = self.backend.listeners.sockets_closing();
                 let scope = guard.operation.and_then(Operation::scope);
                 let switch = switch.for_service(scope.map_or("", Scope::area));
                 response = switch.answer(host, &head, response, timeout, stops);

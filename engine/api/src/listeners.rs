@@ -10,6 +10,8 @@ pub struct Listeners {
     open: Arc<AtomicUsize>,
     limit: usize,
     closing: watch::Sender<bool>,
+    /// Like `closing`, for WebSockets. These also close while the node is not a member.
+    sockets_closing: watch::Sender<bool>,
 }
 
 impl Listeners {
@@ -19,6 +21,7 @@ impl Listeners {
             open: Arc::default(),
             limit,
             closing: watch::Sender::new(false),
+            sockets_closing: watch::Sender::new(false),
         }
     }
 
@@ -35,6 +38,21 @@ impl Listeners {
     /// Closes all streams and rejects new ones.
     pub fn close(&self) {
         self.closing.send_replace(true);
+        self.sockets_closing.send_replace(true);
+    }
+
+    /// Closes the WebSockets whenever `condition` is true, so that their clients move to another node.
+    #[doc(hidden)]
+    pub async fn close_sockets_while(&self, mut condition: watch::Receiver<bool>) {
+        while condition.changed().await.is_ok() {
+            let holds = *condition.borrow_and_update();
+            self.sockets_closing
+                .send_modify(|closing| *closing = holds || self.are_closing());
+        }
+    }
+
+    pub(crate) fn sockets_closing(&self) -> watch::Receiver<bool> {
+        self.sockets_closing.subscribe()
     }
 
     /// Whether streams are being closed.

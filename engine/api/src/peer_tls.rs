@@ -82,6 +82,12 @@ impl PeerNetwork {
         self.0.generation.fetch_add(1, Ordering::SeqCst);
     }
 
+    /// Returns the number of times that the keys have been replaced.
+    #[doc(hidden)]
+    pub fn generation(&self) -> u64 {
+        self.0.generation.load(Ordering::SeqCst)
+    }
+
     /// Returns the number of connections that were rejected or reached an untrusted peer.
     pub fn failed(&self) -> u64 {
         self.0.failed.load(Ordering::Relaxed)

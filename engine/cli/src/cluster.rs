@@ -34,7 +34,7 @@ pub enum Cluster {
     Remove(Number),
     /// Replace a member, running or not, with a new node once that node has caught up
     Replace(Replace),
-    /// Transfer leadership to a member
+    /// Transfer leadership of all Raft groups to a member
     Lead(Number),
     /// Recover a single-member cluster from one node after a permanent loss of quorum
     Recover(Recover),
@@ -214,19 +214,33 @@ async fn hand_over(
     let until = host
         .now()
         .saturating_add(connection.timeout.unwrap_or(super::TIMEOUT));
-    while host.now() < until {
+    loop {
         // Repeat the request, because the leader aborts a transfer that takes too long.
         client.transfer_leader(node).await?;
         host.sleep(LOOK_EVERY).await;
-        if let Ok((_, reply)) = find_leader(client).await
+        let is_late = host.now() >= until;
+        if let Ok((endpoint, reply)) = find_leader(client).await
             && reply.leader == Some(node)
+            && let Ok(status) = client.status(endpoint).await
         {
-            return print(connection, &reply);
+            let mut remaining = status.groups;
+            remaining.retain(|group| group.leader != Some(node) && group.fault.is_none());
+            if remaining.is_empty() || is_late {
+                for group in remaining {
+                    eprintln!(
+                        "warning: node {node} does not lead `{}`: check that the service is enabled there",
+                        group.name
+                    );
+                }
+                return print(connection, &reply);
+            }
+        }
+        if is_late {
+            return Err(Failure::Incomplete(format!(
+                "node {node} did not become the leader: check that it is reachable and has caught up"
+            )));
         }
     }
-    Err(Failure::Incomplete(format!(
-        "node {node} did not become the leader: check that it is reachable and has caught up"
-    )))
 }
 
 fn write_key(host: &Host, file: &Path) -> Result<(), Failure> {

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use holdfast_api::budget::Budgets;
 use holdfast_host::{Disk, OpenMode, write_durably};
 use holdfast_kv::Kv;
+use holdfast_planted::{minority::Mutant, planted};
 use holdfast_replica::{MemberStatus, ReplicaHandle, query_report};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -225,14 +226,9 @@ impl Agreement {
         );
         let peer_has_auth = reports.iter().flatten().any(Report::has_auth);
 
-        let reports: BTreeMap<_, _> = peers.into_keys().zip(reports).collect();
-        let full = reports
-            .iter()
-            .find(|(_, report)| report.as_ref().is_some_and(|report| report.is_disk_full));
-        Budgets::of(self.0.replica.host())
-            .disk
-            .note_full_member(full.map(|(peer, _)| *peer));
-        *lock(&self.0.reports) = reports;
+        *lock(&self.0.reports) = peers.into_keys().zip(reports).collect();
+        let disk = &Budgets::of(self.0.replica.host()).disk;
+        disk.note_full_member(self.indispensable_full_member());
 
         let was_new = self
             .0
@@ -247,6 +243,31 @@ impl Agreement {
         } else {
             Ok(())
         }
+    }
+
+    /// Returns the members that responded to the last poll, each with whether its disk was full.
+    pub(crate) fn full_disks(&self) -> BTreeMap<u64, bool> {
+        let reports = lock(&self.0.reports);
+        let reports = reports.iter();
+        reports
+            .filter_map(|(peer, report)| Some((*peer, report.as_ref()?.is_disk_full)))
+            .collect()
+    }
+
+    /// Returns another member whose disk is full, unless the voters that have space form a majority.
+    fn indispensable_full_member(&self) -> Option<u64> {
+        let (replica, full_disks) = (&self.0.replica, self.full_disks());
+        let cluster = replica.cluster().borrow().clone();
+        // If this node's own disk is full, it rejects writes anyway.
+        let has_space = |node: &&u64| **node == self.0.node || full_disks.get(node) == Some(&false);
+        let has_majority =
+            2 * cluster.members.keys().filter(has_space).count() > cluster.members.len();
+        if has_majority && !planted!(replica.disk().planted(), OneFullDiskStopsAll) {
+            return None;
+        }
+
+        let mut members = full_disks.into_iter();
+        members.find_map(|(node, is_full)| is_full.then_some(node))
     }
 
     async fn require_keys(&self, is_required: bool) -> io::Result<()> {

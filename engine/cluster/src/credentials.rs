@@ -245,6 +245,11 @@ impl Credentials {
         self.peers.as_ref().map_or(0, PeerNetwork::failed)
     }
 
+    /// Returns the number of times that the keys for peers have been replaced.
+    pub(crate) fn peer_generation(&self) -> u64 {
+        self.peers.as_ref().map_or(0, PeerNetwork::generation)
+    }
+
     /// Reloads files that have changed.
     pub async fn renew(&self) {
         let sources: Vec<Source> = self

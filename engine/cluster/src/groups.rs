@@ -77,6 +77,7 @@ pub(crate) trait Group: Send + Sync {
         index: Option<u64>,
         temp_path: PathBuf,
     ) -> BoxFuture<'_, Result<Option<Taking>, Problem>>;
+    fn transfer_leader(&self, to: u64) -> Result<(), RequestError>;
     fn scrub(&self, bytes_per_second: u64) -> BoxFuture<'_, Result<u64, RequestError>>;
     fn compare(&self) -> BoxFuture<'_, Result<(), RequestError>>;
     fn corruption(&self) -> Option<String>;
@@ -113,6 +114,10 @@ impl<S: StateMachine> Group for ReplicaHandle<S> {
                 |pending| -> Taking { Box::pin(async { Ok(Taken::of::<S>(pending).await?.0) }) };
             Ok(pending.map_err(unread)?.map(finish))
         })
+    }
+
+    fn transfer_leader(&self, to: u64) -> Result<(), RequestError> {
+        ReplicaHandle::transfer_leader(self, to)
     }
 
     fn scrub(&self, bytes_per_second: u64) -> BoxFuture<'_, Result<u64, RequestError>> {

@@ -1,9 +1,11 @@
-//! A node's background maintenance: it compacts the store, reloads certificates, gives up leadership when the disk
-//! hangs, verifies and repairs files, and raises alarms.
+//! A node's background maintenance: it compacts the store, reloads certificates, gives up leadership when its disk
+//! or clock is faulty, verifies and repairs files, and raises alarms.
 
 mod alarms;
+mod clocks;
 mod history;
 mod integrity;
+mod leadership;
 mod memory;
 mod overview;
 mod space;
@@ -31,7 +33,7 @@ use holdfast_api::{
 };
 use holdfast_host::{Host, Moment, Supervisor, UnixTime, race::both};
 use holdfast_kv::{Kv, api::Keeper};
-use holdfast_planted::planted;
+use holdfast_planted::{minority, planted};
 use holdfast_replica::{Consistency, ReplicaHandle};
 use overview::Findings;
 use split_brain::SplitBrainDetector;
@@ -45,7 +47,7 @@ use tokio::sync::watch;
 
 /// The names of the node's own alarms, each with whether it is logged here. The replica logs the others when they
 /// occur.
-pub(crate) const ALARMS: [(&str, bool); 17] = [
+pub(crate) const ALARMS: [(&str, bool); 18] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
@@ -54,6 +56,7 @@ pub(crate) const ALARMS: [(&str, bool); 17] = [
     ("slow-disk", false),
     ("disk-space", true),
     ("disk-full", true),
+    ("clock", true),
     ("config-mismatch", true),
     ("quota-near", true),
     ("quota", true),
@@ -89,8 +92,8 @@ pub struct Maintenance {
     split_brain: SplitBrainDetector,
     scrub: ScrubSection,
     can_repair_first_group: bool,
-    /// The error of the scheduled backup, while it keeps failing.
-    pub(crate) backup_error: watch::Sender<Option<String>>,
+    /// The text of the alarm about scheduled backups, while it is raised.
+    pub(crate) backup_alarm: watch::Sender<Option<String>>,
     pub(crate) metrics: Arc<Metrics>,
     started_at: Moment,
     pub(crate) start_time: UnixTime,
@@ -122,7 +125,7 @@ impl Maintenance {
             split_brain: SplitBrainDetector::new(config),
             scrub: config.scrub.clone(),
             can_repair_first_group: crate::repair::is_possible(config),
-            backup_error: watch::Sender::default(),
+            backup_alarm: watch::Sender::default(),
             metrics: Arc::new(Metrics::with_telemetry(telemetry(&starter.host, config))),
             started_at: starter.host.now(),
             start_time: starter.host.unix_time(),
@@ -207,10 +210,20 @@ impl Maintenance {
 
     async fn watch(&self) {
         let mut raised: Vec<Alarm> = Vec::new();
+        let mut peer_keys = 0;
         loop {
             self.host.sleep(POLL_INTERVAL).await;
             if !planted!(self.mutant, FilesReadOnce) {
                 self.credentials.renew().await;
+            }
+            // The next step of a rotation would cut the connections that use the previous keys, and lose their messages.
+            let previous = std::mem::replace(&mut peer_keys, self.credentials.peer_generation());
+            let keeps_connections = planted!(
+                self.replica.disk().planted(),
+                minority::Mutant::OldKeyCutsConnections
+            );
+            if peer_keys != previous && !keeps_connections {
+                self.replica.reconnect();
             }
             self.split_brain.probe(&self.replica).await;
             let reading = self.read(None).await;
@@ -230,6 +243,7 @@ impl Maintenance {
                 tracing::info!(alarm = alarm.name, "alarm cleared");
             }
             raised = now;
+            self.resign_if_faulty().await;
             self.repair().await;
         }
     }
@@ -273,9 +287,10 @@ impl Maintenance {
         let mut services = self.integrity_alarms();
         services.extend(self.quota_alarms());
         services.extend(self.agreement.alarms());
-        services.extend(self.backup_error.borrow().as_ref().map(|error| Alarm {
+        services.extend(self.clock_alarms());
+        services.extend(self.backup_alarm.borrow().clone().map(|detail| Alarm {
             name: "backup".to_owned(),
-            detail: format!("the scheduled backup has failed: {error}"),
+            detail,
         }));
         services.extend(self.check_services(disk_timeout, page).await);
         let cluster = self.replica.cluster().borrow().clone();

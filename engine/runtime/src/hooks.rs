@@ -34,6 +34,8 @@ pub struct Hooks {
     pub snapshot_chunk_bytes: usize,
     /// Maximum number of snapshot bytes in flight to one follower.
     pub snapshot_window: u64,
+    /// Whether the node uses its own wall clock even if the other members' clocks disagree.
+    pub trusts_own_clock: bool,
 }
 
 impl Hooks {
@@ -58,6 +60,7 @@ impl Default for Hooks {
             grpc: None,
             snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
             snapshot_window: SNAPSHOT_WINDOW,
+            trusts_own_clock: false,
         }
     }
 }

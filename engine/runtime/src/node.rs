@@ -7,17 +7,19 @@ use holdfast_cluster::{
     bootstrap, budgets,
     credentials::Credentials,
     folder::{DataFolder, Identity},
-    known_peers, repair, supervision,
+    known_peers, repair,
+    replica::record_cluster_version,
+    supervision,
 };
 use holdfast_host::{
     BoxFuture, Host, TaskHandle,
     race::{First, both, first},
 };
 use holdfast_kv::{Kv, etcd::Etcd};
-use holdfast_replica::{ReplicaHandle, StateMachine};
+use holdfast_replica::{ClusterClock, ReplicaHandle, StateMachine};
 use holdfast_tables::TablesHandle;
 use start::{JoinInfo, Parts, load, serve};
-use std::{any::Any, convert::Infallible, io, net::SocketAddr, time::Duration};
+use std::{any::Any, convert::Infallible, io, net::SocketAddr, sync::Arc, time::Duration};
 
 /// Interval between checks that the data directory still exists.
 const DATA_DIR_POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -62,6 +64,7 @@ impl Node {
         let capacity = budgets::capacity(&host, &config).await;
         config.fit(capacity);
         let host = budgets::attach(&host, &config, capacity);
+        let (clock, host) = ClusterClock::attach(&host);
 
         let credentials = Credentials::load(&host, &config, hooks.node_mutant).await?;
         let among_peers = credentials.among_peers();
@@ -81,7 +84,15 @@ impl Node {
                 credentials.clone(),
                 hooks.clone(),
             );
-            match Box::pin(Node::open(host.clone(), &config, capacity, inputs)).await {
+            match Box::pin(Node::open(
+                host.clone(),
+                clock.clone(),
+                &config,
+                capacity,
+                inputs,
+            ))
+            .await
+            {
                 Err(error) if error.is_corruption() && repair::is_possible(&config) => {
                     repair::first_group(&among_peers, &config, &error.to_string()).await?;
                 }
@@ -92,6 +103,7 @@ impl Node {
 
     async fn open(
         host: Host,
+        clock: Arc<ClusterClock>,
         config: &NodeConfig,
         capacity: Capacity,
         (configured_members, credentials, hooks): (Vec<u64>, Credentials, Hooks),
@@ -106,6 +118,7 @@ impl Node {
             is_settled: start.is_settled,
             has_begun: start.has_begun,
             capacity,
+            clock,
         };
         match serve(&host, config, &data_dir, join_info, credentials, hooks).await {
             Ok(parts) => Ok(Node {
@@ -122,9 +135,9 @@ impl Node {
     }
 
     /// Runs background maintenance: compacts old key versions, monitors the quota, expires leases, reloads renewed
-    /// certificates, logs alarms, scrubs and repairs files, takes scheduled backups, records administrative changes,
-    /// exports spans, and transfers leadership when the disk hangs. The future never completes. For a long-running node,
-    /// run it concurrently with the node and drop it before shutdown.
+    /// certificates, logs alarms, scrubs and repairs files, takes scheduled backups, records administrative changes and the
+    /// cluster's data version, exports spans, and transfers leadership when the disk hangs or is full or the clock is wrong.
+    /// The future never completes. For a long-running node, run it concurrently with the node and drop it before shutdown.
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
         let (maintenance, etcd) = (self.parts.api.maintenance.clone(), self.etcd());
         let (tables, background) = (
@@ -135,9 +148,10 @@ impl Node {
             let host = maintenance.host.clone();
             let leases = supervision::run_task(&host, "kv", "etcd-leases", etcd.tend());
             let fence = Box::pin(maintenance.fence_old_versions(&tables, &etcd));
+            let version = Box::pin(record_cluster_version(&host, &tables));
             both(
                 both(Box::pin(maintenance.clone().run()), leases),
-                both(fence, background),
+                both(both(fence, version), background),
             )
             .await;
             unreachable!("the maintenance never ends")

@@ -74,6 +74,7 @@ pub fn point_names() -> impl Iterator<Item = &'static str> {
 /// The events that a scenario can perform.
 #[derive(Clone, Copy)]
 pub struct EventMenu {
+    is_empty: bool,
     has_cluster: bool,
     restores: bool,
     /// The share of seeds with a rolling upgrade.
@@ -85,15 +86,23 @@ pub struct EventMenu {
 impl EventMenu {
     /// The menu for nodes that do not form a cluster: disk errors, corruption and slow nodes.
     pub const MACHINES: EventMenu = EventMenu {
+        is_empty: false,
         has_cluster: false,
         restores: false,
         upgrades: 0.0,
         tasks: &[],
     };
 
+    /// The menu of a scenario that injects all of its faults itself.
+    pub const NONE: EventMenu = EventMenu {
+        is_empty: true,
+        ..EventMenu::MACHINES
+    };
+
     /// Returns the whole menu. `tasks` lists name prefixes of the background tasks that matter most to the scenario.
     pub const fn cluster(tasks: &'static [&'static str]) -> EventMenu {
         EventMenu {
+            is_empty: false,
             has_cluster: true,
             restores: true,
             upgrades: 0.1,
@@ -220,6 +229,7 @@ impl EventMenu {
 
     fn supports(&self, action: &Action) -> bool {
         match action {
+            _ if self.is_empty => false,
             Action::Restore { .. } => self.restores,
             Action::On(_) => self.has_cluster,
             Action::Corrupt { .. } => true,

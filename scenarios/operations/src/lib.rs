@@ -11,24 +11,25 @@ mod schedule;
 use holdfast_harness::{
     FullLane, Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
-    cluster::{self, PEER_PORT, Process, endpoints, name},
+    cluster::{self, KeyRotation, NEW_KEY, OLD_KEY, PEER_PORT, endpoints, name},
     events::EventMenu,
     record::own_bug,
     zoo,
 };
-use holdfast_host::{BoxFuture, Host, write_durably};
+use holdfast_host::Host;
 use holdfast_http::tls::Mutual;
 use holdfast_node::{
     Mutant,
     client::{Call, Client, ClientConfig, Condition, Effect},
     http::{PeerNetwork, PlainPeers},
 };
+use holdfast_planted::minority::Mutant as RetentionMutant;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::meet;
-use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
+use holdfast_runtime::{Hooks, NodeConfig};
 use holdfast_sim::full::World;
 use http::Method;
-use std::{convert::Infallible, path::Path, time::Duration};
+use std::time::Duration;
 
 /// The scenario.
 pub struct Operations;
@@ -37,8 +38,6 @@ const NAME: &str = "operations";
 const SECOND: u64 = 1_000_000_000;
 const WRITERS: u32 = 3;
 const HISTORY_VERSIONS: u64 = 20;
-const OLD_KEY: &str = "the-key-with-which-the-cluster-begins";
-const NEW_KEY: &str = "the-key-that-takes-the-place-of-the-old";
 /// The interval between key rotation steps. The last step follows the last fault, so the key must be reloaded without a
 /// restart.
 const KEY_STEP: Duration = Duration::from_secs(11);
@@ -67,6 +66,8 @@ const MUTANTS: [Mutant; 6] = [
     Mutant::HungLeaderStays,
 ];
 
+const FOREIGN_BACKUPS_DELETED: u8 = 200;
+
 const BUGS: &[Planted] = zoo! {
     "operations" Full {
         "O1" "backup-stale" "holdfast-node" OfScenario(Mutant::BackupStale as u8),
@@ -87,6 +88,9 @@ const BUGS: &[Planted] = zoo! {
         "O6" "hung-leader-stays" "holdfast-node" OfScenario(Mutant::HungLeaderStays as u8),
             "this project: heartbeats do not touch the disk, so no follower campaigns",
             "a leader with a hung disk stays leader until it rejects all writes";
+        "O7" "foreign-backups-deleted" "holdfast-cluster" OfScenario(FOREIGN_BACKUPS_DELETED),
+            "this project: a node that restarted empty replaced every good backup",
+            "retention deletes the backups of other clusters";
     }
 };
 
@@ -132,9 +136,23 @@ impl Scenario for Operations {
 
 async fn simulate(world: World, run: Run) -> u64 {
     let mutant = own_bug(&run, &MUTANTS, |bug| bug as u8);
-    let process = WithKeyFile {
+    let retention = own_bug(&run, &[RetentionMutant::ForeignBackupsDeleted], |_| {
+        FOREIGN_BACKUPS_DELETED
+    });
+    let outside = world.clone();
+    let configure = move |node: u32, config: &mut NodeConfig, hooks: &mut Hooks| {
+        holdfast_node_harness::configure(config, |engine| {
+            engine.ledger.enabled = backups::has_ledger(&outside);
+        });
+        schedule::configure(&outside, node, config);
+        config.kv.history_versions = HISTORY_VERSIONS;
+        hooks.node_mutant = mutant;
+        hooks.planted = cluster::plant(retention);
+    };
+    let process = KeyRotation {
         world: world.clone(),
-        mutant,
+        step: KEY_STEP,
+        process: configure,
     };
     cluster::start_processes(&world, process);
     let writers: Vec<_> = (0..WRITERS)
@@ -169,67 +187,6 @@ async fn simulate(world: World, run: Run) -> u64 {
         writes.len() as u64
     });
     judge.await.unwrap_or(0)
-}
-
-/// Returns the cluster key file's contents at `now`. The new key is first accepted, then used, and finally the old key
-/// is removed.
-fn key_file(now: Duration) -> String {
-    match now.as_nanos() / KEY_STEP.as_nanos() {
-        0 => OLD_KEY.to_owned(),
-        1 => format!("{OLD_KEY}\n{NEW_KEY}"),
-        2 => format!("{NEW_KEY}\n{OLD_KEY}"),
-        _ => NEW_KEY.to_owned(),
-    }
-}
-
-/// Writes the cluster key file. Returns its contents, or `None` on a disk error.
-async fn deploy(world: &World, host: &Host) -> Option<String> {
-    let text = key_file(world.now());
-    let written = host.blocking(move |disk| {
-        let folder = Path::new("/etc");
-        disk.create_dir(folder)?;
-        write_durably(disk, folder, "cluster.key", text.as_bytes()).map(|()| text)
-    });
-    written.await.ok()
-}
-
-/// A node whose cluster key file is kept up to date.
-struct WithKeyFile {
-    world: World,
-    mutant: Option<Mutant>,
-}
-
-impl Process for WithKeyFile {
-    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut Hooks) {
-        holdfast_node_harness::configure(config, |engine| {
-            engine.ledger.enabled = backups::has_ledger(&self.world);
-        });
-        schedule::configure(&self.world, node, config);
-        config.kv.history_versions = HISTORY_VERSIONS;
-        config.peer_tls.cluster_key = Some("/etc/cluster.key".into());
-        hooks.node_mutant = self.mutant;
-    }
-
-    fn prepare<'a>(&'a self, host: &'a Host) -> BoxFuture<'a, Option<()>> {
-        Box::pin(async { deploy(&self.world, host).await.map(drop) })
-    }
-
-    fn accompany<'a>(
-        &'a self,
-        host: &'a Host,
-        _node: u32,
-        _running: &'a Node,
-    ) -> BoxFuture<'a, Result<Infallible, LaunchFailure>> {
-        Box::pin(async {
-            let mut deployed = None;
-            loop {
-                host.sleep(Duration::from_millis(500)).await;
-                if deployed != Some(key_file(self.world.now())) {
-                    deployed = deploy(&self.world, host).await;
-                }
-            }
-        })
-    }
 }
 
 async fn check_history(world: &World, host: &Host, node: u32) {

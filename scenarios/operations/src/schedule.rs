@@ -1,6 +1,7 @@
 //! Scheduled backups, which the first node takes in some runs.
 
 use super::backups::Taken;
+use holdfast_cluster::backup::BackupName;
 use holdfast_harness::expect::{Checked, expect_equal, require};
 use holdfast_host::{Disk, write_durably};
 use holdfast_runtime::BaseConfig;
@@ -22,14 +23,23 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 const MAX_ATTEMPTS: u32 = 16;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Files that the node must never remove.
-const FOREIGN: [&str; 2] = ["holdfast-2001-01-01T000000Z.backup", "notes.txt"];
-/// Files that it must remove: backups from a time when its clock was wrong, and an interrupted one.
-const OBSOLETE: [&str; 3] = [
+/// Files that the node must never remove: a manual backup, one of an earlier release, and those of another cluster.
+const FOREIGN: [&str; 5] = [
+    "notes.txt",
+    "holdfast-2001-01-01T000000Z.backup",
     "scheduled-2001-01-01T000000Z.backup",
-    "scheduled-2101-01-01T000000Z.backup",
-    ".scheduled-2001-01-02T000000Z.backup.0123.partial",
+    "scheduled-2001-01-01T000000Z-0123456789abcdef.backup",
+    ".scheduled-2001-01-02T000000Z-0123456789abcdef.backup.0123.partial",
 ];
+
+/// Returns files that it must remove: backups from a time when its clock was wrong, and an interrupted one.
+fn obsolete(history: u64) -> [String; 3] {
+    [
+        format!("scheduled-2001-01-01T000000Z-{history:016x}.backup"),
+        format!("scheduled-2101-01-01T000000Z-{history:016x}.backup"),
+        format!(".scheduled-2001-01-02T000000Z-{history:016x}.backup.0123.partial"),
+    ]
+}
 
 fn is_enabled(world: &World) -> bool {
     Draws::new(world.plan().seed, Domain::Workload, ENTITY).chance(0.35)
@@ -52,11 +62,19 @@ fn names(world: &World) -> BTreeSet<String> {
     files.filter_map(|(path, _)| name(path)).collect()
 }
 
-/// Returns the second of the day in a name such as `scheduled-2027-01-31T020304Z.backup`.
-fn second_of(name: &str) -> Option<u64> {
-    let time = name.strip_prefix("scheduled-")?.strip_suffix("Z.backup")?;
-    let digits: u64 = time.split_once('T')?.1.parse().ok()?;
-    Some(digits / 10_000 * 3_600 + digits / 100 % 100 * 60 + digits % 100)
+/// Waits for the node's first backup, and returns the history in its name.
+async fn await_history(world: &World) -> Checked<u64> {
+    let deadline = world.now() + TIMEOUT;
+    loop {
+        let history = |name: &String| BackupName::parse(name)?.history;
+        if let Some(history) = names(world).iter().find_map(history) {
+            return Ok(history);
+        }
+        require(world.now() < deadline, PROPERTY, || {
+            format!("no backup was taken within {TIMEOUT:?} after the faults")
+        })?;
+        world.sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Watches the node replace its backups after the faults. Returns the newest, which must have every write.
@@ -65,10 +83,13 @@ pub(super) async fn check(world: &World) -> Checked<Option<Taken>> {
         return Ok(None);
     }
     let directory = Path::new(DIRECTORY);
+    let obsolete = obsolete(await_history(world).await?);
     let plant = || {
         world.disk(NODE, |disk| {
             disk.create_dir(directory)?;
-            let mut names = FOREIGN.iter().chain(&OBSOLETE);
+            let mut names = FOREIGN
+                .into_iter()
+                .chain(obsolete.iter().map(String::as_str));
             names.try_for_each(|name| write_durably(disk, directory, name, b"other"))
         })
     };
@@ -80,7 +101,7 @@ pub(super) async fn check(world: &World) -> Checked<Option<Taken>> {
     let (began, mut seen, mut fresh) = (world.now(), names(world), Vec::new());
     loop {
         let present = names(world);
-        let is_new = |name: &&String| second_of(name).is_some() && !seen.contains(*name);
+        let is_new = |name: &&String| BackupName::parse(name).is_some() && !seen.contains(*name);
         fresh.extend(present.iter().filter(is_new).cloned());
         seen.extend(fresh.iter().cloned());
 
@@ -100,8 +121,8 @@ pub(super) async fn check(world: &World) -> Checked<Option<Taken>> {
     let [.., earlier, last] = &fresh[..] else {
         unreachable!("more than one backup has been taken");
     };
-    let [from, to] = [earlier, last].map(|name| second_of(name).unwrap_or_default());
-    let gap = (to + 86_400 - from) % 86_400;
+    let time = |name: &String| BackupName::parse(name).map_or(0, |name| name.time.as_nanos());
+    let gap = Duration::from_nanos(time(last).abs_diff(time(earlier))).as_secs();
     let subject = format!("an interval of at least {INTERVAL_SECONDS} s from {earlier} to {last}");
     expect_equal(PROPERTY, subject, true, gap >= INTERVAL_SECONDS)?;
 

@@ -66,7 +66,7 @@ impl DiskBudget {
     /// Admits a write that adds about `bytes` to a service.
     ///
     /// # Errors
-    /// `overloaded` if this node or another member has reached its reserve, or `quota-reached`.
+    /// `overloaded` if this node or a member that the quorum needs has reached its reserve, or `quota-reached`.
     pub async fn admit(&self, host: &Host, service: &str, bytes: u64) -> Result<(), Problem> {
         let quota = if has_own_files(service) {
             service
@@ -113,7 +113,7 @@ impl DiskBudget {
         state.is_full = free < self.reserve_bytes;
     }
 
-    /// Records a member that has reached its reserve, or that none has. Every member stores every write.
+    /// Records a member that has reached its reserve and is needed for a quorum, or that there is none.
     pub fn note_full_member(&self, member: Option<u64>) {
         self.state().full_member = member;
     }

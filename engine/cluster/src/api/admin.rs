@@ -161,16 +161,18 @@ impl State {
         Query::parse(call.head.uri.query())?.finish()?;
         let request: TransferRequest = call.json().await?;
         let status = self.replica.status().await.map_err(super::to_problem)?;
-        if !status.members.iter().any(|member| member.id == request.to) {
+        let Some(member) = status.members.iter().find(|member| member.id == request.to) else {
             return Err(Problem::bad_request(format!(
                 "node {} is not a member of this cluster",
                 request.to
             )));
-        }
+        };
         let transfer = async {
             self.replica
                 .transfer_leader(request.to)
-                .map_err(super::to_problem)
+                .map_err(super::to_problem)?;
+            self.maintenance.transfer_groups(member).await;
+            Ok(())
         };
         self.administer(
             (call.actor, call.operation),

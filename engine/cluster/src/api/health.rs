@@ -74,7 +74,7 @@ impl Readiness {
         self.is_draining.load(Ordering::Relaxed)
     }
 
-    /// Checks that the node and `service` are running, and not shutting down.
+    /// Checks that the node is a member, and that it and `service` are running and not shutting down.
     pub fn check_locally(&self, service: &str) -> Result<(), Problem> {
         if let Some(failure) = self.backend.failure() {
             return Err(Problem::new(ProblemKind::Unavailable, failure));
@@ -87,7 +87,7 @@ impl Readiness {
             let detail = format!("service `{service}` is stopped on this node");
             return Err(Problem::new(ProblemKind::Unavailable, detail));
         }
-        Ok(())
+        self.backend.check_member()
     }
 
     /// Also checks that a linearizable read can be served now, and that the node participates in all groups. A `service`

@@ -195,20 +195,24 @@ impl State {
     }
 }
 
-/// Takes the scheduled backups, adds administrative changes to the audit table, and exports spans.
+/// Takes the scheduled backups, adds administrative changes to the audit table, exports spans, and closes the WebSockets of
+/// a removed node.
 pub fn background_work(parts: &Parts) -> BoxFuture<'static, ()> {
     let state: &State = parts.get().expect("`start` inserts the node's state");
     let (backups, section) = (state.backups.clone(), state.schedule.clone());
     let (backend, s3) = (state.backend.clone(), state.s3.clone());
     Box::pin(async move {
-        let report = |error| drop(backups.node.backup_error.send_replace(error));
+        let report = |alarm| drop(backups.node.backup_alarm.send_replace(alarm));
         let backups = crate::backup::schedule::run(&backups, &section, &s3, report);
         let trail = backend
             .audit_log
             .admin_trail()
             .expect("`start` creates the trail");
         let trail = trail.run(&backend.tables);
-        both(backups, both(trail, backend.metrics.telemetry().export())).await;
+        let outside = backend.tables.replica().outside();
+        let sockets = backend.listeners.close_sockets_while(outside);
+        let spans = backend.metrics.telemetry().export();
+        both(both(backups, sockets), both(trail, spans)).await;
     })
 }
 

@@ -235,7 +235,7 @@ const TRANSFER: Operation = Operation {
     }),
     reply: Reply {
         status: 202,
-        about: "The transfer was requested. Check the status to see whether it succeeded.",
+        about: "The transfer was requested for all Raft groups. Check the status to see whether it succeeded.",
         content: Content::Json(schema_of::<TransferRequest>()),
         headers: &[],
         caching: Caching::No,

@@ -20,6 +20,7 @@ mod cut;
 #[cfg_attr(not(feature = "encryption"), path = "no_encryption.rs")]
 mod encryption;
 mod format;
+mod name;
 mod restore;
 pub(crate) mod schedule;
 mod take;
@@ -30,6 +31,8 @@ pub(crate) use cut::{Taken, Taking};
 #[doc(hidden)]
 pub use encryption::{Encryption, Identities, Recipients};
 pub use format::{Decoder, Frame, MAGIC};
+#[doc(hidden)]
+pub use name::BackupName;
 pub use restore::{Target, check, check_with, restore};
 pub use take::BlobSource;
 pub(crate) use take::{Backup, Origin};

@@ -1,20 +1,23 @@
 //! Scheduled backups, and their retention.
+//!
+//! A node removes only the backups of its own cluster's history. The others may be all that is left of a cluster that has
+//! lost its disks, or may belong to the production cluster that this one was restored from.
 
-use super::Recipients;
+use super::{BackupName, Recipients, name};
 use crate::{api::Backups, config::BackupSection};
-use holdfast_api::{auth::Actor, parse_rfc3339, rfc3339};
-use holdfast_host::UnixTime;
+use holdfast_api::auth::Actor;
 use holdfast_objects::{S3Section, Store, Upload};
-use holdfast_replica::Consistency;
+use holdfast_planted::{minority::Mutant, planted};
+use holdfast_replica::{Consistency, GroupCommand};
+use rand_chacha::rand_core::RngCore;
 use std::{error::Error, time::Duration};
 
-const PREFIX: &str = "scheduled-";
 /// The maximum delay after a failed backup, and between two looks at the wall clock.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
-/// Takes backups for as long as the future is polled. `report` receives the error of each attempt, or `None`.
+/// Takes backups for as long as the future is polled. After each attempt, `report` receives the text of the alarm, or `None`.
 pub(crate) async fn run(
     backups: &Backups,
     section: &BackupSection,
@@ -34,24 +37,28 @@ pub(crate) async fn run(
     {
         return;
     }
+    let failure = |error: &dyn Error| {
+        let directory = directory.display();
+        format!("the scheduled backup has failed: {directory}: {error}")
+    };
     let store = match Store::open(host, directory, s3).await {
         Ok(store) => store,
-        Err(error) => return report(Some(format!("{}: {error}", directory.display()))),
+        Err(error) => return report(Some(failure(&error))),
     };
 
     let mut failures = 0;
     loop {
-        let delay = match take_if_due(backups, section, &store).await {
-            Ok(delay) => {
+        let delay = match attempt(backups, section, &store).await {
+            Ok((delay, alarm)) => {
                 failures = 0;
-                report(None);
+                report(alarm);
                 delay
             }
             Err(error) => {
                 failures += 1;
                 // One failure is normal while a node starts.
                 if failures > 1 {
-                    report(Some(format!("{}: {error}", directory.display())));
+                    report(Some(failure(&*error)));
                 }
                 section.interval.min(Duration::from_secs(2) * failures)
             }
@@ -60,38 +67,80 @@ pub(crate) async fn run(
     }
 }
 
-/// Returns the time until the next backup is due.
+/// Returns the time until the next backup is due, and the alarm about the backups of other clusters.
+async fn attempt(
+    backups: &Backups,
+    section: &BackupSection,
+    store: &Store,
+) -> Result<(Duration, Option<String>), AnyError> {
+    let history = history_id(backups).await?;
+    let names = store.list("", "").await?;
+    let delay = take_if_due(backups, section, store, history, &names).await?;
+
+    let is_foreign = |name: &&String| {
+        let owner = BackupName::parse(name).and_then(|name| name.history);
+        owner.is_some_and(|owner| owner != history)
+    };
+    let alarm = names.iter().rfind(is_foreign).map(|newest| {
+        format!(
+            "{store} has backups of another cluster, or from before a restore or recovery, such as {newest}. If this \
+             cluster has lost its data, restore them; otherwise move them away"
+        )
+    });
+    Ok((delay, alarm))
+}
+
+async fn history_id(backups: &Backups) -> Result<u64, AnyError> {
+    let replica = &backups.node.replica;
+    let mut standing = replica.disk().standing();
+    // A single member gets a data ID only when something needs one.
+    let is_alone = standing.borrow().is_alone;
+    if is_alone && replica.disk().history_id().is_none() {
+        let data_id = replica.host().rng("data-id").next_u64().max(1);
+        let command = GroupCommand::Mark { birth: data_id };
+        replica.change_group(command).await??;
+        standing.wait_for(|standing| standing.birth != 0).await?;
+    }
+    let history = replica.disk().history_id();
+    Ok(history.ok_or("not all members have been reachable yet")?)
+}
+
+/// Returns the time until the next backup is due. `names` are the files in the store.
 async fn take_if_due(
     backups: &Backups,
     section: &BackupSection,
     store: &Store,
+    history: u64,
+    names: &[String],
 ) -> Result<Duration, AnyError> {
-    let names = store.list("", "").await?;
-    // Other files are never removed.
+    let owns_all = planted!(backups.node.replica.disk().planted(), ForeignBackupsDeleted);
+    let is_own = |name: &BackupName| {
+        name.history
+            .is_some_and(|owner| owner == history || owns_all)
+    };
     let mut existing: Vec<_> = names
         .iter()
-        .filter_map(|name| Some((time_of(name)?, name)))
+        .filter_map(|name| Some((BackupName::parse(name).filter(is_own)?.time, name)))
         .collect();
+
     let now = backups.node.host.unix_time();
     // A name from the future, left by a wrong clock, must not suppress backups.
-    let ages = existing
-        .iter()
-        .filter_map(|(time, _)| now.as_nanos().checked_sub(time.as_nanos()));
-    let age = ages.min();
-    if let Some(age) = age {
-        let newest = UnixTime::from_nanos(now.as_nanos() - age);
+    let times = existing.iter().map(|(time, _)| *time);
+    if let Some(newest) = times.filter(|time| *time <= now).max() {
         backups.node.findings().last_backup.get_or_insert(newest);
-    }
-    let age = age.map(Duration::from_nanos);
-    if let Some(age) = age.filter(|age| *age < section.interval) {
-        return Ok(section.interval - age);
+        let age = Duration::from_nanos(now.as_nanos() - newest.as_nanos());
+        if age < section.interval {
+            return Ok(section.interval - age);
+        }
     }
 
-    for name in names.iter().filter(|name| is_left_by_crash(name)) {
+    let is_left_by_crash =
+        |name: &&String| BackupName::parse_partial(name).is_some_and(|name| is_own(&name));
+    for name in names.iter().filter(is_left_by_crash) {
         store.delete(name).await?;
     }
     let recipients = Recipients::parse(&section.encrypt_to)?;
-    let name = file_name(now, &recipients);
+    let name = name::scheduled(now, history, recipients.extension());
     let mut upload = store.upload(&name);
     if let Err(error) = write(backups, &recipients, &mut upload).await {
         upload.abort().await;
@@ -107,13 +156,6 @@ async fn take_if_due(
     }
     tracing::info!(file = %format_args!("{store}/{name}"), "scheduled backup saved");
     Ok(Duration::ZERO)
-}
-
-fn is_left_by_crash(name: &str) -> bool {
-    let is_hidden_backup = name
-        .strip_prefix('.')
-        .is_some_and(|name| name.starts_with(PREFIX));
-    name == "scheduled.partial" || is_hidden_backup && name.ends_with(".partial")
 }
 
 async fn write(
@@ -143,49 +185,4 @@ async fn write(
     }
     decoder.finish()?;
     Ok(upload.write(&encryption.finish()?).await?)
-}
-
-/// Returns a name such as `scheduled-2027-01-31T020000Z.backup`.
-fn file_name(time: UnixTime, recipients: &Recipients) -> String {
-    let time: String = rfc3339(time)
-        .chars()
-        .take("YYYY-MM-DDTHH:MM:SS".len())
-        .filter(|it| *it != ':')
-        .collect();
-    format!("{PREFIX}{time}Z.{}", recipients.extension())
-}
-
-fn time_of(name: &str) -> Option<UnixTime> {
-    let name = name.strip_prefix(PREFIX)?;
-    let time = name
-        .strip_suffix(".age")
-        .unwrap_or(name)
-        .strip_suffix(".backup")?;
-    let (hour, rest) = time.split_at_checked("YYYY-MM-DDTHH".len())?;
-    let (minute, second) = rest.split_at_checked(2)?;
-    parse_rfc3339(&format!("{hour}:{minute}:{second}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_names_of_scheduled_backups_have_a_time() {
-        let time = parse_rfc3339("2027-01-31T02:03:04Z").expect("a time");
-        let name = file_name(time, &Recipients::default());
-        assert_eq!(name, "scheduled-2027-01-31T020304Z.backup");
-        assert_eq!(
-            (time_of(&name), time_of(&format!("{name}.age"))),
-            (Some(time), Some(time))
-        );
-        for other in [
-            &format!(".{name}.0123.partial"),
-            "holdfast-2027-01-31T020304Z.backup",
-            "scheduled-ä.backup",
-            &format!("{name}.old"),
-        ] {
-            assert_eq!(time_of(other), None, "{other}");
-        }
-    }
 }

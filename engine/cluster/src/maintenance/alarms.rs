@@ -173,7 +173,7 @@ impl Reading {
     fn of_disk(&self) -> Option<Alarm> {
         if let Some(free) = self.free_bytes.filter(|free| *free < self.reserve_bytes) {
             let detail = format!(
-                "the data directory's disk has only {} left, so the cluster accepts only reads and deletes. Delete data or \
+                "the data directory's disk has only {} left, so this node accepts only reads and deletes. Delete data or \
                  enlarge the disk",
                 format_bytes(free)
             );

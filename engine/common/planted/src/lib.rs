@@ -23,6 +23,9 @@
 pub mod links;
 pub mod peers;
 
+#[doc(hidden)]
+pub mod minority;
+
 /// Whether this build contains planted bugs: with the feature `enabled`, and in every build with debug assertions.
 pub const ENABLED: bool = cfg!(any(feature = "enabled", debug_assertions));
 

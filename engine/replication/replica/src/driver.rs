@@ -371,7 +371,11 @@ impl<S: StateMachine> Driver<S> {
                 self.replica.handle_folder(peer, folder);
             }
             Input::Arrival(Arrival::Called(..)) => {}
-            Input::Arrival(Arrival::Refused) => self.is_rejected = true,
+            Input::Arrival(Arrival::Refused(peer)) => {
+                self.is_rejected = true;
+                self.introduce_members(peer);
+            }
+            Input::Arrival(Arrival::Introduced(introduction)) => self.learn_members(introduction),
             Input::Arrival(Arrival::GiveWay) => self.give_way(now),
             // The change is handled at the end of the batch.
             Input::Arrival(Arrival::ClusterChanged) => {}

@@ -22,6 +22,19 @@ impl PeerHints {
         let hints = self.0.lock().expect("no panic under this lock");
         hints.get(&peer).cloned()
     }
+
+    /// Returns the addresses at which to try a peer, in order.
+    pub fn candidates(
+        &self,
+        peer: NodeId,
+        configured: Option<&String>,
+        last_known: String,
+    ) -> Vec<String> {
+        let addresses = [configured.cloned(), Some(last_known), self.get(peer)];
+        let mut addresses = Vec::from_iter(addresses.into_iter().flatten());
+        addresses.dedup();
+        addresses
+    }
 }
 
 impl<S> ReplicaHandle<S> {

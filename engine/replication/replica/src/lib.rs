@@ -11,6 +11,7 @@
 //! - An installed snapshot holds the state at its index, and only advances the applied index.
 
 mod backup;
+mod clock;
 mod compat;
 mod control;
 mod core;
@@ -51,6 +52,8 @@ mod wire;
 
 pub use crate::core::{Event, Output, Replica};
 pub use backup::{Captured, PendingCapture, Restored};
+#[doc(hidden)]
+pub use clock::{ClusterClock, MAX_CLOCK_OFFSET};
 pub use compat::*;
 pub use disk_machine::{
     DiskApplied, DiskCommand, DiskMachine, DiskMachineError, HeldFile, HeldPart, KnownParts,

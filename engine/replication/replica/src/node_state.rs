@@ -1,8 +1,12 @@
 //! The state that all replicas of one node share.
 
-use crate::{DiskHandle, ReplicaHandle, epochs::Epochs};
+use crate::{ClusterClock, DiskHandle, ReplicaHandle, epochs::Epochs};
 use holdfast_host::{Host, Moment};
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use holdfast_planted::minority::Mutant;
+use std::sync::{
+    Arc, OnceLock,
+    atomic::{AtomicU32, AtomicU64, Ordering},
+};
 use tokio::sync::watch;
 
 #[derive(Default)]
@@ -21,9 +25,20 @@ pub(crate) struct NodeState {
     /// See [`ReplicaHandle::peer_bytes`].
     pub sent_bytes: AtomicU64,
     pub received_bytes: AtomicU64,
+    /// See [`ReplicaHandle::set_clock`].
+    pub clock: OnceLock<Arc<ClusterClock>>,
+    /// See [`DiskHandle::outside`].
+    pub is_outside: watch::Sender<bool>,
+    /// See [`ReplicaHandle::reconnect`].
+    pub reconnect: watch::Sender<()>,
+    pub mutant: OnceLock<Mutant>,
 }
 
 impl NodeState {
+    pub fn planted(&self) -> Option<Mutant> {
+        self.mutant.get().copied()
+    }
+
     /// Waits while proposals are paused.
     pub async fn unpaused(&self, host: &Host) {
         let Some(until) = *self.paused_until.borrow() else {
@@ -47,9 +62,39 @@ impl DiskHandle {
         let data_id = self.standing.borrow().birth;
         (data_id != 0).then(|| data_id ^ self.node.recovery.load(Ordering::Relaxed))
     }
+
+    /// Returns whether this node knows that it is not, or no longer, a member of the cluster.
+    #[doc(hidden)]
+    pub fn is_outside(&self) -> bool {
+        *self.node.is_outside.borrow()
+    }
+
+    /// Returns a watch on [`is_outside`](Self::is_outside).
+    #[doc(hidden)]
+    pub fn outside(&self) -> watch::Receiver<bool> {
+        self.node.is_outside.subscribe()
+    }
+
+    /// Plants a bug in the node.
+    #[doc(hidden)]
+    pub fn plant(&self, mutant: Mutant) {
+        self.node.mutant.get_or_init(|| mutant);
+    }
+
+    /// Returns the bug that is planted in the node.
+    #[doc(hidden)]
+    pub fn planted(&self) -> Option<Mutant> {
+        self.node.planted()
+    }
 }
 
 impl<S> ReplicaHandle<S> {
+    /// Replaces the connections of all groups without losing a message, so that they use the node's current keys.
+    #[doc(hidden)]
+    pub fn reconnect(&self) {
+        self.port.reconnect();
+    }
+
     /// Declares the data version that the cluster's data needs. As leader, this node then admits no older program that
     /// has an empty data directory.
     pub fn require_version(&self, version: u32) {

@@ -10,7 +10,10 @@ use crate::{
     node_state::NodeState,
     wire::{self, Hello},
 };
-use holdfast_host::{Host, Moment, Stream, TaskHandle};
+use holdfast_host::{
+    Host, Moment, Stream, TaskHandle,
+    race::{First, first},
+};
 use holdfast_raft::{Index, NodeId, Term};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,9 +33,11 @@ use tokio::{
 };
 
 mod announce;
+mod clocks;
 mod files;
 mod gossip;
 mod inbound;
+mod introduction;
 mod meeting;
 mod port;
 #[cfg(test)]
@@ -42,6 +47,7 @@ pub(crate) use announce::announce_epochs;
 pub use files::Fetched;
 pub use gossip::{Gossip, MAX_GOSSIP_BYTES};
 use inbound::{read_frame, read_hello, receive};
+pub(crate) use introduction::Introduction;
 pub use meeting::{
     DATA_VERSION, Met, await_members, lowest_version, meet, meet_group, query_report,
 };
@@ -85,7 +91,9 @@ pub(crate) enum Arrival {
     /// A connection was established to a peer that supports membership changes.
     Met(NodeId),
     /// A peer rejected this replica as a non-member.
-    Refused,
+    Refused(NodeId),
+    /// A peer that this replica has rejected has sent the members that it knows.
+    Introduced(Introduction),
     /// A node that is not a member here, but has belonged to this group, has connected.
     NonMember(NodeId),
     /// A member of another running cluster has connected, addressing this node by its id.
@@ -321,6 +329,7 @@ impl Outboxes {
             is_at_hint: false,
             is_strict: true,
             queue: receive,
+            reconnect: self.link.node.reconnect.subscribe(),
             bytes: bytes.clone(),
         };
         self.link.host.spawn("replica-send", sender.run());
@@ -369,6 +378,8 @@ struct Sender {
     /// the peer may have been downgraded.
     is_strict: bool,
     queue: mpsc::Receiver<Message>,
+    /// Changes when the connection should be replaced.
+    reconnect: watch::Receiver<()>,
     bytes: Arc<AtomicUsize>,
 }
 
@@ -377,6 +388,7 @@ impl Sender {
         let mut backoff = Duration::from_millis(20);
         while let Some(first) = self.queue.recv().await {
             self.took(&first);
+            self.reconnect.mark_unchanged();
             match self
                 .link
                 .host
@@ -441,6 +453,7 @@ impl Sender {
             hello.expected = 0;
         }
         let address = hint.unwrap_or_else(|| self.address.clone());
+        self.link.read_unknown_clock(self.peer, &address).await;
         let stream = call(&self.link.host, &address, hello).await?;
         Ok((address, stream))
     }
@@ -531,9 +544,9 @@ impl Sender {
         left.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
     }
 
-    /// Returns the next message to send, or `None` after the idle timeout or when the replica stops. If the connection
-    /// has closed, fails without taking a message. Followers rarely message each other, and a message to a restarted
-    /// peer, which may be the deciding vote, must not be lost on a dead connection.
+    /// Returns the next message to send, or `None` after the idle timeout, for a reconnection or when the replica stops. If
+    /// the connection has closed, fails without taking a message. Followers rarely message each other, and a message to a
+    /// restarted peer, which may be the deciding vote, must not be lost on a dead connection.
     async fn next_message(&mut self, reader: &mut TaskHandle) -> io::Result<Option<Message>> {
         let (host, idle) = (self.link.host.clone(), self.link.idle);
         let next = poll_fn(|cx| {
@@ -542,6 +555,12 @@ impl Sender {
             }
             self.queue.poll_recv(cx).map(Ok)
         });
+        let next = async {
+            match first(next, self.reconnect.changed()).await {
+                First::One(next) => next,
+                First::Other(_) => Ok(None),
+            }
+        };
         let next = match idle {
             None => next.await,
             Some(idle) => host.timeout(idle, next).await.unwrap_or(Ok(None)),
@@ -721,7 +740,7 @@ impl Acks {
                 break;
             }
             if bytes[0] == NO_MEMBER {
-                let _ = self.link.arrivals.send(Arrival::Refused).await;
+                let _ = self.link.arrivals.send(Arrival::Refused(peer)).await;
                 break;
             }
             let knows_changes = bytes.iter().all(|byte| *byte == ACKNOWLEDGED);

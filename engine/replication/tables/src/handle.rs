@@ -7,7 +7,7 @@ use crate::{
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Execution};
 use holdfast_raft::Index;
-use holdfast_replica::{Consistency, DiskHandle, Rejection, RequestError, Standing};
+use holdfast_replica::{Consistency, DATA_VERSION, DiskHandle, Rejection, RequestError, Standing};
 use holdfast_sqlite::Error;
 use std::{
     any::Any,
@@ -131,6 +131,25 @@ impl TablesHandle {
             true => Ok(()),
             false => Err(CallError::NotUpgraded),
         }
+    }
+
+    /// Records that all members have this program's data version, so that no feature needs to query them later.
+    ///
+    /// # Errors
+    /// Returns [`CallError::NotUpgraded`] while any member may be older.
+    #[doc(hidden)]
+    pub async fn record_version(&self) -> Result<(), CallError> {
+        const {
+            assert!(
+                Batch::SINCE == DATA_VERSION,
+                "an empty batch records only its own version"
+            )
+        };
+        self.require(DATA_VERSION).await?;
+        if self.required_version().await? < DATA_VERSION {
+            self.call(&Call::Batch(Vec::new())).await?;
+        }
+        Ok(())
     }
 
     /// Returns the highest data version that a command applied on this replica has required, or 0.

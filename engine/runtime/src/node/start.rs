@@ -23,7 +23,8 @@ use holdfast_cluster::{
 };
 use holdfast_host::{Host, TaskHandle};
 use holdfast_kv::{Kv, etcd::Pulse};
-use holdfast_replica::{Extras, ReplicaHandle};
+use holdfast_planted::{minority::Mutant, planted};
+use holdfast_replica::{ClusterClock, Extras, ReplicaHandle};
 use holdfast_tables::TablesHandle;
 use std::sync::Arc;
 
@@ -34,6 +35,8 @@ pub(super) struct JoinInfo {
     pub is_settled: bool,
     pub has_begun: bool,
     pub capacity: Capacity,
+    /// The clock of the node's host.
+    pub clock: Arc<ClusterClock>,
 }
 
 /// The running parts of a node.
@@ -223,6 +226,14 @@ async fn join(
     let replica = replica_config(config, data_dir, hooks);
     let settings = replica.settings.clone();
     let replica = ReplicaHandle::start_with(among_peers, replica, store, extras).await?;
+    let mutant = hooks.planted.get::<Mutant>();
+    if let Some(mutant) = mutant {
+        replica.disk().plant(mutant);
+    }
+    if !hooks.trusts_own_clock && !planted!(mutant, OwnClockTrusted) {
+        replica.set_clock(join_info.clock);
+    }
+
     let status = replica.status().await;
     let is_new = status
         .as_ref()

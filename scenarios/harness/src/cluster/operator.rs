@@ -198,8 +198,20 @@ impl Operator {
         if !self.world.reserve_disk_loss(node) {
             return Ok(());
         }
-        self.note("replace_member", node, "removes");
         let client = self.client(self.nodes().filter(|other| *other != node));
+        self.remove(&client, node).await?;
+
+        self.note("replace_member", node, "erases and adds");
+        self.world.lose_disk(node);
+        match first(self.add(&client, node), self.interrupt_snapshots(node)).await {
+            First::One(result) => result,
+            First::Other(never) => match never {},
+        }
+    }
+
+    /// Removes a member, and waits until all groups have done so. Its process keeps running.
+    pub(super) async fn remove(&self, client: &Client, node: u32) -> Result<(), Violation> {
+        self.note("replace_member", node, "removes");
         self.retry(&format!("remove {}", name(node)), || async {
             client.go_on();
             match client.remove_member(id(node)).await {
@@ -209,14 +221,7 @@ impl Operator {
             }
         })
         .await?;
-        self.await_role(&client, node, None).await?;
-
-        self.note("replace_member", node, "erases and adds");
-        self.world.lose_disk(node);
-        match first(self.add(&client, node), self.interrupt_snapshots(node)).await {
-            First::One(result) => result,
-            First::Other(never) => match never {},
-        }
+        self.await_role(client, node, None).await
     }
 
     /// Cuts the power of a node while it receives a snapshot, so that it must resume the transfer.

@@ -46,6 +46,12 @@ pub trait Process: Send + Sync + 'static {
         Box::pin(pending())
     }
 
+    /// Returns whether each node uses its own wall clock, however wrong. Most workloads predict results from the nodes' clocks,
+    /// and some step them all to let days pass.
+    fn trusts_own_clock(&self) -> bool {
+        true
+    }
+
     /// Returns whether the scenario has provoked this failure to start.
     fn expects_start_error(&self, _error: &LaunchFailure) -> bool {
         false
@@ -124,6 +130,7 @@ fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, Ho
         config.limits.request_memory_bytes = Some(draws.magnitude(16 << 10, 1 << 20));
     }
     process.configure(node, &mut config, &mut hooks);
+    hooks.trusts_own_clock = process.trusts_own_clock();
 
     let cluster = world.shared::<Cluster>();
     cluster.catalog.get_or_init(|| config.services.catalog());

@@ -450,9 +450,10 @@ fn a_leader_whose_disk_hangs_has_an_alarm_and_transfers_all_groups() {
         let status = node.status();
         [&status["leader"], &status["groups"][0]["leader"]].map(|leader| leader.as_u64())
     };
-    let id = leaders(&nodes[0])[1].expect("the ledger has a leader");
+    let id = leaders(&nodes[0])[1].expect("the ledger has a leader") % 3 + 1;
     let (hung, other) = (&nodes[id as usize - 1], &nodes[id as usize % 3]);
     other.out(&["cluster", "lead", &id.to_string()]);
+    assert_eq!(leaders(other), [Some(id); 2]);
     let mark = format!("{mark}{}", hung.process());
     std::fs::write(&mark, "").expect("written");
     other.out(&["kv", "put", "a", "1"]);

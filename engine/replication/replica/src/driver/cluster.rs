@@ -1,8 +1,12 @@
 //! The cluster state in the first group, which the other groups follow: every group has the same members as the first.
 
 use super::Driver;
-use crate::{GroupCommand, GroupRecord, Members, StateMachine, transport::Arrival};
+use crate::{
+    GroupCommand, GroupRecord, Members, StateMachine,
+    transport::{Arrival, Introduction},
+};
 use holdfast_host::{Host, Moment};
+use holdfast_planted::{minority::Mutant, planted};
 use holdfast_raft::{Configuration, Index, NodeId, Role};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{mpsc, watch};
@@ -86,6 +90,39 @@ impl<S: StateMachine> Driver<S> {
             }
             changed
         });
+    }
+
+    /// Sends the added members to a peer that has rejected this one, in case the peer has missed its addition. Additional
+    /// groups learn them from the first.
+    pub(super) fn introduce_members(&self, peer: NodeId) {
+        let (members, own) = (self.replica.state().members(), self.replica.raft().id());
+        let was_added = members.addresses().any(|(node, _)| node == own);
+        if was_added
+            && self.followed.is_none()
+            && let Some(address) = self.outboxes.address(peer)
+        {
+            let addresses = members.addresses();
+            let introduction = Introduction {
+                since: members.changed(),
+                addresses: addresses
+                    .map(|(node, address)| (node, address.to_owned()))
+                    .collect(),
+            };
+            self.port.link().introduce(peer, address, introduction);
+        }
+    }
+
+    /// Connects with the members that were added after this replica's last entry. Only the log changes the membership.
+    pub(super) fn learn_members(&mut self, introduction: Introduction) {
+        let is_outdated = introduction.since <= self.replica.state().members().changed();
+        if is_outdated || planted!(self.port.link().node.planted(), NewLeaderUnknown) {
+            return;
+        }
+        for (peer, address) in introduction.addresses {
+            if !self.outboxes.has_peer(peer) {
+                self.outboxes.note(peer, &address);
+            }
+        }
     }
 
     /// Updates an additional group's membership to match the cluster. The leader proposes the change, and every replica

@@ -178,6 +178,8 @@ impl<S: StateMachine> Driver<S> {
     pub(super) fn publish_standing(&mut self) {
         self.log_leader_change();
         let raft = self.replica.raft();
+        // A member that has a leader was rejected only because the peer is behind.
+        self.is_rejected &= raft.leader().is_none();
         let index = raft.last_index();
         self.last.set((raft.term_at(index).unwrap_or(0), index));
         let standing = self.standing();
@@ -186,6 +188,21 @@ impl<S: StateMachine> Driver<S> {
             *known = standing;
             changed
         });
+        if self.followed.is_none() {
+            self.publish_node_state();
+        }
+    }
+
+    fn publish_node_state(&self) {
+        let node = &self.port.link().node;
+        if let Some(clock) = node.clock.get() {
+            clock.note_last_command(self.replica.state().last_time());
+        }
+        let is_outside =
+            self.is_outside() || self.waiting().is_some_and(|waiting| waiting.is_stranger);
+        if *node.is_outside.borrow() != is_outside {
+            node.is_outside.send_replace(is_outside);
+        }
     }
 
     fn standing(&self) -> Standing {

@@ -62,10 +62,7 @@ pub(crate) async fn announce_epochs(
             let Some(epoch) = epochs.durable().filter(is_new) else {
                 continue;
             };
-            let addresses = configured.get(&peer).cloned().into_iter();
-            let mut addresses = Vec::from_iter(addresses.chain([address]).chain(hints.get(peer)));
-            addresses.dedup();
-            for address in addresses {
+            for address in hints.candidates(peer, configured.get(&peer), address) {
                 let announcement = Announcement {
                     epoch: Some(epoch),
                     has_diverged: false,
@@ -165,7 +162,11 @@ impl Link {
         }
     }
 
-    async fn write_frame(&self, stream: &mut Stream, body: &impl Serialize) -> io::Result<()> {
+    pub(super) async fn write_frame(
+        &self,
+        stream: &mut Stream,
+        body: &impl Serialize,
+    ) -> io::Result<()> {
         let mut frame = Vec::new();
         wire::encode(body, &mut frame);
         self.write(stream, &frame).await

@@ -2,7 +2,7 @@
 
 use super::{
     ACKNOWLEDGED, Arrival, GroupEndpoint, Link, NO_MEMBER, PeerPort, READ_AHEAD, SILENT_BYTES,
-    announce::ANNOUNCING, files, meeting,
+    announce::ANNOUNCING, clocks::READING_CLOCK, files, introduction::INTRODUCING, meeting,
 };
 use crate::{
     Message,
@@ -42,6 +42,12 @@ pub(super) async fn receive(
         if hello.group == ANNOUNCING {
             return first.hear(hello.from, &mut stream).await;
         }
+        if hello.group == READING_CLOCK {
+            return first.send_time(&mut stream).await;
+        }
+    }
+    if hello.group == INTRODUCING {
+        return first.receive_introduction(&hello, &mut stream).await;
     }
     if first.node.epochs.is_fenced() || hello.group == ANNOUNCING {
         return Ok(());

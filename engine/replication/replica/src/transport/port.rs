@@ -72,6 +72,13 @@ impl Callers {
         }
     }
 
+    /// Closes all connections after all sent data has been read.
+    fn close_all(&self) {
+        for caller in std::mem::take(&mut *self.lock()).into_values() {
+            let _ = caller.end.send(());
+        }
+    }
+
     /// Closes a peer's connection immediately.
     fn hang_up(&self, peer: NodeId) {
         self.lock().remove(&peer);
@@ -144,6 +151,15 @@ impl PeerPort {
             callers.hang_up(peer)
         } else {
             callers.request_again(peer)
+        }
+    }
+
+    /// Replaces the connections of all groups, in both directions, without losing a message.
+    pub fn reconnect(&self) {
+        self.link().node.reconnect.send_replace(());
+        self.0.first.callers.close_all();
+        for endpoint in self.endpoints().values() {
+            endpoint.callers.close_all();
         }
     }
 

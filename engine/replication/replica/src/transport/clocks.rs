@@ -1,0 +1,91 @@
+//! Reads the other members' wall clocks for the [`ClusterClock`].
+
+use super::{Link, call};
+use crate::{ClusterClock, ReplicaHandle, wire::Hello};
+use holdfast_host::Stream;
+use holdfast_raft::NodeId;
+use std::{io, sync::Arc, time::Duration};
+use tokio::io::AsyncReadExt;
+
+/// The group number in the [`Hello`] of a request for the time. Older versions close the connection, and so have no say.
+pub(super) const READING_CLOCK: u64 = u64::MAX - 1;
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// The maximum duration of a request, which bounds the error of its reading.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+impl<S> ReplicaHandle<S> {
+    /// Keeps `clock` supplied with the other members' times until this replica of the first group stops.
+    #[doc(hidden)]
+    pub fn set_clock(&self, clock: Arc<ClusterClock>) {
+        let link = self.port.link().clone();
+        let is_first = link.node.clock.set(clock.clone()).is_ok();
+        assert!(is_first, "a node has one clock");
+
+        let (cluster, configured) = (self.cluster.clone(), self.configured.clone());
+        let hints = self.hints.clone();
+        self.host.spawn("replica-clocks", async move {
+            while cluster.has_changed().is_ok() {
+                let mut peers = cluster.borrow().members.clone();
+                if peers.is_empty() {
+                    peers = (*configured).clone();
+                }
+                peers.remove(&link.id);
+                clock.retain(|peer| peers.contains_key(peer));
+
+                for (peer, address) in peers {
+                    for address in hints.candidates(peer, configured.get(&peer), address) {
+                        if link.read_clock(peer, &address).await.is_ok() {
+                            break;
+                        }
+                    }
+                }
+                link.host.sleep(POLL_INTERVAL).await;
+            }
+        });
+    }
+
+    /// Returns the clock of [`set_clock`](Self::set_clock).
+    #[doc(hidden)]
+    pub fn clock(&self) -> Option<&ClusterClock> {
+        self.port.link().node.clock.get().map(|clock| &**clock)
+    }
+}
+
+impl Link {
+    /// Reads a peer's clock unless that has been done. Called before connecting, it ensures that a new leader knows the
+    /// clocks of those that have elected it.
+    pub(super) async fn read_unknown_clock(&self, peer: NodeId, address: &str) {
+        let clock = self.node.clock.get();
+        if self.group == 0 && clock.is_some_and(|clock| !clock.has_reading(peer)) {
+            // The peer may run an older version.
+            let _ = self.read_clock(peer, address).await;
+        }
+    }
+
+    async fn read_clock(&self, peer: NodeId, address: &str) -> io::Result<()> {
+        let hello = Hello {
+            group: READING_CLOCK,
+            ..self.hello(self.cluster, peer)
+        };
+        let request = async { call(&self.host, address, hello).await?.read_u64_le().await };
+        let started_at = self.host.now();
+        let response = self.host.timeout(TIMEOUT, request).await;
+
+        // A process that was suspended finds the response before it notices the timeout.
+        let is_recent = self.host.now().since(started_at) <= TIMEOUT;
+        let response = response.ok().filter(|_| is_recent);
+        let time = response.ok_or(io::ErrorKind::TimedOut)??;
+        if let Some(clock) = self.node.clock.get() {
+            clock.record(peer, time);
+        }
+        Ok(())
+    }
+
+    /// Serves a request for the time.
+    pub(super) async fn send_time(&self, stream: &mut Stream) -> io::Result<()> {
+        match self.node.clock.get() {
+            Some(clock) => self.write(stream, &clock.local_time().to_le_bytes()).await,
+            None => Ok(()),
+        }
+    }
+}

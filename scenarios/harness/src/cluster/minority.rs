@@ -1,0 +1,155 @@
+//! Faults of one member that last until the workload has ended. The other members must not notice them.
+
+use super::{
+    Cluster, name,
+    operator::{Operator, describe, id},
+};
+use crate::expect::Checked;
+use holdfast_host::Host;
+use holdfast_sim::full::World;
+use std::time::Duration;
+
+/// A lasting fault of one member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// Its process is down.
+    Absent,
+    /// Its disk has less free space than the reserve.
+    FullDisk,
+    /// Its wall clock is stepped while it runs.
+    ClockStep { delta_ns: i64 },
+    /// It restarts with a wrong wall clock, and the operator then makes it the leader.
+    ClockWrongAtStart { delta_ns: i64 },
+    /// It is down while the plan's last node is added and becomes the leader. It then returns, and counts as healthy.
+    MissedAddition,
+    /// It is removed, but keeps running.
+    Removed,
+}
+
+/// Injects a [`Fault`] into one member.
+pub struct Minority {
+    operator: Operator,
+    node: u32,
+    fault: Fault,
+}
+
+impl Minority {
+    /// `host` is that of a client.
+    pub fn new(world: &World, host: &Host, node: u32, fault: Fault) -> Minority {
+        let operator = Operator {
+            world: world.clone(),
+            host: host.clone(),
+            cluster: world.shared::<Cluster>(),
+        };
+        Minority {
+            operator,
+            node,
+            fault,
+        }
+    }
+
+    /// Returns the members at which every operation must succeed.
+    pub fn healthy(&self) -> Vec<u32> {
+        let is_healthy = |node: &u32| *node != self.node || self.fault == Fault::MissedAddition;
+        self.operator.nodes().filter(is_healthy).collect()
+    }
+
+    /// Waits until the members that are running are ready.
+    pub async fn await_bootstrap(&self) -> Checked {
+        let operator = &self.operator;
+        for node in operator.nodes() {
+            if operator.world.is_running(node) {
+                operator.await_ready(node).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes a member the leader of all groups.
+    pub async fn lead(&self, node: u32) -> Checked {
+        let operator = &self.operator;
+        operator.note("transfer_leadership", node, "transfers leadership to");
+        let client = operator.client([node]);
+        let goal = format!("make {} the leader", name(node));
+        let attempt = || async {
+            client.transfer_leader(id(node)).await.map_err(describe)?;
+            operator.host.sleep(Duration::from_millis(100)).await;
+            let status = client.status(&client.endpoints()[0]).await;
+            let status = status.map_err(describe)?;
+            let groups = status.groups.iter().map(|group| group.leader);
+            let leaders = Vec::from_iter(groups.chain([status.leader]));
+            if leaders.iter().all(|leader| *leader == Some(id(node))) {
+                return Ok(());
+            }
+            Err(format!("the groups' leaders are {leaders:?}"))
+        };
+        operator.retry(&goal, attempt).await
+    }
+
+    pub async fn inject(&self) -> Checked {
+        let (operator, node) = (&self.operator, self.node);
+        let world = &operator.world;
+        let others = operator.client(operator.nodes().filter(|other| *other != node));
+        match self.fault {
+            Fault::Absent => self.stop(),
+            Fault::FullDisk => {
+                operator.note("nearly_full_disk", node, "fills the disk of");
+                world.disk(node, |disk| disk.set_nearly_full(true));
+            }
+            Fault::ClockStep { delta_ns } => self.step_clock(delta_ns),
+            Fault::ClockWrongAtStart { delta_ns } => {
+                self.stop();
+                self.step_clock(delta_ns);
+                world.restart(node);
+                operator.await_ready(node).await?;
+                // The node may resign before the operator sees it lead, so this does not wait.
+                let transfer =
+                    || async { others.transfer_leader(id(node)).await.map_err(describe) };
+                operator.retry("transfer leadership", transfer).await?;
+            }
+            Fault::MissedAddition => {
+                let added = operator.nodes().end - 1;
+                self.stop();
+                operator.add(&others, added).await?;
+                operator.await_ready(added).await?;
+                self.lead(added).await?;
+                world.restart(node);
+            }
+            Fault::Removed => operator.remove(&others, node).await?,
+        }
+        Ok(())
+    }
+
+    /// Ends the fault, so that the cluster can [settle](super::settle).
+    pub async fn repair(&self) -> Checked {
+        let (operator, node) = (&self.operator, self.node);
+        let world = &operator.world;
+        match self.fault {
+            Fault::Absent => world.restart(node),
+            Fault::FullDisk => world.disk(node, |disk| disk.set_nearly_full(false)),
+            Fault::ClockStep { delta_ns } | Fault::ClockWrongAtStart { delta_ns } => {
+                self.step_clock(-delta_ns);
+            }
+            Fault::MissedAddition => {}
+            Fault::Removed => {
+                world.lose_disk(node);
+                operator.add(&operator.client(self.healthy()), node).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn stop(&self) {
+        let world = &self.operator.world;
+        world.note(self.node, || "the operator stops it".to_owned());
+        world.kill(self.node);
+    }
+
+    fn step_clock(&self, delta_ns: i64) {
+        let world = &self.operator.world;
+        let seconds = delta_ns / 1_000_000_000;
+        let detail = || format!("the clock of {} is stepped by {seconds} s", name(self.node));
+        world.note_fault("clock_step", &[self.node], detail);
+        world.clock(self.node, |clock, _| clock.step(delta_ns));
+    }
+}

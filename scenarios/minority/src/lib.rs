@@ -1,0 +1,278 @@
+//! `minority`: one member has a fault that lasts, or the cluster key is rotated. Nothing else goes wrong.
+//!
+//! While a majority is healthy and connected, each operation at a healthy member must have the result that it has on a
+//! healthy cluster, within a bounded time. The faulty member must report its fault, and must not lead.
+
+mod workload;
+
+use holdfast_documents::DocumentsSection;
+use holdfast_harness::{
+    FullLane, Outcome, Planted, Run, Scenario,
+    Switch::OfScenario,
+    cluster::{
+        self, KeyRotation, Process,
+        minority::{Fault, Minority},
+    },
+    events::EventMenu,
+    expect::Checked,
+    record::own_bug,
+    zoo,
+};
+use holdfast_host::Host;
+use holdfast_ledger_service::LedgerConfig;
+use holdfast_planted::minority::Mutant;
+use holdfast_record::worker::ScenarioInfo;
+use holdfast_runtime::{BaseConfig, Catalog, Hooks, NodeConfig, ServiceList, catalog};
+use holdfast_sim::{
+    clock::ClockProfile,
+    draw::{Domain, Draws},
+    full::World,
+    plan::{DiskProfile, FaultPlan, NetworkProfile},
+};
+use std::time::Duration;
+use workload::Workload;
+
+/// The services of the nodes.
+pub static CATALOG: Catalog = catalog![
+    holdfast_ledger_service::MANIFEST,
+    holdfast_documents::api::MANIFEST
+];
+
+/// The scenario.
+pub struct FaultyMinority;
+
+const NAME: &str = "minority";
+const SECOND: u64 = 1_000_000_000;
+const HOUR: u64 = 3_600 * SECOND;
+/// The [`Domain::Workload`] entities of the fault, and of its circumstances.
+const FAULT: u64 = 0;
+const CIRCUMSTANCES: u64 = 1;
+/// The interval between the steps of a key rotation. Nodes reload the key every two seconds.
+const KEY_STEP: Duration = Duration::from_secs(5);
+/// The time in which all members learn of a fault: they poll each other every five seconds.
+const DETECTION_TIME: Duration = Duration::from_secs(10);
+
+/// The kinds of run. Consecutive seeds take them in turn.
+const MARKS: &[&str] = &[
+    "absent",
+    "full-disk",
+    "clock-step",
+    "clock-wrong-at-start",
+    "missed-addition",
+    "removed",
+    "key-rotation",
+];
+
+const MUTANTS: [Mutant; 6] = [
+    Mutant::VersionNotRecorded,
+    Mutant::OwnClockTrusted,
+    Mutant::OneFullDiskStopsAll,
+    Mutant::NewLeaderUnknown,
+    Mutant::RemovedMemberServes,
+    Mutant::OldKeyCutsConnections,
+];
+
+const BUGS: &[Planted] = zoo! {
+    "minority" Full {
+        "MI1" "version-not-recorded" "holdfast-cluster" OfScenario(Mutant::VersionNotRecorded as u8),
+            "this project: the first lease was rejected while a member was down",
+            "the first use of a feature needs all members";
+        "MI2" "own-clock-trusted" "holdfast-runtime" OfScenario(Mutant::OwnClockTrusted as u8),
+            "this project: a leader that was 400 days ahead dated everything after it",
+            "a leader's timestamps are not bounded by its peers' clocks";
+        "MI3" "one-full-disk-stops-all" "holdfast-cluster" OfScenario(Mutant::OneFullDiskStopsAll as u8),
+            "this project, and etcd's NOSPACE alarm",
+            "one member's full disk makes all members reject writes";
+        "MI4" "new-leader-unknown" "holdfast-replica" OfScenario(Mutant::NewLeaderUnknown as u8),
+            "this project: a leader's address was only in the log that it had to send",
+            "a member cannot follow a leader that was added while it was down";
+        "MI5" "removed-member-serves" "holdfast-api" OfScenario(Mutant::RemovedMemberServes as u8),
+            "this project: documents need no quorum, and so no membership",
+            "a removed member stays ready, and acknowledges writes that reach no other";
+        "MI6" "old-key-cuts-connections" "holdfast-cluster" OfScenario(Mutant::OldKeyCutsConnections as u8),
+            "this project: the last step of a key rotation timed writes out",
+            "connections keep the old key until its removal cuts them";
+    }
+};
+
+static FULL: FullLane = FullLane {
+    name: NAME,
+    default_seeds: 28,
+    marks: MARKS,
+    clients: 1,
+    faults: plan,
+    events: EventMenu::NONE,
+    max_clock_error_ns: Some(SECOND),
+    simulate: |world, run| Box::pin(simulate(world, run)),
+};
+
+impl Scenario for FaultyMinority {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description:
+                "a cluster with one member that is down, full, removed or wrong about the time"
+                    .to_owned(),
+            finds: [
+                "operations that need more than a majority",
+                "timestamps from a wrong clock",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
+            lanes: vec![FULL.info()],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn full_lane(&self) -> Option<&'static FullLane> {
+        Some(&FULL)
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        FULL.run(run, &[])
+    }
+}
+
+/// Returns a seed's mark and its fault. A key rotation has no faulty member.
+fn fault_of(seed: u64) -> (&'static str, Option<Fault>) {
+    let mut draws = Draws::new(seed, Domain::Workload, FAULT);
+    let error = draws.magnitude(HOUR, 50_000 * HOUR).cast_signed();
+    let delta_ns = if draws.chance(0.7) { error } else { -error };
+    let faults = [
+        Fault::Absent,
+        Fault::FullDisk,
+        Fault::ClockStep { delta_ns },
+        Fault::ClockWrongAtStart { delta_ns },
+        Fault::MissedAddition,
+        Fault::Removed,
+    ];
+    let kind = (seed % MARKS.len() as u64) as usize;
+    (MARKS[kind], faults.get(kind).copied())
+}
+
+/// Returns a plan without faults of its own.
+fn plan(seed: u64) -> FaultPlan {
+    let mut menu = cluster::menu(NAME, 60 * SECOND, 60 * SECOND);
+    menu.node_counts = match fault_of(seed) {
+        (_, Some(Fault::MissedAddition)) => vec![4],
+        _ => vec![3, 3, 5],
+    };
+    let mut plan = FaultPlan::draw(seed, &menu);
+    plan.faults.clear();
+    plan.network = NetworkProfile::default();
+    plan.disk = DiskProfile::default();
+    plan.clocks.fill(ClockProfile::default());
+    plan
+}
+
+struct Member {
+    mutant: Option<Mutant>,
+    /// The node that is not an initial member.
+    spare: Option<u32>,
+}
+
+impl Process for Member {
+    fn configure(&self, node: u32, config: &mut NodeConfig, hooks: &mut Hooks) {
+        // The time bound holds for the default timeouts and budgets.
+        config.raft = BaseConfig::default().raft;
+        config.limits.request_memory_bytes = None;
+        if let Some(spare) = self.spare.filter(|spare| *spare != node) {
+            cluster::place(config, node, spare);
+        }
+
+        let mut ledger = LedgerConfig::default();
+        ledger.enabled = true;
+        let services = ServiceList::new(&CATALOG).with(ledger);
+        config.set_services(services.with(DocumentsSection::default()));
+        hooks.planted = cluster::plant(self.mutant);
+    }
+
+    fn trusts_own_clock(&self) -> bool {
+        false
+    }
+}
+
+async fn simulate(world: World, run: Run) -> u64 {
+    let (mark, fault) = fault_of(world.plan().seed);
+    let nodes = world.plan().nodes;
+    let spare = (fault == Some(Fault::MissedAddition) && nodes > 3).then(|| nodes - 1);
+    let process = Member {
+        mutant: own_bug(&run, &MUTANTS, |bug| bug as u8),
+        spare,
+    };
+    if fault.is_some() {
+        cluster::start_processes(&world, process);
+    } else {
+        let rotation = KeyRotation {
+            world: world.clone(),
+            step: KEY_STEP,
+            process,
+        };
+        cluster::start_processes(&world, rotation);
+    }
+    if let Some(spare) = spare {
+        world.kill(spare);
+    }
+
+    // A plan that was edited or shrunk may have too few nodes for the fault.
+    if nodes < 3 || fault == Some(Fault::MissedAddition) && spare.is_none() {
+        return 0;
+    }
+    world.mark(mark);
+    let outside = world.clone();
+    let client = world.client("client", move |host| async move {
+        let workload = Workload::new(&outside, &host);
+        let checked = match fault {
+            Some(fault) => with_fault(&outside, &host, &workload, fault, spare).await,
+            None => workload.write_without_errors(4 * KEY_STEP).await,
+        };
+        if let Err(violation) = checked {
+            outside.report(violation);
+        }
+        workload.operations()
+    });
+    client.await.unwrap_or(0)
+}
+
+async fn with_fault(
+    world: &World,
+    host: &Host,
+    workload: &Workload,
+    fault: Fault,
+    spare: Option<u32>,
+) -> Checked {
+    let mut draws = Draws::new(world.plan().seed, Domain::Workload, CIRCUMSTANCES);
+    let members = spare.unwrap_or(world.plan().nodes);
+    let faulty = draws.range(0, members.into()) as u32;
+    let minority = Minority::new(world, host, faulty, fault);
+
+    minority.await_bootstrap().await?;
+    // Otherwise every service is first used during the fault.
+    if draws.chance(0.5) {
+        workload.use_all_services(faulty).await?;
+    }
+    if draws.chance(0.5) {
+        minority.lead(faulty).await?;
+    }
+    minority.inject().await?;
+
+    // The first round comes before the members have learned of the fault, and the second after.
+    for delay in [Duration::ZERO, DETECTION_TIME] {
+        host.sleep(delay).await;
+        for node in minority.healthy() {
+            workload.use_all_services(node).await?;
+        }
+    }
+    match fault {
+        Fault::FullDisk => workload.check_has_resigned(faulty, "disk-full").await?,
+        Fault::ClockStep { .. } | Fault::ClockWrongAtStart { .. } => {
+            workload.check_has_resigned(faulty, "clock").await?;
+        }
+        Fault::Removed => workload.check_serves_nothing(faulty).await?,
+        Fault::Absent | Fault::MissedAddition => {}
+    }
+    minority.repair().await
+}
