@@ -1,3 +1,5 @@
+mod directory;
+
 use super::{
     Connection, Failure,
     backup::{describe, warn_of_gaps},
@@ -12,6 +14,7 @@ use crate::os::{
 };
 use crate::progress::with_spinner;
 use clap::Args;
+use directory::Backups;
 use holdfast_cluster::{
     Catalog,
     backup::{BackupError, Head, Identities, Target, check_with, restore},
@@ -31,10 +34,11 @@ const MAX_IDENTITY_BYTES: u64 = 1 << 20;
 Restore only once: two restored directories are two clusters. The whole backup is verified before anything is written."
 )]
 pub struct Restore {
-    /// A file or s3:// object saved by `engine backup`, or by `etcdctl snapshot save` from a Holdfast node
+    /// A file or s3:// object saved by `engine backup`, or by `etcdctl snapshot save` from a Holdfast node. With --list or
+    /// --newest, a directory or s3:// prefix
     file: PathBuf,
     /// The target directory; it must be empty or not exist
-    #[arg(long, value_name = "DIR", required_unless_present = "check")]
+    #[arg(long, value_name = "DIR", required_unless_present_any = ["check", "list"])]
     data: Option<PathBuf>,
     /// The node's ID in the new cluster
     #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
@@ -56,6 +60,12 @@ pub struct Restore {
     /// Only verify the backup and show its contents
     #[arg(long, conflicts_with_all = ["data", "cluster_name"])]
     check: bool,
+    /// Use the newest backup in the directory. Fails if its backups may be of different clusters
+    #[arg(long)]
+    newest: bool,
+    /// Only list the backups in the directory, oldest first
+    #[arg(long, conflicts_with_all = ["data", "id", "peer_url", "cluster_name", "skip_revisions", "identity", "check", "newest"])]
+    list: bool,
 }
 
 /// Parses a peer URL and returns it with the member ID derived from it.
@@ -77,11 +87,24 @@ pub async fn run(
 
 impl Restore {
     async fn run(
-        self,
+        mut self,
         host: &Host,
         connection: &Connection,
         catalog: &'static Catalog,
     ) -> Result<(), Failure> {
+        if self.list {
+            let backups = Backups::find(host, &self.file).await?;
+            if connection.json {
+                return Ok(backups.print_json()?);
+            }
+            return Ok(backups.print()?);
+        }
+        if self.newest {
+            let backups = Backups::find(host, &self.file).await?;
+            self.file = backups.newest(host.unix_time())?;
+            eprintln!("using {}", self.file.display());
+        }
+
         let name = self.file.display();
         let file = self.open(host).await?;
         let target = self.target(host)?;
@@ -126,7 +149,7 @@ impl Restore {
             }
             None if exists(&self.file) || self.file.as_os_str() == "-" => {
                 Err(Failure::Invalid(format!(
-                    "{name}: a backup is read twice, so it must be a regular file, not a pipe or a directory"
+                    "{name}: a backup is read twice, so it must be a regular file, not a pipe or a directory. For a directory, add --newest or --list"
                 )))
             }
             None => Err(Failure::Invalid(format!("{name}: no such file"))),

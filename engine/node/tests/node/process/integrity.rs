@@ -167,6 +167,44 @@ fn a_member_with_an_older_directory_is_fenced_and_refilled() {
 }
 
 #[test]
+fn a_node_that_restarts_empty_keeps_the_backups_of_its_lost_data() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let backups = directory.path().join("backups");
+    let settings = format!("[backup]\ndirectory = {backups:?}\ninterval = \"1s\"\nkeep = 1\n");
+    let start = |name: &str| {
+        let directory = directory.path().join(name);
+        fs::create_dir(&directory).expect("created");
+        Engine::start_file(&write_files(&directory, 1, &settings)[0])
+    };
+    let backups = backups.to_str().expect("text");
+    let list = || {
+        let output = Command::new(ENGINE)
+            .args(["restore", backups, "--list"])
+            .output();
+        String::from_utf8(output.expect("it runs").stdout).expect("text")
+    };
+    let newest = ["restore", backups, "--newest", "--check"];
+
+    let lost = start("lost");
+    wait_for("a backup", || !list().is_empty());
+    lost.stop();
+    assert_eq!(run(&newest).0, Some(0));
+    let before = list();
+
+    let empty = start("empty");
+    wait_for("the alarm", || empty.alarms() == ["backup"]);
+    let first = list();
+    wait_for("another backup", || list() != first);
+    empty.stop();
+    let after = list();
+    assert!(
+        before.lines().all(|line| after.contains(line)),
+        "{before}\n{after}"
+    );
+    assert_eq!(run(&newest).0, Some(2));
+}
+
+#[test]
 fn scheduled_backups_are_encrypted_and_only_the_newest_are_kept() {
     use age::secrecy::ExposeSecret;
     #[allow(deprecated, reason = "`age-keygen` creates X25519 keys by default")]
