@@ -320,7 +320,7 @@ impl Handler for Dispatcher {
             }
             if let Some(switch) = switch.filter(|_| response.status() == StatusCode::OK) {
                 let timeout = self.backend.limits.write_timeout;
-                let stops = self.backend.listeners.sockets_closing();
+                let stops = self.backend.listeners.closing();
                 let scope = guard.operation.and_then(Operation::scope);
                 let switch = switch.for_service(scope.map_or("", Scope::area));
                 response = switch.answer(host, &head, response, timeout, stops);

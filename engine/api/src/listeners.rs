@@ -1,7 +1,7 @@
 use crate::{Problem, ProblemKind};
 use std::sync::{
     Arc,
-    atomic::{AtomicUsize, Ordering},
+    atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 use tokio::sync::watch;
 
@@ -9,9 +9,9 @@ use tokio::sync::watch;
 pub struct Listeners {
     open: Arc<AtomicUsize>,
     limit: usize,
+    is_stopping: AtomicBool,
+    /// Set once the node is stopping, and while it is not a member.
     closing: watch::Sender<bool>,
-    /// Like `closing`, for WebSockets. These also close while the node is not a member.
-    sockets_closing: watch::Sender<bool>,
 }
 
 impl Listeners {
@@ -20,8 +20,8 @@ impl Listeners {
         Listeners {
             open: Arc::default(),
             limit,
+            is_stopping: AtomicBool::new(false),
             closing: watch::Sender::new(false),
-            sockets_closing: watch::Sender::new(false),
         }
     }
 
@@ -37,27 +37,25 @@ impl Listeners {
 
     /// Closes all streams and rejects new ones.
     pub fn close(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
         self.closing.send_replace(true);
-        self.sockets_closing.send_replace(true);
     }
 
-    /// Closes the WebSockets whenever `condition` is true, so that their clients move to another node.
+    /// Closes all streams whenever `condition` is true, so that their clients move to another node.
     #[doc(hidden)]
-    pub async fn close_sockets_while(&self, mut condition: watch::Receiver<bool>) {
+    pub async fn close_while(&self, mut condition: watch::Receiver<bool>) {
         while condition.changed().await.is_ok() {
             let holds = *condition.borrow_and_update();
-            self.sockets_closing
-                .send_modify(|closing| *closing = holds || self.are_closing());
+            self.closing.send_if_modified(|closing| {
+                let was_closing = std::mem::replace(closing, holds || self.are_closing());
+                was_closing != *closing
+            });
         }
     }
 
-    pub(crate) fn sockets_closing(&self) -> watch::Receiver<bool> {
-        self.sockets_closing.subscribe()
-    }
-
-    /// Whether streams are being closed.
+    /// Whether streams are being closed because the node is stopping.
     pub fn are_closing(&self) -> bool {
-        *self.closing.borrow()
+        self.is_stopping.load(Ordering::Relaxed)
     }
 
     /// Returns a receiver that becomes `true` when streams must close.

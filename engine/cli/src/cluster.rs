@@ -139,7 +139,13 @@ async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Re
             client.add_member(&request).await?
         }
         Cluster::Lead(Number { node }) => return hand_over(host, &client, node, connection).await,
-        Cluster::Remove(Number { node }) => client.remove_member(node).await?,
+        Cluster::Remove(Number { node }) => {
+            let reply = client.remove_member(node).await?;
+            eprintln!(
+                "before erasing node {node}, run `engine status` against it: an alarm lists any writes that only it holds"
+            );
+            reply
+        }
         Cluster::Recover(_) | Cluster::Key(_) => {
             unreachable!("these commands do not contact a node")
         }
@@ -404,6 +410,9 @@ async fn recover_here(
     println!(
         "node {} is now the only member, with everything up to entry {}; the members were {:?}",
         recovered.node, recovered.last_index, recovered.members
+    );
+    println!(
+        "the keys' revision has advanced by a billion and their history is compacted, so that no revision is used twice"
     );
     println!(
         "invoices and payouts, if any, are paused as after a restore: see `engine status` for the next steps"

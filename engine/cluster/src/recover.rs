@@ -3,9 +3,10 @@
 use crate::folder::{DataFolder, FolderError, Identity, Recovered};
 use holdfast_host::{BoxFuture, Disk, Host, read_file, write_durably};
 use holdfast_kv::Kv;
+use holdfast_planted::{minority::Mutant, planted};
 use holdfast_replica::{
-    GroupReaches, Reach, ReplicaHandle, StoreError, StoreOptions, go_on_alone, reach,
-    reach_of_groups,
+    GroupReaches, Reach, ReplicaHandle, StoreError, StoreOptions, reach, reach_of_groups,
+    recover_with_commands,
 };
 use holdfast_tables::CallError;
 use std::{io, path::Path, time::Duration};
@@ -16,6 +17,10 @@ const UNPAUSED: &str = "pause-after-recovery";
 /// The number of attempts to pause invoices and payouts, and the interval between them.
 const PAUSE_ATTEMPTS: u32 = 100;
 const PAUSE_RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The amount by which a recovery advances the revision. The lost members may have handed out later revisions than this node
+/// has, also as fencing tokens.
+const SKIPPED_REVISIONS: u64 = 1_000_000_000;
 
 /// The result of a recovery: a cluster with this node as its only member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,8 +53,9 @@ pub enum RecoverError {
 }
 
 /// Makes the node whose data is in `data_dir` the only member of its cluster. The directory must not be in use.
-/// Afterwards, all entries in its log count as committed. `random` becomes part of the recovery ID, which excludes
-/// nodes with older data. A node that was removed from its cluster is rejected unless `may_be_removed` is set.
+/// Afterwards, all entries in its log count as committed, the store's revision is a billion higher, and its history is
+/// compacted. `random` becomes part of the recovery ID, which excludes nodes with older data. A node that was removed from
+/// its cluster is rejected unless `may_be_removed` is set.
 ///
 /// # Errors
 /// [`RecoverError`]; the directory is left unchanged.
@@ -59,6 +65,20 @@ pub fn recover_alone(
     random: u64,
     may_be_removed: bool,
 ) -> Result<Alone, RecoverError> {
+    recover_with_mutant(disk, data_dir, random, may_be_removed, None)
+}
+
+/// Like [`recover_alone`], with a planted bug.
+#[doc(hidden)]
+pub fn recover_with_mutant(
+    disk: &mut dyn Disk,
+    data_dir: &Path,
+    random: u64,
+    may_be_removed: bool,
+    mutant: Option<Mutant>,
+) -> Result<Alone, RecoverError> {
+    let skip: fn(&Kv) -> _ = |store| store.skip_commands(SKIPPED_REVISIONS);
+    let commands = (!planted!(mutant, RecoveryRepeatsRevisions)).then_some(skip);
     let Some(identity) = Identity::find(disk, data_dir)? else {
         return Err(RecoverError::Nothing(data_dir.display().to_string()));
     };
@@ -78,13 +98,14 @@ pub fn recover_alone(
         .and_then(|()| {
             in_store(&locked, |directory, options| {
                 let initial_members = &identity.members;
-                go_on_alone(
+                recover_with_commands(
                     disk,
                     directory,
                     options,
                     Kv::new(),
                     initial_members,
                     may_be_removed,
+                    commands,
                 )
             })
         });

@@ -42,7 +42,8 @@ pub(crate) async fn cluster_version(replica: ReplicaHandle<Kv>) -> u32 {
 }
 
 /// Records the cluster's data version as soon as all members have this program's: after bootstrap, and after an upgrade. A
-/// single member needs no record, because it has no other member to query.
+/// single member needs no record, because it has no other member to query. After a recovery it does: the record keeps out
+/// versions that would ignore the recovery's commands.
 pub async fn record_cluster_version(host: &Host, tables: &TablesHandle) {
     if planted!(tables.replica().planted(), VersionNotRecorded) {
         return;
@@ -50,8 +51,9 @@ pub async fn record_cluster_version(host: &Host, tables: &TablesHandle) {
     let mut standing = tables.standing();
     let mut delay = MIN_RECORD_DELAY;
     loop {
-        let is_ready =
-            standing.wait_for(|standing| standing.leader.is_some() && !standing.is_alone);
+        let is_ready = standing.wait_for(|standing| {
+            standing.leader.is_some() && (!standing.is_alone || tables.replica().is_recovered())
+        });
         let has_stopped = is_ready.await.is_err();
         if has_stopped || tables.record_version().await.is_ok() {
             return;

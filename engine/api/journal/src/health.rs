@@ -3,10 +3,12 @@
 use crate::{Journal, encode, journal::lock, quorum::TIMEOUT};
 use holdfast_api::lifecycle::{HealthCheck, Lifecycle};
 use holdfast_host::{BoxFuture, Moment};
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// The time without a commit after which pending writes raise an alarm.
 const STUCK_AFTER: Duration = Duration::from_secs(60);
+/// The maximum number of names in the alarm of a removed node.
+const MAX_LISTED_NAMES: usize = 20;
 
 #[derive(Default)]
 pub(crate) struct Health {
@@ -20,6 +22,7 @@ impl Journal {
     fn alarms(&self) -> Vec<String> {
         let (now, progress) = (self.0.backend.host.now(), self.positions());
         let count = self.queue().len();
+        let stranded = self.stranded_writes();
         let mut health = lock(&self.0.health);
         let stalled = health
             .stalled
@@ -42,7 +45,30 @@ impl Journal {
         let failing = health.disk_error.as_ref().map(|error| {
             format!("cannot write the journal, so writes are acknowledged only once a majority has them: {error}")
         });
-        [stuck, corrupt, failing].into_iter().flatten().collect()
+        [stranded.or(stuck), corrupt, failing]
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    /// Describes the writes that a removed node holds, if there are any.
+    fn stranded_writes(&self) -> Option<String> {
+        let queue = self.queue();
+        if queue.len() == 0 || !self.0.backend.tables.replica().is_outside() {
+            return None;
+        }
+
+        let names = BTreeSet::from_iter(queue.after(0).map(|pending| pending.entry.key.as_str()));
+        let listed = Vec::from_iter(names.iter().take(MAX_LISTED_NAMES));
+        let others = match names.len() - listed.len() {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+        Some(format!(
+            "this node was removed, and holds {} writes that the cluster may lack. To commit them, run `engine cluster add` \
+             for it, wait until this alarm ends, and remove it again. They are to {listed:?}{others}",
+            queue.len()
+        ))
     }
 }
 

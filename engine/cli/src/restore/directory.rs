@@ -55,6 +55,9 @@ impl Backups {
     pub fn newest(&self, now: UnixTime) -> Result<PathBuf, Failure> {
         let newest = BTreeMap::from_iter(self.0.iter().map(|backup| (backup.0.history, backup)));
         let problem = match Vec::from_iter(newest.values())[..] {
+            [(name, _)] if name.history.is_none() && self.0.len() > 1 => {
+                "the names do not show whether the backups are of one cluster. The newest"
+            }
             [(name, file)] if name.time.as_nanos() <= now.as_nanos() + MAX_FUTURE_NANOS => {
                 return Ok(file.clone());
             }
@@ -99,5 +102,9 @@ mod tests {
         ] {
             assert_eq!(newest(&[older, newer, other]), None, "{other}");
         }
+
+        let manual = ["holdfast-2027-01-30T000000Z", "holdfast-2027-01-31T000000Z"];
+        assert!(newest(&manual[..1]).is_some());
+        assert_eq!(newest(&manual), None);
     }
 }

@@ -195,7 +195,7 @@ impl State {
     }
 }
 
-/// Takes the scheduled backups, adds administrative changes to the audit table, exports spans, and closes the WebSockets of
+/// Takes the scheduled backups, adds administrative changes to the audit table, exports spans, and closes the streams of
 /// a removed node.
 pub fn background_work(parts: &Parts) -> BoxFuture<'static, ()> {
     let state: &State = parts.get().expect("`start` inserts the node's state");
@@ -210,9 +210,9 @@ pub fn background_work(parts: &Parts) -> BoxFuture<'static, ()> {
             .expect("`start` creates the trail");
         let trail = trail.run(&backend.tables);
         let outside = backend.tables.replica().outside();
-        let sockets = backend.listeners.close_sockets_while(outside);
+        let streams = backend.listeners.close_while(outside);
         let spans = backend.metrics.telemetry().export();
-        both(both(backups, sockets), both(trail, spans)).await;
+        both(both(backups, streams), both(trail, spans)).await;
     })
 }
 

@@ -17,4 +17,6 @@ pub enum Mutant {
     OldKeyCutsConnections,
     /// Retention deletes the backups of other clusters.
     ForeignBackupsDeleted,
+    /// A recovery continues from the surviving member's revision.
+    RecoveryRepeatsRevisions,
 }

@@ -371,7 +371,7 @@ impl<S: StateMachine> Driver<S> {
                 self.replica.handle_folder(peer, folder);
             }
             Input::Arrival(Arrival::Called(..)) => {}
-            Input::Arrival(Arrival::Refused(peer)) => {
+            Input::Arrival(Arrival::Rejected(peer)) => {
                 self.is_rejected = true;
                 self.introduce_members(peer);
             }

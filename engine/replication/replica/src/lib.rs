@@ -53,7 +53,7 @@ mod wire;
 pub use crate::core::{Event, Output, Replica};
 pub use backup::{Captured, PendingCapture, Restored};
 #[doc(hidden)]
-pub use clock::{ClusterClock, MAX_CLOCK_OFFSET};
+pub use clock::ClusterClock;
 pub use compat::*;
 pub use disk_machine::{
     DiskApplied, DiskCommand, DiskMachine, DiskMachineError, HeldFile, HeldPart, KnownParts,
@@ -70,7 +70,7 @@ pub use members::{GroupCommand, GroupRecord, Members, MembershipError};
 pub use message::Message;
 pub use mutant::Mutant;
 pub use observer::Observer;
-pub use recovery::{Reach, RecoveryId, go_on_alone, left_behind, reach};
+pub use recovery::{Reach, RecoveryId, go_on_alone, left_behind, reach, recover_with_commands};
 pub use segment_files::SegmentFiles;
 pub use segment_machine::SegmentMachine;
 pub use sessions::{MAX_KEPT_OUTCOME, MAX_SESSION_BYTES, MAX_SESSIONS, Sessions, Verdict};

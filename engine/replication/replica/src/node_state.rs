@@ -63,6 +63,12 @@ impl DiskHandle {
         (data_id != 0).then(|| data_id ^ self.node.recovery.load(Ordering::Relaxed))
     }
 
+    /// Returns whether the data has been through a recovery.
+    #[doc(hidden)]
+    pub fn is_recovered(&self) -> bool {
+        self.node.recovery.load(Ordering::Relaxed) != 0
+    }
+
     /// Returns whether this node knows that it is not, or no longer, a member of the cluster.
     #[doc(hidden)]
     pub fn is_outside(&self) -> bool {

@@ -1,6 +1,9 @@
 //! Disaster recovery after the permanent loss of a majority of a group.
 
-use crate::{Recovered, StateMachine, Store, StoreCommand, StoreError, StoreOptions, exclusion};
+use crate::{
+    Envelope, Recovered, RequestId, StateMachine, Store, StoreCommand, StoreError, StoreOptions,
+    Target, exclusion,
+};
 use bytes::Bytes;
 use holdfast_host::Disk;
 use holdfast_raft::{Configuration, Entry, GroupChange, HardState, Index, NodeId, Term};
@@ -93,8 +96,12 @@ fn reach_of<S>(recovered: &Recovered<S>, initial_members: &[NodeId]) -> Reach {
         }
         None => initial_members.to_vec(),
     };
-    let is_written =
-        |entry: &&Entry| GroupChange::of(entry).is_none_or(|change| change.context != ALONE);
+    // A recovery has a term of its own.
+    let is_recovery =
+        |entry: &&Entry| GroupChange::of(entry).is_some_and(|change| change.context == ALONE);
+    let recoveries = recovered.entries.iter().filter(is_recovery);
+    let recovery_terms = Vec::from_iter(recoveries.map(|entry| entry.term));
+    let is_written = |entry: &&Entry| !recovery_terms.contains(&entry.term);
     let written = recovered.entries.iter().rev().find(is_written);
     Reach {
         written: written.map_or((snapshot.term, snapshot.index), |e| (e.term, e.index)),
@@ -118,6 +125,32 @@ pub fn go_on_alone<S: StateMachine>(
     machine: S,
     initial_members: &[NodeId],
     may_be_removed: bool,
+) -> Result<(Index, Vec<NodeId>), StoreError> {
+    let commands = None;
+    recover_with_commands(
+        disk,
+        directory,
+        options,
+        machine,
+        initial_members,
+        may_be_removed,
+        commands,
+    )
+}
+
+/// Returns the commands that follow a recovery, given the state machine at the end of the log.
+type RecoveryCommands<S> = fn(&S) -> Vec<Bytes>;
+
+/// Like [`go_on_alone`], and commits `commands` before any client's. Returns the index of the last one.
+#[doc(hidden)]
+pub fn recover_with_commands<S: StateMachine>(
+    disk: &mut dyn Disk,
+    directory: &Path,
+    options: StoreOptions,
+    machine: S,
+    initial_members: &[NodeId],
+    may_be_removed: bool,
+    commands: Option<RecoveryCommands<S>>,
 ) -> Result<(Index, Vec<NodeId>), StoreError> {
     let own = options.node;
     let (mut store, recovered) = Store::open(disk, directory, options, machine)?;
@@ -153,25 +186,64 @@ pub fn go_on_alone<S: StateMachine>(
         },
         context: Bytes::from_static(ALONE),
     };
-    let entry = Entry {
+    let mut payloads = vec![change.encode()];
+    if let Some(commands) = commands {
+        payloads.extend(encode_commands(recovered, commands)?);
+    }
+    let last_index = index + payloads.len() as u64;
+    let entries = (index + 1..).zip(payloads).map(|(index, payload)| Entry {
         term,
-        index: index + 1,
-        payload: change.encode(),
-    };
+        index,
+        payload,
+    });
     let command = StoreCommand::Persist {
         id: 1,
         hard_state: Some(HardState {
             term,
             vote: Some(own),
-            commit: index + 1,
+            commit: last_index,
         }),
         install: None,
-        entries: vec![entry],
+        entries: entries.collect(),
     };
     store.write(disk, command)?;
-    store.close(disk, index + 1)?;
+    store.close(disk, last_index)?;
     exclusion::readmit(disk, directory)?;
-    Ok((index + 1, before))
+    Ok((last_index, before))
+}
+
+/// Applies the whole log in memory, and returns the entry payloads of the commands for that state.
+fn encode_commands<S: StateMachine>(
+    recovered: Recovered<S>,
+    commands: RecoveryCommands<S>,
+) -> Result<Vec<Bytes>, StoreError> {
+    let mut state = recovered.state;
+    state.contain_panics();
+    for entry in &recovered.entries {
+        if entry.index > state.applied() {
+            state.apply(entry);
+        }
+    }
+    if let Some(reason) = state.halted() {
+        return Err(StoreError::Inconsistent(format!(
+            "{reason}. Recover another member, or restore a backup"
+        )));
+    }
+
+    let encode = |payload| {
+        let envelope = Envelope {
+            time: state.last_time(),
+            // No client waits for the outcome.
+            request: RequestId {
+                origin: 0,
+                number: 0,
+            },
+            target: Target::Memory(None),
+            payload,
+        };
+        envelope.encode()
+    };
+    Ok(commands(state.machine()).into_iter().map(encode).collect())
 }
 
 #[cfg(test)]

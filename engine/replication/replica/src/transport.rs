@@ -91,7 +91,7 @@ pub(crate) enum Arrival {
     /// A connection was established to a peer that supports membership changes.
     Met(NodeId),
     /// A peer rejected this replica as a non-member.
-    Refused(NodeId),
+    Rejected(NodeId),
     /// A peer that this replica has rejected has sent the members that it knows.
     Introduced(Introduction),
     /// A node that is not a member here, but has belonged to this group, has connected.
@@ -740,7 +740,7 @@ impl Acks {
                 break;
             }
             if bytes[0] == NO_MEMBER {
-                let _ = self.link.arrivals.send(Arrival::Refused(peer)).await;
+                let _ = self.link.arrivals.send(Arrival::Rejected(peer)).await;
                 break;
             }
             let knows_changes = bytes.iter().all(|byte| *byte == ACKNOWLEDGED);

@@ -7,7 +7,7 @@ use crate::wire::Hello;
 use holdfast_host::Stream;
 use holdfast_raft::{Index, NodeId};
 use serde::{Deserialize, Serialize};
-use std::{io, sync::atomic::Ordering};
+use std::io;
 
 /// The group number in the [`Hello`] of an introduction. Older versions close the connection.
 pub(super) const INTRODUCING: u64 = u64::MAX - 2;
@@ -39,16 +39,16 @@ impl Link {
         });
     }
 
-    /// Receives an introduction, if the caller has this cluster's data.
+    /// Receives an introduction, unless the caller belongs to another cluster.
     pub(super) async fn receive_introduction(
         &self,
         hello: &Hello,
         stream: &mut Stream,
     ) -> io::Result<()> {
-        let has_same_data = hello.cluster == self.cluster
-            && hello.data_id != 0
-            && hello.data_id == self.data_id.load(Ordering::Relaxed);
-        if !has_same_data || !self.is_meant(hello) {
+        // This member has no data id if it stopped right after bootstrap.
+        let is_same_cluster =
+            hello.cluster == self.cluster && hello.data_id != 0 && !self.is_foreign(hello.data_id);
+        if !is_same_cluster || !self.is_meant(hello) {
             return Ok(());
         }
 

@@ -1,7 +1,15 @@
 //! Adds the keys of another store with their original revisions, so that compare-and-swap and locks keep working.
 
 use super::{Batch, Kv, Look, Stored, lookup::NOW};
-use holdfast_etcd::{Code, Error, messages::KeyValue};
+use crate::etcd::{
+    order::{Action, Order},
+    users::Who,
+};
+use bytes::Bytes;
+use holdfast_etcd::{
+    Code, Error,
+    messages::{AlarmType, KeyValue},
+};
 use std::collections::BTreeSet;
 
 /// The highest revision that an import may set. JSON clients lose precision beyond it.
@@ -12,6 +20,26 @@ fn invalid(reason: &'static str) -> Error {
 }
 
 impl Kv {
+    /// Returns the log commands that have the effect of [`skip`](Kv::skip) on this store.
+    #[doc(hidden)]
+    pub fn skip_commands(&self, revisions: u64) -> Vec<Bytes> {
+        // An import needs space. The alarm returns with the next write that exceeds the quota.
+        let alarms = self.metadata.alarms.iter();
+        let full = alarms.filter(|(_, kind)| *kind == AlarmType::NOSPACE.0);
+        let disarm = full.map(|&(node, kind)| Action::Alarm {
+            node,
+            kind,
+            is_raised: false,
+        });
+        let import = Action::Import {
+            after: self.revision,
+            revision: MAX_REVISION.min(self.revision + revisions),
+            leases: Vec::new(),
+        };
+        let encode = |action| Order::encode(&Who::Node, &action, &[]);
+        disarm.chain([import]).map(encode).collect()
+    }
+
     /// Moves the store from revision `after` to `revision`, and compacts its history. `kvs` are new keys that were last
     /// modified in between, in that order. `leases` are granted or renewed with these TTLs. A retry changes nothing.
     pub(crate) fn import(
@@ -41,7 +69,7 @@ impl Kv {
             let mut batch = Batch::new(kvs[0].mod_revision as u64);
             for kv in kvs {
                 let stored = Stored {
-                    value: bytes::Bytes::copy_from_slice(&kv.value),
+                    value: Bytes::copy_from_slice(&kv.value),
                     create_revision: kv.create_revision as u64,
                     version: kv.version as u64,
                     lease: kv.lease,
