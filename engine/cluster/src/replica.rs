@@ -36,9 +36,14 @@ pub(crate) async fn cluster_version(replica: ReplicaHandle<Kv>) -> u32 {
     }
     let recorded = tables.required_version().await.unwrap_or(recorded);
 
+    let known = recorded.max(replica.bootstrap_version());
+    if known >= DATA_VERSION {
+        return known;
+    }
+
     let own = replica.disk().standing().borrow().id;
     let members = replica.cluster().borrow().members.clone();
-    recorded.max(lowest_version(replica.host(), own, &members, VERSION_TIMEOUT).await)
+    known.max(lowest_version(replica.host(), own, &members, VERSION_TIMEOUT).await)
 }
 
 /// Records the cluster's data version as soon as all members have this program's: after bootstrap, and after an upgrade. A

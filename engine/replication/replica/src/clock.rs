@@ -14,7 +14,8 @@ use std::{
 };
 
 /// The largest difference between a member's clock and the median of all that is tolerated.
-const MAX_CLOCK_OFFSET: Duration = Duration::from_secs(10);
+#[doc(hidden)]
+pub const MAX_CLOCK_OFFSET: Duration = Duration::from_secs(10);
 
 /// The node's own wall clock if that is close to the median of the members' clocks, and otherwise that median.
 ///

@@ -53,7 +53,7 @@ mod wire;
 pub use crate::core::{Event, Output, Replica};
 pub use backup::{Captured, PendingCapture, Restored};
 #[doc(hidden)]
-pub use clock::ClusterClock;
+pub use clock::{ClusterClock, MAX_CLOCK_OFFSET};
 pub use compat::*;
 pub use disk_machine::{
     DiskApplied, DiskCommand, DiskMachine, DiskMachineError, HeldFile, HeldPart, KnownParts,

@@ -3,9 +3,13 @@
 use crate::{ClusterClock, DiskHandle, ReplicaHandle, epochs::Epochs};
 use holdfast_host::{Host, Moment};
 use holdfast_planted::minority::Mutant;
-use std::sync::{
-    Arc, OnceLock,
-    atomic::{AtomicU32, AtomicU64, Ordering},
+use holdfast_raft::NodeId;
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU32, AtomicU64, Ordering},
+    },
 };
 use tokio::sync::watch;
 
@@ -27,6 +31,8 @@ pub(crate) struct NodeState {
     pub received_bytes: AtomicU64,
     /// See [`ReplicaHandle::set_clock`].
     pub clock: OnceLock<Arc<ClusterClock>>,
+    /// See [`ReplicaHandle::bootstrap_version`].
+    pub bootstrap_versions: watch::Sender<BTreeMap<NodeId, u32>>,
     /// See [`DiskHandle::outside`].
     pub is_outside: watch::Sender<bool>,
     /// See [`ReplicaHandle::reconnect`].

@@ -1,10 +1,14 @@
-//! Reads the other members' wall clocks for the [`ClusterClock`].
+//! Reads the other members' wall clocks for the [`ClusterClock`]. Each response also has the member's data version.
 
-use super::{Link, call};
+use super::{Link, call, meeting::own_version};
 use crate::{ClusterClock, ReplicaHandle, wire::Hello};
 use holdfast_host::Stream;
 use holdfast_raft::NodeId;
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 use tokio::io::AsyncReadExt;
 
 /// The group number in the [`Hello`] of a request for the time. Older versions close the connection, and so have no say.
@@ -44,6 +48,17 @@ impl<S> ReplicaHandle<S> {
         });
     }
 
+    /// Returns the lowest data version that the members reported before the cluster had a data id, or 0 if one did not. A
+    /// bootstrap needs a response from every member, so this holds even for one that stops right afterwards.
+    #[doc(hidden)]
+    pub fn bootstrap_version(&self) -> u32 {
+        let link = self.port.link();
+        let (cluster, versions) = (self.cluster.borrow(), link.node.bootstrap_versions.borrow());
+        let peers = cluster.members.keys().filter(|peer| **peer != link.id);
+        let lowest = peers.map(|peer| versions.get(peer).copied().unwrap_or(0));
+        lowest.min().unwrap_or(0).min(own_version(&self.host))
+    }
+
     /// Returns the clock of [`set_clock`](Self::set_clock).
     #[doc(hidden)]
     pub fn clock(&self) -> Option<&ClusterClock> {
@@ -67,25 +82,36 @@ impl Link {
             group: READING_CLOCK,
             ..self.hello(self.cluster, peer)
         };
-        let request = async { call(&self.host, address, hello).await?.read_u64_le().await };
+        let request = async {
+            let mut stream = call(&self.host, address, hello).await?;
+            io::Result::Ok((stream.read_u64_le().await?, stream.read_u32_le().await?))
+        };
+        let is_bootstrap = self.data_id.load(Ordering::Relaxed) == 0;
         let started_at = self.host.now();
         let response = self.host.timeout(TIMEOUT, request).await;
 
         // A process that was suspended finds the response before it notices the timeout.
         let is_recent = self.host.now().since(started_at) <= TIMEOUT;
         let response = response.ok().filter(|_| is_recent);
-        let time = response.ok_or(io::ErrorKind::TimedOut)??;
+        let (time, version) = response.ok_or(io::ErrorKind::TimedOut)??;
         if let Some(clock) = self.node.clock.get() {
             clock.record(peer, time);
+        }
+        if is_bootstrap {
+            self.node.bootstrap_versions.send_modify(|versions| {
+                versions.insert(peer, version);
+            });
         }
         Ok(())
     }
 
     /// Serves a request for the time.
     pub(super) async fn send_time(&self, stream: &mut Stream) -> io::Result<()> {
-        match self.node.clock.get() {
-            Some(clock) => self.write(stream, &clock.local_time().to_le_bytes()).await,
-            None => Ok(()),
-        }
+        let Some(clock) = self.node.clock.get() else {
+            return Ok(());
+        };
+        let mut response = clock.local_time().to_le_bytes().to_vec();
+        response.extend(own_version(&self.host).to_le_bytes());
+        self.write(stream, &response).await
     }
 }
