@@ -63,7 +63,9 @@ static FULL: FullLane = FullLane {
     marks: MARKS,
     clients: CLIENTS,
     faults: plan,
-    events: EventMenu::cluster(&["invoices", "payouts", "ledger", "crawl"]).without_restore(),
+    events: EventMenu::cluster(&["invoices", "payouts", "ledger", "crawl"])
+        .without_restore()
+        .without_wrong_clock(),
     max_clock_error_ns: None,
     simulate: |world, _| Box::pin(simulate(world)),
 };

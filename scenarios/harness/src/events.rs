@@ -1,8 +1,12 @@
 //! The menu of triggered faults, disk errors and operator actions that all full-lane scenarios share.
 
 use holdfast_sim::{
+    clock::ClockProfile,
     draw::{Domain, Draws},
-    plan::{Action, Corruption, Event, Plan, Reaction, Trigger},
+    plan::{
+        Action, Corruption, DiskProfile, Event, FaultPlan, MemberFault, NetworkProfile, Plan,
+        Reaction, Trigger,
+    },
 };
 
 const US: u64 = 1_000;
@@ -10,6 +14,9 @@ const MS: u64 = 1_000 * US;
 const SECOND: u64 = 1_000 * MS;
 /// The [`Domain::Plan`] entity of the first kind of event. Each kind draws independently of the others.
 const FIRST_ENTITY: u64 = 1 << 32;
+/// The share of a cluster's seeds whose only fault is a faulty member, and the entity that selects them.
+const FAULTY_MEMBER_SHARE: f64 = 0.1;
+const FAULTY_MEMBER_ENTITY: u64 = 1 << 35;
 /// The data versions from which a rolling upgrade starts: before most services, before payouts, and the last release.
 const OLD_VERSIONS: [u32; 4] = [4, 9, 16, 16];
 
@@ -77,6 +84,8 @@ pub struct EventMenu {
     is_empty: bool,
     has_cluster: bool,
     restores: bool,
+    /// Whether the workload can run with a faulty member.
+    allows_member_fault: fn(MemberFault) -> bool,
     /// The share of seeds with a rolling upgrade.
     upgrades: f64,
     /// Prefixes of the names of the background tasks that triggers single out.
@@ -89,6 +98,7 @@ impl EventMenu {
         is_empty: false,
         has_cluster: false,
         restores: false,
+        allows_member_fault: |_| false,
         upgrades: 0.0,
         tasks: &[],
     };
@@ -105,6 +115,7 @@ impl EventMenu {
             is_empty: false,
             has_cluster: true,
             restores: true,
+            allows_member_fault: |_| true,
             upgrades: 0.1,
             tasks,
         }
@@ -113,6 +124,17 @@ impl EventMenu {
     /// Excludes restores, for a scenario whose checks cannot follow the cluster back to the time of a backup.
     pub const fn without_restore(mut self) -> EventMenu {
         self.restores = false;
+        self
+    }
+
+    /// Excludes a member with a wrong clock, for a workload that steps the clocks itself.
+    pub const fn without_wrong_clock(self) -> EventMenu {
+        self.with_member_faults(|fault| !matches!(fault, MemberFault::WrongClock(_)))
+    }
+
+    /// Limits the faults of a faulty member to those that `allows` accepts.
+    pub const fn with_member_faults(mut self, allows: fn(MemberFault) -> bool) -> EventMenu {
+        self.allows_member_fault = allows;
         self
     }
 
@@ -158,7 +180,7 @@ impl EventMenu {
             (0.12, 1, |_, _, node| Action::Diverge { node }),
         ];
         // Such a plan tests a cluster's first moments without faults.
-        if plan.horizon_ns < 5 * SECOND {
+        if plan.horizon_ns < 5 * SECOND || self.draw_faulty_member(plan) {
             return;
         }
 
@@ -189,6 +211,33 @@ impl EventMenu {
                 }
             }
         }
+    }
+
+    /// In some seeds, replaces all faults with one faulty member, so that the majority stays healthy. Returns whether it did.
+    fn draw_faulty_member(&self, plan: &mut Plan) -> bool {
+        let mut draws = Draws::new(plan.seed, Domain::Plan, FAULTY_MEMBER_ENTITY);
+        let is_chosen = draws.chance(FAULTY_MEMBER_SHARE);
+        let hours = draws.magnitude(1, i16::MAX as u64) as i16;
+        let faults = [
+            MemberFault::Absent,
+            MemberFault::FullDisk,
+            MemberFault::WrongClock(if draws.chance(0.7) { hours } else { -hours }),
+            MemberFault::Removed,
+        ];
+        let node = draws.range(0, plan.nodes.into()) as u32;
+        let fault = *draws.pick(&faults);
+        let action = Action::FaultyMember { node, fault };
+        if !is_chosen || plan.nodes < 3 || !self.supports(&action) {
+            return false;
+        }
+
+        remove_faults(&mut plan.base);
+        let at_ns = draws.magnitude(100 * MS, plan.horizon_ns / 2);
+        if draws.chance(0.5) {
+            plan.add_event(at_ns / 2, Action::TransferLeadership { node });
+        }
+        plan.add_event(at_ns, action);
+        true
     }
 
     fn trigger(&self, draws: &mut Draws) -> Trigger {
@@ -231,6 +280,7 @@ impl EventMenu {
         match action {
             _ if self.is_empty => false,
             Action::Restore { .. } => self.restores,
+            Action::FaultyMember { fault, .. } => (self.allows_member_fault)(*fault),
             Action::On(_) => self.has_cluster,
             Action::Corrupt { .. } => true,
             action => self.has_cluster || !action.needs_operator(),
@@ -239,8 +289,12 @@ impl EventMenu {
 
     /// Checks that the scenario can perform all of `events`.
     pub fn check(&self, events: &[Event]) -> Result<(), String> {
+        let is_member_fault = |event: &Event| matches!(event.action, Action::FaultyMember { .. });
         for (index, Event { action, .. }) in events.iter().enumerate() {
             let checked = match action {
+                Action::FaultyMember { .. } if events[..index].iter().any(is_member_fault) => {
+                    Err("a plan can have only one `faulty_member`".to_owned())
+                }
                 _ if !self.supports(action) => Err(format!(
                     "this scenario does not support `{}`",
                     action.name()
@@ -252,6 +306,14 @@ impl EventMenu {
         }
         Ok(())
     }
+}
+
+/// Removes a plan's timed faults, and makes its network, disks and clocks healthy.
+pub fn remove_faults(plan: &mut FaultPlan) {
+    plan.faults.clear();
+    plan.network = NetworkProfile::default();
+    plan.disk = DiskProfile::default();
+    plan.clocks.fill(ClockProfile::default());
 }
 
 /// Draws a fault that starts at the point itself, or just after it.
@@ -294,12 +356,27 @@ fn check_trigger(trigger: &Trigger) -> Result<(), String> {
     }
 }
 
+/// Returns the run's faulty member and its fault, if it has one.
+pub fn faulty_member(world: &holdfast_sim::full::World) -> Option<(u32, MemberFault)> {
+    let mut events = world.events().into_iter();
+    let faulty = events.find_map(|event| match event.action {
+        Action::FaultyMember { node, fault } => Some((node, fault)),
+        _ => None,
+    });
+    faulty.filter(|_| world.plan().nodes >= 3)
+}
+
 /// Whether a node's disk is full or nearly full at some time in the run.
 pub fn fills_a_disk(world: &holdfast_sim::full::World) -> bool {
     world.events().iter().any(|event| {
         matches!(
             event.action,
-            Action::FullDisk { .. } | Action::NearlyFullDisk { .. }
+            Action::FullDisk { .. }
+                | Action::NearlyFullDisk { .. }
+                | Action::FaultyMember {
+                    fault: MemberFault::FullDisk,
+                    ..
+                }
         )
     })
 }
@@ -307,7 +384,6 @@ pub fn fills_a_disk(world: &holdfast_sim::full::World) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use holdfast_sim::plan::FaultPlan;
     use std::collections::BTreeSet;
 
     fn drawn(menu: EventMenu, seed: u64) -> Plan {
@@ -329,7 +405,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!((kinds.len(), points.len()), (14, POINTS.len()));
+        assert_eq!((kinds.len(), points.len()), (15, POINTS.len()));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! A full-lane client that retries until it gets a response.
 
-use crate::cluster::{endpoints, time_since_faults};
+use crate::cluster::{endpoints, healthy_nodes, time_since_faults};
 use bytes::Bytes;
 use holdfast_api::ProblemKind;
 use holdfast_client::{Call, Client, ClientConfig, Effect};
@@ -23,7 +23,7 @@ pub struct Person {
     pub world: World,
     pub host: Host,
     pub draws: Draws,
-    /// One client per node.
+    /// One client per healthy node.
     pub clients: Vec<Client>,
     pub requests: u64,
 }
@@ -35,9 +35,10 @@ impl Person {
             (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
             Client::new(&host, config)
         };
-        let clients = endpoints(world.plan().nodes)
+        let endpoints = endpoints(world.plan().nodes);
+        let clients = healthy_nodes(&world)
             .into_iter()
-            .map(client)
+            .map(|node| client(endpoints[node as usize].clone()))
             .collect();
         let draws = Draws::new(world.plan().seed, Domain::Workload, SOMEBODY + number);
         Person {

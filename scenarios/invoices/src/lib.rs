@@ -116,7 +116,7 @@ static FULL: FullLane = FullLane {
     // The external services, the user and the final checks.
     clients: 3,
     faults: plan,
-    events: EventMenu::cluster(&["invoices"]),
+    events: EventMenu::cluster(&["invoices"]).without_wrong_clock(),
     max_clock_error_ns: Some(MAX_CLOCK_ERROR),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };

@@ -143,8 +143,11 @@ pub(super) fn check_liveness(world: &World, began: Duration, last_error: &str) -
     Err(Violation::new("liveness", message))
 }
 
-/// Returns the wall clocks of all nodes, in nanoseconds.
+/// Returns the wall clocks of the healthy nodes, in nanoseconds.
 pub(super) fn clocks(world: &World) -> Vec<u64> {
     let clock = |node| world.clock(node, |clock, now| clock.wall(now).as_nanos());
-    (0..world.plan().nodes).map(clock).collect()
+    cluster::healthy_nodes(world)
+        .into_iter()
+        .map(clock)
+        .collect()
 }

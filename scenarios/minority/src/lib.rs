@@ -13,8 +13,8 @@ use holdfast_harness::{
         self, KeyRotation, Process,
         minority::{Fault, Minority},
     },
-    events::EventMenu,
-    expect::Checked,
+    events::{EventMenu, remove_faults},
+    expect::{Checked, require},
     record::own_bug,
     zoo,
 };
@@ -24,10 +24,9 @@ use holdfast_planted::minority::Mutant;
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_runtime::{BaseConfig, Catalog, Hooks, NodeConfig, ServiceList, catalog};
 use holdfast_sim::{
-    clock::ClockProfile,
     draw::{Domain, Draws},
     full::World,
-    plan::{DiskProfile, FaultPlan, NetworkProfile},
+    plan::FaultPlan,
 };
 use std::time::Duration;
 use workload::Workload;
@@ -60,16 +59,20 @@ const MARKS: &[&str] = &[
     "clock-wrong-at-start",
     "missed-addition",
     "removed",
+    RECOVERY,
     "key-rotation",
 ];
+/// The kind of run in which the absent member is finally all that is left.
+const RECOVERY: &str = "recovery";
 
-const MUTANTS: [Mutant; 6] = [
+const MUTANTS: [Mutant; 7] = [
     Mutant::VersionNotRecorded,
     Mutant::OwnClockTrusted,
     Mutant::OneFullDiskStopsAll,
     Mutant::NewLeaderUnknown,
     Mutant::RemovedMemberServes,
     Mutant::OldKeyCutsConnections,
+    Mutant::RecoveryRepeatsRevisions,
 ];
 
 const BUGS: &[Planted] = zoo! {
@@ -92,12 +95,15 @@ const BUGS: &[Planted] = zoo! {
         "MI6" "old-key-cuts-connections" "holdfast-cluster" OfScenario(Mutant::OldKeyCutsConnections as u8),
             "this project: the last step of a key rotation timed writes out",
             "connections keep the old key until its removal cuts them";
+        "MI7" "recovery-repeats-revisions" "holdfast-cluster" OfScenario(Mutant::RecoveryRepeatsRevisions as u8),
+            "this project: a lock's fencing token went back after `cluster recover`",
+            "a recovery continues from the revision of a member that was behind";
     }
 };
 
 static FULL: FullLane = FullLane {
     name: NAME,
-    default_seeds: 28,
+    default_seeds: 32,
     marks: MARKS,
     clients: 1,
     faults: plan,
@@ -148,6 +154,7 @@ fn fault_of(seed: u64) -> (&'static str, Option<Fault>) {
         Fault::ClockWrongAtStart { delta_ns },
         Fault::MissedAddition,
         Fault::Removed,
+        Fault::Absent,
     ];
     let kind = (seed % MARKS.len() as u64) as usize;
     (MARKS[kind], faults.get(kind).copied())
@@ -161,13 +168,11 @@ fn plan(seed: u64) -> FaultPlan {
         _ => vec![3, 3, 5],
     };
     let mut plan = FaultPlan::draw(seed, &menu);
-    plan.faults.clear();
-    plan.network = NetworkProfile::default();
-    plan.disk = DiskProfile::default();
-    plan.clocks.fill(ClockProfile::default());
+    remove_faults(&mut plan);
     plan
 }
 
+#[derive(Clone, Copy)]
 struct Member {
     mutant: Option<Mutant>,
     /// The node that is not an initial member.
@@ -199,10 +204,8 @@ async fn simulate(world: World, run: Run) -> u64 {
     let (mark, fault) = fault_of(world.plan().seed);
     let nodes = world.plan().nodes;
     let spare = (fault == Some(Fault::MissedAddition) && nodes > 3).then(|| nodes - 1);
-    let process = Member {
-        mutant: own_bug(&run, &MUTANTS, |bug| bug as u8),
-        spare,
-    };
+    let mutant = own_bug(&run, &MUTANTS, |bug| bug as u8);
+    let process = Member { mutant, spare };
     if fault.is_some() {
         cluster::start_processes(&world, process);
     } else {
@@ -226,7 +229,7 @@ async fn simulate(world: World, run: Run) -> u64 {
     let client = world.client("client", move |host| async move {
         let workload = Workload::new(&outside, &host);
         let checked = match fault {
-            Some(fault) => with_fault(&outside, &host, &workload, fault, spare).await,
+            Some(fault) => with_fault(&outside, &host, &workload, fault, process).await,
             None => workload.write_without_errors(4 * KEY_STEP).await,
         };
         if let Err(violation) = checked {
@@ -242,20 +245,25 @@ async fn with_fault(
     host: &Host,
     workload: &Workload,
     fault: Fault,
-    spare: Option<u32>,
+    Member { mutant, spare }: Member,
 ) -> Checked {
     let mut draws = Draws::new(world.plan().seed, Domain::Workload, CIRCUMSTANCES);
     let members = spare.unwrap_or(world.plan().nodes);
     let faulty = draws.range(0, members.into()) as u32;
     let minority = Minority::new(world, host, faulty, fault);
 
-    minority.await_bootstrap().await?;
-    // Otherwise every service is first used during the fault.
-    if draws.chance(0.5) {
-        workload.use_all_services(faulty).await?;
-    }
-    if draws.chance(0.5) {
-        minority.lead(faulty).await?;
+    let is_recovery = fault_of(world.plan().seed).0 == RECOVERY;
+    if matches!(fault, Fault::Absent | Fault::MissedAddition) && !is_recovery && draws.chance(0.5) {
+        minority.await_first_leader().await;
+    } else {
+        minority.await_bootstrap().await?;
+        // Otherwise every service is first used during the fault.
+        if draws.chance(0.5) || is_recovery {
+            workload.use_all_services(faulty).await?;
+        }
+        if draws.chance(0.5) {
+            minority.lead(faulty).await?;
+        }
     }
     minority.inject().await?;
 
@@ -266,7 +274,17 @@ async fn with_fault(
             workload.use_all_services(node).await?;
         }
     }
+    minority.check_backup(minority.healthy()[0]).await?;
     match fault {
+        Fault::Absent if is_recovery => {
+            let before = workload.next_revision(minority.healthy()[0]).await?;
+            minority.recover(mutant).await?;
+            let after = workload.next_revision(faulty).await?;
+            require(after > before, "recovery", || {
+                format!("expected a revision above {before} after the recovery, got {after}")
+            })?;
+            workload.use_all_services(faulty).await?;
+        }
         Fault::FullDisk => workload.check_has_resigned(faulty, "disk-full").await?,
         Fault::ClockStep { .. } | Fault::ClockWrongAtStart { .. } => {
             workload.check_has_resigned(faulty, "clock").await?;

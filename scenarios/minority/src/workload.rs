@@ -118,6 +118,13 @@ impl Workload {
             .map(drop)
     }
 
+    /// Writes a key, and returns the revision of that write.
+    pub async fn next_revision(&self, node: u32) -> Checked<u64> {
+        let put = command(Method::PUT, "/v1/kv/keys/lock", &json!(node));
+        let response = self.send(node, put).await?;
+        Ok(response["revision"].as_u64().expect("a put has a revision"))
+    }
+
     /// Checks the timestamp of an operation that has just succeeded.
     fn check_is_now(&self, timestamp: &Value) -> Checked {
         let now = self.host.unix_time();

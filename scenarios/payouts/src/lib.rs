@@ -117,7 +117,8 @@ static FULL: FullLane = FullLane {
         "payouts-inbox",
         "payouts-outbox",
         "payouts-booking",
-    ]),
+    ])
+    .without_wrong_clock(),
     max_clock_error_ns: Some(MAX_CLOCK_ERROR),
     simulate: |world, run| Box::pin(simulate(world, run)),
 };

@@ -9,6 +9,7 @@ use super::{
     schema::elements,
 };
 use holdfast_harness::cluster;
+use holdfast_harness::cluster::healthy_nodes;
 use holdfast_sim::draw::{Domain, Draws, name_hash};
 use http::Method;
 use serde_json::Value;
@@ -138,13 +139,14 @@ async fn await_agreement(client: &Client, request: &Request<'_>) -> Option<Value
 async fn read_everywhere(client: &Client, request: &Request<'_>) -> Result<Value, Disagreement> {
     let endpoint = request.endpoint;
     let profile = client.workload.catalog.profile(endpoint);
-    let first = read(client, 0, request).await?;
-    for node in 1..client.world().plan().nodes {
+    let nodes = healthy_nodes(client.world());
+    let first = read(client, nodes[0], request).await?;
+    for &node in &nodes[1..] {
         let other = read(client, node, request).await?;
         compare(&first, &other, &[&profile.volatile]).map_err(|mismatch| Disagreement {
             property: "nodes-agree",
             node,
-            problem: format!("compared with node-1, {mismatch}"),
+            problem: format!("compared with {}, {mismatch}", cluster::name(nodes[0])),
         })?;
         client.world().mark("reads-compared");
     }
@@ -179,7 +181,11 @@ async fn check_pages(
     request.set_parameter("limit", &limit.to_string());
     let mut items = Vec::new();
     let mut is_complete = false;
-    for node in (0..client.world().plan().nodes).cycle().take(MAX_PAGES) {
+    for node in healthy_nodes(client.world())
+        .into_iter()
+        .cycle()
+        .take(MAX_PAGES)
+    {
         let page = read(client, node, &request).await?;
         let length = elements(&page[name]).len();
         if length > limit {

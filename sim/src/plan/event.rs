@@ -90,6 +90,23 @@ pub enum Action {
     Corrupt { node: u32, kind: Corruption },
     /// Before the final checks, a row of the node's tables changes outside the log, if two other nodes can outvote it.
     Diverge { node: u32 },
+    /// The member has a fault until the workload has ended, if two other members remain. The workload must not notice it.
+    FaultyMember { node: u32, fault: MemberFault },
+}
+
+/// A fault of one member that outlasts the safety phase.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+#[non_exhaustive]
+pub enum MemberFault {
+    /// Its process is down.
+    Absent,
+    /// Its disk has less free space than the reserve.
+    FullDisk,
+    /// Its wall clock is ahead by this many hours, or behind.
+    WrongClock(i16),
+    /// It is removed, but keeps running.
+    Removed,
 }
 
 /// The way in which a disk corrupts data. The file and the block are drawn from the seed and the event's time.
@@ -217,6 +234,7 @@ impl Action {
             Action::Upgrade { .. } => "upgrade",
             Action::Corrupt { .. } => "corrupt",
             Action::Diverge { .. } => "diverge",
+            Action::FaultyMember { .. } => "faulty_member",
         }
     }
 
@@ -249,6 +267,7 @@ impl Action {
             | Action::Backup { node }
             | Action::Corrupt { node, .. }
             | Action::Diverge { node }
+            | Action::FaultyMember { node, .. }
             | Action::Restore { node } => Some(node),
         }
     }
@@ -260,7 +279,7 @@ impl Action {
 
     /// Returns whether the run differs before the action's time too.
     fn affects_start(&self) -> bool {
-        matches!(self, Action::Upgrade { .. })
+        matches!(self, Action::Upgrade { .. } | Action::FaultyMember { .. })
     }
 
     fn check(&self, field: impl Fn(&str) -> String) -> Result<(), FieldError> {

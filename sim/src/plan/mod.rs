@@ -21,7 +21,7 @@ mod turn;
 pub use crate::compat::plan_aliases::*;
 pub use calls::Calls;
 pub use check::{MAX_FAULTS, MAX_NODES, MAX_RUN_NS, PlanError};
-pub use event::{Action, Corruption, Event, Plan, Reaction, Trigger};
+pub use event::{Action, Corruption, Event, MemberFault, Plan, Reaction, Trigger};
 pub use fault::{Affliction, Fault, FaultKind, Loss, Outcast, Strike, Target};
 pub use menu::{Menu, Recipe};
 pub use profile::{DiskProfile, NetworkProfile, PacketOrder, PowerCutProfile};

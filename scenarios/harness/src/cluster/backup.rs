@@ -59,7 +59,7 @@ pub(super) async fn restore_cluster(operator: &Operator, node: u32) -> Result<()
     Ok(())
 }
 
-async fn take(operator: &Operator, node: u32) -> Result<(Head, Vec<u8>), String> {
+pub(super) async fn take(operator: &Operator, node: u32) -> Result<(Head, Vec<u8>), String> {
     let query = BackupQuery {
         blobs: false,
         consistency: Consistency::Linearizable,

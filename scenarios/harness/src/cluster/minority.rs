@@ -1,13 +1,15 @@
 //! Faults of one member that last until the workload has ended. The other members must not notice them.
 
 use super::{
-    Cluster, name,
+    Cluster, DATA_DIR, backup, name,
     operator::{Operator, describe, id},
 };
 use crate::expect::Checked;
+use holdfast_cluster::recover::recover_with_mutant;
 use holdfast_host::Host;
-use holdfast_sim::full::World;
-use std::time::Duration;
+use holdfast_planted::minority::Mutant;
+use holdfast_sim::{check::Violation, full::World, plan::MemberFault};
+use std::{path::Path, time::Duration};
 
 /// A lasting fault of one member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +26,20 @@ pub enum Fault {
     MissedAddition,
     /// It is removed, but keeps running.
     Removed,
+}
+
+impl From<MemberFault> for Fault {
+    fn from(fault: MemberFault) -> Fault {
+        match fault {
+            MemberFault::Absent => Fault::Absent,
+            MemberFault::FullDisk => Fault::FullDisk,
+            MemberFault::WrongClock(hours) => Fault::ClockStep {
+                delta_ns: i64::from(hours) * 3_600_000_000_000,
+            },
+            MemberFault::Removed => Fault::Removed,
+            other => unimplemented!("the operator cannot inject {other:?}"),
+        }
+    }
 }
 
 /// Injects a [`Fault`] into one member.
@@ -61,6 +77,46 @@ impl Minority {
             if operator.world.is_running(node) {
                 operator.await_ready(node).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// Waits until the faulty member knows the first leader, which is before the cluster has committed anything about itself.
+    pub async fn await_first_leader(&self) {
+        let has_leader = || {
+            let tables = self.operator.cluster.tables(self.node);
+            tables.is_some_and(|tables| tables.standing().borrow().leader.is_some())
+        };
+        while !has_leader() {
+            self.operator.host.sleep(Duration::from_micros(500)).await;
+        }
+    }
+
+    /// Checks that a healthy member takes a complete backup.
+    pub async fn check_backup(&self, node: u32) -> Checked {
+        let goal = format!("take a backup from {}", name(node));
+        let take = || backup::take(&self.operator, node);
+        self.operator.retry(&goal, take).await.map(drop)
+    }
+
+    /// Loses all other members for good, and recovers the cluster from the absent one.
+    pub async fn recover(&self, mutant: Option<Mutant>) -> Checked {
+        let (operator, node) = (&self.operator, self.node);
+        let world = &operator.world;
+        operator.note("restore", node, "erases the other disks and recovers");
+        for other in self.healthy() {
+            world.lose_disk(other);
+        }
+
+        let random = world.plan().seed | 1;
+        let recovered = world.disk(node, |disk| {
+            recover_with_mutant(disk, Path::new(DATA_DIR), random, false, mutant)
+        });
+        recovered.map_err(|error| Violation::new("recovery", error.to_string()).at(node))?;
+        world.restart(node);
+        operator.await_ready(node).await?;
+        for other in self.healthy() {
+            operator.add(&operator.client([node]), other).await?;
         }
         Ok(())
     }
@@ -125,6 +181,7 @@ impl Minority {
         let (operator, node) = (&self.operator, self.node);
         let world = &operator.world;
         match self.fault {
+            Fault::Absent if world.is_running(node) => {}
             Fault::Absent => world.restart(node),
             Fault::FullDisk => world.disk(node, |disk| disk.set_nearly_full(false)),
             Fault::ClockStep { delta_ns } | Fault::ClockWrongAtStart { delta_ns } => {

@@ -61,6 +61,12 @@ pub fn endpoints(nodes: u32) -> Vec<String> {
     (0..nodes).map(endpoint).collect()
 }
 
+/// Returns the nodes at which operations must succeed: all but a [faulty member](crate::events::faulty_member).
+pub fn healthy_nodes(world: &World) -> Vec<u32> {
+    let faulty = crate::events::faulty_member(world).map(|(node, _)| node);
+    Vec::from_iter((0..world.plan().nodes).filter(|node| Some(*node) != faulty))
+}
+
 /// Sets a node's id, directory and addresses, and its peers in a cluster of `members`.
 pub fn place(config: &mut BaseConfig, node: u32, members: u32) {
     config.node.id = u64::from(node) + 1;

@@ -1,7 +1,8 @@
 //! The operator: performs a plan's operator actions during the faults, by the procedures in the manual.
 
 use super::{
-    Cluster, PEER_PORT, Phase, audit, backup, convergence, corruption, divergence, endpoints, name,
+    Cluster, PEER_PORT, Phase, audit, backup, convergence, corruption, divergence, endpoints,
+    minority::Minority, name,
 };
 use holdfast_api::ProblemKind;
 use holdfast_client::{
@@ -54,6 +55,7 @@ impl Operator {
         let fork_ns = world.plan().fork.map_or(u64::MAX, |fork| fork.at_ns);
         let mut restore_from = None;
         let mut diverging = None;
+        let mut minority = None;
         let mut transfers = 0;
         for event in world.events() {
             world.sleep_until(Duration::from_nanos(event.at_ns)).await;
@@ -62,6 +64,12 @@ impl Operator {
                 Action::Restore { node } => restore_from = Some(node),
                 Action::Diverge { node } => diverging = Some(node),
                 Action::Upgrade { from } => self.upgrade(from).await?,
+                Action::FaultyMember { node, fault } if self.nodes().len() >= 3 => {
+                    let faulty = Minority::new(world, &self.host, node, fault.into());
+                    faulty.await_bootstrap().await?;
+                    faulty.inject().await?;
+                    minority = Some(faulty);
+                }
                 _ if is_late => {}
                 Action::Restart { node } => {
                     self.note("restart", node, "shuts down");
@@ -85,6 +93,9 @@ impl Operator {
         self.cluster.note_healed(world.now());
 
         self.cluster.reached(Phase::Settling).await;
+        if let Some(minority) = minority {
+            minority.repair().await?;
+        }
         audit::check_transfers(self, transfers).await?;
         if let Some(node) = restore_from {
             backup::restore_cluster(self, node).await?;

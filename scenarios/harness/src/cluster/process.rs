@@ -1,6 +1,7 @@
 //! Runs a node's process as `engine serve` does, and checks why it exits.
 
 use super::{Cluster, Phase, config, name, operator_key};
+use crate::events::faulty_member;
 use futures_util::future::{BoxFuture, pending};
 use holdfast_host::{
     Host,
@@ -11,7 +12,7 @@ use holdfast_sim::{
     draw::{Domain, Draws},
     full::World,
     harness::{Onlooker, observer},
-    plan::{Action, Event},
+    plan::{Action, Event, MemberFault},
 };
 use holdfast_worker::settings::choose;
 use std::{convert::Infallible, fmt::Display, sync::Arc, time::Duration};
@@ -130,7 +131,8 @@ fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, Ho
         config.limits.request_memory_bytes = Some(draws.magnitude(16 << 10, 1 << 20));
     }
     process.configure(node, &mut config, &mut hooks);
-    hooks.trusts_own_clock = process.trusts_own_clock();
+    let has_wrong_clock = matches!(faulty_member(world), Some((_, MemberFault::WrongClock(_))));
+    hooks.trusts_own_clock = process.trusts_own_clock() && !has_wrong_clock;
 
     let cluster = world.shared::<Cluster>();
     cluster.catalog.get_or_init(|| config.services.catalog());

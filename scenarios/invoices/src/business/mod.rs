@@ -53,7 +53,9 @@ static FULL: FullLane = FullLane {
     // Stripe's API, and the bookkeeper before and after the faults.
     clients: 3,
     faults: plan,
-    events: EventMenu::cluster(&["bank", "invoices", "payouts"]).with_frequent_upgrades(),
+    events: EventMenu::cluster(&["bank", "invoices", "payouts"])
+        .with_frequent_upgrades()
+        .without_wrong_clock(),
     max_clock_error_ns: None,
     simulate: |world, run| Box::pin(simulate(world, run)),
 };
