@@ -110,6 +110,12 @@ impl<'a> RequestContext<'a> {
         self.memory.grow(&self.backend.host, bytes).await
     }
 
+    /// Returns the request's memory reservation.
+    #[doc(hidden)]
+    pub fn memory(&self) -> &Reservation {
+        &self.memory
+    }
+
     /// Returns the scope that the operation requires.
     pub fn scope(&self) -> Option<Scope> {
         self.scope

@@ -213,10 +213,7 @@ impl Reservation {
     /// `overloaded` if they are not available.
     pub fn try_set(&self, bytes: u64) -> Result<(), Problem> {
         let own = &self.0;
-        let is_overdrawn = matches!(*own.source(), Source::Overdraft(_));
-        if is_overdrawn && own.pool.resize(own.service, 0, bytes) {
-            *own.source() = Source::Pool(bytes);
-        }
+        own.repay(bytes);
         if !own.try_resize(bytes) {
             let permit = own.pool.overdraft.clone().try_acquire_owned();
             own.overdraw(permit.map_err(|_| self.overloaded())?, bytes);
@@ -224,8 +221,64 @@ impl Reservation {
         Ok(())
     }
 
+    /// Raises the reserved bytes to `total` without waiting. Returns `false`, without a change, if that is not possible.
+    #[doc(hidden)]
+    pub fn try_grow_to(&self, total: u64) -> bool {
+        total <= self.bytes() || total <= self.max_bytes() && self.0.try_resize(total)
+    }
+
+    /// Lowers the reserved bytes to `total`. Returns the overdraft if the pool can provide them.
+    #[doc(hidden)]
+    pub fn shrink_to(&self, total: u64) {
+        let own = &self.0;
+        let total = total.min(self.bytes());
+        own.repay(total);
+        own.try_resize(total);
+    }
+
+    /// Returns the most that one request may reserve.
+    #[doc(hidden)]
+    pub fn max_bytes(&self) -> u64 {
+        self.0.pool.max_request_bytes
+    }
+
+    /// Sets the reserved bytes even if that exceeds the pool, because they are already allocated. Other requests then wait
+    /// for them.
+    #[doc(hidden)]
+    pub fn force(&self, bytes: u64) {
+        let own = &self.0;
+        if own.try_resize(bytes) {
+            return;
+        }
+        if let Source::Pool(held) = &mut *own.source() {
+            let mut services = own.pool.services();
+            let share = services.entry(own.service).or_default();
+            share.bytes = share.bytes - *held + bytes;
+            *held = bytes;
+        }
+        own.bytes.store(bytes, Relaxed);
+    }
+
+    /// Reserves the buffers of a streamed response without waiting. A stream may last long, so it does not take the
+    /// overdraft. Instead, the only reservation of a service may exceed the pool.
+    ///
+    /// # Errors
+    /// `overloaded` if the bytes are not available.
+    #[doc(hidden)]
+    pub fn admit_stream(&self, bytes: u64) -> Result<(), Problem> {
+        let own = &self.0;
+        if !own.try_resize(bytes) {
+            if own.pool.services().entry(own.service).or_default().bytes > 0 {
+                return Err(self.overloaded());
+            }
+            self.force(bytes);
+        }
+        Ok(())
+    }
+
     /// Keeps the memory reserved until all clones of the result are dropped.
-    pub(crate) fn attach(self, bytes: Bytes) -> Bytes {
+    #[doc(hidden)]
+    pub fn attach(self, bytes: Bytes) -> Bytes {
         Bytes::from_owner(Charged {
             bytes,
             _memory: self,
@@ -289,6 +342,14 @@ impl Reserved {
             if let First::Other(permit) = first(released, overdraft.as_mut()).await {
                 return self.overdraw(permit, bytes);
             }
+        }
+    }
+
+    /// Returns the overdraft, if this request holds it and the pool can provide `bytes` instead.
+    fn repay(&self, bytes: u64) {
+        let is_overdrawn = matches!(*self.source(), Source::Overdraft(_));
+        if is_overdrawn && self.pool.resize(self.service, 0, bytes) {
+            *self.source() = Source::Pool(bytes);
         }
     }
 
@@ -406,6 +467,37 @@ mod tests {
         drop(next.expect("the first in the queue"));
         assert!(waiting[1].as_mut().now_or_never().is_none());
         assert!(waiting[2].as_mut().now_or_never().is_some());
+    }
+
+    #[tokio::test]
+    async fn a_response_that_must_be_delivered_counts_until_it_is_sent() {
+        let host = host(Duration::ZERO);
+        let _overdraft = reserve(&host, "search", 900).await.unwrap();
+        let memory = reserve(&host, "search", 100).await.unwrap();
+        assert!(!memory.try_grow_to(700 * KIB));
+
+        memory.force(700 * KIB);
+        let response = memory.attach(Bytes::new());
+        assert_eq!(Budgets::of(&host).memory.reserved(), 700 * KIB);
+        let next = reserve(&host, "search", 100).await;
+        assert_eq!(next.err(), Some(ProblemKind::Overloaded));
+
+        drop(response);
+        assert_eq!(Budgets::of(&host).memory.reserved(), 0);
+    }
+
+    #[tokio::test]
+    async fn only_one_stream_exceeds_the_pool_and_it_leaves_the_overdraft() {
+        let host = host(Duration::ZERO);
+        let [first, second] = [(); 2].map(|()| Reservation::new(&host, "results"));
+        first.admit_stream(1500 * KIB).unwrap();
+        let rejected = second.admit_stream(100 * KIB).unwrap_err();
+        assert_eq!(rejected.kind, ProblemKind::Overloaded);
+        assert!(reserve(&host, "kv", 100).await.is_ok());
+
+        drop(first);
+        second.admit_stream(100 * KIB).unwrap();
+        assert_eq!(Budgets::of(&host).memory.reserved(), 100 * KIB);
     }
 
     #[tokio::test]

@@ -36,7 +36,7 @@ pub(crate) async fn offloaded<F: Future>(
 }
 
 /// Keeps a large response's memory reserved until it has been sent. If there is none, a read fails, but the result of a
-/// change must be delivered.
+/// change must be delivered, so it exceeds the budget.
 pub(crate) fn charge_response(
     mut response: Response<ReplyBody>,
     memory: Reservation,
@@ -50,8 +50,10 @@ pub(crate) fn charge_response(
             && (operation.types.is_some() || operation.scope() == Some(Scope::KV_READ));
         match memory.try_set(bytes.len() as u64) {
             Err(problem) if is_repeatable => return Err(problem),
-            _ => *bytes = memory.attach(std::mem::take(bytes)),
+            Err(_) => memory.force(bytes.len() as u64),
+            Ok(()) => {}
         }
+        *bytes = memory.attach(std::mem::take(bytes));
     }
     Ok(response)
 }
