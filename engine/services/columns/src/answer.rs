@@ -2,11 +2,12 @@
 
 use crate::{
     Columns,
+    handle::error_of,
     job::{Job, JobLimits},
     output::Encode,
 };
 use bytes::Bytes;
-use holdfast_api::{BrokenOff, ReplyBody};
+use holdfast_api::{BrokenOff, ReplyBody, budget};
 use holdfast_columnar::sql::{
     Batch, Cursor, ErrorKind, Field, Query, Reservation, Result, SqlType, Table,
 };
@@ -15,6 +16,10 @@ use tokio::sync::mpsc;
 
 /// The size of an encoded chunk. An error in the first chunk can still be reported in the HTTP status.
 const PIECE_BYTES: usize = 1 << 20;
+/// The number of chunks that exist at once for a slow client: one each in the connection, in the channel and in the encoder.
+const BUFFERED_PIECES: usize = 3;
+/// The share of the request memory that streamed results use. It is separate from that of the statements that start them.
+const STREAM_SHARE: &str = "columns-results";
 
 /// The names and the refined types of a result's columns.
 pub(crate) type Header = (Vec<Field>, Vec<SqlType>);
@@ -72,12 +77,18 @@ pub(crate) struct Answer {
     running: Option<Running>,
     /// The memory reserved for the in-memory tables that the query reads.
     _memory: Arc<Reservation>,
+    /// The request memory for a result of more than one chunk.
+    buffers: budget::Reservation,
+    /// Whether a lack of request memory may fail the statement: it has had no effect, and no large chunk has been sent.
+    may_reject: bool,
 }
 
 struct Running {
     cursor: Cursor,
     /// Rows that have been computed but not yet encoded.
     left: Option<Batch>,
+    /// The size of the largest batch so far, which stays in memory while a chunk is sent.
+    batch_bytes: usize,
     encoder: Option<Box<dyn Encode>>,
 }
 
@@ -91,6 +102,7 @@ impl Running {
         else {
             return Ok(None);
         };
+        self.batch_bytes = self.batch_bytes.max(batch.size());
         let now = batch.slice(
             0,
             most.min(batch.rows * PIECE_BYTES / batch.size().max(1) + 1),
@@ -106,6 +118,7 @@ impl Answer {
         let running = Some(Running {
             cursor: query.run(),
             left: None,
+            batch_bytes: 0,
             encoder: None,
         });
         Answer {
@@ -117,6 +130,8 @@ impl Answer {
             limits,
             running,
             _memory: Arc::new(memory),
+            buffers: budget::Reservation::new(columns.host(), STREAM_SHARE),
+            may_reject: true,
         }
     }
 
@@ -131,6 +146,7 @@ impl Answer {
         Answer {
             types,
             tag,
+            may_reject: false,
             ..Answer::new(columns, limits, query, returned.memory)
         }
     }
@@ -173,6 +189,8 @@ impl Answer {
             limits: self.limits.clone(),
             running: self.running.take(),
             _memory: self._memory.clone(),
+            buffers: self.buffers.clone(),
+            may_reject: self.may_reject,
         }
     }
 
@@ -212,8 +230,20 @@ impl Answer {
                 Ok((bytes, rows, Some(running)))
             })
             .await?;
+        if let Some(running) = running.as_ref().filter(|_| bytes.len() >= PIECE_BYTES) {
+            self.reserve_buffers(BUFFERED_PIECES * bytes.len() + running.batch_bytes)?;
+        }
         (self.rows, self.running) = (self.rows + rows as u64, running);
         Ok(bytes)
+    }
+
+    /// Counts what a stream holds while it waits for its client. It cannot wait for memory, because it already holds it.
+    fn reserve_buffers(&mut self, bytes: usize) -> Result<()> {
+        if std::mem::take(&mut self.may_reject) {
+            return self.buffers.admit_stream(bytes as u64).map_err(error_of);
+        }
+        self.buffers.force(bytes as u64);
+        Ok(())
     }
 
     /// Passes each batch to `take`, which returns the current memory use of the state.
@@ -251,10 +281,12 @@ impl Answer {
                 let mut piece = Ok(first);
                 loop {
                     let is_last = piece.is_err() || self.is_over();
-                    let sent = piece.map(Bytes::from).map_err(|error| {
-                        tracing::warn!(%error, "query failed after the response had started");
-                        BrokenOff
-                    });
+                    let sent = piece
+                        .map(|bytes| self.buffers.clone().attach(Bytes::from(bytes)))
+                        .map_err(|error| {
+                            tracing::warn!(%error, "query failed after the response had started");
+                            BrokenOff
+                        });
                     if sender.send(sent).await.is_err() || is_last {
                         return;
                     }
