@@ -5,7 +5,7 @@ use holdfast_api::{Problem, ProblemKind};
 use holdfast_fulltext::ExtendedCommand;
 use holdfast_host::{BoxFuture, Moment};
 use std::{
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -30,6 +30,8 @@ pub(crate) struct Versions {
     pub check: Option<VersionCheck>,
     /// The result and time of the last check.
     known: Arc<Mutex<Option<(Level, Moment)>>>,
+    /// Set once the store is upgraded and all its indexes have the current analysis, which is then final.
+    pub is_analysis_current: Arc<AtomicBool>,
 }
 
 impl Versions {
@@ -37,7 +39,7 @@ impl Versions {
         self.known.lock().expect("no panic under this lock")
     }
 
-    async fn supports(&self, level: Level) -> bool {
+    pub async fn supports(&self, level: Level) -> bool {
         match &self.check {
             Some(check) => check(level as u32).await,
             None => false,

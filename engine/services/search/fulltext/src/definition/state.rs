@@ -82,6 +82,12 @@ impl Definition {
         next
     }
 
+    /// Returns whether the index analyzes text as before data version 22.
+    #[doc(hidden)]
+    pub fn has_old_analysis(&self) -> bool {
+        self.state.edition != Edition::Current
+    }
+
     /// Returns whether the index is closed, which rejects searches and document operations.
     pub fn is_closed(&self) -> bool {
         self.state.is_closed
