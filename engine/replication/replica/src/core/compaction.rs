@@ -1,7 +1,7 @@
 //! Decides which entries are kept after a snapshot, in memory and on disk.
 
 use super::{Output, Replica};
-use crate::{SnapshotFile, StateMachine, StoreCommand};
+use crate::{SnapshotFile, StateFiles, StateMachine, StoreCommand};
 use holdfast_raft::{Entry, Index, LogRead, Mode, Nanos};
 
 /// Payload bytes of log that may be retained after a snapshot, even if the snapshot is smaller.
@@ -42,16 +42,26 @@ impl<S: StateMachine> Replica<S> {
         let is_affordable = if self.evicts {
             self.raft.compact(needed);
             self.raft.evict(unneeded);
-            // Beyond the size of a snapshot, another one is cheaper. That size is unknown while it is being prepared.
-            self.is_lending
-                || self.raft.evicted_bytes()
-                    <= self.settings.hold_bytes.saturating_add(self.lent_bytes)
+            // Beyond the size of a snapshot, another one is cheaper.
+            let transfer_bytes = self.transfer_bytes(snapshot);
+            self.raft.evicted_bytes() <= self.settings.hold_bytes.saturating_add(transfer_bytes)
         } else {
             self.raft.log_bytes() <= self.settings.hold_bytes
         };
         let last_removed = if is_affordable { needed } else { unneeded };
         self.raft.compact(last_removed);
         self.raft.first_retained().min(last_removed + 1)
+    }
+
+    /// Returns the size of the snapshot for followers. While one is prepared, this is an estimate: the size of the state on
+    /// disk, or of the previous one. If that is too low, the next attempt knows the size.
+    fn transfer_bytes(&self, local: &SnapshotFile) -> u64 {
+        if !self.is_lending {
+            return self.lent_bytes;
+        }
+        let files = self.state.machine().files();
+        let file_bytes = files.map_or(0, StateFiles::file_bytes);
+        self.lent_bytes.max(local.bytes.saturating_add(file_bytes))
     }
 
     /// Returns the index after which a catch-up in progress needs the stored log, even if its follower is unresponsive.

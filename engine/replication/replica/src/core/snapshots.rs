@@ -109,8 +109,12 @@ impl<S: StateMachine> Replica<S> {
 
     /// Reports that a full snapshot is ready to send. See [`Output::TakeWholeSnapshot`].
     pub fn handle_whole_snapshot(&mut self, now: Nanos, file: SnapshotFile) {
-        self.is_lending = false;
+        let was_lending = std::mem::take(&mut self.is_lending);
         self.lent_bytes = file.bytes;
+        if was_lending && self.evicts && !self.has_log_after(&file) {
+            // The log reached its limit meanwhile, so a follower would need another snapshot after this one.
+            return self.outputs.push_back(Output::DropWholeSnapshot);
+        }
         self.lent = Some(Lent {
             file,
             needed_at: now,

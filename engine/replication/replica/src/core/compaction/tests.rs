@@ -146,14 +146,39 @@ fn no_entries_are_kept_for_a_follower_that_was_not_catching_up() {
 }
 
 #[test]
-fn the_whole_log_is_kept_while_a_snapshot_is_prepared() {
+fn the_log_is_kept_up_to_the_limit_while_a_snapshot_is_prepared() {
     let mut leader = Leader::new();
     leader.wait();
     leader.replica.is_lending = true;
-    assert!(leader.retains_log_after(2 * HELD_COMMANDS));
+    assert!(leader.retains_log_after(HELD_COMMANDS / 2));
+    assert!(!leader.retains_log_after(HELD_COMMANDS));
+}
 
-    leader.replica.handle_no_whole_snapshot();
-    assert!(!leader.retains_log_after(SNAPSHOT_ENTRIES));
+#[test]
+fn a_slow_preparation_keeps_a_limited_log_and_its_retry_succeeds() {
+    let mut leader = Leader::new();
+    leader.wait();
+    leader.retains_log_after(SNAPSHOT_ENTRIES);
+    let prepare = |leader: &mut Leader| {
+        let mut file = leader.replica.snapshot.clone().unwrap();
+        file.bytes = 2 * HELD_COMMANDS * COMMAND_BYTES as u64;
+        leader.replica.is_lending = true;
+        leader.retains_log_after(2 * HELD_COMMANDS);
+        leader.replica.handle_whole_snapshot(leader.now, file);
+    };
+
+    prepare(&mut leader);
+    assert!(leader.replica.raft.evicted_bytes() <= settings().hold_bytes);
+    assert!(leader.replica.lent.is_none());
+    let mut outputs = std::iter::from_fn(|| leader.replica.poll_output());
+    assert!(outputs.any(|output| matches!(output, Output::DropWholeSnapshot)));
+
+    // The snapshot's size is now known, and the limit includes it.
+    leader.retains_log_after(SNAPSHOT_ENTRIES);
+    prepare(&mut leader);
+    let index = leader.replica.sendable().unwrap().meta.index;
+    assert!(leader.replica.lent.is_some());
+    assert!(leader.replica.raft.first_retained() <= index + 1);
 }
 
 #[test]
