@@ -17,7 +17,7 @@ use crate::{
     Acceptor, AllowedHosts, Backend, Dispatcher, HttpLimits, Origins, Parts, Planted, RequestIds,
     Router, grpc::GrpcServices, lifecycle::Lifecycle, rate::RateLimiter, table::Service,
 };
-use holdfast_host::{BoxFuture, Disk, Host, Listener, TaskHandle};
+use holdfast_host::{BoxFuture, Disk, Host, Listener, TaskHandle, UnixTime};
 use holdfast_http::{Addresses, tls::Roots};
 use std::{
     any::Any,
@@ -48,6 +48,24 @@ pub struct Manifest {
     /// The ids or gRPC paths of its administrative operations, which the node adds to the audit table. Changes to the shared
     /// tables are always there.
     pub admin_operations: &'static [&'static str],
+    /// Present if its group's data must be rewritten when a restore moves the cluster's time back.
+    pub reset_time: Option<ResetTime>,
+}
+
+/// See [`Manifest::reset_time`]. Returns the number of changed records of each kind.
+pub type ResetTime =
+    fn(&mut dyn Disk, &TimeReset<'_>) -> Result<Vec<(&'static str, usize)>, Box<dyn Error>>;
+
+/// The arguments of [`ResetTime`].
+pub struct TimeReset<'a> {
+    /// The group's part of the backup, which is to be replaced with a synced file.
+    pub file: &'a Path,
+    /// A directory for temporary files, which the caller deletes.
+    pub temporary: &'a Path,
+    /// The new cluster's id.
+    pub cluster_id: u64,
+    /// The cluster's new time.
+    pub time: UnixTime,
 }
 
 /// See [`Manifest::journal`].
@@ -70,6 +88,7 @@ impl Manifest {
             grpc_descriptors: &[],
             journal: None,
             admin_operations: &[],
+            reset_time: None,
         }
     }
 }

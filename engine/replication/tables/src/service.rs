@@ -53,6 +53,13 @@ pub trait Service: Send + Sync + 'static {
     fn restored(&self, _change: &mut Change<'_>) -> Result<(), SqlError> {
         Ok(())
     }
+
+    /// Called after [`restored`](Self::restored) if the cluster's time has moved back to that of the change. Corrects the
+    /// stored times that would block new work, and returns the number of changed records of each kind.
+    #[doc(hidden)]
+    fn reset_time(&self, _change: &mut Change<'_>) -> Result<Vec<(&'static str, usize)>, SqlError> {
+        Ok(Vec::new())
+    }
 }
 
 /// An error from applying a command.
@@ -89,6 +96,7 @@ pub(crate) trait AnyService: Send + Sync + 'static {
     fn buried(&self, change: &mut Change<'_>, effect: Effect, reason: &str)
     -> Result<(), SqlError>;
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError>;
+    fn reset_time(&self, change: &mut Change<'_>) -> Result<Vec<(&'static str, usize)>, SqlError>;
 }
 
 impl<V: Service> AnyService for V {
@@ -135,6 +143,10 @@ impl<V: Service> AnyService for V {
 
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
         Service::restored(self, change)
+    }
+
+    fn reset_time(&self, change: &mut Change<'_>) -> Result<Vec<(&'static str, usize)>, SqlError> {
+        Service::reset_time(self, change)
     }
 }
 

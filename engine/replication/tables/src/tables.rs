@@ -209,6 +209,26 @@ impl Tables {
         })
     }
 
+    /// Notifies all services that the cluster's time has moved back to `now`, under the conditions of
+    /// [`restored`](Self::restored). Returns the number of changed records of each kind.
+    #[doc(hidden)]
+    pub fn reset_time(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+    ) -> Result<Vec<(&'static str, usize)>, Error> {
+        let (index, revoked, services) = (self.applied, Cell::new(0), &self.services.by_name);
+        let database = self.database.as_mut().expect("the database is open");
+        database.transaction(disk, now, |transaction| {
+            let mut records = Vec::new();
+            for (name, service) in services {
+                let mut change = Change::new(Reader::new(transaction), name, index, now, &revoked);
+                records.extend(service.reset_time(&mut change)?);
+            }
+            Ok(records)
+        })
+    }
+
     /// Returns a held file that is verified against `checksums` before it is sent.
     fn checked_file(&self, path: &Path, checksums: PageChecksums) -> HeldFile {
         let file = HeldFile::new(path);

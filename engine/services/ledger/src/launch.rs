@@ -4,11 +4,11 @@ use crate::{
     Books, BooksOptions, LedgerConfig, LedgerHandle, Mutant, TigerBeetleServer, api::SERVICE,
 };
 use holdfast_api::launch::{
-    GroupSpec, Launcher, Manifest, NodeSettings, Setup, StartContext, StateKind, Step,
+    GroupSpec, Launcher, Manifest, NodeSettings, Setup, StartContext, StateKind, Step, TimeReset,
 };
 use holdfast_host::{BoxFuture, Disk, Listener, ListenerSocket, Stream};
 use ipnet::IpNet;
-use std::{io, net::SocketAddr};
+use std::{error::Error, io, net::SocketAddr};
 
 #[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
@@ -16,6 +16,7 @@ pub const MANIFEST: Manifest = Manifest {
     aliases: &["journal"],
     request_tasks: &["ledger-client"],
     admin_operations: &["ledgerClose"],
+    reset_time: Some(reset_time),
     ..Manifest::new(&SERVICE)
 };
 
@@ -29,6 +30,18 @@ const GROUP: GroupSpec = GroupSpec {
      Restoring the whole data directory would lose newer data. Until then, old transfers cannot be read, and resending \
      one stops the ledger",
 };
+
+fn reset_time(
+    disk: &mut dyn Disk,
+    reset: &TimeReset<'_>,
+) -> Result<Vec<(&'static str, usize)>, Box<dyn Error>> {
+    let options = BooksOptions::new(reset.temporary.to_owned(), reset.cluster_id);
+    let (accounts, events) = Books::reset_time(disk, &options, reset.file, reset.time)?;
+    Ok(vec![
+        ("ledger accounts", accounts),
+        ("ledger transfers and expiries", events),
+    ])
+}
 
 /// A simulator's overrides for the ledger.
 #[derive(Clone, Copy, Debug, Default)]

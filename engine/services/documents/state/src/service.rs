@@ -54,6 +54,28 @@ impl Service for Documents {
             Command::Forget { name, version } => versions::forget(change, &name, &version),
         }
     }
+
+    fn reset_time(&self, change: &mut Change<'_>) -> Result<Vec<(&'static str, usize)>, SqlError> {
+        let now = [change.time().as_nanos().cast_signed()];
+        let sql = "UPDATE documents SET changed_at = ?1 WHERE changed_at > ?1";
+        let documents = change.execute(sql, now)?;
+        if is_active(**change, SERVICE_NAME)? {
+            let sql = "UPDATE document_states SET merged_at = ?1 WHERE merged_at > ?1";
+            change.execute(sql, now)?;
+        }
+        // Versions keep their order, which decides which automatic ones are deleted first.
+        let versions = change.execute(
+            "UPDATE document_versions SET kept_at = ?1 - future.age FROM (
+                 SELECT name, version, row_number() OVER (PARTITION BY name ORDER BY kept_at DESC, version DESC) AS age
+                 FROM document_versions WHERE kept_at > ?1) AS future
+             WHERE document_versions.name = future.name AND document_versions.version = future.version",
+            now,
+        )?;
+        Ok(vec![
+            ("documents", documents),
+            ("document versions", versions),
+        ])
+    }
 }
 
 /// Validates and stores updates.

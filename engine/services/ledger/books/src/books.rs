@@ -1,3 +1,5 @@
+mod reset_time;
+
 use crate::Whole;
 use crate::{
     Mutant,

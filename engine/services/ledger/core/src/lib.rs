@@ -24,6 +24,7 @@ mod pending;
 mod positions;
 mod query;
 mod records;
+mod redating;
 mod reservations;
 mod snapshot;
 mod status;
@@ -37,5 +38,7 @@ pub use ledger::{Ledger, MAX_CHANGE_EVENTS, MAX_RESULTS, MAX_TIMESTAMP};
 pub use limits::BalanceLimits;
 pub use memory::Memory;
 pub use records::{Account, AccountBalance, ChangeEvent, ChangedAccount, Transfer};
+#[doc(hidden)]
+pub use redating::Redating;
 pub use snapshot::ReadError;
 pub use status::{AccountStatus, CreateResult, TransferStatus};

@@ -38,6 +38,20 @@ impl Service for Journal {
             Command::Close { day } => close(change, day),
         }
     }
+
+    fn reset_time(&self, change: &mut Change<'_>) -> Result<Vec<(&'static str, usize)>, SqlError> {
+        let now = change.time().as_nanos();
+        // Reports rely on a transaction being described at about the time at which it is booked.
+        let sql = "UPDATE ledger_transactions SET described_at = ?1 WHERE described_at > ?1";
+        let described = change.execute(sql, [now.cast_signed()])?;
+        // Only days that are over can be closed.
+        let sql = "UPDATE ledger_closed SET day = ?1 - 1 WHERE day >= ?1";
+        let closed = change.execute(sql, [(now / DAY).cast_signed()])?;
+        Ok(vec![
+            ("ledger transaction descriptions", described),
+            ("ledger closing date (now yesterday)", closed),
+        ])
+    }
 }
 
 fn key(id: u128) -> [u8; 16] {

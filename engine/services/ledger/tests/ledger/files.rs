@@ -6,7 +6,7 @@ use holdfast_ledger_service::{Books, BooksOptions, Change};
 use holdfast_replica::{DiskCommand, SegmentMachine};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-const ACCOUNTS: u128 = 300;
+pub const ACCOUNTS: u128 = 300;
 const BATCH: u128 = 100;
 /// Enough for two levels of merged indexes.
 const BATCHES: u128 = 1_200;
@@ -20,7 +20,7 @@ fn random(number: u128, field: u8) -> u128 {
 }
 
 /// Returns a transfer, which may be a reservation that expires, the end of one, or invalid.
-fn transfer(number: u128) -> Transfer {
+pub fn transfer(number: u128) -> Transfer {
     let id = |number| 1 + number + (random(number, 0) & !0xf_ffff);
     let single = Transfer {
         id: id(number),

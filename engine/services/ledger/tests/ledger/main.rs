@@ -7,6 +7,7 @@
 
 mod bookkeeping;
 mod files;
+mod reset_time;
 
 use holdfast_fixtures::{Engine, free_ports, public, skip};
 use holdfast_host::{Host, tokio_host};

@@ -57,6 +57,16 @@ impl Service for Links {
         }
     }
 
+    fn reset_time(&self, change: &mut Change<'_>) -> Result<Vec<(&'static str, usize)>, SqlError> {
+        // The next run of a recurring job is scheduled by the cluster's time.
+        let jobs = change.execute(
+            "UPDATE links_jobs SET scheduled_for = ?1 + every_ms * 1000000, created_at = ?1, version = version + 1
+             WHERE status = 'queued' AND created_at > ?1 AND scheduled_for = created_at + every_ms * 1000000",
+            [change.time().as_nanos().cast_signed()],
+        )?;
+        Ok(vec![("recurring link checks", jobs)])
+    }
+
     fn performed(
         &self,
         change: &mut Change<'_>,

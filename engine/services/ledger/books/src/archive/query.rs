@@ -207,6 +207,24 @@ impl Archive {
         Ok(shown)
     }
 
+    /// Returns the number of parts.
+    pub fn part_count(&self) -> usize {
+        self.parts.len()
+    }
+
+    /// Returns the burnt ids in a part.
+    pub fn burnt_ids(&self, disk: &mut dyn Disk, part: usize) -> Result<Vec<u128>, SegmentsError> {
+        let part = &self.parts[part];
+        let first = u64::from(part.numbers(Events::Expiries).end);
+        let id = |record: Record<'_>| match record {
+            Record::Burnt(id) => id,
+            Record::Event(_) => unreachable!("only burnt ids follow the expiries"),
+        };
+        (first..part.len())
+            .map(|number| self.record(disk, part.info.base + number, id))
+            .collect()
+    }
+
     /// Returns the position of the first transfer at or after `time`.
     fn place_of(&self, disk: &mut dyn Disk, time: u64) -> Result<u64, SegmentsError> {
         let kind = Events::Transfers;
