@@ -15,12 +15,16 @@ use crate::os::{
 use crate::progress::with_spinner;
 use clap::Args;
 use directory::Backups;
+use holdfast_api::rfc3339;
 use holdfast_cluster::{
     Catalog,
-    backup::{BackupError, Head, Identities, Target, check_with, restore},
+    backup::{
+        BackupError, Head, Identities, Redated, ResetError, Target, check_with, future_time,
+        restore, restore_and_reset_time,
+    },
     config::ClusterSection,
 };
-use holdfast_host::{FrozenFile, Host, read_file, tokio_host::make_files_private};
+use holdfast_host::{FrozenFile, Host, UnixTime, read_file, tokio_host::make_files_private};
 use rand_chacha::rand_core::RngCore;
 use std::{path::PathBuf, process::ExitCode, sync::Arc};
 
@@ -54,6 +58,10 @@ pub struct Restore {
     /// the backup then read again instead of waiting for changes indefinitely
     #[arg(long, value_name = "NUMBER", default_value = "0", value_parser = clap::value_parser!(u64).range(..1 << 48))]
     skip_revisions: u64,
+    /// Move the cluster's time back to now, after wrong clocks have put it in the future. Ledger records that are dated in
+    /// the future get new timestamps
+    #[arg(long, conflicts_with_all = ["check", "list"])]
+    reset_time: bool,
     /// A file with the age private key of an encrypted backup
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
@@ -110,15 +118,25 @@ impl Restore {
         let target = self.target(host)?;
         let keys = self.keys(host).await?;
         make_files_private();
+        let now = host.unix_time();
+        let resets_time = self.reset_time;
         let done = host.blocking(move |disk| match &target {
-            None => check_with(disk, &file, &keys),
-            Some(target) => restore(disk, (&file, &keys), target, catalog),
+            None => Ok((check_with(disk, &file, &keys)?, None)),
+            Some(target) if resets_time => {
+                restore_and_reset_time(disk, (&file, &keys), target, catalog, now)
+                    .map(|(head, reset)| (head, Some(reset)))
+            }
+            Some(target) => Ok((restore(disk, (&file, &keys), target, catalog)?, None)),
         });
         let done = with_spinner(format!("reading {name}"), done);
-        let head = done.await.map_err(|error| {
+        let (head, reset) = done.await.map_err(|error| {
             Failure::Incomplete(match error {
-                BackupError::Write { .. } => format!("{error}. Fix the problem and restore again"),
-                BackupError::NotEmpty(_) => format!("{error}. Nothing was changed"),
+                ResetError::Backup(BackupError::Write { .. }) => {
+                    format!("{error}. Fix the problem and restore again")
+                }
+                ResetError::Backup(BackupError::NotEmpty(_)) => {
+                    format!("{error}. Nothing was changed")
+                }
                 _ if self.check => format!("{name}: {error}"),
                 _ => format!("{name}: {error}. Nothing was changed"),
             })
@@ -129,11 +147,26 @@ impl Restore {
             let _ = give_to_owner(folder, folder);
         }
         warn_of_gaps(&head);
-        match connection.json {
-            true => print_json(&serde_json::json!({"backup": head, "data": self.data}))?,
-            false => self.tell(&head),
+        if reset.is_none() {
+            warn_of_future(&head, now);
         }
+        if connection.json {
+            return self.print_json(&head, reset.as_ref());
+        }
+        if let Some(reset) = &reset {
+            print_reset(reset);
+        }
+        self.tell(&head);
         Ok(())
+    }
+
+    fn print_json(&self, head: &Head, reset: Option<&Redated>) -> Result<(), Failure> {
+        let mut output = serde_json::json!({"backup": head, "data": self.data});
+        if let Some(Redated { from, to, records }) = reset {
+            output["reset_time"] =
+                serde_json::json!({"from": rfc3339(*from), "to": rfc3339(*to), "redated": records});
+        }
+        Ok(print_json(&output)?)
     }
 
     async fn open(&self, host: &Host) -> Result<Arc<dyn FrozenFile>, Failure> {
@@ -222,6 +255,25 @@ impl Restore {
                  accept unauthenticated requests"
             );
         }
+    }
+}
+
+fn warn_of_future(head: &Head, now: UnixTime) {
+    if let Some(time) = future_time(head, now) {
+        eprintln!(
+            "warning: the cluster's time in this backup is {}, but this machine's clock reads {}. No new write gets an \
+             earlier time than the cluster's, unless you restore with --reset-time",
+            rfc3339(time),
+            rfc3339(now)
+        );
+    }
+}
+
+fn print_reset(reset: &Redated) {
+    let (from, to) = (rfc3339(reset.from), rfc3339(reset.to));
+    println!("moved the cluster's time from {from} back to {to}");
+    for (kind, count) in &reset.records {
+        println!("  re-dated {kind}: {count}");
     }
 }
 

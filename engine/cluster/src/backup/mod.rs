@@ -21,6 +21,7 @@ mod cut;
 mod encryption;
 mod format;
 mod name;
+mod reset_time;
 mod restore;
 pub(crate) mod schedule;
 mod take;
@@ -33,7 +34,9 @@ pub use encryption::{Encryption, Identities, Recipients};
 pub use format::{Decoder, Frame, MAGIC};
 #[doc(hidden)]
 pub use name::BackupName;
-pub use restore::{Target, check, check_with, restore};
+#[doc(hidden)]
+pub use reset_time::{Redated, ResetError, future_time};
+pub use restore::{Target, check, check_with, restore, restore_and_reset_time};
 pub use take::BlobSource;
 pub(crate) use take::{Backup, Origin};
 

@@ -2,7 +2,7 @@
 
 use super::{
     AGE_MAGIC, BLOB, BackupError, Decoder, Frame, GROUP, Head, Identities, JOURNAL, KEYS, Place,
-    TABLES, format::FRAME_BYTES,
+    Redated, ResetError, TABLES, format::FRAME_BYTES,
 };
 use crate::{
     Catalog, Mutant,
@@ -82,13 +82,39 @@ pub fn restore(
     target: &Target,
     catalog: &Catalog,
 ) -> Result<Head, BackupError> {
+    ensure_unused(disk, &target.folder)?;
+    check_with(disk, backup, keys)?;
+    write(disk, (backup, keys), target, catalog, None)
+}
+
+/// Like [`restore`], and moves the cluster's time back to `now`.
+#[doc(hidden)]
+pub fn restore_and_reset_time(
+    disk: &mut dyn Disk,
+    (backup, keys): (&Arc<dyn FrozenFile>, &Identities),
+    target: &Target,
+    catalog: &Catalog,
+    now: UnixTime,
+) -> Result<(Head, Redated), ResetError> {
+    ensure_unused(disk, &target.folder)?;
+    let mut reset = Redated::plan(&check_with(disk, backup, keys)?, now, catalog)?;
+    let head = write(disk, (backup, keys), target, catalog, Some(&mut reset))?;
+    Ok((head, reset))
+}
+
+/// Restores a verified backup.
+fn write(
+    disk: &mut dyn Disk,
+    (backup, keys): (&Arc<dyn FrozenFile>, &Identities),
+    target: &Target,
+    catalog: &Catalog,
+    reset: Option<&mut Redated>,
+) -> Result<Head, BackupError> {
     let data_dir = &target.folder;
     let write_error = |why: &dyn Error| BackupError::Write {
         folder: data_dir.clone(),
         why: why.to_string(),
     };
-    ensure_unused(disk, data_dir)?;
-    check_with(disk, backup, keys)?;
     disk.create_dir(data_dir)
         .map_err(|error| write_error(&error))?;
     let lock = disk
@@ -99,9 +125,11 @@ pub fn restore(
         })?;
     let restored = ensure_unused(disk, data_dir).and_then(|()| {
         Reader::with(disk, backup, keys, |reader, head| {
-            fill(reader, &head, target, catalog).map_err(|error| match error.downcast() {
-                Ok(own) => *own,
-                Err(other) => write_error(&*other),
+            fill(reader, &head, target, catalog, reset).map_err(|error| {
+                match error.downcast() {
+                    Ok(own) => *own,
+                    Err(other) => write_error(&*other),
+                }
             })?;
             Ok(head)
         })
@@ -138,6 +166,7 @@ fn fill(
     head: &Head,
     target: &Target,
     catalog: &Catalog,
+    mut reset: Option<&mut Redated>,
 ) -> Result<(), Box<dyn Error>> {
     let (data_dir, node) = (&target.folder, target.node);
     write_durably(reader.disk, data_dir, RESTORING, b"")?;
@@ -151,13 +180,13 @@ fn fill(
     keys.skip(target.skipped_revisions);
     // SQLite would fsync the tables and so hide the planted bug.
     if !planted!(target.mutant, RestoreUnsynced) {
-        notify_services(
-            reader.disk,
-            &replica_of(data_dir).join(STAGING_FILE),
-            head,
-            catalog,
-        )?;
+        let tables = replica_of(data_dir).join(STAGING_FILE);
+        notify_services(reader.disk, &tables, head, catalog, reset.as_deref_mut())?;
     }
+    let head = &match reset {
+        Some(reset) => reset_groups(reader.disk, head, (data_dir, cluster), catalog, reset)?,
+        None => head.clone(),
+    };
     let (disk, first, mut groups) = (
         &mut *reader.disk,
         group_of(cluster, &[node]),
@@ -196,12 +225,33 @@ fn fill(
     Ok(disk.sync_dir(data_dir)?)
 }
 
+/// Moves the time of each group back. Returns the head with the new times.
+fn reset_groups(
+    disk: &mut dyn Disk,
+    head: &Head,
+    (data_dir, cluster): (&Path, u64),
+    catalog: &Catalog,
+    reset: &mut Redated,
+) -> Result<Head, Box<dyn Error>> {
+    let mut head = head.clone();
+    head.main = reset.position(head.main);
+    for (name, position) in &mut head.groups {
+        if position.time > reset.to.as_nanos() {
+            let file = data_dir.join(GROUP).join(name).join(STAGING_FILE);
+            reset.reset_group(disk, catalog, (name, cluster), &file)?;
+            *position = reset.position(*position);
+        }
+    }
+    Ok(head)
+}
+
 /// Notifies the services that their tables were restored. Services that move money then pause.
 fn notify_services(
     disk: &mut dyn Disk,
     path: &Path,
     head: &Head,
     catalog: &Catalog,
+    reset: Option<&mut Redated>,
 ) -> Result<(), Box<dyn Error>> {
     let options = TablesOptions {
         path: path.to_owned(),
@@ -215,6 +265,9 @@ fn notify_services(
     );
     let mut tables = Tables::open(disk, now, services, options, ChaCha8Rng::seed_from_u64(0))?;
     tables.restored(disk, now)?;
+    if let Some(reset) = reset {
+        reset.count(tables.reset_time(disk, reset.to)?);
+    }
     Box::new(tables).close(disk, now)?;
     // The first start computes the checksums under the file's final name.
     Ok(disk.remove(&path.with_file_name(format!("{STAGING_FILE}-checksums")))?)

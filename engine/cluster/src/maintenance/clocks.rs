@@ -28,7 +28,8 @@ impl Maintenance {
             .and_then(|clock| clock.future_timestamp())
         {
             details.push(format!(
-                "the log has a command dated {}, and no later command gets an earlier time. Check the members' clocks",
+                "the log has a command dated {}, and no later command gets an earlier time. Correct the members' \
+                 clocks. To move the time back, then take a backup and run `engine restore FILE --data DIR --reset-time`",
                 rfc3339(time)
             ));
         }
