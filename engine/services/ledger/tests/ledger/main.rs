@@ -7,6 +7,7 @@
 
 mod bookkeeping;
 mod files;
+mod future_backup;
 mod reset_time;
 
 use holdfast_fixtures::{Engine, free_ports, public, skip};
