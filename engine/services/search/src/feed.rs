@@ -68,6 +68,7 @@ impl SearchHandle {
             parameters: None,
             identity: None,
             scope: WRITES,
+            memory: None,
         }
     }
 

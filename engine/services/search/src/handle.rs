@@ -12,7 +12,7 @@ use crate::{
 use bytes::Bytes;
 use holdfast_api::{
     Backend, Consistency, DiskGroup, GroupCreator, LateGroup, Parts, Problem, ProblemKind, Scope,
-    admin_trail::Outcome, auth::Identity,
+    admin_trail::Outcome, auth::Identity, budget::Reservation,
 };
 use holdfast_fulltext::{
     Absent, Command, ConditionalWrite, Done, Error, ErrorKind, ExtendedCommand, IndexInfo, Mutant,
@@ -163,6 +163,8 @@ pub(crate) struct Reach<'a> {
     pub identity: Option<&'a Identity>,
     /// The scope that the request's operation requires.
     pub scope: Scope,
+    /// The reservation for the response to a client.
+    pub memory: Option<&'a Reservation>,
 }
 
 impl<'a> Reach<'a> {
@@ -187,6 +189,7 @@ impl<'a> Reach<'a> {
             parameters: None,
             identity,
             scope: scope.unwrap_or(WRITES),
+            memory: None,
         })
     }
 

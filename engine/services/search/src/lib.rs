@@ -10,6 +10,7 @@
 mod access;
 pub mod api;
 mod audit;
+mod budget;
 mod compat;
 mod config;
 mod define;

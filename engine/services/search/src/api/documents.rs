@@ -187,7 +187,11 @@ async fn get(asked: RequestContext<'_>, request: GetRequest) -> HandlerResult<Do
     let (reach, id) = (reach(&asked)?, request.id.clone());
     let view = reach.view(&request.index, request.version).await?;
     let found = reach
-        .search(move || view.get(&id))
+        .render(move |budget| {
+            let found = view.get(&id)?;
+            budget.spend_bytes(found.as_ref().map_or(0, |found| found.source.len()))?;
+            Ok(found)
+        })
         .await?
         .ok_or_else(|| missing(&request.index, &request.id))?;
     Ok(DocumentReply {

@@ -55,12 +55,16 @@ const OF_CHANGES: &[&[P]] = &[
 ];
 
 fn reach<'a>(asked: &'a RequestContext<'_>) -> Result<Reach<'a>, Problem> {
-    Reach::new(
+    let reach = Reach::new(
         asked.backend,
         asked.parts,
         Some(&asked.identity),
         asked.scope(),
-    )
+    )?;
+    Ok(Reach {
+        memory: Some(asked.memory()),
+        ..reach
+    })
 }
 
 /// Splits a comma-separated list.

@@ -8,7 +8,8 @@ use super::{
     reach, words,
 };
 use crate::{
-    elastic::{Budget, MAX_HITS, key_text},
+    budget::Budget,
+    elastic::{MAX_HITS, key_text},
     handle::Reach,
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -133,7 +134,7 @@ pub struct FindReply {
 }
 
 /// A pagination cursor. Any node can resume from it.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct After {
     index: u64,
     version: u64,
@@ -247,12 +248,21 @@ pub(super) async fn search(
             }
         }
     }
-    let found = reach.search(move || match request.parse(&view.definition, after.now) {
-        Ok(parsed) => request
-            .answer(view, parsed, after, ranking.as_ref(), detail)
-            .map(Ok),
-        Err(error) => Ok(Err(error)),
-    });
+    let found = reach.render(
+        move |budget| match request.parse(&view.definition, after.now) {
+            Ok(parsed) => request
+                .answer(
+                    &view,
+                    parsed,
+                    after.clone(),
+                    ranking.as_ref(),
+                    detail,
+                    budget,
+                )
+                .map(Ok),
+            Err(error) => Ok(Err(error)),
+        },
+    );
     let refused = |error: ParseError| {
         Problem::bad_request(error.to_string())
             .with("position", error.position)
@@ -379,17 +389,18 @@ impl FindRequest {
 
     fn answer(
         &self,
-        view: Arc<View>,
+        view: &Arc<View>,
         parsed: Parsed,
         after: After,
         ranking: Option<&Ranking>,
         detail: Detail,
+        budget: &Budget,
     ) -> Result<Searched, Error> {
-        let search = Search(std::slice::from_ref(&view));
+        let search = Search(std::slice::from_ref(view));
         let query = words::preferring_cjk_words(&parsed.query, self.text());
         let queries = &[match ranking {
             Some(ranking) => ranking.apply(
-                &view,
+                view,
                 query,
                 &after.vector,
                 matches!(self.operator, QueryOperator::Or),
@@ -421,13 +432,13 @@ impl FindRequest {
         });
         let explained = hits.iter().filter(|_| detail == Detail::Explanations);
         let explanations = explained
-            .map(|hit| self.explain(&view, &parsed.query, hit, ranking))
+            .map(|hit| self.explain(view, &parsed.query, hit, ranking))
             .collect::<Result<_, _>>()?;
         let reply = FindReply {
             version: view.version,
             query: parsed.query.canonical(""),
             total: found.total,
-            hits: documents(search, &parsed.query, hits, ranking)?,
+            hits: documents(search, &parsed.query, hits, ranking, budget)?,
             facets: self.count_facets(search, queries)?,
             notes: parsed
                 .notes
@@ -435,7 +446,7 @@ impl FindRequest {
                 .chain(words::notes(&parsed.query, found.total))
                 .map(str::to_owned)
                 .collect(),
-            did_you_mean: words::corrected(&view, &parsed.query, self.text())?,
+            did_you_mean: words::corrected(view, &parsed.query, self.text())?,
             after: next.as_ref().map(After::encode),
         };
         Ok((reply, explanations))
@@ -500,12 +511,10 @@ fn documents(
     query: &Query,
     hits: &[Hit],
     ranking: Option<&Ranking>,
+    budget: &Budget,
 ) -> Result<Vec<Found>, Error> {
-    let (definition, highlighter, budget) = (
-        &search.0[0].definition,
-        Highlighter::new(query)?,
-        Budget::default(),
-    );
+    let definition = &search.0[0].definition;
+    let highlighter = Highlighter::new(query)?;
     let shape = Fragments {
         count: 2,
         escapes: true,

@@ -3,11 +3,11 @@
 use super::{
     Answer, Reply, Request,
     fields::{Fields, SourceFilter},
-    hits::{Budget, MAX_HITS},
+    hits::MAX_HITS,
     reply::Object,
     writes::{self, CONDITIONS, Change},
 };
-use crate::handle::SearchError;
+use crate::{budget::Budget, handle::SearchError};
 use holdfast_fulltext::{
     Definition, Document, Effect, Error, ErrorKind, Written, options::Options,
 };
@@ -148,17 +148,23 @@ struct Fetched {
 }
 
 async fn fetch(request: &Request<'_>, id: &str) -> Result<Fetched, SearchError> {
-    let (name, id) = (request.reach.searchable(request.names())?, id.to_owned());
-    let fetched = request.reach.look(move |store, disk| {
-        let (index, document) = store.get(disk, &name, &id)?;
-        Ok(Fetched {
-            definition: store.definition(&index)?,
-            routing: store.routing(disk, &index, &id)?,
-            index,
-            document,
+    let reach = request.reach;
+    let name = reach.searchable(request.names())?;
+    let attempt = move |budget: Arc<Budget>| {
+        let (name, id) = (name.clone(), id.to_owned());
+        reach.look(move |store, disk| {
+            let (index, document) = store.get(disk, &name, &id)?;
+            budget.spend_bytes(document.as_ref().map_or(0, |found| found.source.len()))?;
+            Ok(Fetched {
+                definition: store.definition(&index)?,
+                routing: store.routing(disk, &index, &id)?,
+                index,
+                document,
+            })
         })
-    });
-    let fetched = fetched
+    };
+    let fetched = Budget::new(reach.memory)
+        .run(&reach.backend.host, attempt)
         .await?
         .ok_or_else(|| Error::no_index(request.names()))?;
 
@@ -270,8 +276,7 @@ pub(super) async fn get_many(request: &Request<'_>) -> Answer {
             views.insert(index.clone(), request.reach.view(index, None).await);
         }
     }
-    let documents = request.reach.search(move || {
-        let budget = Budget::default();
+    let documents = request.reach.render(move |budget| {
         let answers = wanted.iter().map(|(index, id, shown)| match &views[index] {
             Ok(view) => budget.spend(shown.describe(
                 &view.name,

@@ -9,54 +9,26 @@ use super::{
     script::{Columns, Script},
     sort::{self, Level, key_json, key_of},
 };
+use crate::budget::Budget;
 use holdfast_fulltext::{
     Address, Clause, Document, Error, Explanation, Hit, Hits, Page, Position, Search,
     options::Options, source,
 };
 use serde_json::{Map, Value, json};
-use std::{
-    cell::{Cell, RefCell},
-    rc::Rc,
-};
+use std::{cell::RefCell, rc::Rc};
 
 /// The default `max_result_window`: the maximum of `from` plus `size`.
 pub(crate) const MAX_HITS: usize = 10_000;
-/// The maximum total size of the documents in a response.
-const MAX_BYTES: usize = 256 << 20;
-/// The maximum number of buckets in a response.
-pub(super) const MAX_BUCKETS: usize = 65_536;
-
-/// Enforces the size limits of a response.
-#[derive(Default)]
-pub(crate) struct Budget {
-    bytes: Cell<usize>,
-    buckets: Cell<usize>,
-}
 
 impl Budget {
-    pub fn spend_bytes(&self, bytes: usize) -> Result<(), Error> {
-        self.bytes.update(|spent| spent + bytes);
-        match self.bytes.get() {
-            0..=MAX_BYTES => Ok(()),
-            _ => Err(format!(
-                "the response would exceed the limit of {MAX_BYTES} bytes; request fewer documents"
-            )
-            .into()),
-        }
-    }
-
     pub(super) fn spend(&self, object: Object) -> Result<Object, Error> {
         self.spend_bytes(object.json().len()).map(|()| object)
     }
 
-    pub(super) fn spend_buckets(&self, count: usize) -> Result<(), Error> {
-        self.buckets.update(|spent| spent + count);
-        match self.buckets.get() {
-            0..=MAX_BUCKETS => Ok(()),
-            _ => {
-                Err(format!("the response would exceed the limit of {MAX_BUCKETS} buckets").into())
-            }
-        }
+    /// Parses a part of the response.
+    pub(super) fn parse(&self, object: &Object) -> Result<Value, Error> {
+        self.spend_tree(object.json())?;
+        Ok(object.value()?)
     }
 }
 

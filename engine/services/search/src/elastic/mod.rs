@@ -34,7 +34,7 @@ use crate::{
 };
 pub(crate) use aliases::aliases;
 pub(crate) use fields::key_text;
-pub(crate) use hits::{Budget, MAX_HITS};
+pub(crate) use hits::MAX_HITS;
 use holdfast_api::table::{
     Access, Answering, Call, Effect, Head, Operation, Path, Reply as Described,
 };
@@ -135,7 +135,9 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
             Err(problem) => return Ok(Reply::refusing(&problem.into()).into_response()),
         };
         let identity = call.identity.take();
-        let request = match Request::read(&mut call, &parameters, identity.as_ref()).await {
+        let memory = call.memory();
+        let request = match Request::read(&mut call, &parameters, identity.as_ref(), &memory).await
+        {
             Ok(request) => request,
             Err(rejection) => return Ok(Reply::refusing(&rejection).into_response()),
         };

@@ -47,13 +47,20 @@ impl Object {
     }
 
     pub fn list(self, name: &'static str, items: &[Object]) -> Object {
-        self.raw(
-            name,
-            &format!(
-                "[{}]",
-                items.iter().map(Object::json).collect::<Vec<_>>().join(",")
-            ),
-        )
+        // The items may be large, so they are copied only once.
+        let Object(mut json) = self.raw(name, "[");
+        json.pop();
+        json.reserve(
+            items
+                .iter()
+                .map(|item| item.json().len() + 1)
+                .sum::<usize>()
+                + 2,
+        );
+        for (index, item) in items.iter().enumerate() {
+            json.extend([if index == 0 { "" } else { "," }, item.json()]);
+        }
+        Object(json + "]}")
     }
 
     /// Adds the members `error` and `status`.

@@ -4,7 +4,11 @@ use super::{Parameters, ROOT, lookups};
 use crate::handle::{Reach, SearchError};
 use bytes::Bytes;
 use holdfast_api::{
-    Problem, ProblemKind, auth::Identity, budget::json_bytes, percent_decode, table::Call,
+    Problem, ProblemKind,
+    auth::Identity,
+    budget::{Reservation, json_bytes},
+    percent_decode,
+    table::Call,
 };
 use holdfast_fulltext::{Absent, Error, IndexInfo, options::Options, source::check_unique_names};
 use holdfast_host::Moment;
@@ -149,6 +153,7 @@ impl<'a> Request<'a> {
         call: &mut Call<'c>,
         parameters: &'a Parameters,
         identity: Option<&'a Identity>,
+        memory: &'a Reservation,
     ) -> Result<Request<'a>, SearchError> {
         let (reach, uri) = (
             Reach::new(call.backend, call.parts, identity, call.operation.scope())?,
@@ -181,6 +186,7 @@ impl<'a> Request<'a> {
         Ok(Request {
             reach: Reach {
                 parameters: Some(parameters),
+                memory: Some(memory),
                 ..reach
             },
             indexes,

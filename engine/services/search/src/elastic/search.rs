@@ -3,13 +3,13 @@
 
 use super::{
     Answer, Reply, Request, aggregations,
-    hits::{Budget, Scope, Wanted},
+    hits::{Scope, Wanted},
     lookups, query, ranking,
     reply::{Object, SHARDS},
     request::{check_expansion, object},
     suggest,
 };
-use crate::handle::SearchError;
+use crate::{budget::Budget, handle::SearchError};
 use holdfast_fulltext::{
     Absent, Clause, Command, Error, ErrorKind, Key, Search, View,
     date::duration,
@@ -23,7 +23,7 @@ use std::sync::Arc;
 const MAX_KEEP: &str = "24h";
 
 /// A search in progress. A scroll stores it between pages.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Progress {
     body: Value,
     now: i64,
@@ -35,6 +35,14 @@ struct Progress {
     after: Vec<u8>,
     /// The total from the first page.
     total: Option<u64>,
+}
+
+/// A page of a search.
+struct Page {
+    response: Object,
+    /// The encoded sort keys of the last hit, if there is one.
+    after: Option<Vec<u8>>,
+    total: u64,
 }
 
 impl Progress {
@@ -53,13 +61,13 @@ impl Progress {
         }
     }
 
-    fn next_page(&mut self, views: &[Arc<View>]) -> Result<Object, Error> {
+    fn next_page(&self, views: &[Arc<View>], budget: &Budget) -> Result<Page, Error> {
         let body = Options::of("search", &self.body)?;
         let parsed = ranking::read(views, &body, self.now)?.into_iter();
         let (queries, inner_hits): (Vec<Clause>, _) = parsed
             .map(|parsed| (parsed.clause, parsed.inner_hits))
             .unzip();
-        let (budget, filters) = Default::default();
+        let filters = Default::default();
         let scope = Scope {
             search: Search(views),
             queries: &queries,
@@ -67,7 +75,7 @@ impl Progress {
             now: self.now,
             is_typed: self.is_typed,
             is_total_bare: self.is_total_bare,
-            budget: &budget,
+            budget,
             filters: &filters,
         };
         let aggregations = Some(body.either("aggs", "aggregations")?).filter(|all| !all.is_null());
@@ -112,11 +120,10 @@ impl Progress {
             total => wanted.total(total),
         };
 
-        let hits = wanted.write(&shown, total, &found.hits)?;
         let mut answer = Object::default()
             .with("timed_out", false)
             .raw("_shards", SHARDS)
-            .raw("hits", hits.json());
+            .raw("hits", wanted.write(&shown, total, &found.hits)?.json());
         if self.total.is_none() {
             let aggregations = aggregations
                 .map(|all| aggregations::of_search(scope, all, &wanted.all_matches(&queries)?));
@@ -128,23 +135,28 @@ impl Progress {
                     .transpose()?,
             );
         }
-        if let Some(last) = found.hits.last() {
-            self.after = postcard::to_stdvec(&last.keys).expect("keys encode");
-        }
-        self.total.get_or_insert(found.total);
-        Ok(answer)
+        let last = found.hits.last();
+        Ok(Page {
+            response: answer,
+            after: last.map(|last| postcard::to_stdvec(&last.keys).expect("keys encode")),
+            total: found.total,
+        })
     }
 
     async fn go_on(
-        mut self,
+        self,
         request: &Request<'_>,
         views: Vec<Arc<View>>,
     ) -> Result<(Object, Progress), SearchError> {
-        let (answer, progress) = request
-            .reach
-            .search(move || Ok((self.next_page(&views)?, self)))
-            .await?;
-        Ok((answer.with("took", request.took()), progress))
+        let progress = Arc::new(self);
+        let shared = progress.clone();
+        let render = move |budget: &Budget| shared.next_page(&views, budget);
+        let page = request.reach.render(render).await?;
+
+        let mut progress = Arc::unwrap_or_clone(progress);
+        progress.after = page.after.unwrap_or(progress.after);
+        progress.total.get_or_insert(page.total);
+        Ok((page.response.with("took", request.took()), progress))
     }
 }
 
@@ -444,7 +456,7 @@ pub(super) async fn many(request: &Request<'_>) -> Answer {
     let (lines, mut answers, budget) = (
         request.body().trim_end().lines().collect::<Vec<_>>(),
         Vec::new(),
-        Budget::default(),
+        Budget::new(request.reach.memory),
     );
     let (pairs, []) = lines.as_chunks() else {
         return Err("each search requires two lines: a header and a body"
@@ -457,10 +469,13 @@ pub(super) async fn many(request: &Request<'_>) -> Answer {
     for [header, body] in pairs {
         let target = Target::of_header(request, header)?;
         let answer = once(request, &target, object(body)?).await;
-        answers.push(budget.spend(answer.map_or_else(
+        let answer = answer.map_or_else(
             |rejection| Object::default().failing(&rejection),
             |answer| answer.with("status", 200),
-        ))?);
+        );
+        let host = &request.reach.backend.host;
+        budget.retain(host, answer.json().len()).await?;
+        answers.push(answer);
     }
     Ok(Object::default()
         .with("took", request.took())

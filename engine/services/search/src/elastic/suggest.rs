@@ -260,13 +260,9 @@ impl Suggester<'_> {
                     let option = Object::naming(&view.name, &one.document.id)
                         .with("text", &one.text)
                         .with("_score", f64::from(one.weight));
-                    found.push((
-                        one.weight,
-                        scope
-                            .budget
-                            .spend(option.with_source(&view.definition, &one.document, selection))?
-                            .value()?,
-                    ));
+                    let option = option.with_source(&view.definition, &one.document, selection);
+                    let option = scope.budget.spend(option)?;
+                    found.push((one.weight, scope.budget.parse(&option)?));
                     ids.insert(one.document.id);
                 }
             }

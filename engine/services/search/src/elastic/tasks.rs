@@ -87,6 +87,7 @@ pub(super) async fn spawn(reach: Reach<'_>, names: &str, work: Arc<Work>) -> Ans
             parameters: None,
             identity: identity.as_ref(),
             scope,
+            memory: None,
         };
         let state = match work.run(reach, Some(&task)).await {
             Ok(tally) => task

@@ -11,6 +11,7 @@ mod cluster;
 mod commands;
 mod files;
 mod lucene;
+mod memory;
 mod odd_input;
 mod opensearch;
 mod options;

@@ -1,7 +1,7 @@
 //! The `composite` aggregation, which pages through all combinations of values in key order.
 
 use super::{Aggregation, Source, histogram::Histogram};
-use crate::elastic::hits::MAX_BUCKETS;
+use crate::budget::MAX_BUCKETS;
 use holdfast_fulltext::{
     Address, Error, Key, Kind,
     options::{Options, text_of},

@@ -4,7 +4,10 @@ use super::{
     Aggregation, Source, add_once,
     terms::{Group, Order},
 };
-use crate::elastic::{hits::MAX_BUCKETS, query::read_context, sort::key_json};
+use crate::{
+    budget::MAX_BUCKETS,
+    elastic::{query::read_context, sort::key_json},
+};
 use holdfast_fulltext::{
     Address, Error, Key,
     date::{Unit, Zone, duration},

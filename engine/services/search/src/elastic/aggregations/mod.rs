@@ -334,9 +334,8 @@ impl<'a> Aggregation<'a> {
                 .map(|view| Clause::scored("top_hits", own(view), Query::Nothing))
                 .collect::<Result<_, _>>()?;
         }
-        Ok(Wanted::read(self.scope, &self.options, 3)?
-            .among(&clauses, self.documents)?
-            .value()?)
+        let hits = Wanted::read(self.scope, &self.options, 3)?.among(&clauses, self.documents)?;
+        self.scope.budget.parse(&hits)
     }
 }
 
