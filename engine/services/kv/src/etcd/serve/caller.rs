@@ -226,8 +226,8 @@ impl Etcd {
         }
     }
 
-    /// Completes when a stream must end: the node is stopping, the API key was revoked, or the caller requires a leader
-    /// and there has been none for three election timeouts.
+    /// Completes when a stream must end: the node is stopping or was removed, the API key was revoked, or the caller
+    /// requires a leader and there has been none for three election timeouts.
     pub(super) async fn end_of(&self, caller: &Caller) -> Error {
         let mut closing = self.parts.backend.listeners.closing();
         let closed = closing.wait_for(|closing| *closing);
@@ -251,9 +251,20 @@ impl Etcd {
             }
         };
         let closed = async { closed.await.is_ok() };
-        match first(closed, looking).await {
+        match first(first(closed, self.removal()), looking).await {
             First::One(_) => Error::STOPPED,
             First::Other(error) => error,
+        }
+    }
+
+    /// Completes when this node is no longer a member of its cluster.
+    async fn removal(&self) {
+        let backend = &self.parts.backend;
+        let mut outside = backend.tables.replica().outside();
+        while backend.check_member().is_ok() {
+            if outside.changed().await.is_err() {
+                return std::future::pending().await;
+            }
         }
     }
 

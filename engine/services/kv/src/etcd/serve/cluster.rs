@@ -22,12 +22,17 @@ const CONTACT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time for which a request waits for a removal to take effect. A leader hands over before it is removed.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(7);
 
-/// Validates a member's peer URLs and returns the address of the first.
+/// Returns the address in a member's peer URLs, of which there must be exactly one.
 fn address_in(urls: &[String]) -> Result<String, Error> {
-    let mut addresses = urls.iter().map(|url| peer_address(url));
-    let first = addresses.next().flatten();
-    let first = first.filter(|_| addresses.all(|other| other.is_some()));
-    first.ok_or(Error::MEMBER_BAD_URLS)
+    let addresses: Option<Vec<String>> = urls.iter().map(|url| peer_address(url)).collect();
+    match addresses.as_deref() {
+        None | Some([]) => Err(Error::MEMBER_BAD_URLS),
+        Some([address]) => Ok(address.clone()),
+        Some(_) => Err(Error::new(
+            Code::InvalidArgument,
+            "etcdserver: only one peer URL per member is supported",
+        )),
+    }
 }
 
 impl Etcd {

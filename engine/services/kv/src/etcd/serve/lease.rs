@@ -4,7 +4,7 @@ use super::{Answers, Caller, Etcd, Reply, grpc::Requests, locked, watch::send};
 use crate::{
     EtcdMutant, Kv,
     etcd::{
-        check::{Need, SINGLE},
+        check::{Need, SINGLE, span},
         order::{Action, read},
     },
 };
@@ -43,7 +43,12 @@ impl Etcd {
             _ => {
                 let store = self.leases_for(caller).await?;
                 let ids = store.metadata.leases.ids(i64::MIN);
-                let leases = ids.map(|id| LeaseId { id }).collect();
+                let mut leases: Vec<_> = ids.map(|id| LeaseId { id }).collect();
+                self.note_leases(&store);
+                // As in etcd, the lease that expires first comes first.
+                let lessor = locked(&self.lessor);
+                leases.sort_by_cached_key(|lease| lessor.left(lease.id, Duration::ZERO));
+                drop(lessor);
                 let header = None;
                 self.reply(store.revision(), &LeaseLeasesResponse { header, leases })
             }
@@ -95,9 +100,26 @@ impl Etcd {
         ids: Vec<i64>,
     ) -> Result<(u64, Vec<i64>), Error> {
         caller.check_some(Scope::KV_WRITE)?;
+        self.check_renewal(caller, &ids).await?;
         let mut applied = self.order(&caller.who, Action::Renew(ids), &[]).await?;
         let times = std::iter::from_fn(|| applied.answer.try_get_i64_le().ok()).collect();
         Ok((applied.revision, times))
+    }
+
+    /// Requires write permission on the keys of each lease. The check precedes the proposal, because members of older
+    /// releases apply any user's renewal.
+    async fn check_renewal(&self, caller: &Caller, ids: &[i64]) -> Result<(), Error> {
+        let all = Bytes::from_static(&[0]);
+        let is_unrestricted = matches!(self.parts.pulse.users().rights(&caller.who), Ok(None));
+        if is_unrestricted && caller.has_scope(PermissionType::WRITE, &span(&all, &all)) {
+            return Ok(());
+        }
+
+        let store = self.current().await?;
+        ids.iter().try_for_each(|&id| {
+            store.allow(&caller.who, Need::Lease(id))?;
+            caller.check_scope(&store, Need::Lease(id))
+        })
     }
 
     /// Checks that the client may read leases, and returns an up-to-date snapshot.

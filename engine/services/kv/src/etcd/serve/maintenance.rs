@@ -186,9 +186,10 @@ impl Etcd {
     }
 }
 
-/// Returns the store size reported to etcd clients, which includes all retained versions.
+/// Returns the store size reported to etcd clients, which includes all retained versions. It is never zero, because
+/// etcdctl divides by it.
 pub(super) fn weight(store: &Kv) -> u64 {
-    store.size().bytes + store.size().old_bytes
+    (store.size().bytes + store.size().old_bytes).max(1)
 }
 
 /// Sends a backup, zero padding to a whole block, and the SHA-256 of both.

@@ -177,6 +177,10 @@ impl Etcd {
         mut requests: Requests,
     ) -> Result<Reply, Error> {
         use Method as M;
+        // A removed member's copy is outdated. Its status remains available to operators.
+        if method != M::Status && self.parts.backend.check_member().is_err() {
+            return Err(Error::STOPPED);
+        }
         if caller.needs_leader && !self.has_leader() {
             return Err(Error::NO_LEADER);
         }
