@@ -7,6 +7,8 @@
 //! The client is not a browser: it runs no scripts, has no cache, and keeps cookies only for one redirect chain. It
 //! does not enforce robots.txt itself, but calls a [`Gate`] before every hop.
 
+#[doc(hidden)]
+pub mod authority;
 mod body;
 mod chain;
 mod client;

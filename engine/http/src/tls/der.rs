@@ -1,10 +1,14 @@
 //! Parses the few certificate fields that webpki does not expose (RFC 5280, section 4.1).
 
+const INTEGER: u8 = 0x02;
 const SEQUENCE: u8 = 0x30;
+/// The object identifier of a common name, 2.5.4.3.
+const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 /// The explicit tag of a certificate's version.
 const VERSION: u8 = 0xa0;
 /// The tag of a time with a two-digit year.
 const SHORT_TIME: u8 = 0x17;
+const LONG_TIME: u8 = 0x18;
 
 /// Returns whether the issuer and subject are byte-for-byte equal.
 pub fn is_self_signed(certificate: &[u8]) -> bool {
@@ -28,6 +32,60 @@ pub fn valid_until(certificate: &[u8]) -> Option<String> {
         "{}-{}-{}T{}:{}:{}Z",
         year?, month?, day?, hour?, minute?, second?
     ))
+}
+
+/// Returns the serial number.
+pub fn serial(certificate: &[u8]) -> Option<&[u8]> {
+    let mut fields = elements(signed_part(certificate)?)?.into_iter();
+    Some(fields.find(|(tag, _)| *tag == INTEGER)?.1)
+}
+
+/// Returns the subject's common name. Of several it returns the last, as Go does.
+pub fn common_name(certificate: &[u8]) -> Option<&[u8]> {
+    let [_, _, subject] = fields(certificate)?;
+    let mut name = None;
+    for (_, set) in elements(subject)? {
+        for (_, attribute) in elements(set)? {
+            if let [(_, COMMON_NAME), (_, value)] = elements(attribute)?[..] {
+                name = Some(value);
+            }
+        }
+    }
+    name
+}
+
+/// Returns the serial numbers in a certificate revocation list (RFC 5280, section 5.1).
+pub fn revoked_serials(list: &[u8]) -> Option<Vec<&[u8]>> {
+    let fields = elements(signed_part(list)?)?;
+    // The entries are the only sequence after the time of the update.
+    let is_time = |(tag, _): &(u8, &[u8])| [SHORT_TIME, LONG_TIME].contains(tag);
+    let rest = &fields[fields.iter().position(is_time)?..];
+    let entries = rest.iter().find(|(tag, _)| *tag == SEQUENCE);
+    let entries = elements(entries.map_or(&[], |(_, entries)| entries))?;
+    let serials = entries.into_iter().map(|(_, entry)| match element(entry)? {
+        (INTEGER, serial, _) => Some(serial),
+        _ => None,
+    });
+    serials.collect()
+}
+
+/// Returns the contents of the signed part of a certificate or revocation list, if nothing follows that.
+fn signed_part(bytes: &[u8]) -> Option<&[u8]> {
+    match element(bytes)? {
+        (SEQUENCE, contents, []) => Some(element(contents)?.1),
+        _ => None,
+    }
+}
+
+/// Returns the tag and contents of each element.
+fn elements(mut bytes: &[u8]) -> Option<Vec<(u8, &[u8])>> {
+    let mut all = Vec::new();
+    while !bytes.is_empty() {
+        let (tag, contents, rest) = element(bytes)?;
+        all.push((tag, contents));
+        bytes = rest;
+    }
+    Some(all)
 }
 
 /// Returns the issuer, validity and subject fields.

@@ -2,19 +2,30 @@
 //!
 //! Certificate verification cannot be disabled. Tests supply their own root.
 
+mod accept;
 mod der;
 mod mutual;
+mod policy;
 mod reason;
+mod self_signed;
 mod verifier;
 
 #[doc(hidden)]
+pub use accept::{Accepted, accept};
+#[doc(hidden)]
 pub use der::subject_public_key;
 pub use mutual::{MIN_SECRET_CHARS, Mutual};
+#[doc(hidden)]
+pub use policy::{CertificateFilter, Protocols, REVOCATION_LIST, crl_to_pem};
 pub use reason::TlsReason;
+#[doc(hidden)]
+pub use rustls::ServerConfig;
+#[doc(hidden)]
+pub use self_signed::self_signed;
 
 use holdfast_host::{Clock, Host};
 use rustls::{
-    ClientConfig, ConfigBuilder, RootCertStore, ServerConfig, WantsVerifier,
+    ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier,
     client::WebPkiServerVerifier,
     crypto::{CryptoProvider, ring},
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject},
@@ -157,20 +168,37 @@ pub fn server_verifying(
     key: &str,
     client_roots: Option<&str>,
 ) -> Result<Arc<ServerConfig>, TlsError> {
+    let clients = client_roots.map(|roots| (roots, CertificateFilter::default()));
+    server_restricted(host, [chain, key], clients, &Protocols::default())
+}
+
+/// Like [`server_verifying`], with a filter on the clients' certificates and a choice of protocols.
+///
+/// # Errors
+/// Also returns a [`TlsError`] if `protocols` is invalid.
+#[doc(hidden)]
+pub fn server_restricted(
+    host: &Host,
+    [chain, key]: [&str; 2],
+    clients: Option<(&str, CertificateFilter)>,
+    protocols: &Protocols,
+) -> Result<Arc<ServerConfig>, TlsError> {
     let mut verifier = WebPkiClientVerifier::no_client_auth();
-    if let Some(roots) = client_roots {
+    if let Some((roots, filter)) = clients {
         let mut store = RootCertStore::empty();
         for root in certificates("roots", roots)? {
             store.add(root)?;
         }
         let built = WebPkiClientVerifier::builder_with_provider(store.into(), provider()).build();
-        verifier = built.map_err(|error| TlsError::Unusable(error.to_string()))?;
+        let built = built.map_err(|error| TlsError::Unusable(error.to_string()))?;
+        verifier = Arc::new(policy::Filtered(built, filter));
     }
 
     let chain = certificates("certificate chain", chain)?;
     let key = private_key(key)?;
-    let builder = ServerConfig::builder_with_details(provider(), HostTime::shared(host));
-    let mut config = with_versions(builder)?
+    let builder = ServerConfig::builder_with_details(protocols.provider()?, HostTime::shared(host));
+    let mut config = builder
+        .with_protocol_versions(protocols.versions()?)?
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain, key)?;
     config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();

@@ -3,7 +3,9 @@
 //! An Ed25519 key is derived from the secret and presented as a raw public key (RFC 7250). This gives a standard
 //! handshake with forward secrecy, and no certificate that could expire.
 
-use super::{HostTime, TlsError, TlsReason, certificates, private_key, provider};
+use super::{
+    CertificateFilter, HostTime, TlsError, TlsReason, certificates, private_key, provider,
+};
 use holdfast_host::Host;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
@@ -11,7 +13,7 @@ use rustls::{
     client::{
         AlwaysResolvesClientRawPublicKeys, Resumption,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-        verify_server_cert_signed_by_trust_anchor, verify_server_name,
+        verify_server_cert_signed_by_trust_anchor,
     },
     crypto::{
         WebPkiSupportedAlgorithms, verify_tls13_signature, verify_tls13_signature_with_raw_key,
@@ -29,7 +31,8 @@ use std::{sync::Arc, time::Duration};
 /// Minimum length of a secret. Any peer that connects learns the public key and can use it to try to guess the secret.
 pub const MIN_SECRET_CHARS: usize = 32;
 /// The PKCS #8 header of an Ed25519 private key. The seed follows it (RFC 8410).
-const ED25519: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
+pub(super) const ED25519: &[u8] =
+    b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 /// The domain separation label for deriving a key from a secret.
 const PURPOSE: &[u8] = b"holdfast cluster key 1";
 
@@ -83,8 +86,22 @@ impl Mutual {
     /// Returns a [`TlsError`] if the PEM texts cannot be parsed or do not match.
     pub fn from_certificates(
         host: &Host,
-        [chain, key, roots]: [&str; 3],
+        texts: [&str; 3],
         name: Option<&str>,
+    ) -> Result<Mutual, TlsError> {
+        let filter = CertificateFilter::new(name.map(str::to_owned).as_slice(), &[], None)?;
+        Mutual::from_filtered_certificates(host, texts, filter)
+    }
+
+    /// Like [`from_certificates`](Self::from_certificates), with any conditions on the peer's certificate.
+    ///
+    /// # Errors
+    /// Returns a [`TlsError`] if the PEM texts cannot be parsed or do not match.
+    #[doc(hidden)]
+    pub fn from_filtered_certificates(
+        host: &Host,
+        [chain, key, roots]: [&str; 3],
+        filter: CertificateFilter,
     ) -> Result<Mutual, TlsError> {
         let chain = certificates("certificate chain", chain)?;
         let own = CertifiedKey::from_der(chain, private_key(key)?, &provider())?;
@@ -92,14 +109,10 @@ impl Mutual {
         for root in &pinned {
             store.add(root.clone())?;
         }
-        let name = name.map(|name| {
-            ServerName::try_from(name.to_owned())
-                .map_err(|_| TlsError::Unusable(format!("`{name}` is not a valid host name")))
-        });
         let trusted = Trusted::Certificates {
             store,
             pinned,
-            name: name.transpose()?,
+            filter,
         };
         Mutual::new(host, own, trusted)
     }
@@ -187,7 +200,7 @@ enum Trusted {
     Certificates {
         store: RootCertStore,
         pinned: Vec<CertificateDer<'static>>,
-        name: Option<ServerName<'static>>,
+        filter: CertificateFilter,
     },
 }
 
@@ -202,14 +215,14 @@ impl Trust {
         others: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
-        let (store, pinned, name) = match &self.trusted {
+        let (store, pinned, filter) = match &self.trusted {
             Trusted::Keys(keys) if keys.contains(own) => return Ok(()),
             Trusted::Keys(_) => return Err(CertificateError::UnknownIssuer.into()),
             Trusted::Certificates {
                 store,
                 pinned,
-                name,
-            } => (store, pinned, name),
+                filter,
+            } => (store, pinned, filter),
         };
         let (parsed, all) = (ParsedCertificate::try_from(own)?, self.algorithms.all);
         match verify_server_cert_signed_by_trust_anchor(&parsed, store, others, now, all) {
@@ -225,8 +238,7 @@ impl Trust {
             }
             signed => signed?,
         }
-        name.as_ref()
-            .map_or(Ok(()), |name| verify_server_name(&parsed, name))
+        filter.check(own, others)
     }
 
     fn check_signature(
