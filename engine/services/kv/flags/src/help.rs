@@ -58,8 +58,7 @@ fn by_reason(reason: fn(Class) -> Option<&'static str>) -> String {
     let mut text = String::new();
     for group in FLAGS.chunk_by(|one, other| reason(one.class) == reason(other.class)) {
         if let Some(reason) = reason(group[0].class) {
-            let names: Vec<String> = group.iter().map(|f| format!("--{}", f.name)).collect();
-            text += &wrapped(&names.join(" "), "  ");
+            text.extend(group.iter().map(|flag| format!("  --{}\n", flag.name)));
             text += &wrapped(reason, "        ");
         }
     }
