@@ -5,10 +5,15 @@ use crate::{Mutant, config::Config};
 use holdfast_api::{
     Acceptor, PeerNetwork, PlainPeers, TlsAcceptor, TlsError, parse_rfc3339, rfc3339,
 };
-use holdfast_host::{Host, UnixTime, read_file};
-use holdfast_http::tls::{Mutual, all_valid_until, valid_until};
+use holdfast_host::{BoxFuture, Host, Stream, UnixTime, read_file};
+use holdfast_http::authority;
+use holdfast_http::tls::{
+    self, Accepted, CertificateFilter, Mutual, Protocols, REVOCATION_LIST, ServerConfig,
+    all_valid_until, valid_until,
+};
 use holdfast_planted::planted;
 use std::{
+    io,
     path::PathBuf,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
@@ -31,7 +36,7 @@ pub struct CredentialError {
 #[derive(Clone)]
 pub struct Credentials {
     host: Host,
-    clients: Option<Arc<TlsAcceptor>>,
+    clients: Option<Arc<ClientTls>>,
     peers: Option<PeerNetwork>,
     known: Arc<Mutex<Vec<Known>>>,
 }
@@ -39,11 +44,19 @@ pub struct Credentials {
 /// The files for one port.
 #[derive(Clone, PartialEq, Eq)]
 enum Source {
-    /// Certificate and key, and the CA certificates of clients if they need one.
-    Clients(Vec<PathBuf>),
+    /// Certificate and key, the CA certificates of clients if they need one, and an optional revocation list.
+    Clients {
+        files: Vec<PathBuf>,
+        names: Vec<String>,
+        protocols: Protocols,
+    },
     ClusterKey(PathBuf),
-    /// Certificate, key and CA certificates, and the name required in members' certificates.
-    Peers([PathBuf; 3], Option<String>),
+    /// Certificate, key, CA certificates, and an optional revocation list.
+    Peers {
+        files: Vec<PathBuf>,
+        name: Option<String>,
+        common_names: Vec<String>,
+    },
 }
 
 /// The files most recently loaded for a port.
@@ -58,8 +71,50 @@ struct Known {
     load_error: Option<String>,
 }
 
+/// The acceptor of the client port.
+struct ClientTls {
+    config: Mutex<Arc<ServerConfig>>,
+    /// Sends the error response to clients that use plain HTTP.
+    plaintext: TlsAcceptor,
+}
+
+impl ClientTls {
+    fn config(&self) -> MutexGuard<'_, Arc<ServerConfig>> {
+        self.config.lock().expect("no panic under this lock")
+    }
+}
+
+impl Acceptor for ClientTls {
+    fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>> {
+        let config = self.config().clone();
+        Box::pin(async move {
+            match tls::accept(config, stream).await? {
+                Accepted::Secure(stream) => Ok(stream),
+                Accepted::Plaintext(stream) => self.plaintext.accept(stream).await,
+            }
+        })
+    }
+}
+
+/// The acceptor of an HTTP port: TLS if it is configured, and then [`authority::as_host`].
+struct HttpAcceptor {
+    tls: Option<Arc<ClientTls>>,
+    max_head_bytes: usize,
+}
+
+impl Acceptor for HttpAcceptor {
+    fn accept(&self, mut stream: Stream) -> BoxFuture<'_, io::Result<Stream>> {
+        Box::pin(async move {
+            if let Some(tls) = &self.tls {
+                stream = tls.accept(stream).await?;
+            }
+            Ok(authority::as_host(stream, self.max_head_bytes))
+        })
+    }
+}
+
 enum Built {
-    Clients(TlsAcceptor),
+    Clients(ClientTls),
     Peers(Mutual),
 }
 
@@ -67,13 +122,20 @@ impl Source {
     fn all(config: &Config) -> Vec<Source> {
         let (tls, peers) = (config.tls.clone(), config.peer_tls.clone());
         let clients = tls.cert.zip(tls.key).map(|(cert, key)| {
-            Source::Clients([cert, key].into_iter().chain(tls.client_ca).collect())
+            let files = [cert, key].into_iter().chain(tls.client_ca);
+            Source::Clients {
+                files: files.chain(tls.client_crl).collect(),
+                names: tls.client_names,
+                protocols: config.tls.protocols(),
+            }
         });
         let peers = match (peers.cluster_key, peers.cert, peers.key, peers.ca) {
             (Some(file), ..) => Some(Source::ClusterKey(file)),
-            (_, Some(cert), Some(key), Some(ca)) => {
-                Some(Source::Peers([cert, key, ca], peers.name))
-            }
+            (_, Some(cert), Some(key), Some(ca)) => Some(Source::Peers {
+                files: [cert, key, ca].into_iter().chain(tls.peer_crl).collect(),
+                name: peers.name,
+                common_names: tls.peer_common_names,
+            }),
             _ => None,
         };
         clients.into_iter().chain(peers).collect()
@@ -81,16 +143,15 @@ impl Source {
 
     fn port(&self) -> &'static str {
         match self {
-            Source::Clients(_) => "clients",
-            Source::ClusterKey(_) | Source::Peers(..) => "peers",
+            Source::Clients { .. } => "clients",
+            Source::ClusterKey(_) | Source::Peers { .. } => "peers",
         }
     }
 
     fn files(&self) -> &[PathBuf] {
         match self {
-            Source::Clients(files) => files,
+            Source::Clients { files, .. } | Source::Peers { files, .. } => files,
             Source::ClusterKey(file) => std::slice::from_ref(file),
-            Source::Peers(files, _) => files,
         }
     }
 
@@ -104,29 +165,45 @@ impl Source {
                 detail: error.to_string(),
             })?;
             // PEM is ASCII (RFC 7468), but the surrounding text may be in any encoding.
-            texts.push(String::from_utf8_lossy(&bytes).replace('\u{feff}', ""));
+            let text = || String::from_utf8_lossy(&bytes).replace('\u{feff}', "");
+            texts.push(tls::crl_to_pem(&bytes).unwrap_or_else(text));
         }
         Ok(texts)
     }
 
-    fn build(&self, host: &Host, texts: &[String]) -> Result<Built, CredentialError> {
-        let built = match self {
-            Source::Clients(_) => TlsAcceptor::verifying(
-                host,
-                texts[0].as_bytes(),
-                texts[1].as_bytes(),
-                texts.get(2).map(String::as_str),
-            )
-            .map(Built::Clients),
-            Source::ClusterKey(_) => Mutual::from_secrets(host, &texts[0]).map(Built::Peers),
-            Source::Peers(_, name) => {
-                let texts = [0, 1, 2].map(|file| texts[file].as_str());
-                Mutual::from_certificates(host, texts, name.as_deref()).map(Built::Peers)
+    fn configure(&self, host: &Host, texts: &[String]) -> Result<Built, TlsError> {
+        let [roots, crl] = [2, 3].map(|file| texts.get(file).map(String::as_str));
+        match self {
+            Source::Clients {
+                names, protocols, ..
+            } => {
+                let (chain, key) = (texts[0].as_str(), texts[1].as_str());
+                let clients = roots.zip(Some(CertificateFilter::new(names, &[], crl)?));
+                let config = tls::server_restricted(host, [chain, key], clients, protocols)?;
+                Ok(Built::Clients(ClientTls {
+                    config: Mutex::new(config),
+                    plaintext: TlsAcceptor::from_pem(host, chain.as_bytes(), key.as_bytes())?,
+                }))
             }
-        };
-        built.map_err(|error| {
+            Source::ClusterKey(_) => Mutual::from_secrets(host, &texts[0]).map(Built::Peers),
+            Source::Peers {
+                name, common_names, ..
+            } => {
+                let filter = CertificateFilter::new(name.as_slice(), common_names, crl)?;
+                let texts = [0, 1, 2].map(|file| texts[file].as_str());
+                Mutual::from_filtered_certificates(host, texts, filter).map(Built::Peers)
+            }
+        }
+    }
+
+    fn build(&self, host: &Host, texts: &[String]) -> Result<Built, CredentialError> {
+        self.configure(host, texts).map_err(|error| {
             let file = match error {
                 TlsError::Pem { what: "roots", .. } => 2,
+                TlsError::Pem {
+                    what: REVOCATION_LIST,
+                    ..
+                } => 3,
                 _ => usize::from(error.is_of_key()),
             };
             CredentialError {
@@ -233,6 +310,16 @@ impl Credentials {
         self.clients.clone().map(|acceptor| acceptor as _)
     }
 
+    /// Returns the acceptor for listeners that serve HTTP and gRPC, with or without TLS.
+    #[doc(hidden)]
+    pub fn http_acceptor(&self, max_head_bytes: usize) -> Arc<dyn Acceptor> {
+        let tls = self.clients.clone();
+        Arc::new(HttpAcceptor {
+            tls,
+            max_head_bytes,
+        })
+    }
+
     /// Returns the host to use for all communication with other members.
     pub fn among_peers(&self) -> Host {
         self.peers
@@ -291,7 +378,9 @@ impl Credentials {
                 certificate_error => known.certificate_error = certificate_error,
             }
             match (built, &self.clients, &self.peers) {
-                (Built::Clients(newer), Some(acceptor), _) => acceptor.renew(&newer),
+                (Built::Clients(newer), Some(acceptor), _) => {
+                    *acceptor.config() = newer.config().clone()
+                }
                 (Built::Peers(newer), _, Some(network)) => network.renew(newer),
                 _ => unreachable!("every known port has TLS"),
             }

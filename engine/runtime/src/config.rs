@@ -99,6 +99,7 @@ impl NodeConfig {
             .or_else(|| self.telemetry.validation_error())
             .or_else(|| self.tls.validation_error())
             .or_else(|| self.peer_tls.validation_error())
+            .or_else(|| self.tls.peer_error(&self.peer_tls))
             .or_else(|| self.check_times())
             .or_else(|| self.check_sizes())
     }

@@ -1,3 +1,4 @@
+use holdfast_http::tls::Protocols;
 use serde::Deserialize;
 use std::path::PathBuf;
 
@@ -14,6 +15,21 @@ pub struct TlsConfig {
     /// A PEM file with CA certificates. If set, every client must present a certificate that one of them has signed.
     /// Reloaded when it changes.
     pub client_ca: Option<PathBuf>,
+    /// A certificate revocation list in PEM or DER. Clients with a listed serial number cannot connect. Reloaded when it
+    /// changes.
+    pub client_crl: Option<PathBuf>,
+    /// Host names or IP addresses. If set, a client's certificate must be valid for one of them.
+    pub client_names: Vec<String>,
+    /// The oldest version that clients may use: `TLS1.2`, the default, or `TLS1.3`.
+    pub min_version: Option<String>,
+    /// The newest version that clients may use: `TLS1.2`, or `TLS1.3`, the default.
+    pub max_version: Option<String>,
+    /// The IANA names of the TLS 1.2 cipher suites that clients may use. Empty allows all with ECDHE and an AEAD cipher.
+    pub cipher_suites: Vec<String>,
+    /// Like `client_crl`, for the certificates of members. Requires `peer_tls.cert`.
+    pub peer_crl: Option<PathBuf>,
+    /// If set, a member's certificate must have one of these common names. Requires `peer_tls.cert`.
+    pub peer_common_names: Vec<String>,
 }
 
 impl TlsConfig {
@@ -22,9 +38,36 @@ impl TlsConfig {
         self.cert.is_some()
     }
 
+    /// Returns the versions and cipher suites of the client port.
+    #[doc(hidden)]
+    pub fn protocols(&self) -> Protocols {
+        Protocols {
+            min_version: self.min_version.clone(),
+            max_version: self.max_version.clone(),
+            cipher_suites: self.cipher_suites.clone(),
+        }
+    }
+
+    /// Returns an error if there are conditions on members' certificates, but members have none.
+    #[doc(hidden)]
+    pub fn peer_error(&self, peers: &super::PeerTlsSection) -> Option<String> {
+        let has_conditions = self.peer_crl.is_some() || !self.peer_common_names.is_empty();
+        (has_conditions && peers.cert.is_none())
+            .then(|| "tls.peer_crl and tls.peer_common_names require peer_tls.cert".into())
+    }
+
     /// Returns the first error, naming its key.
     #[doc(hidden)]
     pub fn validation_error(&self) -> Option<String> {
+        if let Err(error) = self.protocols().validate() {
+            return Some(format!(
+                "tls.min_version, tls.max_version, tls.cipher_suites: {error}"
+            ));
+        }
+        if self.client_ca.is_none() && (self.client_crl.is_some() || !self.client_names.is_empty())
+        {
+            return Some("tls.client_crl and tls.client_names require tls.client_ca".into());
+        }
         match (&self.cert, &self.key) {
             (Some(_), None) => {
                 Some("tls.cert requires tls.key, the certificate's private key".into())

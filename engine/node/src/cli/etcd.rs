@@ -1,5 +1,7 @@
 //! `engine etcd`: runs a node with etcd's command line. See `README.md`.
 
+mod auto_tls;
+
 use super::serve::{Launch, live, resolve_paths};
 use clap::Args;
 use holdfast_cli::{
@@ -28,7 +30,11 @@ const DRAIN: Duration = Duration::from_secs(10);
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Fragments of the node's messages, and the etcd flags that replace them.
-const FLAG_REPLACEMENTS: [(&str, &str); 12] = [
+const FLAG_REPLACEMENTS: [(&str, &str); 13] = [
+    (
+        "tls.min_version, tls.max_version, tls.cipher_suites",
+        "--tls-min-version, --tls-max-version, --cipher-suites",
+    ),
     ("--listen, node.listen", "--listen-client-urls"),
     ("--peer-listen, node.peer_listen", "--listen-peer-urls"),
     ("etcd.listen_metrics", "--listen-metrics-urls"),
@@ -200,6 +206,7 @@ impl Launch for Launcher {
     }
 
     async fn prepare(&self, host: &Host, config: &EngineConfig) -> Result<(), String> {
+        auto_tls::write_files(host, &self.flags, config)?;
         match self.is_joining && remembered(host, config).await?.is_none() {
             true => members::wait_for_cluster(host, config).await,
             false => Ok(()),

@@ -253,6 +253,8 @@ impl EngineConfig {
             &mut self.tls.cert,
             &mut self.tls.key,
             &mut self.tls.client_ca,
+            &mut self.tls.client_crl,
+            &mut self.tls.peer_crl,
             &mut self.jwt.jwks_ca,
             &mut self.jwt.key_file,
             &mut self.jwt.secret_file,

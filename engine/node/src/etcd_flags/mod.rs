@@ -7,3 +7,13 @@ mod settings;
 pub use crate::compat::etcd_settings::*;
 pub use holdfast_etcd_flags::{Asked, Flags, help, version};
 pub use settings::EtcdSettings;
+
+/// The certificate of `--auto-tls` in the data directory, where etcd has it too.
+#[doc(hidden)]
+pub const AUTO_CERT: &str = "fixtures/client/cert.pem";
+/// The private key of that certificate.
+#[doc(hidden)]
+pub const AUTO_KEY: &str = "fixtures/client/key.pem";
+/// The cluster key of `--peer-auto-tls` in the data directory.
+#[doc(hidden)]
+pub const AUTO_CLUSTER_KEY: &str = "fixtures/peer/cluster.key";

@@ -1,5 +1,6 @@
 //! Converts etcd's flags to a node's configuration.
 
+use super::{AUTO_CERT, AUTO_CLUSTER_KEY, AUTO_KEY};
 use crate::config::{EngineConfig, Setting};
 use holdfast_etcd_flags::{
     flags::{Flags, duration},
@@ -43,8 +44,11 @@ impl EtcdSettings {
         settings.config.kv.quota_bytes = quota;
         settings.config.etcd.publish = true;
         settings.names(flags);
+        settings.auto_tls(flags)?;
         settings.clients(flags)?;
         settings.peers(flags)?;
+        settings.restrict_tls(flags)?;
+        settings.corruption_check(flags);
         settings.replication(flags)?;
         settings.compaction(flags)?;
         settings.requests(flags)?;
@@ -59,6 +63,46 @@ impl EtcdSettings {
             &mut config.cluster.name,
             flags.text("initial-cluster-token"),
         );
+    }
+
+    /// Names the files that are generated at startup. As in etcd, given credentials take precedence.
+    fn auto_tls(&mut self, flags: &Flags) -> Result<(), String> {
+        let EngineConfig {
+            node,
+            tls,
+            peer_tls,
+            ..
+        } = &mut self.config;
+        let mut applies = |name, urls, has_credentials: bool| {
+            let is_set = flags.switch(name) == Some(true);
+            let applies = is_set && Listening::of(flags, urls)?.is_secure && !has_credentials;
+            self.warnings.extend((is_set && !applies).then(|| {
+                format!("--{name} has no effect: it applies only to https in --{urls}, without other credentials")
+            }));
+            Ok::<_, String>(applies)
+        };
+        let is_given = |names: &[&str]| names.iter().any(|name| flags.text(name).is_some());
+
+        let has_credentials = tls.is_on() || is_given(&["cert-file", "key-file"]);
+        if applies("auto-tls", "listen-client-urls", has_credentials)? {
+            tls.cert = Some(node.data.join(AUTO_CERT));
+            tls.key = Some(node.data.join(AUTO_KEY));
+        }
+
+        let has_credentials = peer_tls.is_on() || is_given(&["peer-cert-file", "peer-key-file"]);
+        if applies("peer-auto-tls", "listen-peer-urls", has_credentials)? {
+            if flags.switch("peer-client-cert-auth") == Some(true)
+                || is_given(&["peer-trusted-ca-file"])
+            {
+                let why = "it authenticates no member, so it excludes --peer-client-cert-auth and --peer-trusted-ca-file";
+                return Err(flags.fault("peer-auto-tls", why));
+            }
+            peer_tls.cluster_key = Some(node.data.join(AUTO_CLUSTER_KEY));
+            self.warnings.push(
+                "--peer-auto-tls encrypts but does not authenticate: anyone who can connect can participate in the cluster".into(),
+            );
+        }
+        Ok(())
     }
 
     fn clients(&mut self, flags: &Flags) -> Result<(), String> {
@@ -155,6 +199,54 @@ impl EtcdSettings {
             ));
         }
         Ok(())
+    }
+
+    fn restrict_tls(&mut self, flags: &Flags) -> Result<(), String> {
+        let (tls, peers) = (&mut self.config.tls, &self.config.peer_tls);
+        let client_flags = ["client-crl-file", "client-cert-allowed-hostname"];
+        let peer_flags = ["peer-crl-file", "peer-cert-allowed-cn"];
+        for (names, file, required) in [
+            (client_flags, &tls.client_ca, "--trusted-ca-file"),
+            (
+                peer_flags,
+                &peers.cert,
+                "https in --listen-peer-urls, and --peer-cert-file",
+            ),
+        ] {
+            let given = names.into_iter().find(|name| flags.text(name).is_some());
+            if let (Some(name), None) = (given, file) {
+                return Err(flags.fault(name, &format!("this requires {required}")));
+            }
+        }
+
+        let path = |name| flags.text(name).map(PathBuf::from);
+        let text = |name| flags.text(name).map(str::to_owned);
+        let list = |name| {
+            let items = flags.list(name).into_iter().map(str::to_owned);
+            flags.text(name).map(|_| Vec::from_iter(items))
+        };
+        set(&mut tls.client_crl, path("client-crl-file"));
+        set(&mut tls.client_names, list("client-cert-allowed-hostname"));
+        set(&mut tls.peer_crl, path("peer-crl-file"));
+        set(&mut tls.peer_common_names, list("peer-cert-allowed-cn"));
+        set(&mut tls.min_version, text("tls-min-version"));
+        set(&mut tls.max_version, text("tls-max-version"));
+        set(&mut tls.cipher_suites, list("cipher-suites"));
+        if flags.text("tls-max-version") == Some("TLS1.2") && peers.is_on() {
+            return Err(flags.fault(
+                "tls-max-version",
+                "members always use TLS1.3 with each other",
+            ));
+        }
+        Ok(())
+    }
+
+    fn corruption_check(&mut self, flags: &Flags) {
+        let interval = flags.time("experimental-corrupt-check-time");
+        if let Some(interval) = interval.filter(|interval| !interval.is_zero()) {
+            self.config.scrub.interval = interval;
+            self.config.scrub.compare_bytes = u64::MAX;
+        }
     }
 
     fn replication(&mut self, flags: &Flags) -> Result<(), String> {

@@ -172,6 +172,26 @@ fn an_open_address_is_taken_with_a_warning_unless_it_has_tls() {
 }
 
 #[test]
+fn the_flags_of_a_hardened_cluster_reach_the_node() {
+    let suites = "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305,TLS_RSA_WITH_AES_128_GCM_SHA256";
+    let EngineConfig { tls, scrub, .. } = config(&format!(
+        "--listen-client-urls https://localhost:1 --cert-file c --key-file k --trusted-ca-file ca --auto-tls=false \
+         --listen-peer-urls https://localhost:2 --peer-cert-file c --peer-key-file k --peer-trusted-ca-file ca \
+         --client-crl-file clients --peer-crl-file peers --client-cert-allowed-hostname a,b --peer-cert-allowed-cn c,d \
+         --tls-min-version TLS1.2 --tls-max-version TLS1.3 --cipher-suites {suites} --corrupt-check-time 4h"
+    ));
+    assert_eq!(tls.client_crl, Some("clients".into()));
+    assert_eq!(tls.peer_crl, Some("peers".into()));
+    assert_eq!(tls.client_names, ["a", "b"]);
+    assert_eq!(tls.peer_common_names, ["c", "d"]);
+    assert_eq!(tls.min_version.as_deref(), Some("TLS1.2"));
+    assert_eq!(tls.max_version.as_deref(), Some("TLS1.3"));
+    assert_eq!(tls.cipher_suites.join(","), suites);
+    assert_eq!(scrub.interval, Duration::from_secs(4 * 3600));
+    assert_eq!(scrub.compare_bytes, u64::MAX);
+}
+
+#[test]
 fn members_get_their_ids_from_their_urls_and_a_folder_keeps_them() {
     let line = "--name b --initial-cluster a=http://a:1,b=http://b:2 --initial-cluster-token t";
     let first = config(line);
@@ -202,7 +222,17 @@ fn an_error_names_its_cause() {
         ("ETCD_NAME=a --name a", "conflicting environment variable ETCD_NAME"),
         ("ETCD_CLIENT_CERT_AUHT=true", "did you mean ETCD_CLIENT_CERT_AUTH?"),
         ("ETCD_CLIENT_CERT_AUTH=1", "requires --trusted-ca-file"),
-        ("--client-crl-file crl --auto-tls", "--key-file\n--client-crl-file is not supported"),
+        ("--wal-dir log --proxy on", "the members\n--wal-dir is not supported"),
+        ("--listen-peer-urls https://localhost:1 --peer-auto-tls --peer-client-cert-auth", "authenticates no member"),
+        ("--client-crl-file crl", "--client-crl-file is `crl`: this requires --trusted-ca-file"),
+        ("--peer-cert-allowed-cn a", "--peer-cert-allowed-cn is `a`: this requires https"),
+        ("HOLDFAST_TLS__PEER_CRL=crl", "require peer_tls.cert"),
+        ("HOLDFAST_PEER_TLS__CLUSTER_KEY=k --tls-max-version TLS1.2", "members always use TLS1.3"),
+        ("--tls-min-version TLS1.1", "unknown TLS version `TLS1.1`"),
+        ("--tls-min-version TLS1.3 --tls-max-version TLS1.2", "greater than the maximum"),
+        ("--tls-min-version TLS1.3 --cipher-suites TLS_AES_128_GCM_SHA256", "cannot be configured"),
+        ("--cipher-suites TLS_AES_128_GCM_SHA256,AES", "unknown cipher suite `AES`"),
+        ("--cipher-suites TLS_RSA_WITH_AES_128_CBC_SHA", "none of the cipher suites"),
         ("--trusted-ca-file ca", "requires https"),
         ("--peer-client-cert-auth", "requires https"),
         ("--listen-client-urls https://localhost:1", "https requires --cert-file"),
@@ -243,7 +273,7 @@ fn a_file_says_what_flags_say() {
         ("name: a\n---\ncors: b", "a.yml:3: unexpected second YAML document"),
         ("ETCD_NAME=a", "a.yml:1: expected a YAML mapping"),
         ("name: [a", "invalid YAML"),
-        ("client-transport-security:\n  auto-tls: yes", "a.yml:2: auto-tls is not supported"),
+        ("client-transport-security:\n  client-key-file: k", "a.yml:2: client-key-file is not supported"),
     ];
     for (text, words) in faults {
         let error = in_file(text);

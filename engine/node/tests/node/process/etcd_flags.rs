@@ -16,17 +16,17 @@ use std::{
 };
 use tempfile::TempDir;
 
-const READY: &str = "ready to serve client requests";
+pub(super) const READY: &str = "ready to serve client requests";
 
 /// A member's process, which is killed when it is dropped.
-struct Member {
+pub(super) struct Member {
     child: Child,
     log: PathBuf,
 }
 
 impl Member {
     /// Starts a command in `folder`, and waits until it listens.
-    fn start(folder: &TempDir, command: &mut Command) -> Member {
+    pub(super) fn start(folder: &TempDir, command: &mut Command) -> Member {
         let log = tempfile::NamedTempFile::new_in(folder).and_then(|file| Ok(file.keep()?));
         let (file, log) = log.expect("a file");
         let child = command.current_dir(folder).stderr(file).spawn();
@@ -41,7 +41,7 @@ impl Member {
     }
 
     #[track_caller]
-    fn await_line(&mut self, words: &str) {
+    pub(super) fn await_line(&mut self, words: &str) {
         wait_for(words, || {
             let ended = self.child.try_wait().expect("it is our child");
             assert_eq!(ended, None, "{}", self.log());
@@ -64,18 +64,18 @@ impl Drop for Member {
     }
 }
 
-fn etcd(flags: &str) -> Command {
+pub(super) fn etcd(flags: &str) -> Command {
     let mut command = Command::new(ENGINE);
     command.arg("etcd").args(flags.split_whitespace());
     command
 }
 
-fn url(port: u16) -> String {
+pub(super) fn url(port: u16) -> String {
     format!("http://localhost:{port}")
 }
 
 /// The status and the body of an answer.
-fn ask(port: u16, request: &str, body: &str) -> (u16, String) {
+pub(super) fn ask(port: u16, request: &str, body: &str) -> (u16, String) {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
     let length = body.len();
     write!(
@@ -91,7 +91,7 @@ fn ask(port: u16, request: &str, body: &str) -> (u16, String) {
 
 /// Calls the JSON gateway, again while the cluster is unavailable.
 #[track_caller]
-fn call(port: u16, path: &str, request: &Value) -> Value {
+pub(super) fn call(port: u16, path: &str, request: &Value) -> Value {
     let mut answer = (0, String::new());
     wait_for(path, || {
         answer = ask(port, &format!("POST /v3/{path}"), &request.to_string());
@@ -349,7 +349,7 @@ fn errors_name_their_cause_and_write_nothing() {
         told
     };
     assert!(error(&["--nmae", "a"]).contains("--nmae. Did you mean --name?"));
-    assert!(error(&["--auto-tls"]).contains("--auto-tls is not supported"));
+    assert!(error(&["--wal-dir=log"]).contains("--wal-dir is not supported"));
     assert!(error(&["--heartbeat-interval=900"]).contains("half of --election-timeout"));
     assert!(!fs::exists(&data).expect("known"));
     fs::create_dir_all(format!("{data}/member/wal")).expect("made");

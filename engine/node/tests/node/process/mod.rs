@@ -16,6 +16,7 @@ mod discovery;
 mod documents;
 mod encryption;
 mod engine;
+mod etcd_api;
 mod etcd_flags;
 mod folder;
 mod gnutella;

@@ -84,17 +84,11 @@ const ALWAYS: &str = "The node always fsyncs, verifies checksums at startup, ren
  after it has caught up";
 const UNUSED: &str = "These tune features that Holdfast does not have";
 
-const CLIENT_CERTIFICATES: &str = "every certificate that --trusted-ca-file has signed is accepted: use a separate CA for these clients";
 const DISCOVERY: &str = "there is no discovery service: list the members in --initial-cluster";
-const OWN_CERTIFICATE: &str =
-    "this server does not generate certificates: provide one with --cert-file and --key-file";
-const OWN_PEER_CERTIFICATE: &str = "this server does not generate certificates: use --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, or a \
- cluster key (HOLDFAST_PEER_TLS__CLUSTER_KEY)";
 const ONE_CERTIFICATE: &str =
     "each port uses one certificate for both incoming and outgoing connections";
-const FIXED_TLS: &str =
-    "TLS is fixed: versions 1.2 and 1.3, with forward secrecy and AEAD ciphers only";
-const COMPARISON: &str = "members do not compare their data automatically: run `engine status --digest` or `etcdctl endpoint hashkv`";
+const COMPARISON: &str =
+    "members do not compare their data after compactions: use --corrupt-check-time";
 
 /// The flags that etcd 3.6 also accepts without the prefix `experimental-`.
 pub(crate) const RENAMED: [&str; 18] = [
@@ -182,6 +176,17 @@ pub const FLAGS: &[Flag] = &[
     taken("peer-trusted-ca-file", Text, "The CA certificates that signed the members' certificates"),
     taken("peer-client-cert-auth", Switch, "Require https peer URLs, on which members always authenticate each other"),
     taken("peer-cert-allowed-hostname", Text, "A host name that every member's certificate must contain"),
+    taken("peer-cert-allowed-cn", Text, "Common names, one of which every member's certificate must have"),
+    taken("peer-crl-file", Text, "A list of revoked member certificates"),
+    taken("client-crl-file", Text, "A list of revoked client certificates"),
+    taken("client-cert-allowed-hostname", Text, "Host names, one of which every client's certificate must contain"),
+    taken("auto-tls", Switch, "Generate a self-signed certificate for https client URLs"),
+    taken("peer-auto-tls", Switch, "Encrypt https peer URLs without authenticating the members"),
+    taken("self-signed-cert-validity", Number, "The validity of the certificate of --auto-tls, in years [1]"),
+    taken("cipher-suites", Text, "The TLS 1.2 cipher suites that clients may use [all with ECDHE and an AEAD cipher]"),
+    taken("tls-min-version", Text, "`TLS1.2` or `TLS1.3` [TLS1.2]"),
+    taken("tls-max-version", Text, "`TLS1.2` or `TLS1.3` [TLS1.3]"),
+    taken("experimental-corrupt-check-time", Time, "Interval between comparisons of the members' data [24h, up to 64 MiB]"),
     taken("log-level", Text, "debug, info, warn, error, panic or fatal [info]"),
     taken("log-format", Text, "`console` or `json` [console]"),
     taken("log-outputs", Text, "`stderr`, `stdout` or one file [stderr]"),
@@ -234,7 +239,6 @@ pub const FLAGS: &[Flag] = &[
     idle("discovery-fallback", Text, UNUSED),
     idle("discovery-proxy", Text, UNUSED),
     idle("discovery-srv-name", Text, UNUSED),
-    idle("self-signed-cert-validity", Number, UNUSED),
     idle("log-rotation-config-json", Text, UNUSED),
     idle("experimental-peer-skip-client-san-verification", Switch, UNUSED),
     idle("experimental-compact-hash-check-time", Time, UNUSED),
@@ -242,19 +246,10 @@ pub const FLAGS: &[Flag] = &[
     idle("experimental-wait-cluster-ready-timeout", Time, UNUSED),
     idle("experimental-max-learners", Number, UNUSED),
 
-    refused("client-crl-file", Text, "", CLIENT_CERTIFICATES),
-    refused("client-cert-allowed-hostname", Text, "", CLIENT_CERTIFICATES),
-    refused("auto-tls", Switch, "false", OWN_CERTIFICATE),
-    refused("peer-auto-tls", Switch, "false", OWN_PEER_CERTIFICATE),
     refused("client-cert-file", Text, "", ONE_CERTIFICATE),
     refused("client-key-file", Text, "", ONE_CERTIFICATE),
     refused("peer-client-cert-file", Text, "", ONE_CERTIFICATE),
     refused("peer-client-key-file", Text, "", ONE_CERTIFICATE),
-    refused("peer-cert-allowed-cn", Text, "", "common names are not checked: use --peer-cert-allowed-hostname"),
-    refused("peer-crl-file", Text, "", "revocation lists are not read: list the members' own certificates in --peer-trusted-ca-file"),
-    refused("cipher-suites", Text, "", FIXED_TLS),
-    refused("tls-min-version", Text, "TLS1.2", FIXED_TLS),
-    refused("tls-max-version", Text, "TLS1.3", FIXED_TLS),
     refused("auth-token", Text, "simple", "JSON web tokens are not implemented; simple tokens need no setup"),
     refused("enable-grpc-gateway", Switch, "true", "the JSON gateway cannot be disabled"),
     refused("listen-client-http-urls", Text, "", "every client URL serves both HTTP and gRPC: use --listen-client-urls"),
@@ -265,6 +260,5 @@ pub const FLAGS: &[Flag] = &[
     refused("wal-dir", Text, "", "the log is stored in the data directory: put --data-dir on the fast disk"),
     refused("force-new-cluster", Switch, "false", "stop the member and run `engine cluster recover --data FOLDER`, which reports what would be lost"),
     refused("enable-log-rotation", Switch, "false", "logs are not rotated: log to stderr, or use logrotate with copytruncate"),
-    refused("experimental-corrupt-check-time", Time, "0", COMPARISON),
     refused("experimental-compact-hash-check-enabled", Switch, "false", COMPARISON),
 ];
