@@ -3,8 +3,9 @@
 Usage: upgrade.py OLD_ENGINE NEW_ENGINE
 
 In each phase, every service must acknowledge a write through every node. The phases with mixed versions run once with
-an old leader and once with a new one. At the end, every acknowledged write must be readable from every node (or from
-its own, for node-local services), the replicas' digests must agree, and no node may have exited or have an alarm.
+an old leader and once with a new one, and once while an old member is down.
+At the end, every acknowledged write must be readable from every node (or from its own, for node-local services),
+the replicas' digests must agree, and no node may have exited or have an unexpected alarm.
 DHT items do not survive restarts, so only those written during a phase are read back, at its end.
 Connection errors, 503, 504 and etcd's 429 leave a write unacknowledged; any other error fails the run.
 
@@ -47,6 +48,10 @@ class Write:
     verified: bool = False
 
 
+def running(nodes: list[Node]) -> list[Node]:
+    return [node for node in nodes if node.process]
+
+
 class Writer(threading.Thread):
     """Writes to one service through each node in turn."""
 
@@ -69,7 +74,7 @@ class Writer(threading.Thread):
                 return
 
     def check_progress(self, since: float) -> None:
-        for node in self.nodes:
+        for node in running(self.nodes):
             if not any(write.node is node and write.started > since for write in self.writes):
                 raise Retry(
                     f"{self.name}: no acknowledged write through {node}; last errors: {self.unacknowledged[-3:]}"
@@ -85,8 +90,11 @@ class Upgrade:
         self.stop = threading.Event()
         services = workloads(site)
         # A service that the old release lacks is unavailable until the last node is upgraded.
+        self.expected_alarms = set(IGNORED_ALARMS)
         if subprocess.run([old, "bank", "--help"], capture_output=True).returncode:
             del services["bank"]
+            # That release also has the earlier text analysis, which is reported after the upgrade.
+            self.expected_alarms.add("search-stuck")
         self.writers = [Writer(name, workload, self.nodes, self.stop) for name, workload in services.items()]
 
     def check_failures(self) -> None:
@@ -114,7 +122,7 @@ class Upgrade:
     def check_alarms(self) -> None:
         for node in self.nodes:
             alarms = node.get("/v1/status").get("alarms", [])
-            if any(alarm["name"] not in IGNORED_ALARMS for alarm in alarms):
+            if any(alarm["name"] not in self.expected_alarms for alarm in alarms):
                 raise Retry(f"{node} has alarms: {alarms}")
 
     def check_digests(self) -> None:
@@ -124,10 +132,10 @@ class Upgrade:
             raise Retry(f"the replicas differ (applied index, digest, digest of tables): {states}")
 
     def elect(self, leader: Node) -> None:
-        for node in self.nodes:
+        for node in running(self.nodes):
             if node is not leader and node.get("/v1/status")["leader"] == node.id:
                 node.request("POST", "/v1/cluster/transfer", {"to": leader.id})
-        if any(node.get("/v1/status")["leader"] != leader.id for node in self.nodes):
+        if any(node.get("/v1/status")["leader"] != leader.id for node in running(self.nodes)):
             raise Retry(f"{leader} does not become the leader")
 
     def phase(self, leader: Node) -> None:
@@ -144,7 +152,8 @@ class Upgrade:
         upgraded = [node.id for node in self.nodes if node.upgraded]
         groups = [group["leader"] in upgraded for group in after["groups"]]
         print(
-            f"{time.monotonic() - self.started:4.0f} s  {len(upgraded)} upgraded, {leader} leads;"
+            f"{time.monotonic() - self.started:4.0f} s  {len(upgraded)} upgraded, {len(running(self.nodes))} running,"
+            f" {leader} leads;"
             f" new nodes lead {sum(groups)} of {len(groups)} service groups",
             flush=True,
         )
@@ -161,7 +170,7 @@ class Upgrade:
 
     def verify(self, writer: Writer, since: float) -> None:
         for write in [write for write in writer.writes if write.started > since]:
-            for node in [write.node] if writer.name in NODE_LOCAL else self.nodes:
+            for node in [write.node] if writer.name in NODE_LOCAL else running(self.nodes):
                 self.poll(partial(write.check, node))
             write.verified = True
 
@@ -196,6 +205,11 @@ class Upgrade:
         self.restart(first, upgrade=True)
         self.poll(partial(self.phase, second))
         self.poll(partial(self.phase, first))
+        # Every write now needs both an old and a new member.
+        third.stop()
+        self.poll(partial(self.phase, first))
+        third.start(self.old)
+        self.wait_ready(third)
         self.restart(second, upgrade=True)
         self.poll(partial(self.phase, third))
         # No request moves the leadership of the services' own Raft groups, but a node that stops hands it over.

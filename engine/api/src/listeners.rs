@@ -93,3 +93,27 @@ impl Drop for Listener {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::FutureExt;
+
+    #[test]
+    fn streams_close_while_the_node_is_not_a_member_and_for_good_once_it_stops() {
+        let listeners = Listeners::new(1);
+        let (is_outside, condition) = watch::channel(false);
+        let mut task = Box::pin(listeners.close_while(condition));
+        let mut are_closed_after = |outside| {
+            is_outside.send_replace(outside);
+            assert!(task.as_mut().now_or_never().is_none());
+            *listeners.closing().borrow()
+        };
+
+        assert!(are_closed_after(true));
+        assert!(!listeners.are_closing());
+        assert!(!are_closed_after(false));
+        listeners.close();
+        assert!(are_closed_after(false));
+    }
+}

@@ -92,9 +92,10 @@ impl Table {
     /// Returns an entry's name, its index at the server and, for an authority, its encoded value.
     fn get(&self, index: usize) -> Option<(Name, usize, &[u8])> {
         Some(match index {
+            0 => return None,
             1 => (Name::Authority, index, &[0]),
-            ..=14 => (Name::OtherPseudo, index, &[]),
-            ..=STATIC_ENTRIES => (Name::Regular, index, &[]),
+            2..=14 => (Name::OtherPseudo, index, &[]),
+            15..=STATIC_ENTRIES => (Name::Regular, index, &[]),
             _ => {
                 let position = index - STATIC_ENTRIES - 1;
                 let (name, value) = self.entries.get(position)?;

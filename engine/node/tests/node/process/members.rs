@@ -2,6 +2,7 @@
 
 use crate::process::engine::{ENGINE, Engine, delayed_syncs, run, wait_for, within};
 use holdfast_fixtures::free_ports;
+use holdfast_test_node::Endpoint;
 use std::{
     io::{BufRead, BufReader, Write},
     net::TcpStream,
@@ -542,5 +543,39 @@ fn a_follower_reports_every_member_and_the_leaders_alarms() {
             && last_cells(2) == Some(vec!["0", "reachable"])
             && last_cells(3).is_some_and(|cells| cells.ends_with(&["unreachable"]))
             && status.contains("alarm member-down on node 1: node 3 is unreachable")
+    });
+}
+
+#[test]
+fn a_removed_member_names_the_writes_that_only_it_holds() {
+    let place = Cluster::new(3);
+    let mut nodes = place.three();
+    let edit = |node: &Engine, target: &str| {
+        let endpoint = Endpoint {
+            address: node.address.parse().expect("an address"),
+        };
+        let changes = r#"{"changes": [{"write": {"text": "only here"}}]}"#;
+        endpoint.post(target, changes).expect_json();
+    };
+    let third = nodes.remove(2);
+    edit(&third, "/v1/documents/committed");
+    nodes.into_iter().for_each(Engine::kill);
+    edit(&third, "/v1/documents/stranded?w=1");
+    third.kill();
+
+    let [first, second] = [1, 2].map(|node| place.start(node, &[1, 2, 3]));
+    let remove = [&["remove", "3"], &LONG[..]].concat();
+    told(&cluster(&[&first, &second], &remove));
+    let third = place.start(3, &[1, 2, 3]);
+    let has_alarm = || {
+        let alarms = third.status()["alarms"].to_string();
+        alarms.contains("was removed, and holds") && alarms.contains("stranded")
+    };
+    wait_for("the alarm", has_alarm);
+
+    told(&cluster(&[&first, &second], &["add", "3", &place.peer(3)]));
+    wait_for("the alarm to end", || !has_alarm());
+    wait_for("the write to be committed", || {
+        first.out(&["documents", "list"]).contains("stranded")
     });
 }
