@@ -37,7 +37,7 @@ impl From<MemberFault> for Fault {
                 delta_ns: i64::from(hours) * 3_600_000_000_000,
             },
             MemberFault::Removed => Fault::Removed,
-            other => unimplemented!("the operator cannot inject {other:?}"),
+            other => unreachable!("the simulator has no fault {other:?}"),
         }
     }
 }

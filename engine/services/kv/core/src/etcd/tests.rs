@@ -221,3 +221,27 @@ fn ranges_of_several_roles_cover_what_they_leave_no_gap_in() {
         );
     }
 }
+
+#[test]
+fn the_commands_of_a_recovery_skip_revisions_even_if_the_store_is_full() {
+    let mut store = Kv::new();
+    obey(&mut store, Action::Put, &put(0, 0)).unwrap();
+    let alarm = Action::Alarm {
+        node: 2,
+        kind: AlarmType::NOSPACE.0,
+        is_raised: true,
+    };
+    obey(&mut store, alarm, &PutRequest::default()).unwrap();
+    let before = store.revision();
+
+    for command in store.skip_commands(1000) {
+        Applied::decode(apply(&mut store, &command)).unwrap();
+    }
+
+    assert_eq!(store.revision(), before + 1000);
+    assert_eq!(everything(&store, 0).unwrap().kvs.len(), 1);
+    assert_eq!(
+        everything(&store, before as i64).err(),
+        Some(Error::COMPACTED)
+    );
+}
