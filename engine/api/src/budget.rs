@@ -10,7 +10,7 @@ pub(crate) use disk::has_own_files;
 pub use disk::{DiskBudget, SHARED_TABLES};
 pub use memory::{MemoryBudget, Reservation, json_bytes};
 pub(crate) use message::MessageMemory;
-pub use request::admit_write;
+pub use request::{admit_write, charge_read};
 pub(crate) use request::{charge_response, offloaded};
 
 use holdfast_host::Host;

@@ -487,6 +487,19 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn large_reads_fail_while_earlier_responses_are_unsent() {
+        let host = host(Duration::ZERO);
+        let read =
+            |bytes: u64| super::super::charge_read(&host, "kv", vec![0; bytes as usize].into());
+        let unsent = read(1500 * KIB).unwrap();
+        assert_eq!(read(1500 * KIB).unwrap_err().kind, ProblemKind::Overloaded);
+        assert!(read(KIB).is_ok());
+
+        drop(unsent);
+        assert!(read(1500 * KIB).is_ok());
+    }
+
+    #[tokio::test]
     async fn only_one_stream_exceeds_the_pool_and_it_leaves_the_overdraft() {
         let host = host(Duration::ZERO);
         let [first, second] = [(); 2].map(|()| Reservation::new(&host, "results"));

@@ -5,6 +5,7 @@ use crate::{
     Problem, ReplyBody, Scope,
     table::{Effect, Operation},
 };
+use bytes::Bytes;
 use holdfast_host::Host;
 use http::Response;
 use std::{future::poll_fn, pin::Pin, task::Poll};
@@ -56,4 +57,18 @@ pub(crate) fn charge_response(
         *bytes = memory.attach(std::mem::take(bytes));
     }
     Ok(response)
+}
+
+/// Keeps the memory of a read's large response reserved until it has been sent, for a protocol that frames its own.
+///
+/// # Errors
+/// `overloaded` if there is none.
+#[doc(hidden)]
+pub fn charge_read(host: &Host, service: &'static str, response: Bytes) -> Result<Bytes, Problem> {
+    if response.len() <= SMALL_RESPONSE_BYTES {
+        return Ok(response);
+    }
+    let memory = Reservation::new(host, service);
+    memory.try_set(response.len() as u64)?;
+    Ok(memory.attach(response))
 }

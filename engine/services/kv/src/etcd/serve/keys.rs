@@ -11,7 +11,7 @@ use crate::{
     },
 };
 use bytes::Bytes;
-use holdfast_api::ProblemKind;
+use holdfast_api::{ProblemKind, budget::charge_read};
 use holdfast_etcd::{Error, Message, Method, messages::*};
 use holdfast_replica::{Consistency, StateFiles};
 use std::sync::Arc;
@@ -25,8 +25,18 @@ const SHORT_KEYS_IN_FILES: u64 = 8;
 const LARGE_BYTES: u64 = 16 << 20;
 
 impl Etcd {
-    /// Serves a read: inline if it is small, otherwise on a blocking thread.
+    /// Serves a read. Its response counts against the memory budget until the client has received it.
     async fn look_up<A: Message>(
+        &self,
+        store: Kv,
+        read: impl Fn(&mut Kv, Budget) -> Result<A, Error> + Send + Sync + 'static,
+    ) -> Result<Bytes, Error> {
+        let response = self.build_response(store, read).await?;
+        charge_read(&self.host, "kv", response).map_err(|_| Error::TOO_MANY_REQUESTS)
+    }
+
+    /// Runs a read: inline if it is small, otherwise on a blocking thread.
+    async fn build_response<A: Message>(
         &self,
         mut store: Kv,
         answer: impl Fn(&mut Kv, Budget) -> Result<A, Error> + Send + Sync + 'static,
