@@ -1,4 +1,3 @@
-mod authority;
 mod overflow;
 
 use crate::{
@@ -10,6 +9,7 @@ use holdfast_host::{
     BoxFuture, Host, Listener, Stream, TaskHandle,
     race::{First, batching, first},
 };
+use holdfast_http::authority;
 use http::{HeaderValue, Request, Response, header};
 use hyper::{
     body::Incoming,
@@ -240,9 +240,10 @@ impl Connection {
     async fn serve(mut self, stream: Stream, peer: SocketAddr) {
         let _open = Open::new(self.stats.clone());
         let mut phases = self.phases.clone();
-        let Some(mut stream) = self.handshake(stream, peer).await else {
+        let Some(stream) = self.handshake(stream, peer).await else {
             return;
         };
+        let mut stream = authority::as_host(stream, self.limits.max_head_bytes);
         let begin = {
             let begin = self
                 .host
@@ -354,7 +355,7 @@ impl Connection {
             .max_header_list_size(limits.max_head_bytes as u32)
             .keep_alive_interval(limits.head_timeout)
             .keep_alive_timeout(limits.write_timeout)
-            .serve_connection(authority::Tolerant::new(io), service);
+            .serve_connection(io, service);
         let (host, phases) = (self.host.clone(), self.phases.clone());
         let mut connection = pin!(connection);
         let served = run(&mut self.phases, connection.as_mut(), |connection| {

@@ -13,7 +13,7 @@ use std::{
 use tokio::io::{
     AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, ReadBuf,
 };
-use tokio_rustls::rustls::{Error, pki_types::ServerName};
+use tokio_rustls::rustls::{Error, ServerConfig, pki_types::ServerName};
 
 pub use holdfast_http::tls::TlsError;
 
@@ -54,7 +54,13 @@ impl TlsAcceptor {
         // PEM is ASCII (RFC 7468), but surrounding text in the file may be in any encoding.
         let (chain, key) = (String::from_utf8_lossy(chain), String::from_utf8_lossy(key));
         let config = tls::server_verifying(host, &chain, &key, client_roots)?;
-        Ok(TlsAcceptor(Mutex::new(config.into())))
+        Ok(TlsAcceptor::from_config(config))
+    }
+
+    /// Creates an acceptor from a configuration of [`holdfast_http::tls`].
+    #[doc(hidden)]
+    pub fn from_config(config: Arc<ServerConfig>) -> TlsAcceptor {
+        TlsAcceptor(Mutex::new(config.into()))
     }
 
     /// Uses the certificate of `newer` for new connections. Open connections are unaffected.

@@ -5,15 +5,12 @@ use crate::{Mutant, config::Config};
 use holdfast_api::{
     Acceptor, PeerNetwork, PlainPeers, TlsAcceptor, TlsError, parse_rfc3339, rfc3339,
 };
-use holdfast_host::{BoxFuture, Host, Stream, UnixTime, read_file};
-use holdfast_http::authority;
+use holdfast_host::{Host, UnixTime, read_file};
 use holdfast_http::tls::{
-    self, Accepted, CertificateFilter, Mutual, Protocols, REVOCATION_LIST, ServerConfig,
-    all_valid_until, valid_until,
+    self, CertificateFilter, Mutual, Protocols, REVOCATION_LIST, all_valid_until, valid_until,
 };
 use holdfast_planted::planted;
 use std::{
-    io,
     path::PathBuf,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
@@ -36,7 +33,7 @@ pub struct CredentialError {
 #[derive(Clone)]
 pub struct Credentials {
     host: Host,
-    clients: Option<Arc<ClientTls>>,
+    clients: Option<Arc<TlsAcceptor>>,
     peers: Option<PeerNetwork>,
     known: Arc<Mutex<Vec<Known>>>,
 }
@@ -71,50 +68,8 @@ struct Known {
     load_error: Option<String>,
 }
 
-/// The acceptor of the client port.
-struct ClientTls {
-    config: Mutex<Arc<ServerConfig>>,
-    /// Sends the error response to clients that use plain HTTP.
-    plaintext: TlsAcceptor,
-}
-
-impl ClientTls {
-    fn config(&self) -> MutexGuard<'_, Arc<ServerConfig>> {
-        self.config.lock().expect("no panic under this lock")
-    }
-}
-
-impl Acceptor for ClientTls {
-    fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>> {
-        let config = self.config().clone();
-        Box::pin(async move {
-            match tls::accept(config, stream).await? {
-                Accepted::Secure(stream) => Ok(stream),
-                Accepted::Plaintext(stream) => self.plaintext.accept(stream).await,
-            }
-        })
-    }
-}
-
-/// The acceptor of an HTTP port: TLS if it is configured, and then [`authority::as_host`].
-struct HttpAcceptor {
-    tls: Option<Arc<ClientTls>>,
-    max_head_bytes: usize,
-}
-
-impl Acceptor for HttpAcceptor {
-    fn accept(&self, mut stream: Stream) -> BoxFuture<'_, io::Result<Stream>> {
-        Box::pin(async move {
-            if let Some(tls) = &self.tls {
-                stream = tls.accept(stream).await?;
-            }
-            Ok(authority::as_host(stream, self.max_head_bytes))
-        })
-    }
-}
-
 enum Built {
-    Clients(ClientTls),
+    Clients(TlsAcceptor),
     Peers(Mutual),
 }
 
@@ -180,10 +135,7 @@ impl Source {
                 let (chain, key) = (texts[0].as_str(), texts[1].as_str());
                 let clients = roots.zip(Some(CertificateFilter::new(names, &[], crl)?));
                 let config = tls::server_restricted(host, [chain, key], clients, protocols)?;
-                Ok(Built::Clients(ClientTls {
-                    config: Mutex::new(config),
-                    plaintext: TlsAcceptor::from_pem(host, chain.as_bytes(), key.as_bytes())?,
-                }))
+                Ok(Built::Clients(TlsAcceptor::from_config(config)))
             }
             Source::ClusterKey(_) => Mutual::from_secrets(host, &texts[0]).map(Built::Peers),
             Source::Peers {
@@ -310,16 +262,6 @@ impl Credentials {
         self.clients.clone().map(|acceptor| acceptor as _)
     }
 
-    /// Returns the acceptor for listeners that serve HTTP and gRPC, with or without TLS.
-    #[doc(hidden)]
-    pub fn http_acceptor(&self, max_head_bytes: usize) -> Arc<dyn Acceptor> {
-        let tls = self.clients.clone();
-        Arc::new(HttpAcceptor {
-            tls,
-            max_head_bytes,
-        })
-    }
-
     /// Returns the host to use for all communication with other members.
     pub fn among_peers(&self) -> Host {
         self.peers
@@ -378,9 +320,7 @@ impl Credentials {
                 certificate_error => known.certificate_error = certificate_error,
             }
             match (built, &self.clients, &self.peers) {
-                (Built::Clients(newer), Some(acceptor), _) => {
-                    *acceptor.config() = newer.config().clone()
-                }
+                (Built::Clients(newer), Some(acceptor), _) => acceptor.renew(&newer),
                 (Built::Peers(newer), _, Some(network)) => network.renew(newer),
                 _ => unreachable!("every known port has TLS"),
             }

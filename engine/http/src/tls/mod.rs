@@ -2,7 +2,6 @@
 //!
 //! Certificate verification cannot be disabled. Tests supply their own root.
 
-mod accept;
 mod der;
 mod mutual;
 mod policy;
@@ -11,21 +10,17 @@ mod self_signed;
 mod verifier;
 
 #[doc(hidden)]
-pub use accept::{Accepted, accept};
-#[doc(hidden)]
 pub use der::subject_public_key;
 pub use mutual::{MIN_SECRET_CHARS, Mutual};
 #[doc(hidden)]
 pub use policy::{CertificateFilter, Protocols, REVOCATION_LIST, crl_to_pem};
 pub use reason::TlsReason;
 #[doc(hidden)]
-pub use rustls::ServerConfig;
-#[doc(hidden)]
 pub use self_signed::self_signed;
 
 use holdfast_host::{Clock, Host};
 use rustls::{
-    ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier,
+    ClientConfig, ConfigBuilder, RootCertStore, ServerConfig, WantsVerifier,
     client::WebPkiServerVerifier,
     crypto::{CryptoProvider, ring},
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject},

@@ -112,7 +112,6 @@ pub(super) async fn serve(
     let data_id = persist_data_id(host, data_dir, starter.first.disk().standing());
 
     let acceptor = credentials.acceptor();
-    let http_acceptor = Some(credentials.http_acceptor(config.http_limits().max_head_bytes));
     let stats = Arc::new(ServerStats::default());
     let maintenance = Maintenance::new(
         &starter,
@@ -149,7 +148,7 @@ pub(super) async fn serve(
         setup,
         cluster: Arc::new(starter.clone()),
         address,
-        acceptor,
+        acceptor: acceptor.clone(),
         dispatcher,
         services: Vec::new(),
         tasks: Vec::new(),
@@ -166,11 +165,11 @@ pub(super) async fn serve(
         dispatcher: context.dispatcher,
         maintenance,
     });
-    let extra_servers = extra_listeners.serve(host, config, http_acceptor.as_ref(), &stats, &api);
+    let extra_servers = extra_listeners.serve(host, config, acceptor.as_ref(), &stats, &api);
     let server = Server::start(
         host,
         listener,
-        http_acceptor,
+        acceptor,
         config.http_limits(),
         stats,
         api.clone(),
