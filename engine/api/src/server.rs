@@ -3,6 +3,7 @@ mod overflow;
 use crate::{
     Acceptor, HostExecutor, HostIo, HostTimer, Problem, ProblemKind, ReplyBody, grpc, http_date,
     streams::{Streams, Watched},
+    tls::{ClientName, NamedStream},
 };
 use bytes::{Bytes, BytesMut};
 use holdfast_host::{
@@ -240,7 +241,7 @@ impl Connection {
     async fn serve(mut self, stream: Stream, peer: SocketAddr) {
         let _open = Open::new(self.stats.clone());
         let mut phases = self.phases.clone();
-        let Some(stream) = self.handshake(stream, peer).await else {
+        let Some((stream, name)) = self.handshake(stream, peer).await else {
             return;
         };
         let mut stream = authority::as_host(stream, self.limits.max_head_bytes);
@@ -262,9 +263,9 @@ impl Connection {
         };
         let io = HostIo::new(&self.host, stream, prefix, self.limits.write_timeout).lingering();
         let ended = if is_http2 {
-            self.serve_http2(io, peer).await
+            self.serve_http2(io, peer, name).await
         } else {
-            self.serve_http1(io, peer).await
+            self.serve_http1(io, peer, name).await
         };
         if let Err(error) = ended {
             self.stats.broken.fetch_add(1, Ordering::Relaxed);
@@ -273,21 +274,21 @@ impl Connection {
     }
 
     /// Performs the handshake, if any, and returns the stream for HTTP. Returns `None` on failure, timeout or shutdown.
-    async fn handshake(&self, stream: Stream, peer: SocketAddr) -> Option<Stream> {
+    async fn handshake(&self, stream: Stream, peer: SocketAddr) -> Option<NamedStream> {
         let Some((acceptor, permits)) = &self.handshakes else {
-            return Some(stream);
+            return Some((stream, None));
         };
         let handshake = self.host.timeout(self.limits.head_timeout, async {
             let _permit = permits
                 .acquire()
                 .await
                 .expect("the semaphore is never closed");
-            acceptor.accept(stream).await
+            acceptor.accept_named(stream).await
         });
         let mut phases = self.phases.clone();
         let stopping = phases.wait_for(|phase| *phase != Phase::Serving);
         let failed = match first(handshake, stopping).await {
-            First::One(Ok(Ok(stream))) => return Some(stream),
+            First::One(Ok(Ok(accepted))) => return Some(accepted),
             First::Other(_) => return None,
             First::One(Ok(Err(error))) => error,
             First::One(Err(_)) => std::io::ErrorKind::TimedOut.into(),
@@ -297,13 +298,25 @@ impl Connection {
         None
     }
 
-    async fn serve_http1(&mut self, io: HostIo, peer: SocketAddr) -> hyper::Result<()> {
+    async fn serve_http1(
+        &mut self,
+        io: HostIo,
+        peer: SocketAddr,
+        name: Option<ClientName>,
+    ) -> hyper::Result<()> {
         let (host, handler, limits) = (self.host.clone(), self.handler.clone(), self.limits);
         let has_request = Arc::new(AtomicBool::new(false));
         let request_seen = has_request.clone();
         let service = service_fn(move |request| {
             request_seen.store(true, Ordering::Relaxed);
-            answer(host.clone(), handler.clone(), limits, peer, request)
+            answer(
+                host.clone(),
+                handler.clone(),
+                limits,
+                peer,
+                name.clone(),
+                request,
+            )
         });
         let connection = http1::Builder::new()
             .timer(self.timer.clone())
@@ -332,7 +345,12 @@ impl Connection {
         }
     }
 
-    async fn serve_http2(&mut self, io: HostIo, peer: SocketAddr) -> hyper::Result<()> {
+    async fn serve_http2(
+        &mut self,
+        io: HostIo,
+        peer: SocketAddr,
+        name: Option<ClientName>,
+    ) -> hyper::Result<()> {
         let (host, handler, limits) = (self.host.clone(), self.handler.clone(), self.limits);
         let streams = Streams::new(&host);
         let tracker = streams.clone();
@@ -341,7 +359,14 @@ impl Connection {
             if grpc::is_call(request.headers()) {
                 tracker.allow_idling(GRPC_IDLE);
             }
-            let answer = answer(host.clone(), handler.clone(), limits, peer, request);
+            let answer = answer(
+                host.clone(),
+                handler.clone(),
+                limits,
+                peer,
+                name.clone(),
+                request,
+            );
             async move {
                 let response = answer.await?;
                 Ok::<_, Infallible>(response.map(|body| Watched::new(body, open)))
@@ -444,8 +469,13 @@ async fn answer(
     handler: Arc<dyn Handler>,
     limits: HttpLimits,
     peer: SocketAddr,
-    request: Request<Incoming>,
+    name: Option<ClientName>,
+    mut request: Request<Incoming>,
 ) -> Result<Response<ReplyBody>, Infallible> {
+    if let Some(name) = name {
+        request.extensions_mut().insert(name);
+    }
+
     let head = head_bytes(&request);
     let mut response = if head > limits.max_head_bytes {
         Problem::new(

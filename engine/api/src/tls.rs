@@ -13,7 +13,7 @@ use std::{
 use tokio::io::{
     AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, ReadBuf,
 };
-use tokio_rustls::rustls::{Error, ServerConfig, pki_types::ServerName};
+use tokio_rustls::rustls::{Error, ServerConfig, ServerConnection, pki_types::ServerName};
 
 pub use holdfast_http::tls::TlsError;
 
@@ -27,10 +27,35 @@ pub trait Acceptor: Send + Sync + 'static {
     /// # Errors
     /// Fails if the peer does not complete the handshake.
     fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>>;
+
+    /// Like [`accept`](Self::accept), and also returns the client's name if the handshake establishes one.
+    #[doc(hidden)]
+    fn accept_named(&self, stream: Stream) -> BoxFuture<'_, io::Result<NamedStream>> {
+        Box::pin(async move { Ok((self.accept(stream).await?, None)) })
+    }
+}
+
+/// The common name of a client's verified certificate. The server adds it to the extensions of each request.
+#[derive(Clone, Debug)]
+pub struct ClientName(pub Arc<str>);
+
+pub(crate) type NamedStream = (Stream, Option<ClientName>);
+
+impl ClientName {
+    fn of(connection: &ServerConnection) -> Option<ClientName> {
+        let name = tls::common_name(connection.peer_certificates()?.first()?)?;
+        Some(ClientName(str::from_utf8(name).ok()?.into()))
+    }
 }
 
 /// The server side of TLS 1.3 and 1.2.
-pub struct TlsAcceptor(Mutex<tokio_rustls::TlsAcceptor>);
+pub struct TlsAcceptor(Mutex<Settings>);
+
+#[derive(Clone)]
+struct Settings {
+    acceptor: tokio_rustls::TlsAcceptor,
+    names_clients: bool,
+}
 
 impl TlsAcceptor {
     /// Creates an acceptor from a PEM certificate chain (leaf first) and private key.
@@ -60,7 +85,16 @@ impl TlsAcceptor {
     /// Creates an acceptor from a configuration of [`holdfast_http::tls`].
     #[doc(hidden)]
     pub fn from_config(config: Arc<ServerConfig>) -> TlsAcceptor {
-        TlsAcceptor(Mutex::new(config.into()))
+        TlsAcceptor(Mutex::new(Settings {
+            acceptor: config.into(),
+            names_clients: false,
+        }))
+    }
+
+    /// Makes the common name of a client's certificate its [`ClientName`].
+    #[doc(hidden)]
+    pub fn name_clients(&mut self) {
+        self.0.get_mut().expect("lock poisoned").names_clients = true;
     }
 
     /// Uses the certificate of `newer` for new connections. Open connections are unaffected.
@@ -68,13 +102,17 @@ impl TlsAcceptor {
         *self.0.lock().expect("lock poisoned") = newer.current();
     }
 
-    fn current(&self) -> tokio_rustls::TlsAcceptor {
+    fn current(&self) -> Settings {
         self.0.lock().expect("lock poisoned").clone()
     }
 }
 
 impl Acceptor for TlsAcceptor {
     fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>> {
+        Box::pin(async move { Ok(self.accept_named(stream).await?.0) })
+    }
+
+    fn accept_named(&self, stream: Stream) -> BoxFuture<'_, io::Result<NamedStream>> {
         Box::pin(async move {
             let (local, peer) = (stream.local_addr(), stream.peer_addr());
             let (first, stream) = peek(stream).await?;
@@ -83,8 +121,11 @@ impl Acceptor for TlsAcceptor {
                 reject_plaintext(stream).await?;
                 return Err(io::Error::other("the client sent plain HTTP to a TLS port"));
             }
-            let inner = self.current().accept(stream).await?;
-            Ok(Stream::new(Secured { inner, local, peer }))
+
+            let settings = self.current();
+            let inner = settings.acceptor.accept(stream).await?;
+            let name = ClientName::of(inner.get_ref().1).filter(|_| settings.names_clients);
+            Ok((Stream::new(Secured { inner, local, peer }), name))
         })
     }
 }

@@ -46,6 +46,7 @@ enum Source {
         files: Vec<PathBuf>,
         names: Vec<String>,
         protocols: Protocols,
+        has_users: bool,
     },
     ClusterKey(PathBuf),
     /// Certificate, key, CA certificates, and an optional revocation list.
@@ -82,6 +83,7 @@ impl Source {
                 files: files.chain(tls.client_crl).collect(),
                 names: tls.client_names,
                 protocols: config.tls.protocols(),
+                has_users: tls.client_users,
             }
         });
         let peers = match (peers.cluster_key, peers.cert, peers.key, peers.ca) {
@@ -130,12 +132,19 @@ impl Source {
         let [roots, crl] = [2, 3].map(|file| texts.get(file).map(String::as_str));
         match self {
             Source::Clients {
-                names, protocols, ..
+                names,
+                protocols,
+                has_users,
+                ..
             } => {
                 let (chain, key) = (texts[0].as_str(), texts[1].as_str());
                 let clients = roots.zip(Some(CertificateFilter::new(names, &[], crl)?));
                 let config = tls::server_restricted(host, [chain, key], clients, protocols)?;
-                Ok(Built::Clients(TlsAcceptor::from_config(config)))
+                let mut acceptor = TlsAcceptor::from_config(config);
+                if *has_users {
+                    acceptor.name_clients();
+                }
+                Ok(Built::Clients(acceptor))
             }
             Source::ClusterKey(_) => Mutual::from_secrets(host, &texts[0]).map(Built::Peers),
             Source::Peers {

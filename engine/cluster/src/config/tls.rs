@@ -20,6 +20,9 @@ pub struct TlsConfig {
     pub client_crl: Option<PathBuf>,
     /// Host names or IP addresses. If set, a client's certificate must be valid for one of them.
     pub client_names: Vec<String>,
+    /// Whether the common name of a client's certificate is its etcd user, in gRPC calls without a token. A
+    /// change applies to new connections.
+    pub client_users: bool,
     /// The oldest version that clients may use: `TLS1.2`, the default, or `TLS1.3`.
     pub min_version: Option<String>,
     /// The newest version that clients may use: `TLS1.2`, or `TLS1.3`, the default.
@@ -67,6 +70,9 @@ impl TlsConfig {
         if self.client_ca.is_none() && (self.client_crl.is_some() || !self.client_names.is_empty())
         {
             return Some("tls.client_crl and tls.client_names require tls.client_ca".into());
+        }
+        if self.client_ca.is_none() && self.client_users {
+            return Some("tls.client_users requires tls.client_ca".into());
         }
         match (&self.cert, &self.key) {
             (Some(_), None) => {

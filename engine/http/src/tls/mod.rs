@@ -10,7 +10,7 @@ mod self_signed;
 mod verifier;
 
 #[doc(hidden)]
-pub use der::subject_public_key;
+pub use der::{common_name, subject_public_key};
 pub use mutual::{MIN_SECRET_CHARS, Mutual};
 #[doc(hidden)]
 pub use policy::{CertificateFilter, Protocols, REVOCATION_LIST, crl_to_pem};

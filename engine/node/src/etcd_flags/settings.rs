@@ -359,6 +359,7 @@ fn verify_clients(flags: &Flags, config: &mut EngineConfig) -> Result<(), String
         &mut tls.client_ca,
         flags.text("trusted-ca-file").map(PathBuf::from),
     );
+    set(&mut tls.client_users, flags.switch("client-cert-auth"));
     if flags.switch("client-cert-auth") == Some(true) && tls.client_ca.is_none() {
         return Err(flags.fault("client-cert-auth", "this requires --trusted-ca-file"));
     }

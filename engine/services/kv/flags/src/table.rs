@@ -169,7 +169,7 @@ pub const FLAGS: &[Flag] = &[
     taken("cert-file", Text, "The certificate for https client URLs"),
     taken("key-file", Text, "The private key for --cert-file"),
     taken("trusted-ca-file", Text, "The CA certificates, one of which must have signed each client's certificate"),
-    taken("client-cert-auth", Switch, "Require client certificates; needs --trusted-ca-file"),
+    taken("client-cert-auth", Switch, "Require client certificates, whose common names are users; needs --trusted-ca-file"),
     taken("host-whitelist", Text, "Host names that HTTP/1 clients may use, or * for all"),
     taken("peer-cert-file", Text, "The certificate for https peer URLs"),
     taken("peer-key-file", Text, "The private key for --peer-cert-file"),

@@ -1,4 +1,4 @@
-//! Authenticates callers: etcd users by token, and API key holders.
+//! Authenticates callers: etcd users by token or certificate, and API key holders.
 //!
 //! A token is `etcd.<name>.<issue time in seconds>.<signature>`, signed with the user's password hash, so any member
 //! can verify it without keeping a list. A member accepts it for `etcd.token_ttl` after it was issued or last used on
@@ -13,7 +13,10 @@ use crate::{
     },
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
-use holdfast_api::{ProblemKind, Scope, auth::Identity};
+use holdfast_api::{
+    ClientName, ProblemKind, Scope,
+    auth::{API_KEY_HEADER, Identity},
+};
 use holdfast_etcd::{Code, Error, Method, messages::PermissionType};
 use holdfast_host::{
     Moment,
@@ -37,6 +40,8 @@ pub(crate) struct Caller {
     pub(super) key: Option<Arc<HeaderMap>>,
     /// Whether the call fails instead of waiting when the node has no leader.
     pub(super) needs_leader: bool,
+    /// Whether the client is anonymous because its certificate names a user that does not exist.
+    pub(super) has_unknown_name: bool,
 }
 
 /// The last use of each token on this node.
@@ -49,6 +54,7 @@ impl Caller {
             identity: None,
             key: None,
             needs_leader: false,
+            has_unknown_name: false,
         }
     }
 
@@ -164,13 +170,17 @@ impl Etcd {
         &self,
         method: Method,
         headers: &HeaderMap,
+        name: Option<&ClientName>,
     ) -> Result<Caller, Error> {
         let token = headers.get("token").or(headers.get(header::AUTHORIZATION));
         let token = token.filter(|token| !token.is_empty());
         let has_keys = self.parts.backend.authenticator.asks_for_keys();
-        let mut caller = match token {
+        let has_key = has_keys && headers.contains_key(API_KEY_HEADER);
+        let name = name.filter(|name| !name.0.is_empty() && !has_key);
+        let mut caller = match (token, name) {
             _ if method == Method::Authenticate => Caller::of(Who::Anonymous),
-            None if !has_keys => Caller::of(Who::Anonymous),
+            (None, Some(name)) => Box::pin(self.identify_by_name(method, &name.0)).await?,
+            (None, None) if !has_keys => Caller::of(Who::Anonymous),
             _ => match Box::pin(self.identify_by(token, headers)).await {
                 // As in etcd, the stream opens but each watcher is rejected, since no user has this name.
                 Err(error) if method == Method::Watch && error == Error::INVALID_TOKEN => {
@@ -185,6 +195,25 @@ impl Etcd {
         Ok(caller)
     }
 
+    /// Authenticates the common name of a verified certificate.
+    async fn identify_by_name(&self, method: Method, name: &str) -> Result<Caller, Error> {
+        let mut users = self.parts.pulse.users();
+        // The user may not have replicated here yet. These two methods need no user, and must work without a quorum.
+        let needs_user = !matches!(method, Method::Status | Method::MemberList);
+        if users.is_on && needs_user && !users.users.contains_key(name) {
+            users = self.current().await?.metadata.users;
+        }
+
+        match users.users.get(name).filter(|_| users.is_on) {
+            Some(user) => Ok(Caller::of(Who::User(name.to_owned(), user.epoch))),
+            None if self.parts.backend.authenticator.asks_for_keys() => Err(Error::USER_EMPTY),
+            None => Ok(Caller {
+                has_unknown_name: users.is_on,
+                ..Caller::of(Who::Anonymous)
+            }),
+        }
+    }
+
     async fn identify_by(
         &self,
         token: Option<&HeaderValue>,
@@ -194,7 +223,7 @@ impl Etcd {
         let text = token.and_then(|token| token.to_str().ok()).unwrap_or("");
         let text = text.strip_prefix("Bearer ").unwrap_or(text);
         if has_keys && !text.starts_with(BEGIN) {
-            let named = headers.get(holdfast_api::auth::API_KEY_HEADER);
+            let named = headers.get(API_KEY_HEADER);
             return self.holder(token.or(named).ok_or(Error::USER_EMPTY)?).await;
         }
         let mut users = self.parts.pulse.users();

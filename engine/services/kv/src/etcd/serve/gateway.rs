@@ -224,7 +224,10 @@ impl Etcd {
         let remote = *call.head.extensions.get().expect("the node notes it");
         let body = call.read_body().await?;
         let answer = match requests(method, &body) {
-            Ok(all) => self.call(method, (&call.head.headers, remote), all).await,
+            Ok(all) => {
+                self.call(method, (&call.head.headers, remote), None, all)
+                    .await
+            }
             Err(error) => Err(error),
         };
         Ok(match answer {

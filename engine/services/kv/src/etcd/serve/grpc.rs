@@ -3,7 +3,7 @@
 use super::{Etcd, Reply};
 use bytes::Bytes;
 use holdfast_api::{
-    Handler, ReplyBody,
+    ClientName, Handler, ReplyBody,
     grpc::{GrpcServices, MeteredBody, timeout},
 };
 use holdfast_etcd::{Code, Error, Method};
@@ -155,16 +155,24 @@ impl Etcd {
         &self,
         method: Method,
         (headers, remote): (&HeaderMap, SocketAddr),
+        name: Option<&ClientName>,
         requests: Requests,
     ) -> Result<Reply, Error> {
         let mut witness = self.witness(method, remote);
-        let answer = match self.identify(method, headers).await {
+        let answer = match self.identify(method, headers, name).await {
             Ok(caller) => {
                 witness.knows(&caller);
-                if witness.is_administrative() {
+                let has_unknown_name = caller.has_unknown_name;
+                let result = if witness.is_administrative() {
                     Box::pin(witness.administer(caller, requests)).await
                 } else {
                     self.answer(method, caller, requests).await
+                };
+                match result {
+                    Err(error) if has_unknown_name && error == Error::USER_EMPTY => {
+                        Err(Error::PERMISSION_DENIED)
+                    }
+                    result => result,
                 }
             }
             Err(error) => Err(error),
@@ -184,6 +192,7 @@ impl Etcd {
         let call = self.call(
             method,
             (&head.headers, remote),
+            head.extensions.get(),
             Requests::Coming(body, messages, self.clone()),
         );
         let call = std::pin::pin!(call);
