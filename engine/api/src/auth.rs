@@ -22,6 +22,8 @@ mod jwt;
 mod store;
 
 pub use jwt::{KeyError, KeyLocation, TokenPolicy, TokenVerifier};
+#[doc(hidden)]
+pub use jwt::{SignMethod, TokenSigner, UserClaims};
 pub use store::{CachedKeys, ConfiguredKeys, KeyStore, StoreError, StoredKey};
 
 use crate::{
@@ -51,6 +53,7 @@ pub struct Authenticator {
     /// The key stores, queried in order.
     stores: Vec<Arc<dyn KeyStore>>,
     tokens: Option<Arc<TokenVerifier>>,
+    signer: Option<Arc<TokenSigner>>,
     /// While this is not set, every request is allowed.
     is_required: Arc<AtomicBool>,
     /// Set while a node without API keys must deny anonymous access.
@@ -206,6 +209,7 @@ impl Authenticator {
             host: host.clone(),
             stores,
             tokens: None,
+            signer: None,
             is_required: Arc::new(true.into()),
             is_locked: Arc::default(),
         }
@@ -215,6 +219,19 @@ impl Authenticator {
     #[must_use]
     pub fn with_tokens(self, tokens: Option<Arc<TokenVerifier>>) -> Authenticator {
         Authenticator { tokens, ..self }
+    }
+
+    /// Sets the key with which the etcd API issues JSON Web Tokens to its users.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_signer(self, signer: Option<Arc<TokenSigner>>) -> Authenticator {
+        Authenticator { signer, ..self }
+    }
+
+    /// Returns the key for the tokens of etcd users, if they get JSON Web Tokens.
+    #[doc(hidden)]
+    pub fn signer(&self) -> Option<&Arc<TokenSigner>> {
+        self.signer.as_ref()
     }
 
     /// Requires a key only while `is_required` is set, and otherwise allows every request.

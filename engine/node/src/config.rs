@@ -2,6 +2,7 @@
 
 mod auth;
 mod compat;
+mod etcd_jwt;
 mod fit;
 mod jwt;
 mod reload;
@@ -14,6 +15,7 @@ mod tests;
 pub use crate::http::units::{format_duration, parse_bytes, parse_duration};
 pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, parse_grant};
 pub use compat::*;
+pub use etcd_jwt::EtcdJwtSection;
 #[doc(hidden)]
 pub use holdfast_cluster::config::explain;
 pub use holdfast_cluster::config::{

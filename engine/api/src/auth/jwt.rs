@@ -3,9 +3,11 @@
 //! This uses `ring` directly, because the JWT libraries read the system clock.
 
 mod keys;
+mod signer;
 mod source;
 
 pub use keys::KeyError;
+pub use signer::{SignMethod, TokenSigner, UserClaims};
 pub use source::KeyLocation;
 
 use super::{Access, invalid};

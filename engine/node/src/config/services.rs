@@ -32,6 +32,7 @@ pub use holdfast_search::{ElasticsearchSection, SearchSection};
 
 use super::{
     auth::{AuditSection, AuthSection, Authentication},
+    etcd_jwt::EtcdJwtSection,
     jwt::JwtSection,
 };
 #[allow(unused_imports, reason = "some builds have no bridge")]
@@ -100,6 +101,8 @@ sections! {
     kv: KvSection,
     /// `[etcd]`: the etcd-compatible API.
     etcd: EtcdSection,
+    /// `[etcd_jwt]`: JSON Web Tokens for etcd users.
+    etcd_jwt: EtcdJwtSection,
     /// `[links]`: the link checker, and outbound HTTP of all services.
     "links" => links: LinksSection,
     /// `[dht]`: the BitTorrent DHT.
@@ -150,6 +153,7 @@ impl EngineConfig {
                 auth: &self.auth,
                 jwt: &self.jwt,
             }),
+            Arc::new(self.etcd_jwt.clone()),
             #[cfg(feature = "ledger")]
             Arc::new(self.ledger.clone()),
             #[cfg(any(feature = "invoices", feature = "payouts"))]
@@ -258,6 +262,8 @@ impl EngineConfig {
             &mut self.jwt.jwks_ca,
             &mut self.jwt.key_file,
             &mut self.jwt.secret_file,
+            &mut self.etcd_jwt.private_key,
+            &mut self.etcd_jwt.public_key,
             &mut self.s3.roots,
             #[cfg(feature = "dht")]
             &mut self.discovery.key_file,

@@ -1,12 +1,14 @@
 //! Converts etcd's flags to a node's configuration.
 
 use super::{AUTO_CERT, AUTO_CLUSTER_KEY, AUTO_KEY};
-use crate::config::{EngineConfig, Setting};
+use crate::config::{EngineConfig, EtcdJwtSection, Setting};
+use holdfast_api::auth::SignMethod;
 use holdfast_etcd_flags::{
     flags::{Flags, duration},
     urls::{Listening, Url},
 };
 use std::{
+    collections::BTreeSet,
     net::SocketAddr,
     path::{Path, PathBuf},
     time::Duration,
@@ -52,6 +54,7 @@ impl EtcdSettings {
         settings.replication(flags)?;
         settings.compaction(flags)?;
         settings.requests(flags)?;
+        settings.auth_token(flags)?;
         Ok(settings)
     }
 
@@ -239,6 +242,54 @@ impl EtcdSettings {
             ));
         }
         Ok(())
+    }
+
+    fn auth_token(&mut self, flags: &Flags) -> Result<(), String> {
+        let fault = |reason: &str| flags.fault("auth-token", reason);
+        let items = flags.list("auth-token");
+        let options = match &items[..] {
+            [] => return Ok(()),
+            ["simple"] => {
+                self.config.etcd_jwt = EtcdJwtSection::default();
+                return Ok(());
+            }
+            ["jwt", options @ ..] => options,
+            _ => return Err(fault("expected `simple`, or `jwt` and its options")),
+        };
+
+        let jwt = &mut self.config.etcd_jwt;
+        let mut seen = BTreeSet::new();
+        for option in options {
+            let (name, value) = option.split_once('=').unwrap_or((option, ""));
+            if value.is_empty() || !seen.insert(name) {
+                return Err(fault(&format!(
+                    "the option `{name}` needs exactly one value"
+                )));
+            }
+            match name {
+                "priv-key" => jwt.private_key = Some(value.into()),
+                "pub-key" => jwt.public_key = Some(value.into()),
+                "sign-method" => {
+                    value
+                        .parse::<SignMethod>()
+                        .map_err(|error| fault(&error.to_string()))?;
+                    jwt.sign_method = value.to_owned();
+                }
+                "ttl" => {
+                    let ttl = duration(value).filter(|ttl| ttl.as_secs() > 0);
+                    jwt.ttl =
+                        ttl.ok_or_else(|| fault("`ttl` must be a duration of at least 1s"))?;
+                }
+                _ => return Err(fault(&format!("the option `{name}` is not supported"))),
+            }
+        }
+        match ["sign-method", "priv-key"]
+            .into_iter()
+            .find(|name| !seen.contains(name))
+        {
+            Some(name) => Err(fault(&format!("the option `{name}` is required"))),
+            None => Ok(()),
+        }
     }
 
     fn corruption_check(&mut self, flags: &Flags) {

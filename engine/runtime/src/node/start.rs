@@ -7,7 +7,7 @@ use crate::{
 };
 use holdfast_api::{
     Server, ServerStats,
-    auth::TokenVerifier,
+    auth::{TokenSigner, TokenVerifier},
     budget::Capacity,
     launch::{Setup, StartContext},
 };
@@ -128,6 +128,7 @@ pub(super) async fn serve(
         .keys
         .authenticator(host, &tables)
         .with_tokens(setup.resources.remove::<Arc<TokenVerifier>>())
+        .with_signer(setup.resources.remove::<Arc<TokenSigner>>())
         .required_while(maintenance.agreement.requires_keys());
     let mut dispatcher = holdfast_cluster::api::start(
         config,

@@ -14,7 +14,7 @@ use toml::{Table, Value};
 /// The number of nodes through which each node joins the DHT.
 const BOOTSTRAP_NODES: usize = 3;
 /// The sections that need files or credentials, which simulated nodes and clients do not have.
-const UNSUPPORTED: [&str; 5] = ["auth", "jwt", "peer_tls", "tls", "discovery"];
+const UNSUPPORTED: [&str; 6] = ["auth", "jwt", "etcd_jwt", "peer_tls", "tls", "discovery"];
 
 /// One key of a node's configuration.
 #[derive(Clone)]

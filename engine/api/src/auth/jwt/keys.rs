@@ -133,7 +133,11 @@ impl Key {
         let encoded: String = block.split("-----").next()?.split_whitespace().collect();
         let der = STANDARD.decode(encoded).ok()?;
         let key = holdfast_http::tls::subject_public_key(&der)?;
-        Some(Key::unnamed(Material::Public(key.to_vec())))
+        Some(Key::from_subject_key(key))
+    }
+
+    pub fn from_subject_key(key: &[u8]) -> Key {
+        Key::unnamed(Material::Public(key.to_vec()))
     }
 
     /// Returns whether `signature` is valid for `message` under this key and algorithm.

@@ -128,7 +128,7 @@ impl Loader {
     }
 }
 
-async fn read(host: &Host, path: &Path) -> Result<Vec<u8>, KeyError> {
+pub(super) async fn read(host: &Host, path: &Path) -> Result<Vec<u8>, KeyError> {
     let file = path.to_owned();
     let read = host.blocking(move |disk| read_file(disk, &file, MAX_BYTES));
     let bytes = read
@@ -138,6 +138,9 @@ async fn read(host: &Host, path: &Path) -> Result<Vec<u8>, KeyError> {
     Ok(without_mark.unwrap_or(&bytes).to_vec())
 }
 
-fn error_at(location: impl std::fmt::Display, error: impl std::fmt::Display) -> KeyError {
+pub(super) fn error_at(
+    location: impl std::fmt::Display,
+    error: impl std::fmt::Display,
+) -> KeyError {
     KeyError(format!("{location}: {error}"))
 }

@@ -6,6 +6,7 @@ use crate::etcd::{
     users::{Grant, Password, UserChange, Users, Who},
 };
 use bytes::Bytes;
+use holdfast_api::auth::UserClaims;
 use holdfast_etcd::{Code, Error, Message, Method, messages::*};
 use rand_chacha::rand_core::RngCore;
 use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
@@ -228,6 +229,15 @@ impl Etcd {
             )
         });
         checked.await.map_err(|_| Error::AUTH_FAILED)?;
-        self.issue(&given.name, user).ok_or(Error::AUTH_FAILED)
+
+        let Some(signer) = self.parts.backend.authenticator.signer().cloned() else {
+            return self.issue(&given.name, user).ok_or(Error::AUTH_FAILED);
+        };
+        let claims = UserClaims {
+            exp: self.second().saturating_add(signer.ttl.as_secs()),
+            revision: users.revision(),
+            username: given.name,
+        };
+        Ok(self.host.blocking(move |_| signer.sign(&claims)).await)
     }
 }

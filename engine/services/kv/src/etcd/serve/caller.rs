@@ -1,8 +1,8 @@
 //! Authenticates callers: etcd users by token or certificate, and API key holders.
 //!
-//! A token is `etcd.<name>.<issue time in seconds>.<signature>`, signed with the user's password hash, so any member
+//! A simple token is `etcd.<name>.<issue time in seconds>.<signature>`, signed with the user's password hash, so any member
 //! can verify it without keeping a list. A member accepts it for `etcd.token_ttl` after it was issued or last used on
-//! that member.
+//! that member. With `[etcd_jwt]`, only JSON Web Tokens are issued and accepted.
 
 use super::{Etcd, locked};
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use holdfast_api::{
     ClientName, ProblemKind, Scope,
-    auth::{API_KEY_HEADER, Identity},
+    auth::{API_KEY_HEADER, Identity, UserClaims},
 };
 use holdfast_etcd::{Code, Error, Method, messages::PermissionType};
 use holdfast_host::{
@@ -128,8 +128,16 @@ fn verified(token: &str, users: &Users) -> Option<(Who, u64)> {
     Some((Who::User(name, user.epoch), issued.parse().ok()?))
 }
 
+/// Returns the user of a JSON Web Token, unless it was issued before the user's tokens were last invalidated.
+fn user_of(claims: &UserClaims, users: &Users) -> Option<Who> {
+    let user = users.users.get(&claims.username).filter(|_| users.is_on)?;
+    // An epoch is the auth revision just before its change. A future revision would outlive a password change.
+    (user.epoch < claims.revision && claims.revision <= users.revision())
+        .then(|| Who::User(claims.username.clone(), user.epoch))
+}
+
 impl Etcd {
-    fn second(&self) -> u64 {
+    pub(super) fn second(&self) -> u64 {
         self.host.unix_time().as_nanos() / 1_000_000_000
     }
 
@@ -222,19 +230,32 @@ impl Etcd {
         let has_keys = self.parts.backend.authenticator.asks_for_keys();
         let text = token.and_then(|token| token.to_str().ok()).unwrap_or("");
         let text = text.strip_prefix("Bearer ").unwrap_or(text);
-        if has_keys && !text.starts_with(BEGIN) {
+        let signer = self.parts.backend.authenticator.signer();
+        let claims = signer.and_then(|signer| signer.verify(text));
+        let is_simple = signer.is_none() && text.starts_with(BEGIN);
+        if has_keys && !is_simple && claims.is_none() {
             let named = headers.get(API_KEY_HEADER);
             return self.holder(token.or(named).ok_or(Error::USER_EMPTY)?).await;
         }
+
+        let claims = claims.filter(|claims| self.second() < claims.exp);
+        let find = |users: &Users| match &claims {
+            Some(claims) => user_of(claims, users),
+            None if is_simple => {
+                let (who, issued) = verified(text, users)?;
+                self.is_alive(text, issued).then_some(who)
+            }
+            None => None,
+        };
         let mut users = self.parts.pulse.users();
-        let mut found = verified(text, &users);
-        if found.is_none() && text.starts_with(BEGIN) {
+        let mut found = find(&users);
+        if found.is_none() && (claims.is_some() || is_simple && verified(text, &users).is_none()) {
             // Another member may have issued the token for a user that has not replicated here yet.
             users = self.current().await?.metadata.users;
-            found = verified(text, &users);
+            found = find(&users);
         }
         match found {
-            Some((who, issued)) if self.is_alive(text, issued) => Ok(Caller::of(who)),
+            Some(who) => Ok(Caller::of(who)),
             _ if !users.is_on && !has_keys => Ok(Caller::of(Who::Anonymous)),
             _ => Err(Error::INVALID_TOKEN),
         }
