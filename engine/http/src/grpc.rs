@@ -173,6 +173,15 @@ impl Channel {
     pub fn connect(host: &Host, to: SocketAddr) -> BoxFuture<'_, Result<Channel, Status>> {
         Box::pin(async move {
             let stream: Stream = host.network.connect(to).await.map_err(Status::broken)?;
+            Channel::over(host, stream).await
+        })
+    }
+
+    /// Starts HTTP/2 on an established stream.
+    #[doc(hidden)]
+    pub fn over(host: &Host, stream: Stream) -> BoxFuture<'_, Result<Channel, Status>> {
+        Box::pin(async move {
+            let to = stream.peer_addr();
             let handshake = h2::client::Builder::new()
                 .initial_window_size(WINDOW_BYTES)
                 .initial_connection_window_size(4 * WINDOW_BYTES)

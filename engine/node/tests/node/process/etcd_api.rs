@@ -40,7 +40,12 @@ fn send(port: u16, bytes: &[u8]) -> BufReader<TcpStream> {
 }
 
 /// Calls the gateway, and returns the lines of the response.
-fn post(port: u16, path: &str, token: &str, body: &Value) -> impl Iterator<Item = String> + use<> {
+pub(super) fn post(
+    port: u16,
+    path: &str,
+    token: &str,
+    body: &Value,
+) -> impl Iterator<Item = String> + use<> {
     let length = body.to_string().len();
     let request = format!(
         "POST /v3/{path} HTTP/1.0\r\nAuthorization: {token}\r\nContent-Length: {length}\r\n\r\n{body}"

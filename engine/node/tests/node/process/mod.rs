@@ -17,6 +17,7 @@ mod documents;
 mod encryption;
 mod engine;
 mod etcd_api;
+mod etcd_auth;
 mod etcd_flags;
 mod folder;
 mod gnutella;
