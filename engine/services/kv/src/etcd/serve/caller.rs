@@ -301,20 +301,9 @@ impl Etcd {
             }
         };
         let closed = async { closed.await.is_ok() };
-        match first(first(closed, self.removal()), looking).await {
+        match first(closed, looking).await {
             First::One(_) => Error::STOPPED,
             First::Other(error) => error,
-        }
-    }
-
-    /// Completes when this node is no longer a member of its cluster.
-    async fn removal(&self) {
-        let backend = &self.parts.backend;
-        let mut outside = backend.tables.replica().outside();
-        while backend.check_member().is_ok() {
-            if outside.changed().await.is_err() {
-                return std::future::pending().await;
-            }
         }
     }
 
