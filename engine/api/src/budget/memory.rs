@@ -236,7 +236,7 @@ impl Reservation {
         own.try_resize(total);
     }
 
-    /// Returns the most that one request may reserve.
+    /// Returns the limit of one request's reservation.
     #[doc(hidden)]
     pub fn max_bytes(&self) -> u64 {
         self.0.pool.max_request_bytes

@@ -35,6 +35,7 @@ const PIECE_BYTES: usize = 64 << 10;
 const EVENTS: usize = 256;
 /// An idle watch ends after its node has had no leader for this long. An election takes less time.
 const LEADERLESS: Duration = Duration::from_secs(4);
+const NO_LEADER: &str = "no leader: this node is partitioned or was removed from the cluster";
 
 /// The latest state of the store, shared by all of a node's watches; `None` until the first watch starts.
 pub(super) struct Watches(watch::Receiver<Option<Kv>>);
@@ -235,7 +236,7 @@ enum Moved {
     To(Kv),
     /// Nothing was sent for a whole progress interval.
     Quiet,
-    /// The node is shutting down.
+    /// The node is shutting down, or was removed.
     Stopping,
 }
 
@@ -265,6 +266,9 @@ impl Watcher {
                     self.check_leader()?;
                     let revision = self.told;
                     self.send(&WatchLine::Progress { revision }).await?;
+                }
+                Moved::Stopping if self.replica.disk().is_outside() => {
+                    return Err(End::closing(NO_LEADER));
                 }
                 Moved::Stopping => {
                     // Deliver the changes that were acknowledged before shutdown began.
@@ -307,9 +311,7 @@ impl Watcher {
         let now = self.host.now();
         match now.since(*self.leaderless_since.get_or_insert(now)) < LEADERLESS {
             true => Ok(()),
-            false => Err(End::closing(
-                "no leader: this node is partitioned or was removed from the cluster",
-            )),
+            false => Err(End::closing(NO_LEADER)),
         }
     }
 

@@ -102,7 +102,13 @@ impl Follower {
                 Seen::Stopped => return self.close("the replica has stopped").await,
             }
             if !self.wait().await? {
-                return self.close("the node is stopping").await;
+                let is_removed = self.tables.replica().is_outside();
+                let reason = if is_removed {
+                    "the node was removed from the cluster"
+                } else {
+                    "the node is stopping"
+                };
+                return self.close(reason).await;
             }
             seen = self.look().await;
         }

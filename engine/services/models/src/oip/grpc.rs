@@ -270,7 +270,9 @@ fn stream(
         }
         if *stops.borrow() {
             let _ = replies
-                .send(Err(Status::unavailable("the node is stopping")))
+                .send(Err(Status::unavailable(
+                    "the node is stopping or was removed",
+                )))
                 .await;
         }
     };
