@@ -48,11 +48,12 @@ pub struct Manifest {
     /// The ids or gRPC paths of its administrative operations, which the node adds to the audit table. Changes to the shared
     /// tables are always there.
     pub admin_operations: &'static [&'static str],
-    /// Present if its group's data must be rewritten when a restore moves the cluster's time back.
-    pub reset_time: Option<ResetTime>,
 }
 
-/// See [`Manifest::reset_time`]. Returns the number of changed records of each kind.
+/// The groups whose data must be rewritten when a restore moves the cluster's time back, by name.
+pub type GroupResets = &'static [(&'static str, ResetTime)];
+
+/// Rewrites a group's data. Returns the number of changed records of each kind.
 pub type ResetTime =
     fn(&mut dyn Disk, &TimeReset<'_>) -> Result<Vec<(&'static str, usize)>, Box<dyn Error>>;
 
@@ -88,7 +89,6 @@ impl Manifest {
             grpc_descriptors: &[],
             journal: None,
             admin_operations: &[],
-            reset_time: None,
         }
     }
 }

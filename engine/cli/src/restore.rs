@@ -15,7 +15,7 @@ use crate::os::{
 use crate::progress::with_spinner;
 use clap::Args;
 use directory::Backups;
-use holdfast_api::rfc3339;
+use holdfast_api::{launch::GroupResets, rfc3339};
 use holdfast_cluster::{
     Catalog,
     backup::{
@@ -90,7 +90,23 @@ pub async fn run(
     connection: Connection,
     catalog: &'static Catalog,
 ) -> ExitCode {
-    finish(restore.run(&host, &connection, catalog).await)
+    if restore.reset_time {
+        let message = "this program does not support --reset-time: use `engine restore`";
+        return finish(Err(Failure::Invalid(message.to_owned())));
+    }
+    run_with_resets(host, restore, connection, catalog, &[]).await
+}
+
+/// Like [`run`], for a program that supports `--reset-time`.
+#[doc(hidden)]
+pub async fn run_with_resets(
+    host: Host,
+    restore: Restore,
+    connection: Connection,
+    catalog: &'static Catalog,
+    resets: GroupResets,
+) -> ExitCode {
+    finish(restore.run(&host, &connection, catalog, resets).await)
 }
 
 impl Restore {
@@ -99,6 +115,7 @@ impl Restore {
         host: &Host,
         connection: &Connection,
         catalog: &'static Catalog,
+        resets: GroupResets,
     ) -> Result<(), Failure> {
         if self.list {
             let backups = Backups::find(host, &self.file).await?;
@@ -123,7 +140,7 @@ impl Restore {
         let done = host.blocking(move |disk| match &target {
             None => Ok((check_with(disk, &file, &keys)?, None)),
             Some(target) if resets_time => {
-                restore_and_reset_time(disk, (&file, &keys), target, catalog, now)
+                restore_and_reset_time(disk, (&file, &keys), target, catalog, now, resets)
                     .map(|(head, reset)| (head, Some(reset)))
             }
             Some(target) => Ok((restore(disk, (&file, &keys), target, catalog)?, None)),
@@ -162,7 +179,10 @@ impl Restore {
 
     fn print_json(&self, head: &Head, reset: Option<&Redated>) -> Result<(), Failure> {
         let mut output = serde_json::json!({"backup": head, "data": self.data});
-        if let Some(Redated { from, to, records }) = reset {
+        if let Some(Redated {
+            from, to, records, ..
+        }) = reset
+        {
             output["reset_time"] =
                 serde_json::json!({"from": rfc3339(*from), "to": rfc3339(*to), "redated": records});
         }

@@ -3,7 +3,7 @@
 use super::{BackupError, GROUP, Head, Place};
 use crate::{Catalog, folder::clear};
 use holdfast_api::{
-    launch::{Manifest, TimeReset},
+    launch::{GroupResets, Manifest, TimeReset},
     parse_rfc3339, rfc3339,
 };
 use holdfast_host::{Disk, UnixTime};
@@ -24,6 +24,7 @@ pub struct Redated {
     pub to: UnixTime,
     /// The number of changed records of each kind.
     pub records: BTreeMap<&'static str, usize>,
+    pub(super) groups: GroupResets,
 }
 
 /// The reason that the time was not reset.
@@ -83,6 +84,7 @@ impl Redated {
             from,
             to,
             records: BTreeMap::new(),
+            groups: &[],
         })
     }
 
@@ -101,12 +103,10 @@ impl Redated {
     pub(super) fn reset_group(
         &mut self,
         disk: &mut dyn Disk,
-        catalog: &Catalog,
         (name, cluster_id): (&str, u64),
         file: &Path,
     ) -> Result<(), Box<dyn Error>> {
-        let manifest = manifest_of(catalog, name);
-        let Some(reset_time) = manifest.and_then(|manifest| manifest.reset_time) else {
+        let Some((_, reset_time)) = self.groups.iter().find(|(group, _)| *group == name) else {
             return Ok(());
         };
         let reset = TimeReset {

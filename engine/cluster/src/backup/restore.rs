@@ -11,7 +11,7 @@ use crate::{
     replica::store_options,
 };
 use bytes::Bytes;
-use holdfast_api::launch::{JOURNALS, RESTORED_WRITES};
+use holdfast_api::launch::{GroupResets, JOURNALS, RESTORED_WRITES};
 use holdfast_blobs::BlobId;
 use holdfast_host::{Disk, FrozenFile, OpenMode, UnixTime, write_all_at, write_durably};
 use holdfast_kv::{DEFAULT_MEMORY_BYTES, Kv};
@@ -95,9 +95,11 @@ pub fn restore_and_reset_time(
     target: &Target,
     catalog: &Catalog,
     now: UnixTime,
+    groups: GroupResets,
 ) -> Result<(Head, Redated), ResetError> {
     ensure_unused(disk, &target.folder)?;
     let mut reset = Redated::plan(&check_with(disk, backup, keys)?, now, catalog)?;
+    reset.groups = groups;
     let head = write(disk, (backup, keys), target, catalog, Some(&mut reset))?;
     Ok((head, reset))
 }
@@ -184,7 +186,7 @@ fn fill(
         notify_services(reader.disk, &tables, head, catalog, reset.as_deref_mut())?;
     }
     let head = &match reset {
-        Some(reset) => reset_groups(reader.disk, head, (data_dir, cluster), catalog, reset)?,
+        Some(reset) => reset_groups(reader.disk, head, (data_dir, cluster), reset)?,
         None => head.clone(),
     };
     let (disk, first, mut groups) = (
@@ -230,7 +232,6 @@ fn reset_groups(
     disk: &mut dyn Disk,
     head: &Head,
     (data_dir, cluster): (&Path, u64),
-    catalog: &Catalog,
     reset: &mut Redated,
 ) -> Result<Head, Box<dyn Error>> {
     let mut head = head.clone();
@@ -238,7 +239,7 @@ fn reset_groups(
     for (name, position) in &mut head.groups {
         if position.time > reset.to.as_nanos() {
             let file = data_dir.join(GROUP).join(name).join(STAGING_FILE);
-            reset.reset_group(disk, catalog, (name, cluster), &file)?;
+            reset.reset_group(disk, (name, cluster), &file)?;
             *position = reset.position(*position);
         }
     }

@@ -141,7 +141,15 @@ impl Command {
                 conflict("`restore` writes a local directory and does not contact a node")
             }
             Command::Restore(restore) => {
-                os::run(|host| holdfast_cli::restore::run(host, restore, connection, &CATALOG))
+                let resets = &[
+                    #[cfg(feature = "ledger")]
+                    holdfast_ledger_service::RESET_TIME,
+                ];
+                os::run(|host| {
+                    holdfast_cli::restore::run_with_resets(
+                        host, restore, connection, &CATALOG, resets,
+                    )
+                })
             }
             Command::Verify(_) if connection.is_for_nodes() => {
                 conflict("`verify` reads a local directory and does not contact a node")

@@ -4,7 +4,8 @@ use crate::{
     Books, BooksOptions, LedgerConfig, LedgerHandle, Mutant, TigerBeetleServer, api::SERVICE,
 };
 use holdfast_api::launch::{
-    GroupSpec, Launcher, Manifest, NodeSettings, Setup, StartContext, StateKind, Step, TimeReset,
+    GroupSpec, Launcher, Manifest, NodeSettings, ResetTime, Setup, StartContext, StateKind, Step,
+    TimeReset,
 };
 use holdfast_host::{BoxFuture, Disk, Listener, ListenerSocket, Stream};
 use ipnet::IpNet;
@@ -16,7 +17,6 @@ pub const MANIFEST: Manifest = Manifest {
     aliases: &["journal"],
     request_tasks: &["ledger-client"],
     admin_operations: &["ledgerClose"],
-    reset_time: Some(reset_time),
     ..Manifest::new(&SERVICE)
 };
 
@@ -30,6 +30,10 @@ const GROUP: GroupSpec = GroupSpec {
      Restoring the whole data directory would lose newer data. Until then, old transfers cannot be read, and resending \
      one stops the ledger",
 };
+
+/// The ledger's entry in [`GroupResets`](holdfast_api::launch::GroupResets).
+#[doc(hidden)]
+pub const RESET_TIME: (&str, ResetTime) = (GROUP.name, reset_time);
 
 fn reset_time(
     disk: &mut dyn Disk,

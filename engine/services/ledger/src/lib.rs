@@ -24,7 +24,7 @@ pub use compat::*;
 pub use handle::LedgerHandle;
 pub use holdfast_ledger_books::{Books, BooksOptions, Change, Mutant, Whole, results};
 pub use journal::Journal;
-pub use launch::{LedgerTestHooks, MANIFEST};
+pub use launch::{LedgerTestHooks, MANIFEST, RESET_TIME};
 pub use section::LedgerConfig;
 pub use server::TigerBeetleServer;
 
