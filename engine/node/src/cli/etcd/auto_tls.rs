@@ -13,7 +13,7 @@ use std::{io, path::Path, time::Duration};
 
 /// A certificate that expires sooner than this is replaced at startup.
 const RENEWAL_MARGIN: Duration = Duration::from_secs(30 * 86_400);
-/// `--peer-auto-tls` encrypts but authenticates nobody, as in etcd, so all members share a cluster key that is public.
+/// `--peer-auto-tls` encrypts but authenticates no member, as in etcd, so all members share a public cluster key.
 /// It only signs handshakes. The keys of a connection come from its key exchange.
 const PUBLIC_CLUSTER_KEY: &str = "peer-auto-tls-this-key-is-public-and-authenticates-nobody\n";
 
