@@ -152,7 +152,7 @@ fn a_common_name_is_the_user_of_a_call_without_a_token() {
     drop(member);
 
     let [cert, key] = certificate("server");
-    let clients = ["root", "alice", "stranger"].map(certificate);
+    let clients = ["root", "alice", "unknown"].map(certificate);
     fixture.write("cert.pem", &cert);
     fixture.write("key.pem", &key);
     fixture.write(
@@ -160,7 +160,7 @@ fn a_common_name_is_the_user_of_a_call_without_a_token() {
         &String::from_iter(clients.iter().map(|[cert, _]| cert.as_str())),
     );
     let tls = TlsConnector::from_pem(&fixture.host, cert.as_bytes()).unwrap();
-    let [root, alice, stranger] = clients.map(|[cert, key]| {
+    let [root, alice, unknown] = clients.map(|[cert, key]| {
         tls.with_certificate(cert.as_bytes(), key.as_bytes())
             .unwrap()
     });
@@ -177,8 +177,8 @@ fn a_common_name_is_the_user_of_a_call_without_a_token() {
     assert_eq!(fixture.put(&root, "", b'b'), "ok");
     assert_eq!(fixture.put(&alice, "", b'a'), "ok");
     assert_eq!(fixture.put(&alice, "", b'b'), DENIED);
-    assert_eq!(fixture.put(&stranger, "", b'a'), DENIED);
-    assert_eq!(fixture.put(&stranger, &token, b'a'), "ok");
+    assert_eq!(fixture.put(&unknown, "", b'a'), DENIED);
+    assert_eq!(fixture.put(&unknown, &token, b'a'), "ok");
     assert_eq!(fixture.put(&root, &token, b'b'), DENIED);
     assert_eq!(
         fixture.put(&root, "wrong", b'a'),
