@@ -128,10 +128,11 @@ pub(crate) async fn execute<T: DeserializeOwned>(
     Some(serde_json::from_slice(&body).expect("the node responds in JSON"))
 }
 
-/// Creates the table of claims, and returns whether it did. During an upgrade, its key would make the writer wait until the end.
-async fn create_claims(client: &mut Person) -> Option<bool> {
+/// Creates the table of claims, and returns whether it did. Its key is rejected during an upgrade, so only the first writer
+/// waits for it then.
+async fn create_claims(client: &mut Person, writer: u32) -> Option<bool> {
     let mut events = client.world.events().into_iter();
-    if events.any(|event| matches!(event.action, Action::Upgrade { .. })) {
+    if writer > 0 && events.any(|event| matches!(event.action, Action::Upgrade { .. })) {
         return Some(false);
     }
 
@@ -169,7 +170,7 @@ impl Model {
     /// In each step, changes the table and reads it again.
     async fn write(&mut self, client: &mut Person) -> Option<()> {
         execute::<serde_json::Value>(client, None, CREATE, None).await?;
-        let has_claims = create_claims(client).await?;
+        let has_claims = create_claims(client, self.writer).await?;
         let mut steps = client.world.steps(5..1_200);
         while let Some(draws) = steps.next().await {
             client.draws = draws;

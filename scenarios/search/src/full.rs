@@ -247,6 +247,8 @@ impl Searcher {
             self.world.sleep(Duration::from_millis(250)).await;
         }
 
+        self.check_analysis().await;
+
         let mut steps = self.world.steps(5..500);
         while let Some(mut draws) = steps.next().await {
             let next = draws.range(0, 100);
@@ -269,6 +271,16 @@ impl Searcher {
             }
         }
         self.seen
+    }
+
+    /// Checks that the index has the current analysis, even if it was requested during an upgrade.
+    async fn check_analysis(&self) {
+        let body = json!({"text": "🙂"});
+        let response = elastic(&self.clients[0], Method::POST, "_analyze", &body).await;
+        if response.is_some_and(|(status, body)| status == 200 && body["tokens"] == json!([])) {
+            let message = "the index was created with the earlier analysis, which drops emoji";
+            self.world.fail("model", message.to_owned(), None);
+        }
     }
 
     async fn write(&mut self, draws: &mut Draws) {

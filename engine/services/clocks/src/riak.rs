@@ -26,7 +26,7 @@ use holdfast_api::{
 use holdfast_causality::{Clock, token};
 use holdfast_host::UnixTime;
 use holdfast_journal::Quorum;
-use holdfast_tables::{CallError, Reader, Service};
+use holdfast_tables::Reader;
 use http::{Method, Response, StatusCode, header, response::Builder};
 use options::{InertParameters, Options, VCLOCK};
 use rand_chacha::rand_core::RngCore;
@@ -467,31 +467,18 @@ async fn write(
         }
     };
     if !preconditions.is_empty() {
-        match backend.tables.require(Conditional::SINCE).await {
-            Ok(()) => {
-                let conditional = ConditionalCommand {
-                    key: key.to_owned(),
-                    preconditions,
-                    command,
-                };
-                let proposed = backend
-                    .propose_to::<Conditional>(caller, &conditional)
-                    .await?;
-                return proposed.outcome.map(drop).map_err(|error| match error {
-                    ConditionalError::Failed(failed) => options::failed(&failed),
-                    ConditionalError::Command(error) => to_problem(error),
-                });
-            }
-            // During a rolling upgrade the check precedes the log, so a concurrent write can become a sibling.
-            Err(CallError::NotUpgraded) => {
-                if let Some(failed) =
-                    first_failed(&preconditions, &keys.values(key, Quorum::Majority).await?)
-                {
-                    return Err(options::failed(failed));
-                }
-            }
-            Err(error) => return Err(backend.not_carried_out(error)),
-        }
+        let conditional = ConditionalCommand {
+            key: key.to_owned(),
+            preconditions,
+            command,
+        };
+        let proposed = backend
+            .propose_to::<Conditional>(caller, &conditional)
+            .await?;
+        return proposed.outcome.map(drop).map_err(|error| match error {
+            ConditionalError::Failed(failed) => options::failed(&failed),
+            ConditionalError::Command(error) => to_problem(error),
+        });
     }
 
     let proposed = backend.propose_to::<Clocks>(caller, &command).await?;

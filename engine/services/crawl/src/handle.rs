@@ -5,7 +5,7 @@ use crate::{
     newest_jobs, sitemap::Published,
 };
 use holdfast_api::{Backend, Consistency, LateGroup, Parts, Problem, ProblemKind};
-use holdfast_tables::{CallError, Caller, Proposed, Reader, Service, SqlError, TablesHandle};
+use holdfast_tables::{Caller, Proposed, Reader, Service, SqlError, TablesHandle};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::watch;
 
@@ -84,27 +84,17 @@ impl CrawlHandle {
         self.propose_to::<Crawls>(caller, command).await
     }
 
-    /// Starts or resumes a job that renders pages or has an index. Until all members have data version 24, a job that
-    /// does not render runs as in earlier versions, without reconciling its index.
+    /// Starts or resumes a job that renders pages or has an index.
     pub(crate) async fn run(
         &self,
         caller: Option<Caller>,
         command: Command,
         renders: Option<bool>,
     ) -> Result<Proposed<Done>, Problem> {
-        match self.backend.tables.require(ExtendedCrawls::SINCE).await {
-            Ok(()) => {
-                self.propose_to::<ExtendedCrawls>(
-                    caller,
-                    &ExtendedCommand::Run { command, renders },
-                )
-                .await
-            }
-            Err(CallError::NotUpgraded) if renders != Some(true) => {
-                self.propose(caller, &command).await
-            }
-            Err(error) => Err(self.backend.not_carried_out(error)),
-        }
+        let upgraded = self.backend.tables.require(ExtendedCrawls::SINCE).await;
+        upgraded.map_err(|error| self.backend.not_carried_out(error))?;
+        let command = ExtendedCommand::Run { command, renders };
+        self.propose_to::<ExtendedCrawls>(caller, &command).await
     }
 
     async fn propose_to<S: Service<Outcome = Done, Refusal = CrawlError>>(

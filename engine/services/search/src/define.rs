@@ -35,6 +35,7 @@ impl Reach<'_> {
     /// Creates an index. `definition` has `settings`, `mappings` and `aliases`.
     pub async fn create(self, name: &str, definition: Value) -> Result<(), SearchError> {
         let level = self.validate_creation(name, &definition).await?;
+        self.require_current_analysis().await?;
         self.require(level).await?;
         let (name, text) = (name.to_owned(), definition.to_string());
         match level {

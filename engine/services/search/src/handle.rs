@@ -15,8 +15,8 @@ use holdfast_api::{
     admin_trail::Outcome, auth::Identity, budget::Reservation,
 };
 use holdfast_fulltext::{
-    Absent, Command, ConditionalWrite, Done, Error, ErrorKind, ExtendedCommand, IndexInfo, Mutant,
-    Store, View, Write, WriteOptions, Written, reading, while_wanted,
+    Absent, Action, Command, ConditionalWrite, Done, Error, ErrorKind, ExtendedCommand, IndexInfo,
+    Mutant, Store, View, Write, WriteOptions, Written, reading, while_wanted,
 };
 use holdfast_host::Disk;
 use holdfast_planted::planted;
@@ -336,8 +336,7 @@ impl<'a> Reach<'a> {
             .await
     }
 
-    /// Like [`write`](Self::write). Until all members have data version 17, the [`WriteOptions`] are dropped as earlier
-    /// versions drop them, so that an upgrade does not stop writes.
+    /// Like [`write`](Self::write), with conditions and [`WriteOptions`].
     pub async fn write_with(
         self,
         writes: Vec<ConditionalWrite>,
@@ -422,15 +421,42 @@ impl<'a> Reach<'a> {
                 .map(|()| Level::Upgraded);
         }
         // This also upgrades the store, so that an index that a write creates gets the current analysis.
-        let level = self.level().await?;
+        if self.level().await? < Level::Upgraded && self.creates_index(writes).await? {
+            self.require_current_analysis().await?;
+        }
+
         let has_options = writes
             .iter()
             .any(|one| one.options != WriteOptions::default());
-        Ok(if has_options {
-            level.min(Level::Extended)
-        } else {
-            Level::Original
-        })
+        if !has_options {
+            return Ok(Level::Original);
+        }
+        // Without a version check, only the original commands are proposed.
+        if self.handle.versions.check.is_some() {
+            self.require(Level::Extended).await?;
+        }
+        Ok(self.level().await?.min(Level::Extended))
+    }
+
+    /// Returns whether any write names an index that does not exist.
+    async fn creates_index(self, writes: &[ConditionalWrite]) -> Result<bool, SearchError> {
+        let names: BTreeSet<String> = writes
+            .iter()
+            .filter(|one| one.write.action != Action::Delete)
+            .map(|one| one.write.index.clone())
+            .collect();
+        if names.is_empty() {
+            return Ok(false);
+        }
+
+        let is_missing = self.look(move |store, _| {
+            let is_missing = |name: &String| {
+                let found = store.describe(name, Absent::Skipped);
+                found.is_ok_and(|indexes| indexes.is_empty())
+            };
+            Ok(names.iter().any(is_missing))
+        });
+        Ok(is_missing.await?.unwrap_or(true))
     }
 }
 

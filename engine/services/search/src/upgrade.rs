@@ -118,6 +118,14 @@ impl Reach<'_> {
         Err(Problem::new(ProblemKind::Unavailable, message).into())
     }
 
+    /// Fails unless a new index would get the current text analysis, which it could not get later.
+    pub async fn require_current_analysis(self) -> Result<(), SearchError> {
+        match self.handle.versions.check {
+            Some(_) => self.require(Level::Upgraded).await,
+            None => Ok(()),
+        }
+    }
+
     /// Proposes a command that data version 22 added.
     pub async fn propose_upgraded(self, command: ExtendedCommand) -> Result<(), SearchError> {
         self.require(Level::Upgraded).await?;

@@ -20,7 +20,7 @@ use crate::{
 use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_host::BoxFuture;
 use holdfast_ledger::{Account, AccountStatus, CreateResult, MAX_RESULTS, Transfer};
-use holdfast_tables::{CallError, Service};
+use holdfast_tables::Service;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The size of the journal commands above which a batch is split, in bytes.
@@ -239,21 +239,11 @@ pub fn open_all<'a>(
 
 /// Records descriptions for transfers that belong to no transaction, by transfer id. The description of a reservation
 /// also applies to the transfer that posts or voids it. A transfer keeps its first description.
-///
-/// Does nothing until all members support batches, since thousands of single commands would delay the caller.
 pub fn describe_transfers<'a>(
     context: &'a RequestContext<'_>,
     descriptions: Vec<(u128, String)>,
 ) -> BoxFuture<'a, Result<(), Problem>> {
     Box::pin(async move {
-        if descriptions.is_empty() {
-            return Ok(());
-        }
-        match context.backend.tables.require(Batches::SINCE).await {
-            Err(CallError::NotUpgraded) => return Ok(()),
-            result => result.map_err(|error| context.backend.not_carried_out(error))?,
-        }
-
         let commands = descriptions.into_iter().map(|(id, text)| {
             Command::Describe(Description {
                 id: number_of_transfer(id),
@@ -265,7 +255,7 @@ pub fn describe_transfers<'a>(
             })
         });
         // Without a date, a description is rejected only if the transfer has another one.
-        propose_batches(context, commands.collect()).await.map(drop)
+        propose_all(context, commands.collect()).await.map(drop)
     })
 }
 
@@ -289,14 +279,7 @@ async fn propose_all(
         }
         return Ok(outcomes);
     }
-    propose_batches(context, commands).await
-}
 
-async fn propose_batches(
-    context: &RequestContext<'_>,
-    commands: Vec<Command>,
-) -> Result<Vec<Outcome>, Problem> {
-    let mut outcomes = Vec::with_capacity(commands.len());
     for batch in chunks(commands, MAX_BATCH_BYTES, size) {
         let applied = context.propose_part::<Batches>(&batch).await?.outcome;
         outcomes.extend(applied.map_err(|rejection| refused_words("batch", &rejection))?);

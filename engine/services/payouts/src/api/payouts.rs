@@ -25,7 +25,7 @@ use holdfast_api::{
     table::Reply,
 };
 use holdfast_money::{Currency, text::latin};
-use holdfast_tables::{CallError, Reader, SqlError, params};
+use holdfast_tables::{Reader, SqlError, params};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
@@ -484,18 +484,15 @@ async fn resolve(
 ) -> Result<Answer<Payout>, Problem> {
     let note = tidy_text(&note.unwrap_or_else(|| word(&outcome)))
         .map_err(|why| Problem::bad_request(format!("`note`: {why}")))?;
-    let overrules_debits = match asked.backend.tables.require(OVERRULES_SINCE).await {
-        Ok(()) => true,
-        Err(CallError::NotUpgraded) => false,
-        Err(error) => return Err(asked.backend.not_carried_out(error)),
-    };
+    let required = asked.backend.tables.require(OVERRULES_SINCE).await;
+    required.map_err(|error| asked.backend.not_carried_out(error))?;
     change(
         asked,
         Order::Resolve {
             payout,
             outcome,
             note,
-            overrules_debits,
+            overrules_debits: true,
         },
     )
     .await
