@@ -41,6 +41,7 @@ const PLAN: &str = "HOLDFAST_PLAN";
 /// # Panics
 /// Panics if the scenario panics outside its machines, the menu has no node counts, the file is not a valid plan for
 /// this scenario, or a failure cannot be reproduced.
+#[deprecated(note = "use `holdfast-testing`")]
 pub fn hunt<F>(
     seeds: Range<u64>,
     menu: &Menu,
@@ -80,6 +81,7 @@ where
 ///
 /// # Panics
 /// Panics if the scenario panics outside its machines.
+#[deprecated(note = "use `holdfast-testing`")]
 pub fn replay<F>(
     plan: &FaultPlan,
     scenario: impl Fn(World) -> F + Send + Sync + 'static,
@@ -88,7 +90,8 @@ where
     F: Future<Output = ()>,
 {
     let (hunter, plan) = (Hunter::new(scenario, &[]), Plan::from(plan.clone()));
-    let mut found = Found::new(&plan, plan.clone(), hunter.play(&plan, Detail::Timeline))?;
+    let replayed = hunter.replay(&plan);
+    let mut found = replayed.expect("a run in this process has a result")?;
     mark_turning_point(&hunter, &mut found);
     Some(found)
 }

@@ -21,6 +21,7 @@ const OPTIONS: Options = Options {
 /// A durable log on a machine's disk. Appended records survive crashes.
 ///
 /// If the disk reports an error, the machine restarts and reads the log again.
+#[deprecated(note = "use `holdfast-testing`")]
 pub struct Log<T> {
     log: Arc<Mutex<holdfast_log::Log>>,
     host: Host,

@@ -19,6 +19,7 @@ const MAX_DATAGRAM_BYTES: usize = 65_507;
 
 /// A simulated machine that sends and receives messages of type `M`. Messages may be lost, duplicated, delayed and
 /// reordered.
+#[deprecated(note = "use `holdfast-testing`")]
 pub struct Node<M> {
     /// The machine's name.
     pub name: String,

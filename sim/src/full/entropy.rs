@@ -14,7 +14,7 @@ use libc::{c_char, c_long, c_uint, c_void};
 use std::{
     cell::RefCell,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicPtr, Ordering},
     },
 };
@@ -38,6 +38,12 @@ pub(super) fn within<T>(
     result
 }
 
+/// Returns the process whose task is currently running. A thread that is exiting has none.
+pub(super) fn current_process() -> Option<(World, Arc<Gate>)> {
+    let current = CURRENT.try_with(|current| current.try_borrow().ok()?.clone());
+    current.ok()?.map(|(world, gate, _)| (world, gate))
+}
+
 /// Returns the machine whose task is currently running.
 pub(super) fn current_machine() -> Option<u32> {
     CURRENT.with_borrow(|current| current.as_ref().map(|(_, gate, _)| gate.node))
@@ -50,9 +56,7 @@ pub(super) fn current_task() -> &'static str {
 
 /// Fills the buffer from the current process's generator. Returns false if no process is running.
 fn fill(buffer: &mut [u8]) -> bool {
-    // A thread that is exiting has no current process.
-    let current = CURRENT.try_with(|current| current.borrow().clone());
-    let Some((world, gate, _)) = current.ok().flatten() else {
+    let Some((world, gate)) = current_process() else {
         return false;
     };
     gate.draw(buffer, || {
@@ -66,6 +70,17 @@ type Syscall = unsafe extern "C" fn(c_long, ...) -> c_long;
 
 /// libc's original `syscall`, cached after the first lookup.
 static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
+
+/// Handles the first four arguments of a `futex` call, or returns `None` to pass it to the kernel.
+type FutexHandler = unsafe fn([c_long; 4]) -> Option<c_long>;
+
+static FUTEX_HANDLER: OnceLock<FutexHandler> = OnceLock::new();
+
+/// Installs the process's handler of `futex` calls, on which Rust's locks and channels are built.
+#[doc(hidden)]
+pub fn intercept_futex(handler: FutexHandler) {
+    FUTEX_HANDLER.get_or_init(|| handler);
+}
 
 /// Replaces libc's `syscall`. The original is variadic, but on the architectures that Linux supports, a variadic caller
 /// passes integers where a callee with seven parameters expects them.
@@ -93,6 +108,13 @@ unsafe extern "C" fn syscall(
         // SAFETY: as above. This calls madsim's implementation.
         let got = unsafe { libc::getrandom(a as *mut c_void, b as usize, c as c_uint) };
         return got as c_long;
+    }
+    if number == libc::SYS_futex
+        && let Some(handler) = FUTEX_HANDLER.get()
+        // SAFETY: the caller's arguments are valid for `futex`.
+        && let Some(result) = unsafe { handler([a, b, c, d]) }
+    {
+        return result;
     }
     // SAFETY: the caller's arguments are forwarded unchanged to the intended function.
     unsafe { original()(number, a, b, c, d, e, f) }

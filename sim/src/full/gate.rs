@@ -16,6 +16,7 @@ pub(super) struct Gate {
     pub(super) incarnation: u32,
     alive: AtomicBool,
     stopped: AtomicBool,
+    skips_destructors: AtomicBool,
     /// Tasks that became runnable while the process was paused.
     held: Mutex<Vec<Waker>>,
     /// The generator for the process's kernel entropy, created on first use.
@@ -40,6 +41,7 @@ impl Gate {
             incarnation,
             alive: AtomicBool::new(true),
             stopped: AtomicBool::new(false),
+            skips_destructors: AtomicBool::new(false),
             held: Mutex::new(Vec::new()),
             kernel: Mutex::new(None),
         }
@@ -57,6 +59,15 @@ impl Gate {
 
     pub(super) fn is_stopped(&self) -> bool {
         self.stopped.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn skip_destructors(&self) {
+        self.skips_destructors.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether a task that ends now may run its destructors.
+    pub(super) fn runs_destructors(&self) -> bool {
+        self.is_alive() || !self.skips_destructors.load(Ordering::Relaxed)
     }
 
     pub(super) fn passage(&self, cx: &Context<'_>) -> Passage {

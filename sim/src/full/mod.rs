@@ -69,6 +69,7 @@
 //! process may differ from the first. Within one process, every run at least gets a fresh thread.
 
 mod connection;
+mod context;
 mod core;
 mod disk;
 mod endpoint;
@@ -89,6 +90,8 @@ mod transport;
 mod world;
 
 pub use self::core::Counts;
+#[doc(hidden)]
+pub use self::{context::ProcessContext, entropy::intercept_futex};
 pub use events::Coverage;
 pub use run::{Ended, Settings, run};
 pub use steps::ClientSteps;

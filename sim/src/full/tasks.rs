@@ -123,7 +123,9 @@ impl ProcessTask {
     fn discard(&mut self, end: TaskEnd) {
         let future = self.future.take();
         let had_one = future.is_some();
-        if let Err(payload) = catch_unwind(AssertUnwindSafe(|| drop(future))) {
+        if !self.gate.runs_destructors() {
+            std::mem::forget(future);
+        } else if let Err(payload) = catch_unwind(AssertUnwindSafe(|| drop(future))) {
             self.world
                 .process_panicked(&self.gate, self.name, &panic_text(&*payload));
         }

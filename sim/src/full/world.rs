@@ -97,6 +97,11 @@ impl World {
         change(&mut self.lock())
     }
 
+    /// Reads the world, unless it is locked.
+    pub(super) fn try_read<T>(&self, read: impl FnOnce(&Core) -> T) -> Option<T> {
+        self.core.try_lock().ok().map(|core| read(&core))
+    }
+
     /// Returns the address of machine `number`.
     pub fn ip(number: u32) -> IpAddr {
         let [_, high, middle, low] = (number + 1).to_be_bytes();

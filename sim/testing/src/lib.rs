@@ -33,15 +33,21 @@ compile_error!(
 
 mod machine;
 pub mod net;
+#[cfg(feature = "node")]
 mod node;
+mod os;
 mod runtime;
 mod sim;
 mod simulation;
 
-pub use holdfast_host::Host;
-pub use holdfast_hunt::{Found, Recipe, search::RunError};
+pub use holdfast_host::{Disk, Host, OpenMode};
+#[cfg(feature = "node")]
 pub use holdfast_node::client;
+pub use holdfast_runner::{Found, search::RunError};
+pub use holdfast_sim::plan::Recipe;
 pub use holdfast_testing_macros::test;
-pub use machine::{Steps, cluster, endpoints, faults_ended, host, note, steps};
+pub use machine::{Steps, faults_ended, host, note, steps};
+#[cfg(feature = "node")]
+pub use node::{cluster, endpoints};
 pub use sim::Sim;
 pub use simulation::Simulation;

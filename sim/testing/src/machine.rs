@@ -1,35 +1,24 @@
 //! Functions for the code on a simulated machine. They panic if they are called anywhere else.
 
-use crate::{node, runtime::current};
+use crate::runtime::current;
 use holdfast_host::Host;
-use holdfast_node::client::{Client, ClientConfig};
 use holdfast_sim::full::ClientSteps;
 use std::{fmt::Display, time::Duration};
 
-/// Returns a client of the cluster, with the default retries and timeouts.
-pub fn cluster() -> Client {
-    Client::new(&host(), ClientConfig::new(endpoints()))
-}
-
-/// Returns the client addresses of the cluster's nodes, as `host:port`.
-pub fn endpoints() -> Vec<String> {
-    (0..current().nodes).map(node::endpoint).collect()
-}
-
 /// Returns this machine's wall clock, disk, datagram sockets and random numbers.
 pub fn host() -> Host {
-    current().host
+    current().host.clone()
 }
 
 /// Adds a line to the description of a failing run.
 pub fn note(text: impl Display) {
-    let world = current().world;
+    let world = &current().world;
     world.log_call(world.now(), || text.to_string());
 }
 
 /// Waits until all faults have ended and all machines have been restarted.
 pub async fn faults_ended() {
-    let world = current().world;
+    let world = &current().world;
     world.sleep_until(world.horizon()).await;
 }
 
@@ -41,7 +30,7 @@ pub async fn faults_ended() {
 pub fn steps(interval: Duration) -> Steps {
     let machine = current();
     assert!(
-        machine.number >= machine.world.plan().nodes,
+        machine.is_client(),
         "only a client has steps: a machine may restart"
     );
     let interval_ms = (interval.as_millis() as u64).max(1);

@@ -1,11 +1,13 @@
 //! The Holdfast nodes of a simulation.
 
+use crate::{host, runtime::current};
 use holdfast_host::{
     Host,
     race::{First, both, first},
 };
 use holdfast_node::{
     Node, TestHooks,
+    client::{Client, ClientConfig},
     config::{ConfigError, EngineConfig},
 };
 use holdfast_sim::{
@@ -17,11 +19,21 @@ use std::{net::SocketAddr, path::Path, time::Duration};
 const CLIENT_PORT: u16 = 7480;
 const PEER_PORT: u16 = 7481;
 
+/// Returns a client of the cluster, with the default retries and timeouts.
+pub fn cluster() -> Client {
+    Client::new(&host(), ClientConfig::new(endpoints()))
+}
+
+/// Returns the client addresses of the cluster's nodes, as `host:port`.
+pub fn endpoints() -> Vec<String> {
+    (0..current().nodes).map(endpoint).collect()
+}
+
 fn name(node: u32) -> String {
     format!("node-{}", node + 1)
 }
 
-pub(crate) fn endpoint(node: u32) -> String {
+fn endpoint(node: u32) -> String {
     format!("{}:{CLIENT_PORT}", name(node))
 }
 

@@ -1,40 +1,75 @@
-//! Runs a tokio runtime as the process of a simulated machine.
-//!
-//! The runtime has one thread and a paused clock. Once per simulated millisecond, which is the resolution of tokio's
-//! timers, it runs until all of its tasks wait. Its clock thus follows the machine's, and it stops with the process.
+//! Runs a program on a multi-threaded tokio runtime, as the process of a simulated machine.
 #![allow(
     clippy::disallowed_methods,
-    reason = "this runtime's clock is simulated"
+    reason = "this runtime's threads and clock are simulated"
 )]
 
-use holdfast_host::{BoxFuture, Host};
+use crate::os::{Process, current_process};
+use holdfast_host::{BoxFuture, Host, Moment, Sleep};
 use holdfast_sim::full::World;
-use std::{cell::RefCell, panic, time::Duration};
-use tokio::{runtime::Builder, time};
+use std::{
+    future::poll_fn,
+    panic,
+    sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc},
+    task::Poll,
+};
+use tokio::runtime::Builder;
 
-const TICK: Duration = Duration::from_millis(1);
+/// The stack size of a machine's threads. Unoptimised futures need much more than in production.
+pub(crate) const STACK_BYTES: usize = 16 << 20;
+const MAX_WORKERS: usize = 3;
 
 /// A machine that runs tokio code.
 #[derive(Clone)]
 pub(crate) struct Machine {
     pub world: World,
     pub host: Host,
+    pub name: String,
     pub number: u32,
     /// The number of nodes in the cluster.
+    #[cfg_attr(not(feature = "node"), allow(dead_code))]
     pub nodes: u32,
+    pub outbox: Arc<Mutex<Outbox>>,
 }
 
-thread_local! {
-    /// The machine whose runtime is running.
-    static CURRENT: RefCell<Option<Machine>> = const { RefCell::new(None) };
-    /// The first panic on that machine.
-    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
+/// What a process's threads leave for the simulator's thread.
+#[derive(Default)]
+pub(crate) struct Outbox {
+    /// The property and message of the first failure.
+    failure: Option<(&'static str, String)>,
+    jobs: Vec<Box<dyn FnOnce() + Send>>,
+    has_exited: bool,
+}
+
+impl Machine {
+    pub fn is_client(&self) -> bool {
+        self.number >= self.world.plan().nodes
+    }
+
+    /// Fails the run once all threads wait, unless the machine has lost power.
+    pub fn fail(&self, property: &'static str, message: String) {
+        self.outbox().failure.get_or_insert((property, message));
+    }
+
+    /// Runs `job` on the simulator's thread, which alone can start and kill processes. No simulated time passes.
+    pub fn on_simulator<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
+        let (sender, receiver) = mpsc::channel();
+        self.outbox()
+            .jobs
+            .push(Box::new(move || _ = sender.send(job())));
+        receiver.recv().expect("the simulator runs every job")
+    }
+
+    fn outbox(&self) -> MutexGuard<'_, Outbox> {
+        self.outbox.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// Returns the machine whose code is running.
-pub(crate) fn current() -> Machine {
-    let machine = CURRENT.with_borrow(Clone::clone);
-    machine.expect("call this in the future of `Sim::machine` or `Sim::client`")
+pub(crate) fn current() -> &'static Machine {
+    let process = current_process();
+    let process = process.expect("call this in the future of `Sim::machine` or `Sim::client`");
+    &process.machine
 }
 
 /// Records the panics of machines, including those that tokio catches in a task.
@@ -42,54 +77,74 @@ pub(crate) fn record_panics() {
     let previous = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         previous(info);
-        if CURRENT.with_borrow(Option::is_none) {
+        let Some(process) = current_process() else {
             return;
-        }
+        };
 
         let message = info.payload_as_str().unwrap_or("panic without a message");
         let mut message = Vec::from_iter(message.lines().map(str::trim)).join("; ");
-        if message.contains("IO is disabled") {
-            message = "tokio's sockets are not simulated: use `holdfast_testing::net`".to_owned();
-        }
         if let Some(location) = info.location() {
             message += &format!(" ({location})");
         }
-        PANIC.set(PANIC.take().or(Some(message)));
+        process.machine.fail("no-panic", message);
     }));
 }
 
 /// Runs `main` and the tasks that it spawns, until it returns.
 pub(crate) async fn run(machine: Machine, main: BoxFuture<'static, ()>) {
-    let mut builder = Builder::new_current_thread();
-    let runtime = builder.enable_time().start_paused(true).build();
-    let runtime = runtime.expect("a runtime without I/O needs no resources");
-    let origin = runtime.block_on(async { time::Instant::now() });
-    let main = runtime.spawn(main);
+    let process = Process::start(machine, move || block_on(main));
+    let machine = &process.machine;
+    let mut timer: Option<(Moment, Sleep)> = None;
 
-    let started = machine.host.now();
-    while !main.is_finished() {
-        let elapsed = Duration::from_millis(machine.host.now().since(started).as_millis() as u64);
-        CURRENT.set(Some(machine.clone()));
-        runtime.block_on(tick(origin + elapsed));
-        CURRENT.set(None);
+    poll_fn(|cx| {
+        loop {
+            let deadline = process.run(cx.waker());
+            let outbox = std::mem::take(&mut *machine.outbox());
+            // Without power, a disk job sees errors that a real program never gets to see.
+            if let Some((property, message)) = outbox.failure
+                && !process.context.is_losing_power()
+            {
+                machine.world.fail(property, message, Some(machine.number));
+                return Poll::Ready(());
+            }
+            if outbox.has_exited {
+                return Poll::Ready(());
+            }
+            if !outbox.jobs.is_empty() {
+                outbox.jobs.into_iter().for_each(|job| job());
+                continue;
+            }
 
-        if let Some(message) = PANIC.take() {
-            return machine
-                .world
-                .fail("no-panic", message, Some(machine.number));
+            if timer.as_ref().map(|(at, _)| *at) != deadline {
+                timer = deadline.map(|at| (at, machine.host.clock.sleep_until(at)));
+            }
+            let Some((_, sleep)) = &mut timer else {
+                return Poll::Pending;
+            };
+            std::task::ready!(sleep.as_mut().poll(cx));
+            timer = None;
         }
-        let next = started.saturating_add(elapsed + TICK);
-        machine.host.clock.sleep_until(next).await;
-    }
+    })
+    .await;
 }
 
-/// Runs all tasks that are ready at `now`.
-async fn tick(now: time::Instant) {
-    // The process may have been paused, and then sees its clock jump.
-    let lag = now.saturating_duration_since(time::Instant::now());
-    if !lag.is_zero() {
-        time::advance(lag).await;
+/// Does what `#[tokio::main]` does.
+fn block_on(main: BoxFuture<'static, ()>) {
+    let process = current_process().expect("this is the first thread of a process");
+    let runtime = Builder::new_multi_thread()
+        .worker_threads(1 + process.draw(MAX_WORKERS))
+        .thread_name(process.machine.name.clone())
+        .thread_stack_size(STACK_BYTES)
+        .enable_time()
+        .build()
+        .expect("a runtime without I/O needs no resources");
+
+    // The tasks that a worker spawns run in another order than those of the main thread.
+    if process.draw(2) == 0 {
+        runtime.block_on(main);
+    } else if runtime.block_on(runtime.spawn(main)).is_err() {
+        return;
     }
-    // A paused clock advances only when no task can run.
-    time::sleep_until(now + TICK).await;
+    drop(runtime);
+    process.machine.outbox().has_exited = true;
 }

@@ -60,27 +60,28 @@ impl Sim {
 
     /// Starts the programs in a world that has the cluster's `nodes`, and waits for the clients.
     pub(crate) async fn run(self, world: &World, nodes: u32) {
-        let next_machine = || {
-            let (world, number) = (world.clone(), world.next_number());
+        let next_machine = |name: &str| {
+            let (world, name, number) = (world.clone(), name.to_owned(), world.next_number());
             move |host: Host| {
                 world.log_calls_of(number);
-                let world = world.clone();
                 Machine {
-                    world,
+                    world: world.clone(),
                     host,
+                    name: name.clone(),
                     number,
                     nodes,
+                    outbox: Default::default(),
                 }
             }
         };
         for (name, program) in self.machines {
-            let machine = next_machine();
+            let machine = next_machine(&name);
             world.machine(&name, move |host| runtime::run(machine(host), program()));
         }
 
         let mut clients = Vec::new();
         for (name, program) in self.clients {
-            let machine = next_machine();
+            let machine = next_machine(&name);
             clients.push(world.client(&name, move |host| runtime::run(machine(host), program)));
         }
         for client in clients {

@@ -8,13 +8,13 @@ use crate::{
     node, runtime,
     sim::{MAX_CLIENTS, Sim},
 };
-use holdfast_hunt::{
+use holdfast_node::config::EngineConfig;
+use holdfast_record::{Failure, Lane};
+use holdfast_runner::{
     Found,
     child::{self, Request},
     search::{Detail, Run, RunError, Runner},
 };
-use holdfast_node::config::EngineConfig;
-use holdfast_record::{Failure, Lane};
 use holdfast_sim::{
     first::first,
     full::{self, Settings},

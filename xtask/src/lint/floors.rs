@@ -56,7 +56,7 @@ impl Layer {
             Sim => above(Service, &[Service, Record]),
             Benches => above(Node, &[Sim, Scenarios, Record]),
             Scenarios => above(Benches, &[Hunt]),
-            Hunt => vec![Host, Storage, Sim, Record, Reports],
+            Hunt => vec![Host, Storage, Sim, Hunt, Record, Reports],
             Testing => above(Node, &[Sim, Hunt, Record, Testing]),
             Reports => vec![Record],
             Xtask => vec![Record, Reports, Xtask],

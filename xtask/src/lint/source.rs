@@ -92,13 +92,14 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     // Runs many simulations in parallel, each of which needs its own thread anyway.
     ("sim/src/first.rs", "std::thread"),
     // Setup and reporting around a seed search, which run outside the simulation.
-    ("sim/hunt/src/found.rs", "std::fs"),
-    ("sim/hunt/src/child.rs", "*"),
+    ("sim/runner/src/found.rs", "std::fs"),
+    ("sim/runner/src/child.rs", "*"),
     ("sim/hunt/src/hunt.rs", "*"),
-    ("sim/hunt/src/search.rs", "*"),
+    ("sim/runner/src/search.rs", "*"),
     ("sim/hunt/src/watched.rs", "*"),
     ("sim/hunt/src/bin", "*"),
-    // Runs users' code on a tokio runtime with a simulated clock, and searches for a failing seed around it.
+    // Runs users' code on threads with a simulated clock, and searches for a failing seed around it.
+    ("sim/testing/src/os", "*"),
     ("sim/testing/src/runtime.rs", "*"),
     ("sim/testing/src/simulation.rs", "*"),
     // Replaces the system call that reads entropy from the kernel.

@@ -144,7 +144,8 @@ fn failure_time(runner: &(impl Runner + ?Sized), plan: &Plan, failure: &Failure)
 }
 
 /// Adds the turning point of a failure to its timeline, if one is found in time.
-pub(crate) fn mark_turning_point(runner: &(impl Runner + ?Sized), found: &mut Found) {
+#[doc(hidden)]
+pub fn mark_turning_point(runner: &(impl Runner + ?Sized), found: &mut Found) {
     let (plan, failure) = (found.plan_with_events(), &found.failure);
     let deadline = now() + TURNING_POINT_TIMEOUT;
     let turn: Option<TurnInfo> = turn(&plan, failure.at_ns, &mut |forks| {
@@ -163,6 +164,7 @@ pub(crate) fn mark_turning_point(runner: &(impl Runner + ?Sized), found: &mut Fo
 
 /// Reads the real clock, for time limits only.
 #[allow(clippy::disallowed_methods, reason = "time limits are in real time")]
-pub(crate) fn now() -> Instant {
+#[doc(hidden)]
+pub fn now() -> Instant {
     Instant::now()
 }

@@ -1,4 +1,4 @@
-//! The result of a hunt.
+//! The result of a search.
 
 use crate::search::Run;
 use holdfast_record::Failure;
@@ -14,7 +14,7 @@ use std::{
 pub struct Found {
     /// The violated property.
     pub failure: Failure,
-    /// The fault plan. [`replay`](crate::replay) runs it again.
+    /// The fault plan, without its events.
     pub plan: FaultPlan,
     /// The number of faults before and after shrinking.
     pub faults: (usize, usize),

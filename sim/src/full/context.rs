@@ -1,0 +1,53 @@
+//! Lets a simulated process run on threads of its own, one at a time.
+
+use super::{entropy, gate::Gate, tasks, world::World};
+use holdfast_host::{Moment, UnixTime};
+use std::sync::Arc;
+
+/// The identity of a process, which its tasks have implicitly.
+#[doc(hidden)]
+#[derive(Clone)]
+pub struct ProcessContext {
+    world: World,
+    gate: Arc<Gate>,
+}
+
+impl ProcessContext {
+    /// Returns the process whose code is running on this thread.
+    pub fn current() -> Option<ProcessContext> {
+        entropy::current_process().map(|(world, gate)| ProcessContext { world, gate })
+    }
+
+    /// Runs `code` as part of the process. No other thread of the run may be running meanwhile.
+    pub fn enter<T>(&self, code: impl FnOnce() -> T) -> T {
+        entropy::within(&self.world, &self.gate, "main", code)
+    }
+
+    /// Tells the detector of busy loops that this thread has waited.
+    pub fn note_wait() {
+        tasks::reset_access_count();
+    }
+
+    /// Reads the machine's clocks. Returns `None` if the world is locked, as when an allocator reads the time.
+    pub fn clocks(&self) -> Option<(Moment, UnixTime)> {
+        let node = self.gate.node;
+        self.world
+            .try_read(|core| (core.node_now(node), core.node_unix_time(node)))
+    }
+
+    /// Returns whether the process has not ended. It may be paused.
+    pub fn is_alive(&self) -> bool {
+        self.gate.is_alive()
+    }
+
+    /// Returns whether the power has failed during a disk job, so that the machine is about to stop.
+    pub fn is_losing_power(&self) -> bool {
+        self.world
+            .with(|core| core.nodes[self.gate.node as usize].power_failing)
+    }
+
+    /// Makes the end of the process leak its tasks, so that their destructors do not run.
+    pub fn skip_destructors(&self) {
+        self.gate.skip_destructors();
+    }
+}
