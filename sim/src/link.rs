@@ -168,6 +168,22 @@ struct Link {
     is_steady: bool,
 }
 
+/// An active fault.
+#[derive(Clone, Debug)]
+enum LinkFault {
+    Disturbance(Disturbance),
+    /// The indexes of the groups that each endpoint is in; see [`Links::split`].
+    Split(Vec<Vec<usize>>),
+}
+
+/// The packets that faults have affected on one link since the active faults last changed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Affected {
+    blocked: u64,
+    held: u64,
+    lost: u64,
+}
+
 /// Random words reserved per packet: one for its outcome, one for its delay and two for its duplicate.
 const DRAWS_PER_PACKET: u64 = 4;
 
@@ -177,7 +193,11 @@ pub struct Links {
     endpoints: u32,
     nodes: u32,
     links: Vec<Link>,
-    faults: BTreeMap<u32, Disturbance>,
+    faults: BTreeMap<u32, LinkFault>,
+    /// By link. It is separate from `links`, because a healthy link does not touch it.
+    affected: Vec<Affected>,
+    /// The packets that each fault had affected when the active faults last changed.
+    affected_before: BTreeMap<u32, u64>,
     base_loss: f64,
     duplicate_within: u64,
     order: PacketOrder,
@@ -207,6 +227,8 @@ impl Links {
             nodes,
             links,
             faults: BTreeMap::new(),
+            affected: vec![Affected::default(); (endpoints * endpoints) as usize],
+            affected_before: BTreeMap::new(),
             base_loss: profile.loss,
             duplicate_within: profile.duplicate_within_ns.max(1),
             order: profile.order,
@@ -258,11 +280,13 @@ impl Links {
         let n = number * DRAWS_PER_PACKET;
         if link.blocks > 0 {
             self.counts.blocked += 1;
+            self.affected[index].blocked += 1;
             return Deliveries::none(Fate::Blocked);
         }
         let chances = link.packets.nth(n);
         if (chances & 0xffff_ffff) < link.loss {
             self.counts.lost += 1;
+            self.affected[index].lost += u64::from(link.is_extra_loss(chances, self.base_loss));
             return Deliveries::none(Fate::Lost);
         }
         let duration = link.duration(bytes * self.byte_ps);
@@ -270,7 +294,10 @@ impl Links {
             self.counts.overflowed += 1;
             return Deliveries::none(Fate::Overflowed);
         };
-        self.counts.held += u64::from(link.held_until > now);
+        if link.held_until > now {
+            self.counts.held += 1;
+            self.affected[index].held += 1;
+        }
         let mut at = left + link.delay(link.packets.nth(n + 1));
         if self.order == PacketOrder::Sent || link.is_steady {
             // Simultaneous events run in any order, so a later packet needs a strictly later time.
@@ -303,6 +330,7 @@ impl Links {
         let link = &mut self.links[index];
         if link.blocks > 0 {
             self.counts.blocked += 1;
+            self.affected[index].blocked += 1;
             return StreamVerdict::Blocked;
         }
         self.counts.sent += 1;
@@ -313,12 +341,17 @@ impl Links {
         let mut left = link
             .depart(now, duration, u64::MAX)
             .expect("an unbounded queue is never full");
-        self.counts.held += u64::from(link.held_until > now);
+        if link.held_until > now {
+            self.counts.held += 1;
+            self.affected[index].held += 1;
+        }
         for attempt in 0..RETRANSMISSIONS {
-            if (link.streams.nth(n + 1 + u64::from(attempt)) & 0xffff_ffff) >= link.loss {
+            let chances = link.streams.nth(n + 1 + u64::from(attempt));
+            if (chances & 0xffff_ffff) >= link.loss {
                 break;
             }
             self.counts.lost += 1;
+            self.affected[index].lost += u64::from(link.is_extra_loss(chances, self.base_loss));
             left += RETRANSMIT_NS << attempt;
         }
         let at = (left + link.delay(link.streams.nth(n))).max(link.last_stream);
@@ -342,19 +375,73 @@ impl Links {
         for endpoint in disturbance.endpoints() {
             assert!(endpoint < self.endpoints, "no endpoint {endpoint}");
         }
-        self.faults.insert(fault, disturbance);
+        self.attribute_packets();
+        self.faults
+            .insert(fault, LinkFault::Disturbance(disturbance));
         self.apply();
+    }
+
+    /// Starts a partition into any number of groups of nodes and clients, replacing any fault with the same id. Two
+    /// endpoints that are listed communicate only if they share a group. An endpoint that is not listed reaches all.
+    ///
+    /// # Panics
+    /// Panics if a group names an endpoint that does not exist.
+    #[doc(hidden)]
+    pub fn split(&mut self, fault: u32, groups: &[Vec<u32>]) {
+        let mut memberships = vec![Vec::new(); self.endpoints as usize];
+        for (index, group) in groups.iter().enumerate() {
+            for &endpoint in group {
+                assert!(endpoint < self.endpoints, "no endpoint {endpoint}");
+                memberships[endpoint as usize].push(index);
+            }
+        }
+        self.attribute_packets();
+        self.faults.insert(fault, LinkFault::Split(memberships));
+        self.apply();
+    }
+
+    /// Returns the number of packets that the faults with this id have blocked, held or dropped, even if they have ended.
+    #[doc(hidden)]
+    pub fn affected_packets(&self, fault: u32) -> u64 {
+        let before = self.affected_before.get(&fault).copied().unwrap_or(0);
+        let Some(active) = self.faults.get(&fault) else {
+            return before;
+        };
+        let links = (0..).zip(&self.affected);
+        let links = links.filter(|(_, affected)| **affected != Affected::default());
+        let counts = links.map(|(index, affected)| {
+            match active.effect(index / self.endpoints, index % self.endpoints, self.nodes) {
+                Effect::None => 0,
+                Effect::Block => affected.blocked,
+                Effect::Hold(_) => affected.held,
+                Effect::Loss(probability) if probability > 0.0 => affected.lost,
+                Effect::Loss(_) => 0,
+            }
+        });
+        before + counts.sum::<u64>()
+    }
+
+    /// Adds the links' counts to the active faults. Call it before those change.
+    fn attribute_packets(&mut self) {
+        for &fault in self.faults.keys() {
+            let count = self.affected_packets(fault);
+            self.affected_before.insert(fault, count);
+        }
+        self.affected.fill(Affected::default());
     }
 
     /// Ends a fault. Does nothing if it is not active.
     pub fn heal(&mut self, fault: u32) {
-        if self.faults.remove(&fault).is_some() {
+        if self.faults.contains_key(&fault) {
+            self.attribute_packets();
+            self.faults.remove(&fault);
             self.apply();
         }
     }
 
     /// Ends all faults and disables loss and duplication, for the liveness phase. Delays are unchanged.
     pub fn calm(&mut self) {
+        self.attribute_packets();
         self.faults.clear();
         self.base_loss = 0.0;
         for link in &mut self.links {
@@ -473,6 +560,11 @@ impl Link {
         }
     }
 
+    /// Returns whether a packet that was lost with these random bits would have arrived without faults.
+    fn is_extra_loss(&self, bits: u64, base_loss: f64) -> bool {
+        self.is_steady || (bits & 0xffff_ffff) >= probability(base_loss)
+    }
+
     #[inline]
     fn delay(&self, bits: u64) -> u64 {
         self.delay_min + exponential(bits, self.delay_tail)
@@ -509,6 +601,22 @@ enum Effect {
     Block,
     Hold(u64),
     Loss(f64),
+}
+
+impl LinkFault {
+    fn effect(&self, from: u32, to: u32, nodes: u32) -> Effect {
+        match self {
+            LinkFault::Disturbance(disturbance) => disturbance.effect(from, to, nodes),
+            LinkFault::Split(memberships) => {
+                let [from, to] = [from, to].map(|endpoint| &memberships[endpoint as usize]);
+                if from.is_empty() || to.is_empty() || from.iter().any(|group| to.contains(group)) {
+                    Effect::None
+                } else {
+                    Effect::Block
+                }
+            }
+        }
+    }
 }
 
 impl Disturbance {

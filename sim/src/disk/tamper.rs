@@ -7,6 +7,12 @@ use super::{
 use std::{io, path::Path};
 
 impl SimDisk {
+    /// Returns the injected errors that no operation has met yet.
+    #[cfg(madsim)]
+    pub(crate) fn pending_errors(&self) -> &[super::DiskFault] {
+        &self.injected
+    }
+
     /// Returns a file's contents as a process would read them. It takes no time and never fails by injection.
     pub fn contents(&self, path: &Path) -> io::Result<Vec<u8>> {
         let Location { directory, name } = self.names.locate(path)?;

@@ -7,6 +7,7 @@ use super::{
     faults::Order,
     gate::Gate,
     net::{DatagramPort, ListenPort, NOWHERE, Parcel},
+    outcomes::Outcomes,
     run::Settings,
     tasks::OnPanic,
     world::{Init, LEADER, World},
@@ -249,6 +250,9 @@ pub(super) struct Core {
     /// The resolved targets of each fault while it is active.
     pub(super) strikes: Vec<Option<Strike>>,
     pub(super) events: Events,
+    pub(super) outcomes: Outcomes,
+    /// Whether any disk may be lost, because the nodes have no quorum to keep.
+    pub(super) is_disk_loss_unlimited: bool,
     /// The nodes that have lost a disk, if their number is [limited](World::limit_disk_loss).
     pub(super) lost_disks: Option<BTreeSet<u32>>,
     /// Orders that are due but not yet executed, and the waker of the task that executes them.
@@ -448,6 +452,8 @@ impl Core {
             links: Links::new(plan.chance(), plan.nodes, settings.clients, &plan.network),
             faults: plan.faults.clone(),
             events: Events::default(),
+            outcomes: Outcomes::default(),
+            is_disk_loss_unlimited: false,
             lost_disks: None,
             strikes: vec![None; plan.faults.len()],
             orders: VecDeque::new(),
@@ -528,6 +534,9 @@ impl Core {
             process,
             init,
         });
+        if number >= self.plan.nodes {
+            self.client_created(number);
+        }
         number
     }
 
@@ -545,6 +554,7 @@ impl Core {
     }
 
     pub(super) fn begin_incarnation(&mut self, node: u32, process: madsim::runtime::NodeHandle) {
+        self.node_restarts(node);
         let now = self.now;
         let number = node;
         let node = &mut self.nodes[node as usize];

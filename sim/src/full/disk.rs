@@ -1,6 +1,6 @@
 //! Disk jobs of a process. They run inline on the node's simulated disk and consume simulated time.
 
-use super::{core::Core, gate::Gate, world::World};
+use super::{core::Core, gate::Gate, outcomes::DiskSignal, world::World};
 use crate::disk::SimDisk;
 use holdfast_host::{Disk, FileId, Job, OpenMode};
 use std::{
@@ -17,6 +17,8 @@ pub(super) struct NodeDisk<'a> {
     gate: &'a Gate,
     disk: &'a mut SimDisk,
     power_failed: bool,
+    /// Whether the job has found the disk short of space.
+    is_space_low: bool,
 }
 
 impl NodeDisk<'_> {
@@ -24,16 +26,30 @@ impl NodeDisk<'_> {
     pub(super) fn run(world: &World, gate: &Gate, job: Job) -> Option<u64> {
         let disk = world.with(|core| core.nodes[gate.node as usize].disk.clone());
         let mut disk = disk.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut errors = disk.pending_errors().to_vec();
         let mut view = NodeDisk {
             world,
             gate,
             disk: &mut disk,
             power_failed: false,
+            is_space_low: false,
         };
         let done = catch_unwind(AssertUnwindSafe(|| job(&mut view)));
         let power_failed = view.power_failed;
+        let is_space_low = view.is_space_low;
         let used = disk.take_elapsed();
+        for pending in disk.pending_errors() {
+            let index = errors.iter().position(|error| error == pending);
+            errors.swap_remove(index.expect("a job injects no errors"));
+        }
         drop(disk);
+        world.quietly(|core| {
+            let signals = errors.into_iter().map(DiskSignal::Error);
+            let signals = signals.chain(is_space_low.then_some(DiskSignal::LowSpace));
+            for signal in signals.chain((used > 0).then_some(DiskSignal::Job)) {
+                core.observe_disk(gate.node, signal);
+            }
+        });
         if let (false, Err(payload)) = (power_failed, done) {
             resume_unwind(payload);
         }
@@ -57,6 +73,11 @@ impl NodeDisk<'_> {
         }
         self.power_failed = true;
         Err(Error::other("power failed during this job"))
+    }
+
+    fn note_space<T>(&mut self, result: &io::Result<T>) {
+        self.is_space_low |=
+            matches!(result, Err(error) if error.kind() == io::ErrorKind::StorageFull);
     }
 
     fn trace(&mut self, kind: DiskOperation, file: u64, offset: u64, bytes: &[u8]) {
@@ -93,12 +114,16 @@ fn failed<T>(result: &io::Result<T>) -> u64 {
 
 impl Disk for NodeDisk<'_> {
     fn free_bytes(&mut self, path: &Path) -> Option<u64> {
-        self.disk.free_bytes(path)
+        // A healthy disk reports no figure.
+        let free = self.disk.free_bytes(path);
+        self.is_space_low |= free.is_some();
+        free
     }
 
     fn open(&mut self, path: &Path, mode: OpenMode) -> io::Result<FileId> {
         self.admit()?;
         let result = self.disk.open(path, mode);
+        self.note_space(&result);
         self.trace(
             DiskOperation::Open,
             failed(&result),
@@ -126,6 +151,7 @@ impl Disk for NodeDisk<'_> {
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<usize> {
         self.admit()?;
         let result = self.disk.write_at(file, offset, bytes);
+        self.note_space(&result);
         let written = *result.as_ref().unwrap_or(&0);
         self.trace(DiskOperation::Write, file.0, offset, &bytes[..written]);
         result

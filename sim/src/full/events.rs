@@ -3,6 +3,7 @@
 use super::{
     core::{Core, Machine, TICK},
     faults::{Order, WAIT_FOR_JOB_NS},
+    outcomes::{DiskSignal, FaultId},
     statements::StatementFaults,
     world::World,
 };
@@ -35,8 +36,10 @@ pub struct Coverage {
 #[derive(Default)]
 pub(super) struct Events {
     pub(super) planned: Vec<Event>,
-    /// The triggers, with `skip` and `times` counting down.
-    armed: Vec<Trigger>,
+    /// The triggers, with their event indexes. `skip` and `times` count down.
+    armed: Vec<(usize, Trigger)>,
+    /// The machines and clients of each region.
+    pub(super) regions: BTreeMap<String, Vec<u32>>,
     pub(super) coverage: Coverage,
     pub(super) statements: StatementFaults,
 }
@@ -48,7 +51,8 @@ impl World {
             core.events.planned = events.to_vec();
             let end = core.plan.fork.map_or(u64::MAX, |fork| fork.at_ns);
             for (index, event) in events.iter().enumerate() {
-                if !event.action.needs_operator() && event.at_ns <= end {
+                let is_option = event.action == Action::PartitionClients;
+                if !event.action.needs_operator() && !is_option && event.at_ns <= end {
                     core.order_at(event.at_ns, Order::Event(index));
                 }
             }
@@ -78,7 +82,15 @@ impl World {
     pub(super) fn event_begins(&self, index: usize) {
         let action = self.with(|core| core.events.planned[index].action.clone());
         let effect = match action {
-            Action::On(trigger) => return self.with(|core| core.events.armed.push(trigger)),
+            Action::On(trigger) => {
+                return self.with(|core| {
+                    core.entry(FaultId::Event(index));
+                    core.events.armed.push((index, trigger));
+                });
+            }
+            Action::Partition(partition) => {
+                return self.with(|core| core.partition_begins(index, &partition));
+            }
             Action::ReadError { node } => {
                 self.disk(node, |disk| disk.inject(DiskFault::Read));
                 "the next read fails".to_owned()
@@ -114,13 +126,31 @@ impl World {
 
         let node = action.node().expect("these actions name a node");
         self.with(|core| {
-            let name = core.nodes[node as usize].name.clone();
-            core.note_fault(action.name(), &[node], || format!("{name}: {effect}"));
+            let detail = format!("{}: {effect}", core.name(node));
+            core.note_fault(action.name(), &[node], || detail.clone());
+            core.entry(FaultId::Event(index)).detail = detail;
+            core.watch_event(FaultId::Event(index), node, &action);
         });
     }
 }
 
 impl Core {
+    /// Determines what shows that a fault of one node has taken effect.
+    fn watch_event(&mut self, id: FaultId, node: u32, action: &Action) {
+        let horizon = self.plan.horizon_ns;
+        let (signal, until) = match *action {
+            Action::ReadError { .. } => (DiskSignal::Error(DiskFault::Read), horizon),
+            Action::WriteError { .. } => (DiskSignal::Error(DiskFault::Write), horizon),
+            Action::FullDisk { for_ns, .. } | Action::NearlyFullDisk { for_ns, .. } => {
+                (DiskSignal::LowSpace, horizon.min(self.now + for_ns))
+            }
+            Action::SlowNode { delay_ns: 1.., .. } => return self.entry(id).has_effect = true,
+            Action::SlowNode { factor: 2.., .. } => (DiskSignal::Job, u64::MAX),
+            _ => return self.note_limitation(id, "its values change nothing".to_owned()),
+        };
+        self.watch_disk(id, node, signal, until);
+    }
+
     fn note_fault(&mut self, kind: &'static str, nodes: &[u32], detail: impl FnOnce() -> String) {
         self.count_fault(kind);
         let at = self.now;
@@ -167,24 +197,40 @@ impl Core {
         self.reach_state(point, task, self.nodes[node as usize].role.0);
 
         let mut due = None;
-        for trigger in &mut self.events.armed {
+        let mut reached = Vec::new();
+        for (index, trigger) in &mut self.events.armed {
             if trigger.point != point || !task.starts_with(&trigger.task) || trigger.times == 0 {
                 continue;
             }
+            reached.push(*index);
             if trigger.skip > 0 {
                 trigger.skip -= 1;
             } else if due.is_none() {
                 trigger.times -= 1;
-                due = Some(trigger.then);
+                due = Some((*index, trigger.then));
             }
         }
-        due.map_or(Injection::None, |then| self.react(node, task, point, then))
+        for index in reached {
+            self.entry(FaultId::Event(index)).reached += 1;
+        }
+        due.map_or(Injection::None, |(index, then)| {
+            self.react(index, node, task, point, then)
+        })
     }
 
-    fn react(&mut self, node: u32, task: &str, point: &'static str, then: Reaction) -> Injection {
+    fn react(
+        &mut self,
+        index: usize,
+        node: u32,
+        task: &str,
+        point: &'static str,
+        then: Reaction,
+    ) -> Injection {
         *self.events.coverage.points.entry(point).or_default() += 1;
         let name = self.nodes[node as usize].name.clone();
         let place = || format!("{name}: task `{task}` reaches `{point}`");
+        self.note_fired(index, place);
+        let id = FaultId::Event(index);
         let (mut after_ns, for_ns) = then.timing();
         let targets = vec![Target::Node(node)];
 
@@ -193,12 +239,14 @@ impl Core {
                 self.note_fault("injected_error", &[node], || {
                     format!("{}, which fails", place())
                 });
+                self.entry(id).has_effect = true;
                 return Injection::Error;
             }
             Reaction::Delay { .. } => {
                 let delay = Duration::from_nanos(for_ns.min(self.plan.horizon_ns - self.now));
                 let detail = || format!("{}, and sleeps for {:.3} s", place(), delay.as_secs_f64());
                 self.note_fault("delay", &[node], detail);
+                self.entry(id).has_effect = true;
                 return Injection::Delay(delay);
             }
             Reaction::Kill { .. } => FaultKind::Kill { targets },
@@ -222,7 +270,10 @@ impl Core {
             Reaction::Partition { .. } => FaultKind::Partition { side: targets },
         };
         self.note_fault("trigger", &[node], place);
-        self.add_fault(self.now + after_ns, for_ns.max(TICK), kind);
+        let fault = self.add_fault(id, self.now + after_ns, for_ns.max(TICK), kind);
+        if let (Reaction::PowerCutDuringIo { .. }, Some(fault)) = (then, fault) {
+            self.entry(FaultId::Fault(fault)).is_cut_in_job = true;
+        }
         if after_ns == 0 {
             Injection::Delay(Duration::from_nanos(4 * TICK))
         } else {
@@ -230,10 +281,18 @@ impl Core {
         }
     }
 
-    /// Schedules a triggered fault, unless it would start after the safety phase.
-    fn add_fault(&mut self, at_ns: u64, for_ns: u64, kind: FaultKind) {
+    /// Schedules a triggered fault, unless it would start after the safety phase. Returns its id.
+    fn add_fault(
+        &mut self,
+        trigger: FaultId,
+        at_ns: u64,
+        for_ns: u64,
+        kind: FaultKind,
+    ) -> Option<u32> {
         if at_ns + TICK >= self.plan.horizon_ns {
-            return;
+            let reason = "its fault would have started after the end of all faults";
+            self.note_limitation(trigger, reason.to_owned());
+            return None;
         }
         let index = self.faults.len();
         let fault = Fault {
@@ -251,7 +310,9 @@ impl Core {
             };
             self.order_at(at_ns, Order::Step(step));
         }
+        self.entry(trigger).triggered.push(fault.id);
         self.faults.push(fault);
         self.strikes.push(None);
+        Some(self.faults[index].id)
     }
 }

@@ -7,14 +7,14 @@
 use super::{
     core::{Core, Event, Machine, SlowDisk, next_tick},
     gate::Gate,
+    outcomes::FaultId,
     world::World,
 };
 use crate::{
     disk::{DiskFault, Space},
     draw::{Domain, Draws},
-    plan::{Fault, Phase, Step, Strike, display},
+    plan::{Fault, Loss, Phase, Step, Strike, display},
 };
-use holdfast_record::TimelineEvent;
 use std::{
     future::poll_fn,
     task::{Context, Poll},
@@ -36,6 +36,8 @@ pub(super) enum Order {
     Event(usize),
     /// A full disk has space again.
     FreeSpace { node: u32 },
+    /// The network fault with this id ends.
+    HealLinks(u32),
     /// The plan's fork begins.
     Fork(u32),
     /// The safety phase is over.
@@ -46,6 +48,7 @@ pub(super) enum Order {
     CutPower { node: u32, incarnation: u32 },
     /// Kills an ambushed leader if it is still alive, and restarts it after a delay.
     Assassinate {
+        fault: u32,
         node: u32,
         incarnation: u32,
         down_ns: u64,
@@ -62,6 +65,7 @@ pub(super) async fn marshal(world: World) {
             },
             Order::Event(index) => world.event_begins(index),
             Order::FreeSpace { node } => world.free_space(node),
+            Order::HealLinks(fault) => world.links(|links| links.heal(fault)),
             Order::Fork(seed_offset) => world.fork(seed_offset),
             Order::Heal => world.heal(),
             Order::Start { node, incarnation } => {
@@ -75,11 +79,12 @@ pub(super) async fn marshal(world: World) {
                 }
             }
             Order::Assassinate {
+                fault,
                 node,
                 incarnation,
                 down_ns,
             } => {
-                if world.with(|core| core.try_kill_leader(node, incarnation, down_ns)) {
+                if world.with(|core| core.try_kill_leader(fault, node, incarnation, down_ns)) {
                     world.end_process(node, Machine::Dead);
                 }
             }
@@ -164,15 +169,16 @@ impl Core {
     /// Schedules the kill of a newly elected leader for each active ambush.
     pub(super) fn elected(&mut self, node: u32) {
         let incarnation = self.nodes[node as usize].incarnation;
-        let strikes = self.strikes.iter().flatten();
-        let ambushes: Vec<(u64, u64)> = strikes
-            .filter_map(|strike| match strike {
-                Strike::Ambush { lives_ns, down_ns } => Some((*lives_ns, *down_ns)),
+        let strikes = self.faults.iter().zip(&self.strikes);
+        let ambushes: Vec<(u32, u64, u64)> = strikes
+            .filter_map(|(fault, strike)| match strike {
+                Some(Strike::Ambush { lives_ns, down_ns }) => Some((fault.id, *lives_ns, *down_ns)),
                 _ => None,
             })
             .collect();
-        for (lives_ns, down_ns) in ambushes {
+        for (fault, lives_ns, down_ns) in ambushes {
             let order = Order::Assassinate {
+                fault,
                 node,
                 incarnation,
                 down_ns,
@@ -182,13 +188,14 @@ impl Core {
     }
 
     /// Returns whether an ambushed leader can be killed. If so, counts the fault and schedules the restart.
-    fn try_kill_leader(&mut self, node: u32, incarnation: u32, down_ns: u64) -> bool {
+    fn try_kill_leader(&mut self, fault: u32, node: u32, incarnation: u32, down_ns: u64) -> bool {
         let state = &self.nodes[node as usize];
         let is_there = state.machine == Machine::Running && state.incarnation == incarnation;
         if !is_there || self.now >= self.plan.horizon_ns {
             return false;
         }
         self.count_fault("ambush");
+        self.entry(FaultId::Fault(fault)).has_effect = true;
         self.order_at(self.now + down_ns, Order::Start { node, incarnation });
         true
     }
@@ -222,8 +229,8 @@ impl Core {
         });
         let ever_lost = self.lost_disks.iter().flatten();
         let others_ever_lost = ever_lost.filter(|other| **other != node).count();
-        lost.count().max(others_ever_lost + 1) * 2 < nodes.len()
-            && !nodes[node as usize].is_disk_protected
+        let keeps_majority = lost.count().max(others_ever_lost + 1) * 2 < nodes.len();
+        (keeps_majority || self.is_disk_loss_unlimited) && !nodes[node as usize].is_disk_protected
     }
 
     /// Returns whether a fault injected now has any effect. A node that is already down cannot be killed or paused.
@@ -235,7 +242,7 @@ impl Core {
         match strike {
             Strike::Kill(nodes) | Strike::Pause(nodes) => any(nodes, &[Machine::Running]),
             Strike::PowerCut(nodes) => any(nodes, &[Machine::Running, Machine::Dead]),
-            Strike::LoseDisk { nodes, .. } => nodes.iter().any(|node| self.may_lose(*node)),
+            Strike::LoseDisk { nodes, .. } => !nodes.is_empty(),
             // Its kills are counted as they happen.
             Strike::Ambush { .. } => false,
             Strike::LateNews | Strike::CutCandidates { .. } => false,
@@ -243,29 +250,22 @@ impl Core {
         }
     }
 
-    /// Records a fault about to be injected: counts it if it has an effect, and adds it to the trace and the timeline.
+    /// Records a fault that begins: counts it if it has an effect, and adds the targets that it affects to the timeline.
     fn note_strike(&mut self, fault: &Fault, strike: &Strike) {
         let kind = fault.kind.name();
         if self.has_effect(strike) {
             self.count_fault(kind);
         }
-        self.trace_strike(fault.id, strike);
-        let lasts = fault.kind.lasts();
-        let until = lasts.then(|| fault.ends(self.plan.horizon_ns));
-        let (at, machines) = (self.now, &self.nodes);
-        let name = |lane: u32| match machines.get(lane as usize) {
-            Some(machine) => machine.name.clone(),
-            None => format!("a client not yet created ({lane})"),
+        let Some(strike) = self.note_effect(fault, strike) else {
+            return;
         };
-        self.trace.timeline(|timeline| {
-            timeline.push(TimelineEvent::Fault {
-                at,
-                until,
-                lanes: strike.endpoints(),
-                fault: kind.to_owned(),
-                detail: display::strike(strike, name),
-            });
-        });
+
+        let mut parts = vec![display::strike(&strike, |machine| self.name(machine))];
+        parts.extend(self.cut_clients(fault, &strike, self.plan.nodes));
+        let detail = parts.join("; ");
+        let until = fault.kind.lasts().then(|| fault.ends(self.plan.horizon_ns));
+        self.draw_fault(kind, strike.endpoints(), until, &detail);
+        self.entry(FaultId::Fault(fault.id)).detail = detail;
     }
 }
 
@@ -282,12 +282,19 @@ impl World {
         let (fault, strike) = self.with(|core| {
             let fault = core.faults[index].clone();
             let strike = core.plan.strike(&fault, core.leader());
-            core.note_strike(&fault, &strike);
+            core.trace_strike(fault.id, &strike);
+            // Whether a disk may be lost depends on the loss of those before it.
+            if !matches!(strike, Strike::LoseDisk { .. }) {
+                core.note_strike(&fault, &strike);
+            }
             (fault, strike)
         });
         match &strike {
             Strike::Network(disturbance) => {
-                self.links(|links| links.disturb(fault.id, disturbance.clone()));
+                self.with(|core| match core.sides(&fault, &strike) {
+                    Some(sides) => core.links.split(fault.id, &sides),
+                    None => core.links.disturb(fault.id, disturbance.clone()),
+                });
             }
             Strike::Kill(nodes) => {
                 for &node in nodes {
@@ -319,13 +326,7 @@ impl World {
                 }
             }
             // Partial loss of files is tested only in the fast lane.
-            Strike::LoseDisk { nodes, .. } => {
-                for &node in nodes {
-                    if self.reserve_disk_loss(node) {
-                        self.lose_disk(node);
-                    }
-                }
-            }
+            Strike::LoseDisk { nodes, .. } => self.lose_disks(&fault, nodes),
             Strike::ClockStep { nodes, delta_ns } => {
                 if *delta_ns < 0 {
                     self.mark_if_declared("wall-clock-went-back");
@@ -341,6 +342,38 @@ impl World {
             }
         }
         self.with(|core| core.strikes[index] = Some(strike));
+    }
+
+    /// Erases those of the disks that may be lost.
+    fn lose_disks(&self, fault: &Fault, nodes: &[u32]) {
+        let mut erased = Vec::new();
+        for &node in nodes {
+            if self.reserve_disk_loss(node) {
+                self.lose_disk(node);
+                erased.push(node);
+                continue;
+            }
+            self.with(|core| {
+                let cause = if core.nodes[node as usize].is_disk_protected {
+                    "the scenario protects it"
+                } else {
+                    "a majority must keep its data"
+                };
+                let reason = format!("the disk of {} was not erased: {cause}", core.name(node));
+                core.note_limitation(FaultId::Fault(fault.id), reason);
+            });
+        }
+        let strike = Strike::LoseDisk {
+            nodes: erased,
+            loss: Loss::Everything,
+        };
+        self.with(|core| core.note_strike(fault, &strike));
+    }
+
+    /// Lets faults erase any number of disks. Use it if the nodes are independent of each other.
+    #[doc(hidden)]
+    pub fn allow_any_disk_loss(&self) {
+        self.with(|core| core.is_disk_loss_unlimited = true);
     }
 
     /// Allows only a minority of the nodes to lose disks during the rest of the run. Use it if the nodes hold data that the
@@ -459,7 +492,10 @@ impl World {
             | Strike::SlowDisk { .. } => {}
             Strike::ClockDrift { nodes, .. } => {
                 for node in nodes {
-                    let usual = self.with(|core| core.plan.clocks[node as usize].drift_ppm);
+                    let usual = self.with(|core| {
+                        core.drift_changes(node);
+                        core.plan.clocks[node as usize].drift_ppm
+                    });
                     self.clock(node, |clock, now| clock.set_drift(now, usual));
                 }
             }
@@ -485,6 +521,7 @@ impl World {
     }
 
     fn free_space(&self, node: u32) {
+        self.quietly(|core| core.space_is_freed(node));
         self.disk(node, |disk| {
             disk.set_space(Space::Free);
             disk.set_nearly_full(false);

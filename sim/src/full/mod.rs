@@ -72,6 +72,7 @@ mod connection;
 mod context;
 mod core;
 mod disk;
+mod effects;
 mod endpoint;
 mod entropy;
 mod event_queue;
@@ -80,6 +81,8 @@ mod faults;
 mod gate;
 mod host;
 mod net;
+mod outcomes;
+mod partitions;
 mod record;
 mod run;
 mod statements;
@@ -93,6 +96,8 @@ pub use self::core::Counts;
 #[doc(hidden)]
 pub use self::{context::ProcessContext, entropy::intercept_futex};
 pub use events::Coverage;
+#[doc(hidden)]
+pub use outcomes::{FaultEffect, FaultId, FaultOutcome};
 pub use run::{Ended, Settings, run};
 pub use steps::ClientSteps;
 pub use tasks::OnPanic;

@@ -1,7 +1,7 @@
 //! Events of the full lane: faults that wait for a fault point, disk errors, and operator actions.
 
 use super::{
-    FaultPlan,
+    FaultPlan, Partition,
     check::{FieldError, MAX_DELAY_NS, MAX_FACTOR, MAX_FAULTS, MAX_RUN_NS, require, within},
 };
 use serde::{
@@ -92,6 +92,11 @@ pub enum Action {
     Diverge { node: u32 },
     /// The member has a fault until the workload has ended, if two other members remain. The workload must not notice it.
     FaultyMember { node: u32, fault: MemberFault },
+    /// The network is partitioned into any number of groups, which may include clients.
+    Partition(Partition),
+    /// A swarm option: each `partition` or `bridge` fault that starts from now on also puts each client on one side, the
+    /// other, or both. The choice depends on the seed, the fault's id and the client's number.
+    PartitionClients,
 }
 
 /// A fault of one member that outlasts the safety phase.
@@ -235,6 +240,8 @@ impl Action {
             Action::Corrupt { .. } => "corrupt",
             Action::Diverge { .. } => "diverge",
             Action::FaultyMember { .. } => "faulty_member",
+            Action::Partition(_) => "partition",
+            Action::PartitionClients => "partition_clients",
         }
     }
 
@@ -249,13 +256,18 @@ impl Action {
                 | FullDisk { .. }
                 | NearlyFullDisk { .. }
                 | SlowNode { .. }
+                | Partition(_)
+                | PartitionClients
         )
     }
 
     /// Returns the node that the action names, if any.
     pub fn node(&self) -> Option<u32> {
         match *self {
-            Action::On(_) | Action::Upgrade { .. } => None,
+            Action::On(_)
+            | Action::Upgrade { .. }
+            | Action::Partition(_)
+            | Action::PartitionClients => None,
             Action::ReadError { node }
             | Action::WriteError { node }
             | Action::FullDisk { node, .. }
@@ -282,7 +294,7 @@ impl Action {
         matches!(self, Action::Upgrade { .. } | Action::FaultyMember { .. })
     }
 
-    fn check(&self, field: impl Fn(&str) -> String) -> Result<(), FieldError> {
+    fn check(&self, nodes: u32, field: impl Fn(&str) -> String) -> Result<(), FieldError> {
         match self {
             Action::On(trigger) => {
                 within(trigger.times, 1, MAX_TIMES, field("on.times"))?;
@@ -302,6 +314,7 @@ impl Action {
                 within(*factor, 1, MAX_FACTOR, field("slow_node.factor"))?;
                 within(*delay_ns, 0, MAX_DELAY_NS, field("slow_node.delay_ns"))
             }
+            Action::Partition(partition) => partition.check(nodes, &field("partition")),
             Action::Upgrade { from } => within(*from, 1, u8::MAX.into(), field("upgrade.from")),
             _ => Ok(()),
         }
@@ -390,7 +403,7 @@ impl Plan {
                 let problem = format!("node {node}, but the plan has {} nodes", self.nodes);
                 require(node < self.nodes, field(event.action.name()), problem)?;
             }
-            event.action.check(field)?;
+            event.action.check(self.nodes, field)?;
         }
         Ok(())
     }

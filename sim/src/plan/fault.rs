@@ -292,7 +292,7 @@ impl FaultKind {
     }
 
     /// Returns all targets, grouped by field name.
-    pub(super) fn targets(&self) -> Vec<(&'static str, &[Target])> {
+    pub(crate) fn targets(&self) -> Vec<(&'static str, &[Target])> {
         match self {
             FaultKind::Partition { side } => vec![("side", side)],
             FaultKind::Bridge { side, bridge } => {
@@ -399,10 +399,10 @@ impl Fault {
 }
 
 /// Resolves symbolic targets to nodes when a fault begins.
-struct TargetResolver {
-    nodes: u32,
-    leader: Option<u32>,
-    draws: Draws,
+pub(super) struct TargetResolver {
+    pub nodes: u32,
+    pub leader: Option<u32>,
+    pub draws: Draws,
 }
 
 impl TargetResolver {
@@ -419,7 +419,7 @@ impl TargetResolver {
     }
 
     /// Resolves the bridge node. It is chosen outside `side`, since a bridge within the side would block nothing.
-    fn bridge(&mut self, target: Target, side: &[u32]) -> u32 {
+    pub fn bridge(&mut self, target: Target, side: &[u32]) -> u32 {
         let bridge = self.one(target, side);
         if matches!(target, Target::Node(_)) || !side.contains(&bridge) {
             return bridge;
@@ -427,7 +427,7 @@ impl TargetResolver {
         self.one(Target::Follower, side)
     }
 
-    fn nodes_beside(&mut self, targets: &[Target], others: &[u32]) -> Vec<u32> {
+    pub fn nodes_beside(&mut self, targets: &[Target], others: &[u32]) -> Vec<u32> {
         let mut nodes: Vec<u32> = Vec::new();
         for target in targets {
             let mut hit = others.to_vec();

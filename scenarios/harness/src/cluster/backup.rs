@@ -4,16 +4,16 @@ use super::{
     DATA_DIR,
     convergence::{Indexes, MAIN_GROUP, commit_indexes},
     name,
-    operator::{Operator, describe, id},
+    operator::{Operator, describe, id, skipped},
 };
 use holdfast_client::{BackupQuery, wire::Consistency};
 use holdfast_cluster::backup::{Head, Target, restore};
 use holdfast_host::{Disk, write_durably};
-use holdfast_sim::{check::Violation, disk::SimDisk, plan::DiskProfile};
+use holdfast_sim::{check::Violation, disk::SimDisk, full::FaultEffect, plan::DiskProfile};
 use std::path::Path;
 
 /// Takes a backup during the faults. If that succeeds, it must be complete and must restore.
-pub(super) async fn verify(operator: &Operator, node: u32) -> Result<(), Violation> {
+pub(super) async fn verify(operator: &Operator, node: u32) -> Result<FaultEffect, Violation> {
     let client = operator.client(operator.nodes());
     let mut statuses = Vec::new();
     for endpoint in client.endpoints() {
@@ -21,13 +21,15 @@ pub(super) async fn verify(operator: &Operator, node: u32) -> Result<(), Violati
     }
     let committed = commit_indexes(&statuses);
 
-    let Ok((head, bytes)) = take(operator, node).await else {
-        return Ok(());
+    let (head, bytes) = match take(operator, node).await {
+        Ok(backup) => backup,
+        Err(problem) => return Ok(skipped(format!("the backup failed: {problem}"))),
     };
     operator.note("backup", node, "has taken a backup from");
     check_complete(&head, &committed).map_err(|violation| violation.at(node))?;
     let mut scratch = SimDisk::new(0, 0, &DiskProfile::default());
-    restore_to(operator, &mut scratch, &bytes, node, 1)
+    restore_to(operator, &mut scratch, &bytes, node, 1)?;
+    Ok(FaultEffect::Full)
 }
 
 /// Replaces the cluster with one that is restored from a new backup. The scenario's final checks then run on that.

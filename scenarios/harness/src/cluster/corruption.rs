@@ -1,9 +1,18 @@
 //! Silent corruption of one member's replicated data. The scenario's checks then show whether a wrong result escapes, and
 //! the final checks whether the member has been repaired.
 
-use super::{DATA_DIR, name, operator::Operator};
+use super::{
+    DATA_DIR, name,
+    operator::{NO_MAJORITY, Operator, TOO_LATE, skipped},
+};
 use crate::corruption::{self, corrupt_block};
-use holdfast_sim::{check::Violation, disk::SimDisk, draw::Draws, plan::Corruption};
+use holdfast_sim::{
+    check::Violation,
+    disk::SimDisk,
+    draw::Draws,
+    full::{FaultEffect, World},
+    plan::Corruption,
+};
 use std::{path::Path, time::Duration};
 
 /// The age of the earlier contents that a lost write or a rollback brings back.
@@ -34,12 +43,15 @@ pub(super) async fn inject(
     node: u32,
     kind: Corruption,
     at_ns: u64,
-) -> Result<(), Violation> {
+) -> Result<FaultEffect, Violation> {
     let world = &operator.world;
     let mut draws = corruption::draws(world, at_ns);
     let is_rollback = kind == Corruption::Rollback;
-    if !world.reserve_disk_loss(node) || is_rollback && !await_announcement(operator, node).await {
-        return Ok(());
+    if !world.reserve_disk_loss(node) {
+        return Ok(skipped(NO_MAJORITY));
+    }
+    if is_rollback && !await_announcement(operator, node).await {
+        return Ok(skipped(TOO_LATE));
     }
     let image = world.disk(node, |disk| disk.clone());
     if is_rollback {
@@ -48,29 +60,43 @@ pub(super) async fn inject(
         world.restart(node);
         // A directory that has been replaced meanwhile is rejected for good, and needs an operator.
         let identity = |disk: &SimDisk| disk.contents(&Path::new(DATA_DIR).join("identity")).ok();
-        if !await_announcement(operator, node).await
-            || world.disk(node, |disk| identity(disk)) != identity(&image)
-        {
-            return Ok(());
+        if !await_announcement(operator, node).await {
+            return Ok(skipped(TOO_LATE));
+        }
+        if world.disk(node, |disk| identity(disk)) != identity(&image) {
+            return Ok(skipped("the disk was replaced before the rollback"));
         }
     } else if kind == Corruption::LostWrite {
         operator.host.sleep(IMAGE_AGE).await;
     }
-    if world.now() >= world.horizon() || !world.reserve_disk_loss(node) {
-        return Ok(());
+    if world.now() >= world.horizon() {
+        return Ok(skipped(TOO_LATE));
     }
+    if !world.reserve_disk_loss(node) {
+        return Ok(skipped(NO_MAJORITY));
+    }
+    Ok(corrupt(world, node, kind, &image, &mut draws))
+}
 
+/// Changes the disk, of which `image` is an earlier copy, and restarts the node if necessary.
+fn corrupt(
+    world: &World,
+    node: u32,
+    kind: Corruption,
+    image: &SimDisk,
+    draws: &mut Draws,
+) -> FaultEffect {
     let effect = match kind {
         Corruption::Rollback => {
             world.lose_disk(node);
-            world.disk(node, |disk| disk.revert_to(&image));
+            world.disk(node, |disk| disk.revert_to(image));
             Some("the disk returns to an earlier image".to_owned())
         }
         Corruption::MissingDirectory => {
             if world.is_running(node) {
                 world.kill(node);
             }
-            world.disk(node, |disk| remove_directory(disk, &mut draws))
+            world.disk(node, |disk| remove_directory(disk, draws))
         }
         _ => world
             .disk(node, |disk| {
@@ -81,7 +107,7 @@ pub(super) async fn inject(
                 } else {
                     is_replicated
                 };
-                corrupt_block(disk, &image, &is_target, kind, &mut draws)
+                corrupt_block(disk, image, &is_target, kind, draws)
             })
             .map(|block| block.to_string()),
     };
@@ -89,15 +115,19 @@ pub(super) async fn inject(
         world.note_fault(kind.name(), &[node], || format!("{}: {effect}", name(node)));
     }
     // A restart empties the caches, so that the files are read again.
-    let is_read_at_start =
-        effect.is_some_and(|effect| effect.contains("identity") || effect.contains("/state/"));
+    let is_read_at_start = effect
+        .as_ref()
+        .is_some_and(|effect| effect.contains("identity") || effect.contains("/state/"));
     if world.is_running(node) && (is_read_at_start || draws.chance(0.5)) {
         world.kill(node);
     }
     if !world.is_running(node) {
         world.restart(node);
     }
-    Ok(())
+    match effect {
+        Some(_) => FaultEffect::Full,
+        None => skipped("the disk had no data that this kind of corruption changes"),
+    }
 }
 
 /// Waits until all other members have stored an epoch of the node's current run. Returns false if the faults end first.

@@ -8,7 +8,11 @@ use crate::expect::Checked;
 use holdfast_cluster::recover::recover_with_mutant;
 use holdfast_host::Host;
 use holdfast_planted::minority::Mutant;
-use holdfast_sim::{check::Violation, full::World, plan::MemberFault};
+use holdfast_sim::{
+    check::Violation,
+    full::{FaultEffect, World},
+    plan::MemberFault,
+};
 use std::{path::Path, time::Duration};
 
 /// A lasting fault of one member.
@@ -140,6 +144,19 @@ impl Minority {
             Err(format!("the groups' leaders are {leaders:?}"))
         };
         operator.retry(&goal, attempt).await
+    }
+
+    /// Injects the fault of a plan's event.
+    pub(super) async fn inject_after_bootstrap(&self) -> Result<FaultEffect, Violation> {
+        self.await_bootstrap().await?;
+        self.inject().await?;
+        let world = &self.operator.world;
+        Ok(if world.now() < world.horizon() {
+            FaultEffect::Full
+        } else {
+            let reason = "it began after the other faults, so the workload may have ended";
+            FaultEffect::Partial(reason.to_owned())
+        })
     }
 
     pub async fn inject(&self) -> Checked {

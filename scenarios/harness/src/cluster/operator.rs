@@ -14,7 +14,11 @@ use holdfast_host::{
     race::{First, first},
 };
 use holdfast_replica::{Consistency, MembershipError};
-use holdfast_sim::{check::Violation, full::World, plan::Action};
+use holdfast_sim::{
+    check::Violation,
+    full::{FaultEffect, World},
+    plan::Action,
+};
 use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 
 /// The timeout of one attempt.
@@ -22,6 +26,9 @@ const ATTEMPT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The time that one step of a procedure may take once the faults have ended.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub(super) const NO_MAJORITY: &str = "a majority must keep its data";
+pub(super) const TOO_LATE: &str = "the faults ended before the operator could perform it";
 
 pub(super) struct Operator {
     pub world: World,
@@ -57,37 +64,48 @@ impl Operator {
         let mut diverging = None;
         let mut minority = None;
         let mut transfers = 0;
-        for event in world.events() {
+        for (index, event) in world.events().into_iter().enumerate() {
             world.sleep_until(Duration::from_nanos(event.at_ns)).await;
+            if !event.action.needs_operator() {
+                continue;
+            }
             let is_late = world.now() >= world.horizon() || event.at_ns > fork_ns;
-            match event.action {
-                Action::Restore { node } => restore_from = Some(node),
-                Action::Diverge { node } => diverging = Some(node),
-                Action::Upgrade { from } => self.upgrade(from).await?,
-                Action::FaultyMember { node, fault } if self.nodes().len() >= 3 => {
+            let unfinished = "the run ended before the operator had finished";
+            world.note_event_effect(index, FaultEffect::Partial(unfinished.to_owned()));
+            let deferred =
+                || skipped("a later one replaced it, or the final checks were not reached");
+            let effect = match event.action {
+                Action::Diverge { .. } | Action::FaultyMember { .. } if self.nodes().len() < 3 => {
+                    skipped("it needs at least three nodes")
+                }
+                Action::Restore { node } => {
+                    restore_from = Some((index, node));
+                    deferred()
+                }
+                Action::Diverge { node } => {
+                    diverging = Some((index, node));
+                    deferred()
+                }
+                Action::Upgrade { from } => self.upgrade(from).await.map(|()| FaultEffect::Full)?,
+                Action::FaultyMember { node, fault } => {
                     let faulty = Minority::new(world, &self.host, node, fault.into());
-                    faulty.await_bootstrap().await?;
-                    faulty.inject().await?;
-                    minority = Some(faulty);
+                    minority.insert(faulty).inject_after_bootstrap().await?
                 }
-                _ if is_late => {}
-                Action::Restart { node } => {
-                    self.note("restart", node, "shuts down");
-                    self.shut_down(node).await?;
-                }
+                _ if is_late => skipped(TOO_LATE),
+                Action::Restart { node } => self.restart(node).await?,
                 Action::TransferLeadership { node } => {
-                    self.note("transfer_leadership", node, "transfers leadership to");
-                    // The transfer may fail, and the node may not be a member at the moment.
-                    let transfer = self.client(self.nodes()).transfer_leader(id(node)).await;
-                    transfers += u32::from(transfer.is_ok());
+                    let effect = self.transfer_leadership(node).await;
+                    transfers += u32::from(effect == FaultEffect::Full);
+                    effect
                 }
                 Action::ReplaceMember { node } => self.replace(node).await?,
                 Action::Backup { node } => backup::verify(self, node).await?,
                 Action::Corrupt { node, kind } => {
                     corruption::inject(self, node, kind, event.at_ns).await?
                 }
-                _ => {}
-            }
+                _ => skipped("the operator has no such procedure"),
+            };
+            world.note_event_effect(index, effect);
         }
         world.sleep_until(world.horizon()).await;
         self.cluster.note_healed(world.now());
@@ -97,17 +115,41 @@ impl Operator {
             minority.repair().await?;
         }
         audit::check_transfers(self, transfers).await?;
-        if let Some(node) = restore_from {
+        if let Some((index, node)) = restore_from {
+            world.note_event_effect(index, FaultEffect::Full);
             backup::restore_cluster(self, node).await?;
         }
         convergence::check(self).await?;
-        if let Some(node) = diverging.filter(|_| self.nodes().len() >= 3) {
+        if let Some((index, node)) = diverging {
+            world.note_event_effect(index, FaultEffect::Full);
             divergence::inject(self, node).await?;
             convergence::check(self).await?;
         }
         self.cluster.note_healed(world.now());
         self.cluster.enter(Phase::Settled);
         Ok(())
+    }
+
+    async fn restart(&self, node: u32) -> Result<FaultEffect, Violation> {
+        if !self.world.is_running(node) {
+            return Ok(skipped(format!("{} was already down", name(node))));
+        }
+        self.note("restart", node, "shuts down");
+        self.shut_down(node).await?;
+        Ok(FaultEffect::Full)
+    }
+
+    async fn transfer_leadership(&self, node: u32) -> FaultEffect {
+        self.note(
+            "transfer_leadership",
+            node,
+            "requests a transfer of leadership to",
+        );
+        // The transfer may fail, and the node may not be a member at the moment.
+        match self.client(self.nodes()).transfer_leader(id(node)).await {
+            Ok(_) => FaultEffect::Full,
+            Err(error) => skipped(format!("the request failed: {error}")),
+        }
     }
 
     /// Counts an action, and adds it to the description of the run.
@@ -205,9 +247,9 @@ impl Operator {
     }
 
     /// Removes a member, erases its disk, and adds it again.
-    async fn replace(&self, node: u32) -> Result<(), Violation> {
+    async fn replace(&self, node: u32) -> Result<FaultEffect, Violation> {
         if !self.world.reserve_disk_loss(node) {
-            return Ok(());
+            return Ok(skipped(NO_MAJORITY));
         }
         let client = self.client(self.nodes().filter(|other| *other != node));
         self.remove(&client, node).await?;
@@ -215,7 +257,7 @@ impl Operator {
         self.note("replace_member", node, "erases and adds");
         self.world.lose_disk(node);
         match first(self.add(&client, node), self.interrupt_snapshots(node)).await {
-            First::One(result) => result,
+            First::One(result) => result.map(|()| FaultEffect::Full),
             First::Other(never) => match never {},
         }
     }
@@ -305,6 +347,10 @@ impl Operator {
         })
         .await
     }
+}
+
+pub(super) fn skipped(reason: impl Into<String>) -> FaultEffect {
+    FaultEffect::None(reason.into())
 }
 
 /// Returns the member ID of a node.

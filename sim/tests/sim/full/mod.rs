@@ -7,6 +7,7 @@ mod disks;
 mod events;
 mod http;
 mod machines;
+mod outcomes;
 mod plans;
 mod politeness;
 mod processes;
