@@ -72,6 +72,9 @@ pub enum RunError {
         /// The exit status and the last output of the process.
         reason: String,
     },
+    /// All runs passed, but without the faults that they should have had. There is one line for each.
+    #[error("the test passed, but has not tested what it describes:\n  {}", .0.join("\n  "))]
+    NoEffect(Vec<String>),
     /// Two runs of one plan differ.
     #[error("{0}")]
     Diverged(Divergence),

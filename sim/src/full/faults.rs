@@ -163,7 +163,7 @@ impl Core {
 
     fn is_dead(&self, node: u32, incarnation: u32) -> bool {
         let node = &self.nodes[node as usize];
-        node.machine == Machine::Dead && node.incarnation == incarnation
+        node.machine == Machine::Dead && node.incarnation == incarnation && !node.is_kept_down
     }
 
     /// Schedules the kill of a newly elected leader for each active ambush.
@@ -474,7 +474,9 @@ impl World {
             | Strike::SyncError(nodes)
             | Strike::LoseDisk { nodes, .. } => {
                 for node in nodes {
-                    self.start_if_down(node);
+                    if !self.with(|core| core.nodes[node as usize].is_kept_down) {
+                        self.start_if_down(node);
+                    }
                 }
             }
             Strike::Pause(nodes) => {
@@ -500,6 +502,12 @@ impl World {
                 }
             }
         }
+    }
+
+    /// Keeps a process that has ended down until it is [restarted](World::restart), or the safety phase ends.
+    #[doc(hidden)]
+    pub fn keep_down(&self, node: u32) {
+        self.with(|core| core.nodes[node as usize].is_kept_down = true);
     }
 
     fn start_if_down(&self, node: u32) {

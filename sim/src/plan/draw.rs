@@ -9,6 +9,7 @@ use crate::{
     clock::ClockProfile,
     draw::{Domain, Draws},
 };
+use std::collections::BTreeMap;
 
 const US: u64 = 1_000;
 const MS: u64 = 1_000_000;
@@ -34,6 +35,12 @@ impl FaultPlan {
     /// # Panics
     /// Panics if the menu is invalid, for example if it has no node counts or a zero duration.
     pub fn draw(seed: u64, menu: &Menu) -> FaultPlan {
+        FaultPlan::draw_with_recipes(seed, menu).0
+    }
+
+    /// Like [`draw`](Self::draw). Also returns the recipe of each fault, by id.
+    #[doc(hidden)]
+    pub fn draw_with_recipes(seed: u64, menu: &Menu) -> (FaultPlan, BTreeMap<u32, Recipe>) {
         let part = |part: Part| Draws::new(seed, Domain::Plan, part as u64);
         let mut shape = part(Part::Shape);
         let members = *shape.pick(&menu.node_counts);
@@ -67,10 +74,14 @@ impl FaultPlan {
             fork: None,
             calls: None,
         };
-        plan.faults = faults(seed, &mut shape, menu, &plan, None);
+        let faults = faults(seed, &mut shape, menu, &plan, None);
+        let recipes = faults.iter().map(|(fault, recipe)| (fault.id, *recipe));
+        let recipes = recipes.collect();
+        plan.faults
+            .extend(faults.into_iter().map(|(fault, _)| fault));
         let checked = plan.check();
         assert_eq!(checked, Ok(()), "a generated plan must be valid");
-        plan
+        (plan, recipes)
     }
 
     /// Returns a variant of this plan: identical until `at_ns`, with new faults from just after that time. `variant`
@@ -81,7 +92,7 @@ impl FaultPlan {
         let mut plan = self.clone();
         plan.faults.retain(|fault| fault.at_ns <= at_ns);
         let first_id = plan.faults.iter().map(|fault| fault.id + 1).max();
-        for mut fault in faults(variant, &mut shape, menu, self, Some(from)) {
+        for (mut fault, _) in faults(variant, &mut shape, menu, self, Some(from)) {
             fault.id += first_id.unwrap_or(0);
             plan.faults.push(fault);
         }
@@ -279,7 +290,7 @@ fn faults(
     menu: &Menu,
     plan: &FaultPlan,
     from: Option<u64>,
-) -> Vec<super::Fault> {
+) -> Vec<(super::Fault, Recipe)> {
     let recipes = swarm(shape, menu);
     let total: u64 = recipes.iter().map(|(_, weight)| weight).sum();
     let (low, high) = menu.episodes;

@@ -11,7 +11,9 @@ pub(super) struct Episodes<'a> {
     /// Maximum clock drift, in parts per million.
     drift: u32,
     nodes: u32,
-    faults: Vec<Fault>,
+    faults: Vec<(Fault, Recipe)>,
+    /// The recipe of the current episode.
+    recipe: Recipe,
     /// Intervals in which nodes may be down: start, end and number of nodes.
     down: Vec<(u64, u64, u32)>,
 }
@@ -23,12 +25,14 @@ impl<'a> Episodes<'a> {
             drift,
             nodes,
             faults: Vec::new(),
+            recipe: Recipe::Partition,
             down: Vec::new(),
         }
     }
 
     /// Adds one episode starting at `at`. Returns the time at which its last fault begins or ends.
     pub(super) fn add_episode(&mut self, recipe: Recipe, at: u64, draws: &mut Draws) -> u64 {
+        self.recipe = recipe;
         match recipe {
             Recipe::Partition => self.partition(at, draws),
             Recipe::Flap => self.flap(at, draws),
@@ -71,10 +75,11 @@ impl<'a> Episodes<'a> {
         }
     }
 
-    /// Returns the faults in order of start time. Their ids follow the order of generation.
-    pub(super) fn finish(mut self) -> Vec<Fault> {
+    /// Returns the faults and their recipes in order of start time. Their ids follow the order of generation.
+    pub(super) fn finish(mut self) -> Vec<(Fault, Recipe)> {
         self.faults.truncate(super::MAX_FAULTS);
-        self.faults.sort_by_key(|fault| (fault.at_ns, fault.id));
+        self.faults
+            .sort_by_key(|(fault, _)| (fault.at_ns, fault.id));
         self.faults
     }
 
@@ -83,12 +88,13 @@ impl<'a> Episodes<'a> {
         let horizon = self.menu.horizon_ns;
         if at < horizon {
             let lasts = kind.lasts() && until < horizon;
-            self.faults.push(Fault {
+            let fault = Fault {
                 id: self.faults.len() as u32,
                 at_ns: at,
                 until_ns: lasts.then_some(until),
                 kind,
-            });
+            };
+            self.faults.push((fault, self.recipe));
         }
         until
     }

@@ -1,23 +1,24 @@
-//! Tests ordinary tokio code against a real Holdfast cluster, in a deterministic simulation.
+//! Tests ordinary tokio code in a deterministic simulation, with or without a real Holdfast cluster.
 //!
-//! A test runs once per seed, under partitions, crashes, pauses and power cuts. The first failure is shrunk to the few
-//! faults that matter, and printed. The crate's README is the manual.
+//! A test runs once per seed, under partitions, crashes, pauses, power cuts and clock faults. The first failure is shrunk
+//! to the few faults that matter, and printed. The crate's README is the manual.
 //!
 //! ```no_run
-//! use holdfast_testing::{Sim, client::Condition, cluster, steps};
-//! use std::time::Duration;
+//! use holdfast_testing::{Sim, faults_ended, net::{TcpListener, TcpStream}};
+//! use tokio::io::{AsyncReadExt, AsyncWriteExt};
 //!
-//! #[holdfast_testing::test(seeds = 20)]
-//! fn revisions_increase(sim: &mut Sim) {
-//!     sim.client("writer", async {
-//!         let (cluster, mut last) = (cluster(), 0);
-//!         let mut steps = steps(Duration::from_millis(200));
-//!         while steps.next().await.is_some() {
-//!             if let Ok(reply) = cluster.put(b"key", "value", Condition::None).await {
-//!                 assert!(reply.revision > last);
-//!                 last = reply.revision;
-//!             }
+//! #[holdfast_testing::test]
+//! fn the_server_recovers(sim: &mut Sim) {
+//!     sim.machine("server", || async {
+//!         let listener = TcpListener::bind("0.0.0.0:7").await.unwrap();
+//!         while let Ok((mut stream, _)) = listener.accept().await {
+//!             stream.write_u8(42).await.ok();
 //!         }
+//!     });
+//!     sim.client("client", async {
+//!         faults_ended().await;
+//!         let mut stream = TcpStream::connect("server:7").await.unwrap();
+//!         assert_eq!(stream.read_u8().await.unwrap(), 42);
 //!     });
 //! }
 //! ```
@@ -31,6 +32,7 @@ compile_error!(
     "holdfast-testing needs the flag `--cfg=madsim`. Add these lines to .cargo/config.toml:\n[build]\nrustflags = [\"--cfg=madsim\"]"
 );
 
+pub mod faults;
 mod machine;
 pub mod net;
 #[cfg(feature = "node")]
@@ -39,6 +41,7 @@ mod os;
 mod runtime;
 mod sim;
 mod simulation;
+mod tally;
 
 pub use holdfast_host::{Disk, Host, OpenMode};
 #[cfg(feature = "node")]

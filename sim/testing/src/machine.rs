@@ -19,7 +19,9 @@ pub fn note(text: impl Display) {
 /// Waits until all faults have ended and all machines have been restarted.
 pub async fn faults_ended() {
     let world = &current().world;
-    world.sleep_until(world.horizon()).await;
+    // Machines restart at the horizon, and run their first tasks within that instant.
+    let end = world.horizon() + Duration::from_micros(1);
+    world.sleep_until(end).await;
 }
 
 /// Returns the steps of a client's workload. They are `interval` apart on average, and end with the faults. Shrinking

@@ -29,7 +29,7 @@ pub fn endpoints() -> Vec<String> {
     (0..current().nodes).map(endpoint).collect()
 }
 
-fn name(node: u32) -> String {
+pub(crate) fn name(node: u32) -> String {
     format!("node-{}", node + 1)
 }
 

@@ -5,7 +5,7 @@
 )]
 
 use crate::os::{Process, current_process};
-use holdfast_host::{BoxFuture, Host, Moment, Sleep};
+use holdfast_host::{BoxFuture, Host, Job, Moment, Probe, Sleep, TaskHandle, Tasks};
 use holdfast_sim::full::World;
 use std::{
     future::poll_fn,
@@ -91,7 +91,8 @@ pub(crate) fn record_panics() {
 }
 
 /// Runs `main` and the tasks that it spawns, until it returns.
-pub(crate) async fn run(machine: Machine, main: BoxFuture<'static, ()>) {
+pub(crate) async fn run(mut machine: Machine, main: BoxFuture<'static, ()>) {
+    machine.host.tasks = Arc::new(HostTasks(machine.host.tasks));
     let process = Process::start(machine, move || block_on(main));
     let machine = &process.machine;
     let mut timer: Option<(Moment, Sleep)> = None;
@@ -147,4 +148,26 @@ fn block_on(main: BoxFuture<'static, ()>) {
     }
     drop(runtime);
     process.machine.outbox().has_exited = true;
+}
+
+/// The tasks of a machine's [`Host`]. They run on the simulator's thread, which must also spawn them.
+struct HostTasks(Arc<dyn Tasks>);
+
+impl Tasks for HostTasks {
+    fn spawn(&self, name: &'static str, future: BoxFuture<'static, ()>) -> TaskHandle {
+        let tasks = self.0.clone();
+        let spawn = move || tasks.spawn(name, future);
+        match current_process() {
+            Some(process) => process.machine.on_simulator(spawn),
+            None => spawn(),
+        }
+    }
+
+    fn blocking(&self, job: Job) -> BoxFuture<'static, ()> {
+        self.0.blocking(job)
+    }
+
+    fn probe(&self) -> Option<&dyn Probe> {
+        self.0.probe()
+    }
 }

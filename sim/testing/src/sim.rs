@@ -3,6 +3,7 @@
 use crate::runtime::{self, Machine};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_sim::full::World;
+use std::collections::BTreeSet;
 
 /// The maximum number of clients.
 pub(crate) const MAX_CLIENTS: u32 = 32;
@@ -31,8 +32,8 @@ impl Sim {
         self.machines.push((name.to_owned(), start));
     }
 
-    /// Adds a machine that never crashes or pauses, for the workload and its assertions. The run ends when all clients
-    /// have returned.
+    /// Adds a machine that never crashes or pauses, for the workload and its assertions. Partitions may separate it from
+    /// the other machines. The run ends when all clients have returned.
     pub fn client(&mut self, name: &str, program: impl Future<Output = ()> + Send + 'static) {
         self.clients.push((name.to_owned(), Box::pin(program)));
     }
@@ -40,7 +41,7 @@ impl Sim {
     /// Calls a test function.
     ///
     /// # Panics
-    /// Panics unless it adds a valid number of clients.
+    /// Panics unless it adds a valid number of clients, and all names differ.
     pub(crate) fn new(setup: &dyn Fn(&mut Sim)) -> Sim {
         let mut sim = Sim {
             machines: Vec::new(),
@@ -51,6 +52,12 @@ impl Sim {
             (1..=MAX_CLIENTS as usize).contains(&sim.clients.len()),
             "a test needs 1 to {MAX_CLIENTS} clients: see `Sim::client`"
         );
+
+        let machines = sim.machines.iter().map(|(name, _)| name);
+        let mut names = BTreeSet::new();
+        for name in machines.chain(sim.clients.iter().map(|(name, _)| name)) {
+            assert!(names.insert(name), "the name `{name}` is used twice");
+        }
         sim
     }
 
@@ -58,8 +65,9 @@ impl Sim {
         self.machines.len() as u32
     }
 
-    /// Starts the programs in a world that has the cluster's `nodes`, and waits for the clients.
-    pub(crate) async fn run(self, world: &World, nodes: u32) {
+    /// Starts the programs in a world that has the cluster's nodes, and waits for the clients.
+    pub(crate) async fn run(self, world: &World) {
+        let nodes = world.next_number();
         let next_machine = |name: &str| {
             let (world, name, number) = (world.clone(), name.to_owned(), world.next_number());
             move |host: Host| {

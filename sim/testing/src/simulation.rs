@@ -5,10 +5,10 @@
 )]
 
 use crate::{
-    node, runtime,
+    faults, runtime,
     sim::{MAX_CLIENTS, Sim},
+    tally::{Outcomes, Source, Tally},
 };
-use holdfast_node::config::EngineConfig;
 use holdfast_record::{Failure, Lane};
 use holdfast_runner::{
     Found,
@@ -17,10 +17,18 @@ use holdfast_runner::{
 };
 use holdfast_sim::{
     first::first,
-    full::{self, Settings},
-    plan::{FaultPlan, Menu, Plan, Recipe},
+    full::{self, Settings, World},
+    plan::{Action, FaultKind, FaultPlan, Menu, Plan, Recipe},
 };
-use std::{env, ops::Range, path::Path, process::Command, sync::Mutex, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    env,
+    ops::Range,
+    path::Path,
+    process::Command,
+    sync::{Mutex, mpsc},
+    time::Duration,
+};
 
 /// The environment variable that selects one seed, or a range such as `100..2000`.
 const SEED: &str = "HOLDFAST_SEED";
@@ -30,6 +38,10 @@ const PLAN: &str = "HOLDFAST_PLAN";
 const STARTUP_NS: u64 = 6_000_000_000;
 /// The simulated time that clients have to finish once the faults have ended.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
+/// The maximum number of nodes and machines.
+const MAX_MACHINES: u32 = 256;
+/// The maximum of `seconds`: one day.
+const MAX_SECONDS: u32 = 86_400;
 /// The real time that one run may take.
 const RUN_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -47,6 +59,10 @@ pub struct Simulation {
     config: String,
     menu: Menu,
     shrink_timeout: Duration,
+    /// The only plan to run.
+    plan: Option<Plan>,
+    /// The names of the methods that have been called.
+    named: BTreeSet<&'static str>,
 }
 
 impl Simulation {
@@ -54,18 +70,21 @@ impl Simulation {
     /// seed runs that test again in a child process, so a test can have only one simulation.
     pub fn new(path: &str) -> Simulation {
         let test = path.split_once("::").map_or(path, |(_, test)| test);
-        let simulation = Simulation {
+        let mut menu = Menu::new(test);
+        menu.horizon_ns = 10_000_000_000;
+        Simulation {
             test: test.to_owned(),
-            nodes: 3,
+            nodes: if cfg!(feature = "node") { 3 } else { 0 },
             seeds: 100,
             config: String::new(),
-            menu: Menu::new(test),
+            menu,
             shrink_timeout: Duration::from_secs(60),
-        };
-        simulation.seconds(10)
+            plan: None,
+            named: BTreeSet::new(),
+        }
     }
 
-    /// Sets the number of Holdfast nodes, which may be 0. The default is 3.
+    /// Sets the number of Holdfast nodes, which may be 0. The default is 3, or 0 without the feature `node`.
     pub fn nodes(mut self, nodes: u32) -> Simulation {
         self.nodes = nodes;
         self
@@ -74,27 +93,44 @@ impl Simulation {
     /// Sets the number of seeds. The default is 100.
     pub fn seeds(mut self, seeds: u64) -> Simulation {
         self.seeds = seeds;
+        self.named.insert("seeds");
         self
     }
 
     /// Sets the simulated seconds during which faults are injected. The default is 10.
     pub fn seconds(mut self, seconds: u32) -> Simulation {
         self.menu.horizon_ns = u64::from(seconds) * 1_000_000_000;
+        self.named.insert("seconds");
+        self
+    }
+
+    /// Runs only this plan, as a regression test. `json` is the file that a failure has saved, usually from `include_str!`.
+    ///
+    /// # Panics
+    /// Panics if the plan is invalid.
+    pub fn plan(mut self, json: &str) -> Simulation {
+        let json = json.trim_start_matches('\u{feff}');
+        let plan = Plan::from_json("plan", json).unwrap_or_else(|error| panic!("{error}"));
+        // The test may have another name than the one that found the plan.
+        self.plan = Some(plan.with(|plan| plan.scenario.clone_from(&self.test)));
         self
     }
 
     /// Sets the nodes' configuration, in the format of their configuration file.
     pub fn config(mut self, toml: &str) -> Simulation {
         toml.clone_into(&mut self.config);
+        self.named.insert("config");
         self
     }
 
-    /// Selects the kinds of fault, from [`Recipe::USUAL`]. The default is all of those.
+    /// Selects the kinds of fault, from [`Recipe::USUAL`]. Each must take effect in some seed. The default is all of
+    /// those, of which at least one must.
     ///
     /// # Panics
     /// Panics if another is named.
     pub fn faults(mut self, recipes: impl IntoIterator<Item = Recipe>) -> Simulation {
         self.menu.recipes = Vec::from_iter(recipes);
+        self.named.insert("faults");
         for recipe in &self.menu.recipes {
             assert!(
                 Recipe::USUAL.contains(recipe),
@@ -108,12 +144,14 @@ impl Simulation {
     /// it. The default is 300.
     pub fn failover_ms(mut self, milliseconds: u32) -> Simulation {
         self.menu.tempo_ns = u64::from(milliseconds) * 1_000_000;
+        self.named.insert("failover_ms");
         self
     }
 
     /// Sets the real seconds that shrinking may take. The default is 60.
     pub fn shrink_seconds(mut self, seconds: u32) -> Simulation {
         self.shrink_timeout = Duration::from_secs(seconds.into());
+        self.named.insert("shrink_seconds");
         self
     }
 
@@ -136,8 +174,10 @@ impl Simulation {
             found.set_command(command.clone());
             found.save(&directory)?;
             Ok(format!(
-                "report: {}\nreplay: {command}",
-                plan.with_extension("html").display()
+                "report: {}\nreplay: {command}\n\
+                 keep as a regression test: copy the plan next to the test, and pass `plan = include_str!({:?})`",
+                plan.with_extension("html").display(),
+                plan.file_name().unwrap_or_default()
             ))
         });
         let saved = saved.unwrap_or_else(|error| format!("cannot save the run: {error}"));
@@ -151,22 +191,20 @@ impl Simulation {
     /// is deterministic.
     ///
     /// # Errors
-    /// A run crashed or timed out, or two runs of a seed differ.
+    /// A run crashed or timed out, two runs of a seed differ, or a fault had no effect in any seed.
     ///
     /// # Panics
     /// Panics if the settings or environment variables are invalid.
     pub fn search(mut self, setup: impl Fn(&mut Sim)) -> Result<Option<Found>, RunError> {
-        let configs =
-            node::configs(&self.config, self.nodes).unwrap_or_else(|error| panic!("{error}"));
+        let start_nodes = self.prepare_nodes();
         let sim = Sim::new(&setup);
-        let machines = self.nodes + sim.machine_count();
+        let machines = self.nodes.saturating_add(sim.machine_count());
         if let Some(request) = Request::receive() {
-            let run = simulate(&request, configs, sim);
-            request.respond(&run);
+            let result = simulate(&request, start_nodes, sim);
+            request.respond(&result);
         }
 
-        assert!(machines > 0, "a test needs a node or a machine");
-        assert!(self.menu.horizon_ns > 0, "`seconds` must not be 0");
+        self.validate(machines);
         let is_first = STARTED.lock().is_ok_and(|mut started| {
             started.push(self.test.clone());
             started.iter().filter(|test| **test == self.test).count() == 1
@@ -175,20 +213,85 @@ impl Simulation {
         self.menu.node_counts = vec![machines];
 
         if let Some(file) = env::var_os(PLAN) {
-            let plan = Plan::load(file.as_ref()).unwrap_or_else(|error| panic!("{PLAN}: {error}"));
-            let is_own =
-                plan.scenario == self.test && plan.nodes == machines && plan.events.is_empty();
             assert!(
-                is_own,
-                "{PLAN}: the plan belongs to another test, or to other machines"
+                env::var_os(SEED).is_none(),
+                "set only one of {PLAN} and {SEED}"
             );
+            let plan = Plan::load(file.as_ref()).unwrap_or_else(|error| panic!("{PLAN}: {error}"));
+            assert!(
+                plan.scenario == self.test,
+                "{PLAN}: the plan belongs to another test"
+            );
+            validate_plan(&plan, machines);
             return self.replay(&plan);
         }
-        self.search_seeds(seed_range(self.seeds))
+        match &self.plan {
+            Some(plan) => self.run_plan(plan),
+            None => self.search_seeds(seed_range(self.seeds)),
+        }
     }
 
-    fn plan(&self, seed: u64) -> Plan {
-        let mut plan = FaultPlan::draw(seed, &self.menu);
+    /// Returns the function that starts the Holdfast nodes.
+    #[cfg(feature = "node")]
+    fn prepare_nodes(&self) -> impl FnOnce(&World) + Send + use<> {
+        assert!(
+            self.nodes <= MAX_MACHINES,
+            "`nodes` must be at most {MAX_MACHINES}"
+        );
+        let configs = crate::node::configs(&self.config, self.nodes);
+        let configs = configs.unwrap_or_else(|error| panic!("{error}"));
+        move |world| crate::node::start(world, configs)
+    }
+
+    #[cfg(not(feature = "node"))]
+    fn prepare_nodes(&self) -> impl FnOnce(&World) + Send + use<> {
+        assert!(self.nodes == 0, "`nodes` needs the feature `node`");
+        |_| {}
+    }
+
+    /// Rejects the settings that are invalid, or that can have no effect.
+    fn validate(&self, machines: u32) {
+        assert!(
+            (1..=MAX_MACHINES).contains(&machines),
+            "a test needs 1 to {MAX_MACHINES} nodes and machines: see `Sim::machine`"
+        );
+        let seconds = self.menu.horizon_ns / 1_000_000_000;
+        assert!(
+            (1..=MAX_SECONDS.into()).contains(&seconds),
+            "`seconds` must be from 1 to {MAX_SECONDS}"
+        );
+        assert!(self.menu.tempo_ns > 0, "`failover_ms` must not be 0");
+
+        let reject = |name: &str, reason: &str| {
+            assert!(
+                !self.named.contains(name),
+                "`{name}` has no effect {reason}"
+            );
+        };
+        if self.nodes == 0 && !self.config.trim().is_empty() {
+            reject("config", "without Holdfast nodes");
+        }
+        if self.menu.recipes.is_empty() {
+            reject("failover_ms", "without generated faults");
+        }
+        if let Some(plan) = &self.plan {
+            for name in [
+                "seeds",
+                "seconds",
+                "faults",
+                "failover_ms",
+                "shrink_seconds",
+            ] {
+                reject(name, "on a test with a `plan`");
+            }
+            validate_plan(plan, machines);
+        }
+    }
+
+    /// Returns the plan of a seed, and the recipe of each of its faults.
+    fn generate(&self, seed: u64) -> (Plan, BTreeMap<u32, Recipe>) {
+        let (plan, recipes) = FaultPlan::draw_with_recipes(seed, &self.menu);
+        let mut plan = Plan::from(plan);
         plan.lane = Lane::Full;
 
         let start_ns = if self.nodes > 0 { STARTUP_NS } else { 0 };
@@ -197,39 +300,108 @@ impl Simulation {
             fault.at_ns += start_ns;
             fault.until_ns = fault.until_ns.map(|until_ns| until_ns + start_ns);
         }
-        plan.into()
+
+        let mut kinds = plan.faults.iter().map(|fault| &fault.kind);
+        if kinds.any(|kind| matches!(kind, FaultKind::Partition { .. } | FaultKind::Bridge { .. }))
+        {
+            plan.add_event(0, Action::PartitionClients);
+        }
+        (plan, recipes)
     }
 
     fn search_seeds(&self, seeds: Range<u64>) -> Result<Option<Found>, RunError> {
-        let plan = |index: usize| self.plan(seeds.start + index as u64);
-        self.run_twice(&plan(0))?;
+        self.run_twice(&self.generate(seeds.start).0)?;
 
+        let is_named = self.named.contains("faults");
+        let tally = Mutex::new(Tally::new(if is_named { &self.menu.recipes } else { &[] }));
         let failed = first((seeds.end - seeds.start) as usize, |index| {
-            let run = Runner::run(self, &plan(index), Detail::Record);
-            run.map(|run| run.record.failure).transpose()
+            let (plan, recipes) = self.generate(seeds.start + index as u64);
+            let failure = self
+                .run_child(&plan, Detail::Record)
+                .map(|(run, outcomes)| {
+                    let mut tally = tally.lock().expect("no panic under this lock");
+                    tally.add(plan.seed, &Source::Recipes(&recipes), outcomes);
+                    run.record.failure.map(|_| plan)
+                });
+            failure.transpose()
         });
-        let Some((index, failure)) = failed else {
+        if let Some((_, plan)) = failed {
+            return self.shrink(&plan?, self.shrink_timeout).map(Some);
+        }
+
+        let tally = tally.into_inner().expect("no panic under this lock");
+        print!("{tally}");
+        // The seeds that the environment selects are not the test's own claim.
+        if env::var_os(SEED).is_some() {
             return Ok(None);
-        };
-        failure?;
-        self.shrink(&plan(index), self.shrink_timeout).map(Some)
+        }
+        let mut problems = tally.futile_faults();
+        if !is_named && problems.is_empty() {
+            problems.extend(tally.emptiness());
+        }
+        require_none(problems)
+    }
+
+    fn run_plan(&self, plan: &Plan) -> Result<Option<Found>, RunError> {
+        let (run, outcomes) = self.run_child(plan, Detail::Record)?;
+        if run.record.failure.is_some() {
+            return self.replay(plan);
+        }
+
+        let mut tally = Tally::default();
+        tally.add(plan.seed, &Source::Plan, outcomes);
+        print!("{tally}");
+        require_none(tally.futile_faults())
+    }
+
+    fn run_child(&self, plan: &Plan, detail: Detail) -> Result<(Run, Outcomes), RunError> {
+        let mut command = Command::new(env::current_exe()?);
+        command.args(["--exact", &self.test, "--include-ignored", "--nocapture"]);
+        let (result, output) = child::run(command, (plan, detail), RUN_TIMEOUT)?;
+        if env::var_os(PLAN).is_some() {
+            println!("{output}");
+        }
+        Ok(result)
     }
 }
 
 impl Runner for Simulation {
     fn run(&self, plan: &Plan, detail: Detail) -> Result<Run, RunError> {
-        let mut command = Command::new(env::current_exe()?);
-        command.args(["--exact", &self.test, "--include-ignored", "--nocapture"]);
-        let (run, output) = child::run(command, (plan, detail), RUN_TIMEOUT)?;
-        if env::var_os(PLAN).is_some() {
-            println!("{output}");
-        }
-        Ok(run)
+        self.run_child(plan, detail).map(|(run, _)| run)
     }
 
     fn accepts(&self, plan: &Plan, _: &Failure) -> bool {
         self.menu.node_counts.contains(&plan.nodes)
     }
+}
+
+fn require_none(problems: Vec<String>) -> Result<Option<Found>, RunError> {
+    if problems.is_empty() {
+        Ok(None)
+    } else {
+        Err(RunError::NoEffect(problems))
+    }
+}
+
+/// Rejects a saved plan that this test cannot run as it is written.
+fn validate_plan(plan: &Plan, machines: u32) {
+    assert!(
+        plan.nodes == machines,
+        "the plan is for {} nodes and machines, but the test has {machines}",
+        plan.nodes
+    );
+    for event in &plan.events {
+        let name = event.action.name();
+        assert!(
+            !event.action.needs_operator(),
+            "a test cannot perform the plan's `{name}`"
+        );
+    }
+    let is_for_fast_lane = plan.spares > 0 || plan.upgrade || !plan.outcasts.is_empty();
+    assert!(
+        !is_for_fast_lane,
+        "a test's plan cannot have `spares`, `upgrade` or `outcasts`"
+    );
 }
 
 /// Returns the seeds that the environment selects, or else the first `count`.
@@ -250,17 +422,30 @@ fn seed_range(count: u64) -> Range<u64> {
 }
 
 /// Runs a plan in this process.
-fn simulate(request: &Request, configs: Vec<EngineConfig>, sim: Sim) -> Run {
+fn simulate(
+    request: &Request,
+    start_nodes: impl FnOnce(&World) + Send + 'static,
+    sim: Sim,
+) -> (Run, Outcomes) {
     runtime::record_panics();
     let mut settings = Settings::new(request.plan.base.clone(), MAX_CLIENTS);
     settings.timeline = request.detail == Detail::Timeline;
     settings.limit = Duration::from_nanos(request.plan.horizon_ns) + RECOVERY_TIMEOUT;
 
+    let events = request.plan.events.clone();
+    let (sender, receiver) = mpsc::channel();
     let ended = full::run(settings, move |world| async move {
-        let nodes = configs.len() as u32;
+        _ = sender.send(world.clone());
         world.stop_at_first_failure();
-        node::start(&world, configs);
-        sim.run(&world, nodes).await;
+        world.schedule(&events);
+        start_nodes(&world);
+        sim.run(&world).await;
     });
-    ended.into()
+
+    let world = receiver.recv().expect("the run has started");
+    let outcomes = Outcomes {
+        planned: world.fault_outcomes(),
+        injected: faults::outcomes(&world),
+    };
+    (ended.into(), outcomes)
 }

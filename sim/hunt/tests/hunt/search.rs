@@ -1,4 +1,5 @@
 //! Hunts for bugs in small programs, and what somebody sees who makes a mistake with the library.
+#![allow(deprecated, reason = "it uses the deprecated layer")]
 
 use holdfast_hunt::{FaultPlan, Menu, Node, World, hunt, replay};
 use std::time::Duration;

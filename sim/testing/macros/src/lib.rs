@@ -25,10 +25,15 @@ fn expand(arguments: TokenStream, function: TokenStream) -> Result<TokenStream, 
         "::holdfast_testing::Simulation::new(concat!(module_path!(), \"::{name}\"))"
     )));
     let arguments = Vec::from_iter(arguments);
+    let mut names = Vec::new();
     for argument in arguments.split(|token| is(token, ",")) {
         match argument {
             [] => {}
             [method, equals, value @ ..] if is(equals, "=") => {
+                if names.contains(&method.to_string()) {
+                    return Err("an argument is given twice");
+                }
+                names.push(method.to_string());
                 let value = Group::new(Delimiter::Parenthesis, value.iter().cloned().collect());
                 body.extend(parse("."));
                 body.extend([method.clone(), value.into()]);

@@ -5,6 +5,8 @@
     reason = "these tests run ordinary tokio code"
 )]
 
+mod faults;
 mod lock;
+mod machines;
 mod orders;
 mod runtime;

@@ -1,0 +1,152 @@
+//! Counts the seeds in which each fault of a test took effect.
+
+use crate::faults;
+use holdfast_sim::{
+    full::{FaultEffect, FaultId, FaultOutcome},
+    plan::Recipe,
+};
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, fmt};
+
+/// What the faults of one run did.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Outcomes {
+    pub planned: Vec<FaultOutcome>,
+    pub injected: Vec<faults::Outcome>,
+}
+
+/// The faults of a test, by label.
+#[derive(Default)]
+pub(crate) struct Tally {
+    runs: u64,
+    rows: BTreeMap<String, Row>,
+}
+
+#[derive(Default)]
+struct Row {
+    /// Whether the test names the fault, so that it must take effect.
+    is_named: bool,
+    /// The number of runs in which it took effect.
+    runs: u64,
+    /// Why it had no effect, in the lowest seed that gives a reason.
+    futility: Option<(u64, String)>,
+}
+
+/// The source of a run's planned faults.
+pub(crate) enum Source<'a> {
+    /// The recipe of each fault, by id.
+    Recipes(&'a BTreeMap<u32, Recipe>),
+    /// The test's own plan.
+    Plan,
+}
+
+fn recipe_label(recipe: Recipe) -> String {
+    format!("`Recipe::{recipe:?}`")
+}
+
+impl Tally {
+    /// Creates the tally of a test that names these recipes.
+    pub fn new(named: &[Recipe]) -> Tally {
+        let mut tally = Tally::default();
+        for recipe in named {
+            tally.row(recipe_label(*recipe)).is_named = true;
+        }
+        tally
+    }
+
+    pub fn add(&mut self, seed: u64, source: &Source<'_>, outcomes: Outcomes) {
+        let mut results = Vec::new();
+        for outcome in outcomes.planned {
+            let kind = &outcome.kind;
+            let label = match (source, outcome.id) {
+                (Source::Recipes(recipes), FaultId::Fault(id)) => match recipes[&id] {
+                    // These recipes add crashes and partitions, which are not what their names promise.
+                    Recipe::SlowDisk if kind != "slow_disk" => {
+                        format!("`{kind}` during a slow disk")
+                    }
+                    Recipe::ClockDrift if kind != "clock_drift" => {
+                        format!("`{kind}` during a drift")
+                    }
+                    recipe => recipe_label(recipe),
+                },
+                // The only generated event is an option of the partitions.
+                (Source::Recipes(_), FaultId::Event(_)) => continue,
+                (Source::Plan, FaultId::Fault(id)) => format!("the plan's `{kind}` with id {id}"),
+                (Source::Plan, FaultId::Event(_)) => format!("the plan's `{kind}` event"),
+            };
+            self.row(label.clone()).is_named |= matches!(source, Source::Plan);
+            results.push(match outcome.effect {
+                FaultEffect::Full | FaultEffect::Partial(_) => (label, None),
+                FaultEffect::None(reason) => (label, Some(reason)),
+            });
+        }
+        for outcome in outcomes.injected {
+            self.row(outcome.label.clone()).is_named = true;
+            results.push((outcome.label, outcome.futility));
+        }
+
+        // Keep one result for each label: an effect, if it has one.
+        results.sort();
+        results.dedup_by(|next, first| next.0 == first.0);
+        self.runs += 1;
+        for (label, futility) in results {
+            let row = self.row(label);
+            row.runs += u64::from(futility.is_none());
+            let futility = futility.map(|reason| (seed, reason));
+            row.futility = row.futility.take().into_iter().chain(futility).min();
+        }
+    }
+
+    /// Describes each fault that the test names, and that took effect in no run.
+    pub fn futile_faults(&self) -> Vec<String> {
+        let rows = self.rows.iter();
+        let futile = rows.filter(|(_, row)| row.is_named && row.runs == 0);
+        futile.map(|(label, row)| row.explain(label)).collect()
+    }
+
+    /// Explains why no fault at all took effect, if none did.
+    pub fn emptiness(&self) -> Option<String> {
+        if self.rows.values().any(|row| row.runs > 0) {
+            return None;
+        }
+        let example = self.rows.iter().next();
+        let reason = example.map_or_else(
+            || NOT_GENERATED.to_owned(),
+            |(label, row)| row.explain(label),
+        );
+        Some(format!(
+            "no fault took effect ({reason}); if the test needs none, pass `faults = []`"
+        ))
+    }
+
+    fn row(&mut self, label: String) -> &mut Row {
+        self.rows.entry(label).or_default()
+    }
+}
+
+const NOT_GENERATED: &str =
+    "no seed generated it: raise `seeds` or `seconds`, or lower `failover_ms`";
+
+impl Row {
+    fn explain(&self, label: &str) -> String {
+        match &self.futility {
+            Some((seed, reason)) => format!("{label} had no effect: in seed {seed}, {reason}"),
+            None => format!("{label} had no effect: {NOT_GENERATED}"),
+        }
+    }
+}
+
+impl fmt::Display for Tally {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "faults that took effect, in how many of {} runs:",
+            self.runs
+        )?;
+        let mut rows = self.rows.iter().filter(|(_, row)| row.runs > 0).peekable();
+        if rows.peek().is_none() {
+            writeln!(f, "  none")?;
+        }
+        rows.try_for_each(|(label, row)| writeln!(f, "{:>7}  {label}", row.runs))
+    }
+}

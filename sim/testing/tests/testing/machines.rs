@@ -1,0 +1,189 @@
+//! A machine behaves like a real one: its clocks, threads and crashes.
+
+use holdfast_testing::{OpenMode, Recipe, Sim, faults, faults_ended, host, note};
+use std::{
+    collections::HashSet,
+    path::Path,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+        mpsc,
+    },
+    thread,
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+};
+use tokio::{
+    task::{block_in_place, spawn_blocking},
+    time::sleep,
+};
+
+const MS: Duration = Duration::from_millis(1);
+
+#[holdfast_testing::test(nodes = 0, seeds = 10, faults = [Recipe::Pause, Recipe::ClockDrift, Recipe::ClockStep])]
+fn std_time_reads_the_clocks_of_the_machine(sim: &mut Sim) {
+    sim.machine("reader", || async {
+        let (std_start, host_start) = (Instant::now(), host().now());
+        loop {
+            let deadline = Instant::now() + 70 * MS;
+            tokio::time::sleep_until(deadline.into()).await;
+            assert!(Instant::now() >= deadline);
+            assert_eq!(std_start.elapsed(), host().now().since(host_start));
+            let wall = UNIX_EPOCH.elapsed().unwrap();
+            assert_eq!(wall.as_nanos(), u128::from(host().unix_time().as_nanos()));
+        }
+    });
+    sim.client("test", faults_ended());
+}
+
+#[holdfast_testing::test(nodes = 0, seeds = 1, faults = [])]
+fn a_clock_step_moves_only_one_wall_clock(sim: &mut Sim) {
+    static STEPS_SEEN: AtomicUsize = AtomicUsize::new(0);
+    sim.machine("stepped", || async {
+        loop {
+            let (wall, monotonic) = (SystemTime::now(), Instant::now());
+            sleep(10 * MS).await;
+            assert!(monotonic.elapsed() < 12 * MS);
+            STEPS_SEEN.fetch_add(wall.elapsed().is_err().into(), SeqCst);
+        }
+    });
+    sim.client("test", async {
+        let start = SystemTime::now();
+        sleep(25 * MS).await;
+        faults::step_clock("stepped", -60_000);
+        sleep(25 * MS).await;
+        assert_eq!(STEPS_SEEN.load(SeqCst), 1);
+        assert!(start.elapsed().unwrap() < 55 * MS);
+    });
+}
+
+#[holdfast_testing::test(nodes = 0, seeds = 5, faults = [])]
+fn destructors_run_at_an_exit_but_not_at_a_crash(sim: &mut Sim) {
+    static STARTS: AtomicUsize = AtomicUsize::new(0);
+    static DROPS: AtomicUsize = AtomicUsize::new(0);
+    struct Guard;
+    impl Drop for Guard {
+        fn drop(&mut self) {
+            DROPS.fetch_add(1, SeqCst);
+        }
+    }
+    async fn hold(_guard: Guard) {
+        std::future::pending().await
+    }
+
+    sim.machine("server", || async {
+        let _guard = Guard;
+        tokio::spawn(hold(Guard));
+        if STARTS.fetch_add(1, SeqCst) < 2 {
+            drop(host().spawn("hold", hold(Guard)));
+            hold(Guard).await;
+        }
+    });
+    sim.client("test", async {
+        for crash in [faults::kill, faults::power_cut] {
+            sleep(10 * MS).await;
+            crash("server");
+            sleep(10 * MS).await;
+            assert_eq!(DROPS.load(SeqCst), 0);
+            faults::restart("server");
+        }
+        sleep(10 * MS).await;
+        assert_eq!(DROPS.load(SeqCst), 2);
+    });
+}
+
+fn expect_no_order(sim: &mut Sim, forbidden: [u8; 3]) {
+    sim.machine("idle", std::future::pending);
+    sim.client("test", async move {
+        let order = Arc::new(Mutex::new(Vec::new()));
+        for task in 1..=3 {
+            let order = order.clone();
+            tokio::spawn(async move { order.lock().unwrap().push(task) });
+        }
+        sleep(MS).await;
+        assert!(*order.lock().unwrap() != forbidden, "that order");
+    });
+}
+
+#[holdfast_testing::test(nodes = 0, faults = [], shrink_seconds = 0)]
+#[should_panic(expected = "that order")]
+fn some_seed_runs_tasks_in_the_order_of_their_creation(sim: &mut Sim) {
+    expect_no_order(sim, [1, 2, 3]);
+}
+
+#[holdfast_testing::test(nodes = 0, faults = [], shrink_seconds = 0)]
+#[should_panic(expected = "that order")]
+fn some_seed_runs_the_last_task_first(sim: &mut Sim) {
+    expect_no_order(sim, [3, 1, 2]);
+}
+
+#[holdfast_testing::test(nodes = 0, faults = [], shrink_seconds = 0)]
+#[should_panic(expected = "that order")]
+fn some_seed_swaps_two_tasks(sim: &mut Sim) {
+    expect_no_order(sim, [1, 3, 2]);
+}
+
+/// The notes are compared between the two runs of the first seed.
+#[holdfast_testing::test(nodes = 0, seeds = 10, faults = [])]
+fn threads_and_blocking_jobs_run_in_simulated_time(sim: &mut Sim) {
+    sim.machine("idle", std::future::pending);
+    sim.client("test", async {
+        let start = Instant::now();
+        let (sender, receiver) = mpsc::channel();
+        let threads = [0, 1, 2, 3].map(|number| {
+            let sender = sender.clone();
+            thread::spawn(move || {
+                thread::sleep(3_600 * MS);
+                note(format!("{:?}", HashSet::<u8>::from_iter(0..9)));
+                sender.send(number).unwrap();
+            })
+        });
+        drop(sender);
+
+        let received = spawn_blocking(move || {
+            assert!(receiver.recv_timeout(100 * MS).is_err());
+            Vec::from_iter(receiver)
+        });
+        let received: Vec<u8> = received.await.unwrap();
+        note(format!("{received:?}"));
+        assert_eq!(received.len(), 4);
+        block_in_place(|| threads.map(|thread| thread.join().unwrap()));
+        assert_eq!(start.elapsed().as_millis(), 3_600);
+    });
+}
+
+#[holdfast_testing::test(nodes = 0, seeds = 5, seconds = 4, faults = [Recipe::PowerCut])]
+fn a_machine_without_power_cannot_panic(sim: &mut Sim) {
+    sim.machine("writer", || async {
+        loop {
+            let host = host();
+            let write = host.blocking(|disk| {
+                let file = disk.open(Path::new("file"), OpenMode::Create).unwrap();
+                disk.sync(file).unwrap();
+                disk.close(file);
+            });
+            write.await;
+            sleep(5 * MS).await;
+        }
+    });
+    sim.client("test", faults_ended());
+}
+
+/// Declares tests whose client must fail with a message.
+macro_rules! rejected {
+    ($($name:ident: $body:expr => $message:literal;)*) => {$(
+        #[holdfast_testing::test(nodes = 0, seeds = 1, faults = [], shrink_seconds = 0)]
+        #[should_panic(expected = $message)]
+        fn $name(sim: &mut Sim) {
+            sim.machine("idle", std::future::pending);
+            sim.client("test", async { _ = $body });
+        }
+    )*};
+}
+
+rejected! {
+    writing_a_real_file_is_rejected: std::fs::write("/dev/null", "") => "`open64`: `std::fs` and `tokio::fs`";
+    a_real_socket_is_rejected: std::net::UdpSocket::bind("127.0.0.1:0") => "`socket`: `std::net` and `tokio::net`";
+    a_child_process_is_rejected: std::process::Command::new("true").status() => "child processes are not simulated";
+    a_second_reactor_is_rejected: thread::spawn(|| drop(tokio::runtime::Runtime::new())).join() => "a runtime with I/O";
+    a_busy_loop_is_reported: while Instant::now() + MS > Instant::now() {} => "busy loop on test";
+}
