@@ -5,11 +5,14 @@
 )]
 
 mod catalog;
+mod effects;
 mod search;
+mod summary;
 mod sweep;
 
-use crate::{FileError, Scenario, run};
+use crate::{FileError, Scenario, file::DEFAULT_SEEDS, run};
 use clap::Parser;
+use effects::Effects;
 use holdfast_hunt::{child::Request, search::RunError};
 use holdfast_sim::plan::{Plan, PlanError};
 use search::Search;
@@ -21,14 +24,13 @@ use std::{
     sync::Arc,
 };
 
-const DEFAULT_SEEDS: u64 = 10;
 const MAX_FILE_BYTES: u64 = 4 << 20;
 /// The highest seed that a TOML file can hold.
 const MAX_SEED: u64 = i64::MAX as u64;
 
 /// Run a scenario file in Holdfast's deterministic simulator
 ///
-/// Exits with code 1 if a run fails, and with code 2 if the file or the options are invalid.
+/// Exits with code 1 if a run fails or a part of the file has no effect, and with code 2 if the file or the options are invalid.
 #[derive(Parser)]
 #[command(
     name = "holdfast-sim",
@@ -152,11 +154,21 @@ fn simulate(arguments: &Arguments) -> Result<Verdict, CommandError> {
             problem.map_or(Ok(()), |it| {
                 Err(CommandError::Usage(format!("{}: {it}", path.display())))
             })?;
-            search.run_one(&plan)
+            Ok(search.run_one(&plan)?.0)
         }
         (None, Some(variants)) => sweep::run(&search, variants, seeds),
-        (None, None) if seeds.end - seeds.start == 1 => search.run_one(&scenario.plan(seeds.start)),
-        (None, None) => Ok(search.run_seeds(seeds)?.0),
+        (None, None) => {
+            let (verdict, runs) = if seeds.end - seeds.start == 1 {
+                search.run_one(&scenario.plan(seeds.start))?
+            } else {
+                search.run_seeds(seeds)?
+            };
+            // A violation stops its run, so later faults cannot take effect.
+            Ok(match verdict {
+                Verdict::Passed => effects::verdict(&Effects::new(&scenario, &runs).ineffective()),
+                Verdict::Failed => verdict,
+            })
+        }
     }
 }
 

@@ -1,27 +1,26 @@
 //! Runs the seeds of a file on all processors, and reports the first failure.
 
-use super::{CommandError, Verdict, catalog::check_plan, write};
+use super::{
+    CommandError, Verdict,
+    catalog::check_plan,
+    effects::{self, Effects},
+    summary, write,
+};
 use crate::{
     Scenario,
-    run::{Figures, Measurement, Property},
+    run::{Measurement, Property},
 };
 use holdfast_hunt::{
     child,
     search::{Detail, Run, RunError, Runner},
 };
-use holdfast_record::{
-    Failure,
-    what_if::{Sample, longest_outage},
-};
+use holdfast_record::Failure;
 use holdfast_sim::{first::first, plan::Plan};
 use std::{
     collections::BTreeMap, ops::Range, path::Path, process::Command, sync::Mutex, time::Duration,
 };
 
 const SHRINK_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// The requests of each seed.
-pub(super) type Runs = Vec<(u64, Vec<Sample>)>;
 
 pub(super) struct Search<'a> {
     pub scenario: &'a Scenario,
@@ -52,25 +51,31 @@ impl Search<'_> {
     }
 
     /// Runs one plan, and writes its HTML report.
-    pub fn run_one(&self, plan: &Plan) -> Result<Verdict, CommandError> {
-        let Measurement { run, samples } = self.measure(plan, Detail::Timeline)?;
+    pub fn run_one(&self, plan: &Plan) -> Result<(Verdict, Vec<Measurement>), CommandError> {
+        let measurement = self.measure(plan, Detail::Timeline)?;
         let page = self.directory.join(format!("seed-{}.html", plan.seed));
         let command = format!(
             "{} {} --seed {}",
             self.program, self.scenario.path, plan.seed
         );
-        write(&page, run.page(&command))?;
+        write(&page, measurement.run.page(&command))?;
 
-        let failed = usize::from(run.record.failure.is_some());
-        self.print_summary(failed, &[(plan.seed, samples)]);
+        let runs = vec![measurement];
+        self.print_summary(&runs);
+        effects::print_run(&runs[0].outcomes);
         println!("  report: {}", page.display());
-        run.record
-            .failure
-            .map_or(Ok(Verdict::Passed), |failure| self.report(plan, &failure))
+        let verdict = match &runs[0].run.record.failure {
+            Some(failure) => self.report(plan, failure, &runs[0])?,
+            None => Verdict::Passed,
+        };
+        Ok((verdict, runs))
     }
 
     /// Runs all seeds, and the first of them twice.
-    pub fn run_seeds(&self, seeds: Range<u64>) -> Result<(Verdict, Runs), CommandError> {
+    pub fn run_seeds(
+        &self,
+        seeds: Range<u64>,
+    ) -> Result<(Verdict, Vec<Measurement>), CommandError> {
         let results = Mutex::new(BTreeMap::new());
         let error = first((seeds.end - seeds.start) as usize + 1, |index| {
             let Some(index) = index.checked_sub(1) else {
@@ -81,7 +86,7 @@ impl Search<'_> {
                 .measure(&self.scenario.plan(seed), Detail::Record)
                 .map(|it| {
                     let mut results = results.lock().expect("no panic under this lock");
-                    results.insert(seed, (it.run.record.failure, it.samples));
+                    results.insert(seed, it);
                 });
             measured.err()
         });
@@ -89,50 +94,49 @@ impl Search<'_> {
             return Err(error.into());
         }
 
-        let (mut failures, mut runs) = (Vec::new(), Runs::new());
-        for (seed, (failure, samples)) in results.into_inner().expect("no panic under this lock") {
-            failures.extend(failure.map(|failure| (seed, failure)));
-            runs.push((seed, samples));
-        }
-        self.print_summary(failures.len(), &runs);
-        let verdict = match failures.first() {
-            Some((seed, failure)) => self.report(&self.scenario.plan(*seed), failure)?,
+        let results = results.into_inner().expect("no panic under this lock");
+        let runs = Vec::from_iter(results.into_values());
+        self.print_summary(&runs);
+        Effects::new(self.scenario, &runs).print();
+        let failed = runs
+            .iter()
+            .find_map(|run| Some((run, run.run.record.failure.as_ref()?)));
+        let verdict = match failed {
+            Some((run, failure)) => {
+                self.report(&self.scenario.plan(run.run.record.seed), failure, run)?
+            }
             None => Verdict::Passed,
         };
         Ok((verdict, runs))
     }
 
-    fn print_summary(&self, failed: usize, runs: &[(u64, Vec<Sample>)]) {
+    fn print_summary(&self, runs: &[Measurement]) {
+        let passed = runs.iter().filter(|run| run.run.record.failure.is_none());
         println!(
             "{}: {} of {} seeds passed",
             self.scenario.path,
-            runs.len() - failed,
+            passed.count(),
             runs.len()
         );
-        let figures = Figures::of(runs.iter().flat_map(|(_, samples)| samples));
-        let Some((median, p99)) = figures.latency_ns(50).zip(figures.latency_ns(99)) else {
-            return;
-        };
-
-        let outages = runs
-            .iter()
-            .map(|(_, samples)| longest_outage(samples, self.scenario.base.horizon_ns).1);
-        println!(
-            "  {} requests, {:.2} % succeeded; latency {:.1} ms (p50), {:.1} ms (p99); longest time without a write {:.2} s",
-            figures.requests,
-            100.0 * figures.availability(),
-            median as f64 / 1e6,
-            p99 as f64 / 1e6,
-            outages.max().unwrap_or(0) as f64 / 1e9,
-        );
+        summary::print_figures(self.scenario, runs);
     }
 
     /// Shrinks a failure, prints it, and saves it as a scenario file.
-    fn report(&self, plan: &Plan, failure: &Failure) -> Result<Verdict, CommandError> {
+    fn report(
+        &self,
+        plan: &Plan,
+        failure: &Failure,
+        run: &Measurement,
+    ) -> Result<Verdict, CommandError> {
         println!(
             "FAILED: seed {}: {}: {}",
             plan.seed, failure.property, failure.message
         );
+        // An expectation covers the whole run, but the story ends at its first evidence.
+        if Property::is_expectation(&failure.property) {
+            effects::print_run(&run.outcomes);
+            summary::print_failed_requests(&run.requests);
+        }
         // A shorter run would have other statistics. A script expects the faults that its file lists.
         let is_shrinkable = match failure.property.as_str() {
             Property::STARTUP | Property::AVAILABILITY | Property::LATENCY => false,

@@ -1,9 +1,15 @@
 //! Runs the variants of a file, and has their page written.
 
-use super::{CommandError, Verdict, load, search::Search, write};
-use crate::file::Variants;
+use super::{
+    CommandError, Verdict,
+    effects::{self, Effects, Ineffective},
+    load,
+    search::Search,
+    write,
+};
+use crate::{file::Variants, run::samples};
 use holdfast_record::what_if::{FaultPeriod, Sweep, Variant};
-use holdfast_sim::plan::Plan;
+use holdfast_sim::plan::{Action, Plan};
 use std::{io, ops::Range, path::Path, process::Command};
 
 /// The program that writes the page. It is separate, because only it needs polars.
@@ -45,6 +51,7 @@ pub(super) fn run(
     };
 
     let mut verdict = Verdict::Passed;
+    let mut ineffective: Option<Ineffective> = None;
     for (number, (value, variant)) in (1..).zip(variants.scenarios) {
         println!("{} = {value}", sweep.setting);
         let path = search
@@ -58,6 +65,18 @@ pub(super) fn run(
         }
         .run_seeds(seeds.clone())?;
         verdict = verdict.max(passed);
+        // A value may switch a fault off, for comparison with the others.
+        let mut own = Effects::new(&variant, &runs).ineffective();
+        own.retain(|part, _| {
+            ineffective
+                .as_ref()
+                .is_none_or(|earlier| earlier.contains_key(part))
+        });
+        ineffective = Some(own);
+        let runs = runs
+            .iter()
+            .map(|run| (run.run.record.seed, samples(&run.requests, |_| true)))
+            .collect();
         sweep.variants.push(Variant {
             value,
             duration_ns: variant.base.horizon_ns,
@@ -65,7 +84,10 @@ pub(super) fn run(
         });
     }
     report(&reporter, &sweep, search.directory)?;
-    Ok(verdict)
+    Ok(match verdict {
+        Verdict::Passed => effects::verdict(&ineffective.unwrap_or_default()),
+        Verdict::Failed => verdict,
+    })
 }
 
 /// Returns the faults of a plan whose times are known in advance.
@@ -83,13 +105,20 @@ fn periods(plan: &Plan) -> Vec<FaultPeriod> {
         };
         period(fault.kind.name(), fault.at_ns, end)
     });
-    let events = plan
-        .events
-        .iter()
-        .filter(|event| event.action.node().is_some());
-    faults
-        .chain(events.map(|event| period(event.action.name(), event.at_ns, event.at_ns)))
-        .collect()
+    let events = plan.events.iter().filter_map(|event| {
+        let end = match &event.action {
+            Action::Partition(partition) => partition
+                .for_ns
+                .map_or(u64::MAX, |nanos| event.at_ns + nanos),
+            action => action.node().map(|_| event.at_ns)?,
+        };
+        Some(period(
+            event.action.name(),
+            event.at_ns,
+            end.min(plan.horizon_ns),
+        ))
+    });
+    faults.chain(events).collect()
 }
 
 fn report(reporter: &Path, sweep: &Sweep, directory: &Path) -> Result<(), CommandError> {

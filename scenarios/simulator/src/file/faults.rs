@@ -3,10 +3,14 @@
 use super::{
     error::{Checked, invalid, require},
     fields::Fields,
+    partition,
     syntax::{File, Time},
 };
 use holdfast_scenarios::custom::check_events;
-use holdfast_sim::plan::{Action, Fault, FaultKind, Loss, Plan, Reaction, Trigger};
+use holdfast_sim::{
+    full::FaultId,
+    plan::{Action, Fault, FaultKind, Loss, Plan, Reaction, Target, Trigger},
+};
 
 const TIMED: [&str; 14] = [
     "partition",
@@ -38,8 +42,9 @@ const EVENTS: [&str; 11] = [
     "backup",
 ];
 
-/// Adds the file's faults to a plan.
-pub(super) fn add(file: &File, plan: &mut Plan) -> Checked {
+/// Adds the file's faults to a plan. Returns their ids in it.
+pub(super) fn add(file: &File, plan: &mut Plan) -> Checked<Vec<FaultId>> {
+    let mut ids = Vec::new();
     for index in 0..file.fault.len() {
         let mut fields = Fields::new(file, index);
         let has = |name: &&str| fields.table.contains_key(*name);
@@ -62,15 +67,20 @@ pub(super) fn add(file: &File, plan: &mut Plan) -> Checked {
         require(at_ns < plan.horizon_ns, fields.key("at"), message)?;
 
         let path = fields.key(name);
-        if TIMED.contains(&name) {
-            plan.faults
-                .push(fault(name, at_ns, index as u32, &mut fields)?);
+        if name == "partition" && partition::has_groups(file, &fields.table[name]) {
+            let action = Action::Partition(partition::read(file, &mut fields)?);
+            add_event(plan, &mut ids, at_ns, action);
+        } else if TIMED.contains(&name) {
+            let fault = fault(name, at_ns, index as u32, &mut fields)?;
+            check_disk_loss(file, &fault.kind, &path)?;
+            ids.push(FaultId::Fault(fault.id));
+            plan.faults.push(fault);
             plan.faults.sort_by_key(|fault| (fault.at_ns, fault.id));
         } else {
             let action = action(name, &mut fields)?;
             let message = format!("`{name}` needs a cluster, but `cluster` is false");
             require(file.cluster || !action.needs_operator(), &path, message)?;
-            plan.add_event(at_ns, action);
+            add_event(plan, &mut ids, at_ns, action);
         }
         fields.finish()?;
 
@@ -86,25 +96,50 @@ pub(super) fn add(file: &File, plan: &mut Plan) -> Checked {
             )
         })?;
     }
-    Ok(())
+    Ok(ids)
+}
+
+/// Adds an event and its id, and updates the ids of the later events.
+fn add_event(plan: &mut Plan, ids: &mut Vec<FaultId>, at_ns: u64, action: Action) {
+    let index = plan.events.partition_point(|event| event.at_ns <= at_ns);
+    for id in ids.iter_mut() {
+        if let FaultId::Event(other) = id {
+            *other += usize::from(*other >= index);
+        }
+    }
+    ids.push(FaultId::Event(index));
+    plan.add_event(at_ns, action);
+}
+
+/// Rejects the loss of so many disks that no seed would perform it.
+fn check_disk_loss(file: &File, kind: &FaultKind, key: &str) -> Checked {
+    // A saved failure must load whatever its seed drew. Its run reports the disks that were kept.
+    let is_checked = file.cluster && file.seed.is_none();
+    let (FaultKind::LoseDisk { targets, .. }, true) = (kind, is_checked) else {
+        return Ok(());
+    };
+    let is_new = |index: &usize| {
+        targets[*index] == Target::Follower || !targets[..*index].contains(&targets[*index])
+    };
+    let count = (0..targets.len()).filter(is_new).count();
+    require(
+        !targets.contains(&Target::All) && count * 2 < file.nodes as usize,
+        key,
+        "`lose_disk` must leave a majority of the disks intact: without it, a cluster loses acknowledged writes",
+    )
 }
 
 fn fault(name: &str, at_ns: u64, index: u32, fields: &mut Fields<'_>) -> Checked<Fault> {
     let kind = fault_kind(name, fields)?;
-    let duration: Option<Time> = if kind.lasts() {
-        fields.optional("for")?
+    let duration = if kind.lasts() {
+        fields.duration()?
     } else {
         None
     };
-    require(
-        duration != Some(Time(0)),
-        fields.key("for"),
-        "`for` must not be 0",
-    )?;
     Ok(Fault {
         id: fields.optional::<u16>("id")?.map_or(index, u32::from),
         at_ns,
-        until_ns: duration.map(|duration| at_ns + duration.0),
+        until_ns: duration.map(|nanos| at_ns + nanos),
         kind,
     })
 }
@@ -210,9 +245,9 @@ fn reaction(fields: &mut Fields<'_>) -> Checked<Reaction> {
     let fault: fn(u64, u64) -> Reaction = match name.as_str() {
         "fail" => return Ok(Reaction::Fail),
         "delay" => {
-            return Ok(Reaction::Delay {
-                for_ns: fields.nanos("for")?,
-            });
+            let for_ns = fields.nanos("for")?;
+            require(for_ns > 0, fields.key("for"), "`for` must not be 0")?;
+            return Ok(Reaction::Delay { for_ns });
         }
         "power_cut_during_io" => {
             return Ok(Reaction::PowerCutDuringIo {

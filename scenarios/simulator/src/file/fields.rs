@@ -1,7 +1,7 @@
 //! Reads the keys of a `[[fault]]` table, and rejects those that remain.
 
 use super::{
-    error::{Checked, invalid},
+    error::{Checked, invalid, require},
     syntax::{File, Time},
 };
 use holdfast_sim::plan::Target;
@@ -40,6 +40,17 @@ impl<'a> Fields<'a> {
 
     pub fn nanos(&mut self, key: &str) -> Checked<u64> {
         self.required(key).map(|Time(nanos)| nanos)
+    }
+
+    /// Reads the optional key `for`, in nanoseconds.
+    pub fn duration(&mut self) -> Checked<Option<u64>> {
+        let duration: Option<Time> = self.optional("for")?;
+        require(
+            duration != Some(Time(0)),
+            self.key("for"),
+            "`for` must not be 0",
+        )?;
+        Ok(duration.map(|Time(nanos)| nanos))
     }
 
     /// Reads a duration that may be negative.

@@ -2,7 +2,7 @@
 
 use super::{
     error::{Checked, invalid, require},
-    syntax::{File, Time, Workload},
+    syntax::{Expect, File, Time, Workload},
 };
 use holdfast_scenarios::custom::{self, WORKLOADS};
 
@@ -24,6 +24,7 @@ pub(crate) struct Measured {
     pub interval: Time,
     pub timeout: Time,
     pub region: Option<String>,
+    pub expect: Expect,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -73,6 +74,7 @@ fn measured(file: &File, workload: &Workload, store: Store, path: &str) -> Check
         interval: workload.interval.unwrap_or(Time::millis(interval)),
         timeout: workload.timeout.unwrap_or(Time::millis(timeout)),
         region: workload.region.clone(),
+        expect: workload.expect.clone(),
     };
 
     require(
@@ -91,6 +93,12 @@ fn measured(file: &File, workload: &Workload, store: Store, path: &str) -> Check
         format!("{path}.interval"),
         message,
     )?;
+    require(
+        load.interval.0.is_multiple_of(MIN_INTERVAL.0),
+        format!("{path}.interval"),
+        "`interval` must be a whole number of milliseconds",
+    )?;
+    load.expect.check(&format!("{path}.expect"))?;
     if let Some(region) = &load.region {
         super::require_region(file, region, format!("{path}.region"))?;
     }
@@ -104,6 +112,7 @@ fn built_in(file: &File, index: usize, path: &str) -> Checked<&'static custom::W
         interval,
         timeout,
         region,
+        expect,
     } = &file.workload[index];
     let Some(workload) = WORKLOADS.iter().find(|workload| workload.name == kind) else {
         let names = Vec::from_iter(WORKLOADS.iter().map(|workload| workload.name)).join(", ");
@@ -124,6 +133,7 @@ fn built_in(file: &File, index: usize, path: &str) -> Checked<&'static custom::W
         ("interval", interval.is_some()),
         ("timeout", timeout.is_some()),
         ("region", region.is_some()),
+        ("expect", *expect != Expect::default()),
     ] {
         let message = format!("only the workloads `kv` and `dht` take `{key}`");
         require(!is_set, format!("{path}.{key}"), message)?;

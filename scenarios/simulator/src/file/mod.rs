@@ -5,6 +5,7 @@ mod faults;
 mod fields;
 mod loads;
 mod nodes;
+mod partition;
 mod random;
 mod save;
 mod script;
@@ -13,17 +14,22 @@ mod syntax;
 
 pub use error::FileError;
 pub(crate) use loads::{Load, Measured, Store};
+pub(crate) use random::family;
 pub(crate) use script::Step;
 pub(crate) use sweep::Variants;
-pub(crate) use syntax::{Expect, Time};
+pub(crate) use syntax::{Expect, Link, Time};
 
 use error::{Checked, invalid, require};
 use holdfast_node::config::{EngineConfig, explain};
 use holdfast_record::Lane;
-use holdfast_sim::plan::{Action, FaultPlan, MAX_RUN_NS, Plan};
+use holdfast_sim::{
+    full::FaultId,
+    plan::{Action, FaultPlan, MAX_RUN_NS, Plan},
+};
 use std::{collections::BTreeSet, path::Path, time::Duration};
 use syntax::File;
 
+pub(crate) const DEFAULT_SEEDS: u64 = 10;
 const MAX_MEMBERS: u32 = 9;
 const MAX_NODES: u32 = 200;
 const MAX_LATENCY: Time = Time::millis(10_000);
@@ -42,6 +48,8 @@ pub struct Scenario {
     pub(crate) configs: Vec<EngineConfig>,
     /// The plan without random faults.
     pub(crate) base: Plan,
+    /// The id in `base` of each `[[fault]]`.
+    fault_ids: Vec<FaultId>,
 }
 
 impl Scenario {
@@ -70,7 +78,7 @@ impl Scenario {
         check_expectations(&file, &loads)?;
 
         let mut base = quiet_plan(path, &file, &loads)?;
-        faults::add(&file, &mut base)?;
+        let fault_ids = faults::add(&file, &mut base)?;
         let base = with_replay(&file, base)?;
         let mut has_corruption = base
             .events
@@ -98,6 +106,7 @@ impl Scenario {
             script,
             configs,
             base,
+            fault_ids,
         })
     }
 
@@ -108,6 +117,56 @@ impl Scenario {
             random.draw(&mut plan);
         }
         plan
+    }
+
+    /// Returns the id of each `[[fault]]` in the plan of a seed, whose random events shift the indexes.
+    pub(crate) fn fault_ids(&self, plan: &Plan) -> Vec<FaultId> {
+        let locate = |id: &FaultId| {
+            let FaultId::Event(index) = *id else {
+                return *id;
+            };
+            // At equal times, the file's events come first.
+            let at_ns = self.base.events[index].at_ns;
+            let earlier = |plan: &Plan| plan.events.partition_point(|event| event.at_ns < at_ns);
+            FaultId::Event(index + earlier(plan) - earlier(&self.base))
+        };
+        self.fault_ids.iter().map(locate).collect()
+    }
+
+    /// Returns the number of seeds that the file runs.
+    pub(crate) fn seed_count(&self) -> u64 {
+        let default = if self.file.seed.is_some() {
+            1
+        } else {
+            DEFAULT_SEEDS
+        };
+        self.file.seeds.unwrap_or(default)
+    }
+
+    /// Returns the measured workloads, with their indexes among all.
+    pub(crate) fn measured(&self) -> impl Iterator<Item = (usize, &Measured)> {
+        self.loads
+            .iter()
+            .enumerate()
+            .filter_map(|(index, load)| match load {
+                Load::Measured(load) => Some((index, load)),
+                Load::BuiltIn(_) => None,
+            })
+    }
+
+    /// Names a workload in figures and violations.
+    pub(crate) fn workload_name(&self, index: usize) -> String {
+        let workload = &self.file.workload[index];
+        let region = workload
+            .region
+            .as_ref()
+            .map(|region| format!(" in {region}"));
+        format!(
+            "workload {} ({}{})",
+            index + 1,
+            workload.kind,
+            region.unwrap_or_default()
+        )
     }
 
     /// Returns a plan as it is run: the cluster always gets its time to recover.
@@ -212,16 +271,19 @@ fn check_expectations(file: &File, loads: &[Load]) -> Checked {
         "sweep",
         message("sweep"),
     )?;
+    file.expect.check("expect")
+}
 
-    let is_share = file
-        .expect
-        .availability
-        .is_none_or(|share| (0.0..=1.0).contains(&share));
-    require(
-        is_share,
-        "expect.availability",
-        "`availability` is a share from 0 to 1, such as 0.99",
-    )
+impl Expect {
+    /// `path` is that of the table.
+    fn check(&self, path: &str) -> Checked {
+        require(
+            self.availability
+                .is_none_or(|share| (0.0..=1.0).contains(&share)),
+            format!("{path}.availability"),
+            "`availability` is a share from 0 to 1, such as 0.99",
+        )
+    }
 }
 
 /// Returns the plan without faults.

@@ -63,6 +63,12 @@ impl Needs<'_> {
             )?;
 
             let next = parse(&settings[..=index]).map_err(|message| invalid(&key, message))?;
+            // `false` is often the default, so compare it with `true`.
+            if setting.value == Value::Boolean(false) {
+                let mut opposite = settings[..=index].to_vec();
+                opposite[index].value = Value::Boolean(true);
+                config = parse(&opposite).unwrap_or(config);
+            }
             let is_overridden = next != config
                 && self.completed(node, &next) == self.completed(node, &config)
                 && setting.value != Value::Boolean(true);

@@ -86,6 +86,11 @@ impl Random {
             "random.faults",
             "`faults` must not be empty",
         )?;
+        require(
+            self.max_down.is_none() || TIMED.iter().any(|(name, _)| self.has(name)),
+            "random.max_down",
+            "`max_down` limits timed faults, but `faults` has none",
+        )?;
 
         let mut known = Vec::from(TIMED.map(|(name, _)| name));
         known.extend(EVENTS.iter().filter(|_| file.cluster));
@@ -113,7 +118,10 @@ impl Random {
         if !menu.recipes.is_empty() {
             // A pattern may combine several kinds.
             let faults = quiet.vary(&menu, 0, plan.seed).faults;
-            for mut fault in faults.into_iter().filter(|it| self.has(family(&it.kind))) {
+            for mut fault in faults
+                .into_iter()
+                .filter(|it| self.has(family(it.kind.name())))
+            {
                 // Only the fast lane loses single files.
                 if let FaultKind::LoseDisk { loss, .. } = &mut fault.kind {
                     *loss = Loss::Everything;
@@ -130,11 +138,11 @@ impl Random {
     }
 }
 
-/// Returns the name in [`TIMED`] that selects a kind of fault.
-fn family(kind: &FaultKind) -> &'static str {
+/// Returns the name in `faults` that selects a kind of fault, given its name in a plan.
+pub(crate) fn family(kind: &str) -> &str {
     match kind {
-        FaultKind::Bridge { .. } | FaultKind::Isolate { .. } => "partition",
-        FaultKind::Ambush { .. } => "kill",
-        kind => kind.name(),
+        "bridge" | "isolate" => "partition",
+        "ambush" => "kill",
+        kind => kind,
     }
 }

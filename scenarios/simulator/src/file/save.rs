@@ -95,6 +95,13 @@ fn insert(table: &mut Table, name: &str, fields: Map<String, Json>) {
         };
         let (key, field) = match key.as_str() {
             "targets" | "side" | "from" | "node" => (name, targets(&field)),
+            "groups" => {
+                let groups = field.as_array().into_iter().flatten();
+                let group = |group: &Json| {
+                    Value::from_iter(group.as_array().into_iter().flatten().map(targets))
+                };
+                (name, groups.map(group).collect())
+            }
             key @ ("to" | "bridge") => (key, targets(&field)),
             "then" => {
                 let (reaction, fields) = variant(&field);
@@ -121,7 +128,7 @@ fn targets(data: &Json) -> Value {
     match data {
         Json::Array(list) if list.len() == 1 => targets(&list[0]),
         Json::Array(list) => list.iter().map(targets).collect(),
-        Json::Object(target) => targets(&target["node"]),
+        Json::Object(target) => targets(target.get("region").unwrap_or_else(|| &target["node"])),
         Json::Number(index) => Value::from(index.as_i64().unwrap_or_default() + 1),
         role => to_toml(role.clone()),
     }

@@ -165,13 +165,20 @@ fn expected(table: &syntax::Request, path: &str) -> Checked<Expected> {
         Some(list) => list.try_into(),
     };
     let message = "`contains` must be a string or a list of strings";
+    let contains: Vec<String> =
+        contains.map_err(|_| invalid(format!("{path}.contains"), message))?;
+    require(
+        table.contains.is_none() || !contains.is_empty() && !contains.contains(&String::new()),
+        format!("{path}.contains"),
+        "an empty `contains` matches every body",
+    )?;
     let json = table
         .json
         .as_ref()
         .map(|json| to_json(json, format!("{path}.json")));
     Ok(Expected {
         status,
-        contains: contains.map_err(|_| invalid(format!("{path}.contains"), message))?,
+        contains,
         json: json.transpose()?,
     })
 }

@@ -133,6 +133,8 @@ pub(crate) struct Workload {
     pub interval: Option<Time>,
     pub timeout: Option<Time>,
     pub region: Option<String>,
+    #[serde(default)]
+    pub expect: Expect,
 }
 
 #[derive(Clone, Debug, Deserialize)]

@@ -1,6 +1,7 @@
 //! Checks `[expect]` against the requests of a run.
 
-use crate::file::{Expect, Time};
+use super::{Figures, Request, samples};
+use crate::file::{Expect, Scenario, Time};
 use holdfast_record::what_if::{Sample, longest_outage};
 use holdfast_sim::{check::Violation, full::World};
 
@@ -13,49 +14,53 @@ impl Property {
     pub const WRITES_RESUME: &str = "writes-resume";
     pub const AVAILABILITY: &str = "availability";
     pub const LATENCY: &str = "p99-latency";
-}
 
-/// The statistics of some requests.
-pub(crate) struct Figures {
-    pub requests: usize,
-    /// The latencies of those that succeeded, in ascending order.
-    latencies: Vec<u64>,
-}
-
-impl Figures {
-    pub fn of<'a>(samples: impl IntoIterator<Item = &'a Sample>) -> Figures {
-        let samples = Vec::from_iter(samples);
-        let mut latencies =
-            Vec::from_iter(samples.iter().filter(|it| it.is_ok).map(|it| it.latency_ns));
-        latencies.sort_unstable();
-        Figures {
-            requests: samples.len(),
-            latencies,
-        }
-    }
-
-    /// Returns the share of the requests that succeeded, or 0 if there are none.
-    pub fn availability(&self) -> f64 {
-        self.latencies.len() as f64 / self.requests.max(1) as f64
-    }
-
-    /// Returns a percentile of the latencies, by nearest rank.
-    pub fn latency_ns(&self, percent: usize) -> Option<u64> {
-        let rank = (self.latencies.len() * percent).div_ceil(100);
-        self.latencies.get(rank.checked_sub(1)?).copied()
+    /// Returns whether a property is one of `[expect]`.
+    pub fn is_expectation(property: &str) -> bool {
+        [
+            Self::STARTUP,
+            Self::WRITES_RESUME,
+            Self::AVAILABILITY,
+            Self::LATENCY,
+        ]
+        .contains(&property)
     }
 }
 
-/// Reports the first expectation that the requests violate.
-pub(super) fn check(world: &World, expect: &Expect, samples: &[Sample]) {
+/// Reports the first expectation that the requests violate: of the file, or of one workload.
+pub(super) fn check(world: &World, scenario: &Scenario, requests: &[Request]) {
+    let end_ns = world.plan().horizon_ns;
+    let overall = violation(&scenario.file.expect, &samples(requests, |_| true), end_ns);
+    let of_workloads = scenario.measured().filter_map(|(index, load)| {
+        let own = samples(requests, |workload| workload == index);
+        let mut violation = violation(&load.expect, &own, end_ns)?;
+        violation.message = format!("{}: {}", scenario.workload_name(index), violation.message);
+        Some(violation)
+    });
+    if let Some(violation) = overall.into_iter().chain(of_workloads).next() {
+        world.report(violation);
+    }
+}
+
+/// Returns the first violation. It is dated at its first evidence, where the report opens.
+fn violation(expect: &Expect, samples: &[Sample], end_ns: u64) -> Option<Violation> {
+    let dated = |property, message, at_ns| {
+        let mut violation = Violation::new(property, message);
+        violation.at_ns = at_ns;
+        Some(violation)
+    };
+    let first_end = |is_evidence: &dyn Fn(&Sample) -> bool| {
+        let evidence = samples.iter().filter(|sample| is_evidence(sample));
+        evidence
+            .map(|sample| sample.at_ns + sample.latency_ns)
+            .min()
+    };
     if samples.is_empty() && *expect != Expect::default() {
-        let message = "the first write was not acknowledged in time, so no request was measured";
-        return world.fail(Property::STARTUP, message.to_owned(), None);
+        let message = "no request was measured before `duration` ended";
+        return dated(Property::STARTUP, message.to_owned(), None);
     }
 
-    let figures = Figures::of(samples);
-    let (start_ns, outage_ns) = longest_outage(samples, world.plan().horizon_ns);
-
+    let (start_ns, outage_ns) = longest_outage(samples, end_ns);
     if let Some(limit) = expect
         .writes_resume_within
         .filter(|limit| outage_ns > limit.0)
@@ -64,26 +69,36 @@ pub(super) fn check(world: &World, expect: &Expect, samples: &[Sample]) {
         let message = format!(
             "no write was acknowledged for {length:.3} s after {start:.3} s; expected at most {limit}"
         );
-        let mut violation = Violation::new(Property::WRITES_RESUME, message);
-        violation.at_ns = Some(start_ns + limit.0);
-        world.report(violation);
-    } else if let Some(limit) = expect
+        return dated(Property::WRITES_RESUME, message, Some(start_ns + limit.0));
+    }
+
+    let figures = Figures::of(samples);
+    let first_error = first_end(&|sample| !sample.is_ok);
+    if let Some(limit) = expect
         .availability
         .filter(|limit| figures.availability() < *limit)
     {
         let (share, requests) = (figures.availability(), figures.requests);
         let message =
             format!("{share:.4} of {requests} requests succeeded; expected at least {limit}");
-        world.fail(Property::AVAILABILITY, message, None);
-    } else if let Some(limit) = expect.p99_latency {
-        let message = match figures.latency_ns(99) {
-            Some(latency) if latency <= limit.0 => return,
-            Some(latency) => format!(
+        return dated(Property::AVAILABILITY, message, first_error);
+    }
+
+    let limit = expect.p99_latency?;
+    match figures.latency_ns(99) {
+        Some(latency) if latency <= limit.0 => None,
+        Some(latency) => {
+            let message = format!(
                 "the 99th percentile is {}; expected at most {limit}",
                 Time(latency)
-            ),
-            None => "no request succeeded".to_owned(),
-        };
-        world.fail(Property::LATENCY, message, None);
+            );
+            let first_slow = first_end(&|sample| sample.is_ok && sample.latency_ns > limit.0);
+            dated(Property::LATENCY, message, first_slow)
+        }
+        None => dated(
+            Property::LATENCY,
+            "no request succeeded".to_owned(),
+            first_error,
+        ),
     }
 }

@@ -4,8 +4,9 @@
 //! does not wait for a response before its next request, so an outage does not reduce the number of requests. After an
 //! error, it moves to the next node.
 
+use super::Request;
 use crate::file::{Measured, Scenario, Store};
-use holdfast_host::Host;
+use holdfast_host::{Host, race::first};
 use holdfast_node::{
     client::{Call, Client, ClientConfig, ClientError, Condition, Effect},
     wire::Consistency,
@@ -24,6 +25,10 @@ use std::{
 };
 
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The resolution with which the start of the measurement follows a fault.
+const WATCH_INTERVAL: Duration = Duration::from_millis(10);
+/// The time that the first leader has to acknowledge a write before the measurement starts anyway.
+const FIRST_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The results of all measured clients.
 #[derive(Default)]
@@ -31,7 +36,7 @@ pub(super) struct History(Mutex<Results>);
 
 #[derive(Default)]
 struct Results {
-    samples: Vec<Sample>,
+    requests: Vec<Request>,
     /// The acknowledged writes: the store, the key and the value.
     written: Vec<(Store, String, String)>,
 }
@@ -41,8 +46,8 @@ impl History {
         self.0.lock().expect("no panic under this lock")
     }
 
-    pub fn samples(&self) -> Vec<Sample> {
-        self.lock().samples.clone()
+    pub fn requests(&self) -> Vec<Request> {
+        self.lock().requests.clone()
     }
 }
 
@@ -53,6 +58,8 @@ pub(super) struct Spawned {
 
 struct Caller {
     world: World,
+    /// The index of its workload in the file.
+    workload: usize,
     store: Store,
     timeout: Duration,
     /// A client for each node, in the order in which they are tried.
@@ -66,6 +73,7 @@ struct Caller {
 pub(super) fn spawn(
     scenario: &Scenario,
     world: &World,
+    workload: usize,
     load: &Measured,
     history: &Arc<History>,
 ) -> Spawned {
@@ -87,6 +95,7 @@ pub(super) fn spawn(
             };
             let caller = Caller {
                 world: outside,
+                workload,
                 store: load.store,
                 timeout: load.timeout.duration(),
                 nodes: order.into_iter().map(connect).collect(),
@@ -104,14 +113,18 @@ pub(super) fn spawn(
 impl Caller {
     async fn run(self: Arc<Self>, host: &Host, machine: u32, interval: Duration) {
         // The first election is not an outage.
-        while self.world.now() < self.world.horizon()
-            && self
+        let first_write = async {
+            while self
                 .request(host, format!("{machine}-start"), None)
                 .await
-                .is_none()
-        {
-            host.sleep(READY_POLL_INTERVAL).await;
-        }
+                .is_err()
+            {
+                host.sleep(READY_POLL_INTERVAL).await;
+            }
+        };
+        first(first_write, self.startup_ends()).await;
+        // Errors during the election must not have moved the client out of its region.
+        self.current.store(0, Ordering::Relaxed);
 
         let interval_ms = interval.as_millis() as u64;
         let mut steps = self
@@ -126,29 +139,47 @@ impl Caller {
         host.sleep(2 * self.timeout).await;
     }
 
+    /// Waits until a failed request can no longer be attributed to the first election: a fault has begun, or the first
+    /// leader has had time to serve.
+    async fn startup_ends(&self) {
+        let world = &self.world;
+        let mut end = world.horizon();
+        while world.now() < end && world.counts().faults.is_empty() {
+            if world.leader().is_some() {
+                end = end.min(world.now() + FIRST_WRITE_TIMEOUT);
+            }
+            world.sleep(WATCH_INTERVAL).await;
+        }
+    }
+
     async fn measure(&self, host: &Host, machine: u32, number: u32) {
         let is_own = |(store, ..): &&(Store, String, String)| *store == self.store;
         let last = self.history.lock().written.iter().rfind(is_own).cloned();
         let read = last.filter(|_| number % 2 == 1);
         let (is_write, at) = (read.is_none(), self.world.now());
 
-        let is_ok = match read {
+        let result = match read {
             Some((_, key, value)) => self.request(host, value, Some(key)).await,
             None => {
                 self.request(host, format!("{machine}-{number}"), None)
                     .await
             }
         };
-        self.history.lock().samples.push(Sample {
+        let sample = Sample {
             at_ns: at.as_nanos() as u64,
             latency_ns: (self.world.now() - at).as_nanos() as u64,
             is_write,
-            is_ok: is_ok.is_some(),
+            is_ok: result.is_ok(),
+        };
+        self.history.lock().requests.push(Request {
+            workload: self.workload,
+            sample,
+            error: result.err(),
         });
     }
 
-    /// Writes `value`, or reads it back from `key`. Returns `None` if that fails.
-    async fn request(&self, host: &Host, value: String, key: Option<String>) -> Option<()> {
+    /// Writes `value`, or reads it back from `key`. An error names the node and the cause.
+    async fn request(&self, host: &Host, value: String, key: Option<String>) -> Result<(), String> {
         let (index, sent_at) = (self.current.load(Ordering::Relaxed), self.world.now());
         let (node, client) = &self.nodes[index];
         let attempt = async {
@@ -157,23 +188,21 @@ impl Caller {
                 None => self.write(client, &value).await,
             }
         };
-        let result = host.timeout(self.timeout, attempt).await;
+        let result = match host.timeout(self.timeout, attempt).await {
+            Ok(result) => result.map_err(|error| error.to_string()),
+            Err(_) => Err("timeout".to_owned()),
+        };
 
         self.world.log_call(sent_at, || {
             let verb = if key.is_some() { "read" } else { "write" };
-            let outcome = match &result {
-                Ok(Ok(())) => "ok".to_owned(),
-                Ok(Err(error)) => error.to_string(),
-                Err(_) => "timeout".to_owned(),
-            };
+            let outcome = result.as_ref().err().map_or("ok", String::as_str);
             format!("{verb} {value} at node {} -> {outcome}", node + 1)
         });
-        let result = result.ok().and_then(Result::ok);
-        if result.is_none() && self.current.load(Ordering::Relaxed) == index {
+        if result.is_err() && self.current.load(Ordering::Relaxed) == index {
             self.current
                 .store((index + 1) % self.nodes.len(), Ordering::Relaxed);
         }
-        result
+        result.map_err(|error| format!("node {}: {error}", node + 1))
     }
 
     async fn write(&self, client: &Client, value: &str) -> Result<(), ClientError> {

@@ -1,34 +1,39 @@
 //! Runs one plan of a scenario, in this process.
 
 mod expect;
+mod figures;
 mod measured;
 mod script;
 
-pub(crate) use expect::{Figures, Property};
+pub(crate) use expect::Property;
+pub(crate) use figures::{Figures, Request, samples};
 
 use crate::file::{Load, Scenario};
 use futures_util::future::{LocalBoxFuture, join, join_all};
 use holdfast_hunt::search::{Detail, Run};
-use holdfast_record::what_if::Sample;
 use holdfast_scenarios::custom;
 use holdfast_sim::{
-    full::{self, Settings, World},
+    full::{self, FaultOutcome, Settings, World},
     plan::Plan,
 };
 use measured::{History, Spawned};
 use serde::{Deserialize, Serialize};
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 /// An upper bound on the clients of all workloads, the script and the operator.
 pub(crate) const MAX_CLIENTS: u32 = 170;
 /// The time for the final checks, after the end of the plan and the script.
 const FINAL_TIME: Duration = Duration::from_secs(30 * 60);
 
-/// A run, with the requests of its measured workloads.
+/// A run, with the requests of its measured workloads and the effects of its faults.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Measurement {
     pub run: Run,
-    pub samples: Vec<Sample>,
+    pub requests: Vec<Request>,
+    pub outcomes: Vec<FaultOutcome>,
 }
 
 /// Runs a plan. A process can repeat a run exactly only if it is its first.
@@ -45,35 +50,48 @@ pub(crate) fn run(scenario: Arc<Scenario>, plan: &Plan, detail: Detail) -> Measu
 
     let history = Arc::new(History::default());
     let (shared, events) = (history.clone(), plan.events.clone());
+    // A violation stops the run before it returns anything.
+    let kept = Arc::new(OnceLock::new());
+    let keep = kept.clone();
     let ended = full::run(settings, move |world| async move {
+        keep.get_or_init(|| world.clone());
         world.stop_at_first_failure();
         world.schedule(&events);
         simulate(&scenario, &world, &shared).await
     });
 
-    let (operations, samples) = (ended.output.unwrap_or(0), history.samples());
+    let (operations, requests) = (ended.output.unwrap_or(0), history.requests());
+    let outcomes = kept.get().map(World::fault_outcomes).unwrap_or_default();
     let mut run = Run::from(ended);
-    run.record.operations = operations + samples.len() as u64;
+    run.record.operations = operations + requests.len() as u64;
     run.timeline.plan = plan.to_json();
-    Measurement { run, samples }
+    Measurement {
+        run,
+        requests,
+        outcomes,
+    }
 }
 
 /// Returns the number of requests that are not in `history`.
 async fn simulate(scenario: &Scenario, world: &World, history: &Arc<History>) -> u64 {
     custom::start(world, scenario.configs.clone());
+    if !scenario.file.cluster {
+        world.allow_any_disk_loss();
+    }
     let regions = scenario.file.regions.keys();
     let mut placed = Vec::from_iter(regions.map(|name| (name.as_str(), scenario.nodes_in(name))));
 
     let mut clients = Vec::new();
     let mut workloads: Vec<LocalBoxFuture<'_, u64>> = Vec::new();
-    for load in &scenario.loads {
+    for (index, load) in scenario.loads.iter().enumerate() {
         match load {
             Load::BuiltIn(workload) => {
                 workloads.push((workload.run)(world.for_workload(workload.name)))
             }
             Load::Measured(load) => {
                 for _ in 0..load.clients {
-                    let Spawned { machine, done } = measured::spawn(scenario, world, load, history);
+                    let Spawned { machine, done } =
+                        measured::spawn(scenario, world, index, load, history);
                     let region = placed
                         .iter_mut()
                         .find(|(name, _)| load.region.as_deref() == Some(name));
@@ -85,12 +103,17 @@ async fn simulate(scenario: &Scenario, world: &World, history: &Arc<History>) ->
             }
         }
     }
+    for (region, machines) in &placed {
+        machines
+            .iter()
+            .for_each(|machine| world.add_to_region(region, *machine));
+    }
     add_latencies(scenario, world, &placed);
     workloads.push(Box::pin(script::run(world, scenario.script.clone())));
 
     let work = async {
         let (counts, _) = join(join_all(workloads), join_all(clients)).await;
-        expect::check(world, &scenario.file.expect, &history.samples());
+        expect::check(world, scenario, &history.requests());
         counts.into_iter().sum()
     };
     if !scenario.file.cluster {

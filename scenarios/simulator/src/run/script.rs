@@ -42,7 +42,15 @@ async fn perform(world: &World, host: &Host, step: &Step) -> Result<(), String> 
     let deadline = world.now() + step.within.duration();
     loop {
         let sent_at = world.now();
-        let (description, status, body) = send(world, host, step).await;
+        let Some(node) = select_node(world, step.node) else {
+            // Nothing is sent, so this does not count as an unavailable node.
+            if world.now() + RETRY_INTERVAL >= deadline {
+                return Err("it was not sent, because no node has that role".to_owned());
+            }
+            host.sleep(RETRY_INTERVAL).await;
+            continue;
+        };
+        let (description, status, body) = send(world, host, step, node).await;
         world.log_call(sent_at, || description.clone());
 
         let is_late = step.within.0 > 0 && world.now() > deadline;
@@ -62,24 +70,20 @@ async fn perform(world: &World, host: &Host, step: &Step) -> Result<(), String> 
     }
 }
 
+fn select_node(world: &World, target: Target) -> Option<u32> {
+    let mut nodes = 0..world.plan().nodes;
+    match target {
+        Target::Node(node) => Some(node),
+        Target::Leader => world.leader(),
+        _ => nodes.find(|node| world.is_running(*node) && world.leader() != Some(*node)),
+    }
+}
+
 /// Returns a description of the exchange, and the status and body of the response.
-async fn send(world: &World, host: &Host, step: &Step) -> (String, Option<u16>, String) {
+async fn send(world: &World, host: &Host, step: &Step, node: u32) -> (String, Option<u16>, String) {
     let mut request = step.request.clone();
     let target = request.url[url::Position::BeforePath..].to_owned();
     let nodes = world.plan().nodes;
-    let node = match step.node {
-        Target::Node(node) => Some(node),
-        Target::Leader => world.leader(),
-        _ => (0..nodes).find(|node| world.is_running(*node) && world.leader() != Some(*node)),
-    };
-    let Some(node) = node else {
-        return (
-            format!("{} {target} -> no node has that role", request.method),
-            None,
-            String::new(),
-        );
-    };
-
     let url = format!("http://{}{target}", endpoints(nodes)[node as usize]);
     request.url = url.parse().expect("the path has been checked");
     let sent = format!("{} {target} at node {}", request.method, node + 1);

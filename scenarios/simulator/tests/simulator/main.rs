@@ -4,5 +4,6 @@
     reason = "the tests write files and start the program"
 )]
 
+mod effects;
 mod files;
 mod runs;

@@ -13,7 +13,7 @@ pub fn examples() -> Vec<PathBuf> {
 }
 
 /// Returns the exit code and the output.
-fn run(directory: &TempDir, file: &Path, options: &[&str]) -> (i32, String) {
+pub fn run(directory: &TempDir, file: &Path, options: &[&str]) -> (i32, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_holdfast-sim"));
     command.current_dir(directory).arg(file).args(options);
     let output = command.output().unwrap();
@@ -21,7 +21,7 @@ fn run(directory: &TempDir, file: &Path, options: &[&str]) -> (i32, String) {
     (output.status.code().unwrap(), text)
 }
 
-fn run_text(text: &str, options: &[&str]) -> (TempDir, i32, String) {
+pub fn run_text(text: &str, options: &[&str]) -> (TempDir, i32, String) {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("a.toml"), text).unwrap();
     let (code, output) = run(&directory, Path::new("a.toml"), options);

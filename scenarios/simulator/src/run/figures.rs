@@ -1,0 +1,53 @@
+//! The measured requests and their statistics.
+
+use holdfast_record::what_if::Sample;
+use serde::{Deserialize, Serialize};
+
+/// A request of a measured workload.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Request {
+    /// The index of its workload in the file.
+    pub workload: usize,
+    pub sample: Sample,
+    /// The node that it was sent to and the error, if it failed.
+    pub error: Option<String>,
+}
+
+/// Returns the samples of the workloads whose index `is_included` accepts.
+pub(crate) fn samples(requests: &[Request], is_included: impl Fn(usize) -> bool) -> Vec<Sample> {
+    let included = requests
+        .iter()
+        .filter(|request| is_included(request.workload));
+    included.map(|request| request.sample).collect()
+}
+
+/// The statistics of some requests.
+pub(crate) struct Figures {
+    pub requests: usize,
+    /// The latencies of those that succeeded, in ascending order.
+    latencies: Vec<u64>,
+}
+
+impl Figures {
+    pub fn of<'a>(samples: impl IntoIterator<Item = &'a Sample>) -> Figures {
+        let samples = Vec::from_iter(samples);
+        let mut latencies =
+            Vec::from_iter(samples.iter().filter(|it| it.is_ok).map(|it| it.latency_ns));
+        latencies.sort_unstable();
+        Figures {
+            requests: samples.len(),
+            latencies,
+        }
+    }
+
+    /// Returns the share of the requests that succeeded, or 0 if there are none.
+    pub fn availability(&self) -> f64 {
+        self.latencies.len() as f64 / self.requests.max(1) as f64
+    }
+
+    /// Returns a percentile of the latencies, by nearest rank.
+    pub fn latency_ns(&self, percent: usize) -> Option<u64> {
+        let rank = (self.latencies.len() * percent).div_ceil(100);
+        self.latencies.get(rank.checked_sub(1)?).copied()
+    }
+}
