@@ -69,14 +69,15 @@ impl<'a> Effects<'a> {
             let full = outcomes
                 .iter()
                 .filter(|outcome| outcome.effect == FaultEffect::Full);
-            let rest = shortfall(outcomes).map(|reason| format!("; otherwise {reason}"));
-            println!(
-                "    {}: took effect in {} of {} seeds{}",
-                self.label(index),
-                full.count(),
-                outcomes.len(),
-                rest.unwrap_or_default()
-            );
+            let summary = match (full.count(), shortfall(outcomes)) {
+                (count, None) => format!("took effect in {count} of {count} seeds"),
+                (0, Some(reason)) => reason,
+                (count, Some(reason)) => format!(
+                    "took effect in {count} of {} seeds; in another, {reason}",
+                    outcomes.len()
+                ),
+            };
+            println!("    {}: {summary}", self.label(index));
         }
         for (name, outcomes) in &self.random {
             let count = outcomes

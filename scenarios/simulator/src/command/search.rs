@@ -62,11 +62,13 @@ impl Search<'_> {
 
         let runs = vec![measurement];
         self.print_summary(&runs);
-        effects::print_run(&runs[0].outcomes);
         println!("  report: {}", page.display());
         let verdict = match &runs[0].run.record.failure {
             Some(failure) => self.report(plan, failure, &runs[0])?,
-            None => Verdict::Passed,
+            None => {
+                effects::print_run(&runs[0].outcomes);
+                Verdict::Passed
+            }
         };
         Ok((verdict, runs))
     }
@@ -132,9 +134,9 @@ impl Search<'_> {
             "FAILED: seed {}: {}: {}",
             plan.seed, failure.property, failure.message
         );
+        effects::print_run(&run.outcomes);
         // An expectation covers the whole run, but the story ends at its first evidence.
         if Property::is_expectation(&failure.property) {
-            effects::print_run(&run.outcomes);
             summary::print_failed_requests(&run.requests);
         }
         // A shorter run would have other statistics. A script expects the faults that its file lists.

@@ -74,9 +74,9 @@ pub(super) fn print_failed_requests(requests: &[Request]) {
     let mut failed = Vec::from_iter(
         requests
             .iter()
-            .filter_map(|request| Some((request.sample.at_ns, request.error.as_deref()?))),
+            .filter_map(|request| Some((request.sample.at_ns, request.error.as_ref()?))),
     );
-    failed.sort_unstable();
+    failed.sort_by_key(|(at_ns, _)| *at_ns);
     if !failed.is_empty() {
         println!("  failed requests: {} of {}", failed.len(), requests.len());
     }
@@ -86,14 +86,17 @@ pub(super) fn print_failed_requests(requests: &[Request]) {
         let [start, end] =
             [period[0], period[period.len() - 1]].map(|(at_ns, _)| at_ns as f64 / 1e9);
         println!("    {start:.3} s to {end:.3} s: {}", period.len());
-        let mut counts = BTreeMap::<&str, usize>::new();
+        let mut counts = BTreeMap::<&str, (usize, BTreeSet<u32>)>::new();
         for (_, error) in *period {
-            *counts.entry(error).or_default() += 1;
+            let (count, nodes) = counts.entry(&error.cause).or_default();
+            *count += 1;
+            nodes.insert(error.node + 1);
         }
         let mut counts = Vec::from_iter(counts);
-        counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
-        for (error, count) in counts.iter().take(MAX_SHOWN) {
-            println!("      {count:>5}  {error}");
+        counts.sort_by_key(|(_, (count, _))| std::cmp::Reverse(*count));
+        for (cause, (count, nodes)) in counts.iter().take(MAX_SHOWN) {
+            let nodes = Vec::from_iter(nodes.iter().map(u32::to_string)).join(", ");
+            println!("      {count:>5} at node {nodes}: {cause}");
         }
         if counts.len() > MAX_SHOWN {
             println!("      and {} other errors", counts.len() - MAX_SHOWN);

@@ -9,8 +9,16 @@ pub(crate) struct Request {
     /// The index of its workload in the file.
     pub workload: usize,
     pub sample: Sample,
-    /// The node that it was sent to and the error, if it failed.
-    pub error: Option<String>,
+    pub error: Option<RequestError>,
+}
+
+/// Why a request failed.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct RequestError {
+    /// The index of the node that it was sent to.
+    pub node: u32,
+    /// The message without the node's address, so that it is the same for all nodes.
+    pub cause: String,
 }
 
 /// Returns the samples of the workloads whose index `is_included` accepts.

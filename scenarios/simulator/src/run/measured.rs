@@ -4,7 +4,7 @@
 //! does not wait for a response before its next request, so an outage does not reduce the number of requests. After an
 //! error, it moves to the next node.
 
-use super::Request;
+use super::figures::{Request, RequestError};
 use crate::file::{Measured, Scenario, Store};
 use holdfast_host::{Host, race::first};
 use holdfast_node::{
@@ -178,8 +178,13 @@ impl Caller {
         });
     }
 
-    /// Writes `value`, or reads it back from `key`. An error names the node and the cause.
-    async fn request(&self, host: &Host, value: String, key: Option<String>) -> Result<(), String> {
+    /// Writes `value`, or reads it back from `key`.
+    async fn request(
+        &self,
+        host: &Host,
+        value: String,
+        key: Option<String>,
+    ) -> Result<(), RequestError> {
         let (index, sent_at) = (self.current.load(Ordering::Relaxed), self.world.now());
         let (node, client) = &self.nodes[index];
         let attempt = async {
@@ -202,7 +207,10 @@ impl Caller {
             self.current
                 .store((index + 1) % self.nodes.len(), Ordering::Relaxed);
         }
-        result.map_err(|error| format!("node {}: {error}", node + 1))
+        result.map_err(|error| RequestError {
+            node: *node,
+            cause: error.replace(&client.endpoints()[0], "the node"),
+        })
     }
 
     async fn write(&self, client: &Client, value: &str) -> Result<(), ClientError> {

@@ -1,6 +1,6 @@
 use holdfast_sim::{
     draw::{Domain, Draws},
-    plan::NetworkProfile,
+    plan::{NetworkProfile, Plan},
 };
 use holdfast_simulator::Scenario;
 
@@ -71,6 +71,59 @@ fn an_error_names_its_line() {
             "order of the file",
         ),
         ("[expect]\navailability = 99 #", "share from 0 to 1"),
+        ("[[fault]]\nat = '1s'\nlose_disk = 'all' #", "majority"),
+        (
+            "[[fault]]\nat = '1s'\nlose_disk = ['leader', 'follower'] #",
+            "majority",
+        ),
+        (
+            "[[fault]]\nat = '1s'\npartition = [[1], 2] #",
+            "each group as a list",
+        ),
+        (
+            "[[fault]]\nat = '1s'\npartition = [[1], [[2], [3]]] #",
+            "cannot contain a list",
+        ),
+        (
+            "[[fault]]\nat = '1s'\npartition = [[1], []] #",
+            "must not be empty",
+        ),
+        (
+            "[[fault]]\nat = '1s'\npartition = [[1, 2], [2, 3]] #",
+            "node 2 is in two groups",
+        ),
+        (
+            "[[fault]]\non = 'commit'\nthen = 'delay'\nfor = '0s' #",
+            "must not be 0",
+        ),
+        (
+            "[random]\nfaults = ['backup']\nmax_down = 1 #",
+            "limits timed faults",
+        ),
+        (
+            "[[request]]\nget = '/a'\ncontains = '' #",
+            "matches every body",
+        ),
+        (
+            "[[request]]\nget = '/a'\ncontains = [] #",
+            "matches every body",
+        ),
+        (
+            "[[workload]]\nkind = 'kv'\ninterval = '1.9ms' #",
+            "whole number",
+        ),
+        (
+            "[[workload]]\nkind = 'kv'\nexpect.availability = 2 #",
+            "share from 0 to 1",
+        ),
+        (
+            "[[workload]]\nkind = 'flags'\nexpect = { availability = 1 } #",
+            "only the workloads",
+        ),
+        (
+            "[config]\ndht.enabled = false #\n[[workload]]\nkind = 'dht'",
+            "set by the simulator",
+        ),
         ("\n[replay] #\nluck = 1", "needs its `seed`"),
     ] {
         let error = Scenario::parse("a.toml", &format!("{text}\n{KV}"))
@@ -113,6 +166,32 @@ fn a_saved_file_gives_the_same_plan() {
         );
     }
     assert_eq!(kinds.len(), 26, "{kinds:?}");
+}
+
+#[test]
+fn a_saved_file_keeps_groups_and_regions() {
+    for partition in [
+        "[[1, 2], [3, 4], [5]]",
+        "[[1, 2]]",
+        "'eu'",
+        "['eu', 'leader']\nfor = '2s'",
+        "[['eu'], ['follower']]\nbridge = 5",
+    ] {
+        let text = format!(
+            "nodes = 5\n[regions]\neu = [1, 2]\nus = [3, 4, 5]\n{KV}[[fault]]\nat = '1s'\npartition = {partition}"
+        );
+        let scenario = Scenario::parse("a.toml", &text).unwrap();
+        let plan = scenario.plan(4);
+        assert_eq!(plan.events.len(), 1, "{partition}");
+        assert_eq!(Plan::from_json("a", &plan.to_json()).unwrap(), plan);
+
+        let saved = scenario.with_plan(&plan).unwrap();
+        assert_eq!(
+            Scenario::parse("a.toml", &saved).unwrap().plan(4),
+            plan,
+            "{saved}"
+        );
+    }
 }
 
 #[test]
