@@ -1,6 +1,7 @@
 use super::*;
 use holdfast_host::{OpenMode, read_file, write_all_at};
 use holdfast_record::TimelineEvent;
+use holdfast_sim::full::FaultEffect;
 use holdfast_sim::{
     full::LEADER,
     plan::{Fault, FaultKind, Menu, Recipe, Target},
@@ -465,7 +466,11 @@ fn a_plan_has_one_trace_and_looking_does_not_change_it() {
         let settings = Settings::new(drawn(seed), 2);
         let mut watched = settings.clone();
         watched.timeline = true;
-        let (blind, watched) = (simulate(settings, ledger), simulate(watched, ledger));
+        let blind = simulate(settings, ledger);
+        let watched = simulate(watched, |world| async move {
+            ledger(world.clone()).await;
+            world.fault_outcomes()
+        });
         assert_eq!(blind.trace_hash, watched.trace_hash);
         assert_eq!(blind.counts, watched.counts);
         assert!(blind.timeline.is_none());
@@ -476,6 +481,14 @@ fn a_plan_has_one_trace_and_looking_does_not_change_it() {
         assert_eq!(plan, drawn(seed));
         let faults = timeline.events.iter();
         let faults = faults.filter(|event| matches!(event, TimelineEvent::Fault { .. }));
-        assert_eq!(faults.count(), plan.faults.len());
+        // A fault that skips all of its targets is not shown.
+        let outcomes = watched.output.expect("the run ends");
+        let causes = ["already down", "was not erased", "only the fast lane"];
+        let skipped = outcomes.iter().filter(|outcome| match &outcome.effect {
+            FaultEffect::None(reason) => causes.iter().any(|cause| reason.contains(cause)),
+            _ => false,
+        });
+        let shown = faults.count();
+        assert_eq!(shown + skipped.count(), plan.faults.len(), "{outcomes:?}");
     }
 }
