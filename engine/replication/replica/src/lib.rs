@@ -48,7 +48,8 @@ mod timings;
 mod transfer;
 mod transport;
 mod verify;
-mod wire;
+#[doc(hidden)]
+pub mod wire;
 
 pub use crate::core::{Event, Output, Replica};
 pub use backup::{Captured, PendingCapture, Restored};

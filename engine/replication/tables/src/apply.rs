@@ -220,6 +220,11 @@ fn serve(
     if let Some(caller) = &caller
         && let Some(reply) = remembered(*change, caller)?
     {
+        tracing::debug!(
+            service = name,
+            operation = caller.operation,
+            "retried command matched its idempotency key"
+        );
         return Ok(ApplyResult::Undone(reply));
     }
     match service.apply(&mut change, command) {
@@ -232,6 +237,13 @@ fn serve(
                 remember(&change, caller, &outcome)?;
                 audit(&change, caller, name, "done")?;
             }
+            tracing::debug!(
+                service = name,
+                command = service.command_name(command),
+                resource = change.resource(),
+                index = change.index(),
+                "command applied"
+            );
             Ok(ApplyResult::Done(Reply::Done(outcome.into())))
         }
         Err(Fault::Refused(rejection)) => Ok(ApplyResult::Undone(Reply::Refused(rejection.into()))),

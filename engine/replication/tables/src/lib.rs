@@ -25,6 +25,7 @@ mod service;
 mod services;
 mod sql;
 mod tables;
+mod variant;
 mod watches;
 mod witness;
 

@@ -359,6 +359,13 @@ impl Shift<'_> {
                 return;
             };
             let id = effect.id;
+            tracing::debug!(
+                service = self.worker.service,
+                id,
+                lane = effect.lane,
+                attempt = effect.attempts + 1,
+                "outbox effect started"
+            );
             if planted!(settings.mutant, RowForgottenAtStart) {
                 let (tables, ids) = (self.worker.tables.clone(), vec![id]);
                 self.worker.host.spawn(self.worker.service, async move {
@@ -380,6 +387,16 @@ impl Shift<'_> {
     }
 
     fn ended(&mut self, id: i64, end: End) {
+        let service = self.worker.service;
+        match &end {
+            End::Done(_) => tracing::debug!(service, id, "outbox effect completed"),
+            End::Retry { reason, .. } => {
+                tracing::debug!(service, id, reason, "outbox effect will be retried")
+            }
+            End::Dead { reason } => {
+                tracing::debug!(service, id, reason, "outbox effect failed permanently")
+            }
+        }
         self.running.remove(&id);
         if let Some(attempt) = self.work_queue.attempt_of(id) {
             self.results.push(Settled { id, attempt, end });

@@ -1,4 +1,4 @@
-use crate::{Change, Effect, SqlError};
+use crate::{Change, Effect, SqlError, variant::variant_name};
 use holdfast_sqlite::Schema;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -81,6 +81,8 @@ impl<R> From<SqlError> for Fault<R> {
 pub(crate) trait AnyService: Send + Sync + 'static {
     fn schema(&self) -> Schema;
     fn since(&self) -> u32;
+    /// Returns the variant of an encoded command for log messages, if the command type is an enum.
+    fn command_name(&self, command: &[u8]) -> Option<&'static str>;
     /// Returns the encoded outcome or rejection, or `None` if the command does not decode.
     fn apply(
         &self,
@@ -106,6 +108,10 @@ impl<V: Service> AnyService for V {
 
     fn since(&self) -> u32 {
         V::SINCE
+    }
+
+    fn command_name(&self, command: &[u8]) -> Option<&'static str> {
+        variant_name::<V::Command>(command)
     }
 
     fn apply(

@@ -62,8 +62,9 @@ impl<S: StateMachine> Driver<S> {
                 }
                 Output::Reply { request, result } => {
                     if let Some(Waiter::Command(reply, since)) = self.waiter(request) {
-                        if result.is_ok() {
-                            self.timings.commit.observe(self.host.now().since(since));
+                        match &result {
+                            Ok(_) => self.timings.commit.observe(self.host.now().since(since)),
+                            Err(reason) => self.log_failed_proposal(*reason),
                         }
                         let _ = reply.send(result.map_err(RequestError::from));
                     }

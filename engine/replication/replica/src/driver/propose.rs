@@ -50,10 +50,15 @@ impl<S: StateMachine> Driver<S> {
                     self.waiters.insert(request.number, waiter);
                 }
                 Err(rejection) => {
+                    self.log_failed_proposal(rejection);
                     let _ = reply.send(Err(self.explained(rejection).into()));
                 }
             }
         }
+    }
+
+    pub(super) fn log_failed_proposal(&self, reason: Rejection) {
+        tracing::debug!(group = self.name(), ?reason, "proposal failed");
     }
 
     pub(super) fn handle_disk_request(

@@ -72,7 +72,14 @@ impl<S: StateMachine> Driver<S> {
                 "snapshots_installed"
             }
             Event::SnapshotResumed { .. } => "snapshots_resumed",
-            Event::DuplicateSuppressed { .. } => "duplicates_suppressed",
+            Event::DuplicateSuppressed { index } => {
+                tracing::debug!(
+                    group = self.name(),
+                    index,
+                    "retried proposal skipped as a duplicate"
+                );
+                "duplicates_suppressed"
+            }
         };
         *self.counters.entry(name).or_default() += 1;
     }
@@ -170,7 +177,18 @@ impl<S: StateMachine> Driver<S> {
                     "cluster membership changed"
                 );
             }
-            event => tracing::debug!(?event, "raft"),
+            RaftEvent::Conflict { index } => {
+                tracing::debug!(
+                    group = self.name(),
+                    index,
+                    "log truncated at a conflicting entry"
+                );
+            }
+            RaftEvent::Commit { .. }
+            | RaftEvent::LeaseRead
+            | RaftEvent::QuorumRead { .. }
+            | RaftEvent::ReadForwarded => tracing::trace!(?event, "raft"),
+            event => tracing::debug!(group = self.name(), ?event, "raft"),
         }
     }
 

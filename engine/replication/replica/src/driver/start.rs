@@ -136,6 +136,15 @@ impl<S: StateMachine> ReplicaHandle<S> {
         if let Some(repaired) = &recovered.repaired {
             tracing::info!(%repaired, "truncated a torn write at the end of the log");
         }
+        if !is_new {
+            tracing::debug!(
+                directory = %config.directory.display(),
+                term = recovered.hard_state.term,
+                snapshot = recovered.snapshot.as_ref().map(|file| file.meta.index),
+                entries = recovered.entries.len(),
+                "recovered from disk"
+            );
+        }
         let listener = match &beside {
             Some(_) => None,
             None => {
