@@ -32,7 +32,7 @@ impl ProcessContext {
     pub fn clocks(&self) -> Option<(Moment, UnixTime)> {
         let node = self.gate.node;
         self.world
-            .try_read(|core| (core.node_now(node), core.node_unix_time(node)))
+            .unless_locked(|core| (core.node_now(node), core.node_unix_time(node)))
     }
 
     /// Returns whether the process has not ended. It may be paused.

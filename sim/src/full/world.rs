@@ -97,9 +97,9 @@ impl World {
         change(&mut self.lock())
     }
 
-    /// Reads the world, unless it is locked.
-    pub(super) fn try_read<T>(&self, read: impl FnOnce(&Core) -> T) -> Option<T> {
-        self.core.try_lock().ok().map(|core| read(&core))
+    /// Like [`quietly`](World::quietly), but returns `None` instead of waiting for the lock.
+    pub(super) fn unless_locked<T>(&self, change: impl FnOnce(&mut Core) -> T) -> Option<T> {
+        self.core.try_lock().ok().map(|mut core| change(&mut core))
     }
 
     /// Returns the address of machine `number`.
