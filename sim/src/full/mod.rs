@@ -71,6 +71,7 @@
 mod connection;
 mod context;
 mod core;
+mod decode;
 mod disk;
 mod effects;
 mod endpoint;
@@ -80,6 +81,7 @@ mod events;
 mod faults;
 mod gate;
 mod host;
+mod logs;
 mod net;
 mod outcomes;
 mod partitions;
