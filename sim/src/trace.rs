@@ -4,7 +4,7 @@
 //! equal, which is how determinism is verified.
 
 use crate::draw::bytes_hash;
-use holdfast_record::{PlannedCall, Timeline, TimelineEvent};
+use holdfast_record::{PlannedCall, Timeline, TimelineEvent, log_line::LogLine};
 use std::{
     collections::VecDeque,
     hash::{Hash, Hasher},
@@ -12,6 +12,9 @@ use std::{
 
 /// Maximum number of events in a timeline. A page with more would be unusable.
 pub const TIMELINE_LIMIT: usize = 200_000;
+
+/// Maximum number of log lines among them.
+const LOG_LIMIT: usize = TIMELINE_LIMIT / 4;
 
 const FIRST: u64 = 0x243f_6a88_85a3_08d3;
 const SECOND: u64 = 0x1319_8a2e_0370_7344;
@@ -31,6 +34,8 @@ pub struct Recording {
     messages: VecDeque<TimelineEvent>,
     /// All events other than messages.
     events: Vec<TimelineEvent>,
+    /// The number of log lines in `events`.
+    log_lines: usize,
     dropped: u64,
     calls: Vec<PlannedCall>,
 }
@@ -43,11 +48,17 @@ impl Recording {
 
     /// Adds an event. The order is irrelevant, since [`Trace::finish`] sorts. When the timeline is full, the oldest
     /// message is dropped, because the end of a run matters most. If there is no message to drop, the new event is
-    /// dropped.
+    /// dropped, unless it is a fault or a violation.
     pub fn push(&mut self, event: TimelineEvent) {
-        if self.messages.len() + self.events.len() == TIMELINE_LIMIT {
-            self.dropped += 1;
-            if self.messages.pop_front().is_none() {
+        if self.messages.len() + self.events.len() >= TIMELINE_LIMIT {
+            let is_essential = matches!(
+                event,
+                TimelineEvent::Fault { .. } | TimelineEvent::Violation { .. }
+            );
+            if self.messages.pop_front().is_some() {
+                self.dropped += 1;
+            } else if !is_essential {
+                self.dropped += 1;
                 return;
             }
         }
@@ -55,6 +66,23 @@ impl Recording {
             TimelineEvent::Message { .. } => self.messages.push_back(event),
             event => self.events.push(event),
         }
+    }
+
+    /// Adds a log line. At their limit, the older half of them is dropped, so that they cannot displace other events.
+    pub(crate) fn push_log(&mut self, line: TimelineEvent) {
+        if self.log_lines == LOG_LIMIT {
+            let before = self.events.len();
+            let mut excess = LOG_LIMIT / 2;
+            self.events.retain(|event| {
+                let is_dropped = excess > 0 && LogLine::of(event).is_some();
+                excess -= usize::from(is_dropped);
+                !is_dropped
+            });
+            self.dropped += (before - self.events.len()) as u64;
+            self.log_lines -= LOG_LIMIT / 2;
+        }
+        self.log_lines += 1;
+        self.push(line);
     }
 }
 
@@ -75,6 +103,7 @@ impl Trace {
                 lanes,
                 messages: VecDeque::new(),
                 events: Vec::new(),
+                log_lines: 0,
                 dropped: 0,
                 calls: Vec::new(),
             })),
@@ -136,6 +165,7 @@ impl Trace {
             mut events,
             dropped,
             calls,
+            ..
         } = *self.recording.take()?;
         events.extend(messages);
         events.sort_by_key(TimelineEvent::at);
@@ -280,6 +310,41 @@ mod tests {
         assert_eq!(timeline.events[0], note(7));
         assert!(timeline.events.is_sorted_by_key(TimelineEvent::at));
         assert_eq!(silent.hash(), trace.hash(), "looking changes nothing");
+    }
+
+    #[test]
+    fn a_full_timeline_accepts_a_violation() {
+        let violation = TimelineEvent::Violation {
+            at: 1,
+            lane: None,
+            property: "p".into(),
+            message: String::new(),
+        };
+        let mut trace = Trace::with_timeline(1, Vec::new());
+        for _ in 0..TIMELINE_LIMIT {
+            trace.timeline(|t| t.push(note(0)));
+        }
+        trace.timeline(|t| t.push(violation.clone()));
+        let timeline = trace.finish(String::new()).unwrap();
+        assert_eq!(timeline.events.last(), Some(&violation));
+    }
+
+    #[test]
+    fn log_lines_displace_only_older_log_lines() {
+        let line = |at| TimelineEvent::Note {
+            at,
+            lane: 0,
+            label: "INFO app: started".into(),
+        };
+        let mut trace = Trace::with_timeline(1, Vec::new());
+        trace.timeline(|t| t.push(note(0)));
+        for at in 0..=LOG_LIMIT as u64 {
+            trace.timeline(|t| t.push_log(line(at)));
+        }
+        let timeline = trace.finish(String::new()).unwrap();
+        let half = LOG_LIMIT as u64 / 2;
+        assert_eq!(timeline.dropped, half);
+        assert_eq!(timeline.events[..2], [note(0), line(half)]);
     }
 
     #[test]

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 pub mod comparison;
 pub mod coverage;
 #[doc(hidden)]
+pub mod log_line;
+#[doc(hidden)]
 pub mod needs;
 mod portrait;
 pub mod text;

@@ -7,7 +7,16 @@ use holdfast_replica::{Event, Message};
 /// Returns the label of a message.
 pub(super) fn message<C, A>(body: &EnvelopeBody<C, A>) -> String {
     match body {
-        EnvelopeBody::Peer(Message::Raft(message)) => {
+        EnvelopeBody::Peer(message) => peer_message(message),
+        EnvelopeBody::Request { .. } => "request".into(),
+        EnvelopeBody::Reply { .. } => "reply".into(),
+    }
+}
+
+/// Returns the label of a message between replicas.
+pub(crate) fn peer_message(message: &Message) -> String {
+    match message {
+        Message::Raft(message) => {
             let what = match &message.body {
                 Body::Vote { pre: true, .. } => "pre-vote?".into(),
                 Body::Vote { .. } => "vote?".into(),
@@ -37,14 +46,12 @@ pub(super) fn message<C, A>(body: &EnvelopeBody<C, A>) -> String {
             };
             format!("{what} (term {})", message.term)
         }
-        EnvelopeBody::Peer(Message::SnapshotChunk { meta, offset, .. }) => {
+        Message::SnapshotChunk { meta, offset, .. } => {
             format!("snapshot @{} from byte {offset}", meta.index)
         }
-        EnvelopeBody::Peer(Message::SnapshotReceived { received, .. }) => {
+        Message::SnapshotReceived { received, .. } => {
             format!("snapshot: {received} bytes received")
         }
-        EnvelopeBody::Request { .. } => "request".into(),
-        EnvelopeBody::Reply { .. } => "reply".into(),
     }
 }
 

@@ -32,5 +32,6 @@ mod workload;
 pub use client::ClientOptions;
 pub use cluster::{Cluster, Counts, MARKS, Setup};
 pub use display::event as describe;
+pub(crate) use display::peer_message;
 pub use holdfast_replica::Outcome;
 pub use workload::{Operation, Workload};

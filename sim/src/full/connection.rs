@@ -3,6 +3,7 @@
 //! Application operations are in [`endpoint`](super::endpoint), and packet handling is in
 //! [`transport`](super::transport).
 
+use super::decode::Decoder;
 use bytes::Bytes;
 use std::{collections::VecDeque, io::ErrorKind, net::SocketAddr, task::Waker};
 
@@ -104,6 +105,8 @@ pub(super) struct Segment {
     pub(super) fin: bool,
     pub(super) flight: Flight,
     pub(super) receipt: Receipt,
+    /// The decoded payload, while a timeline is recorded.
+    pub(super) label: Option<Box<str>>,
 }
 
 /// One end of a connection.
@@ -221,6 +224,8 @@ pub(super) struct Connection {
     /// The client's node and that node's connection count, so that it is independent of other nodes.
     pub(super) serial: u64,
     pub(super) sides: [Side; 2],
+    /// Exists only while a timeline is recorded.
+    pub(super) decoder: Option<Box<Decoder>>,
 }
 
 /// All simulated connections.
@@ -238,7 +243,11 @@ impl Connections {
     }
 
     pub(super) fn insert(&mut self, serial: u64, sides: [Side; 2]) -> ConnectionKey {
-        let connection = Some(Box::new(Connection { serial, sides }));
+        let connection = Some(Box::new(Connection {
+            serial,
+            sides,
+            decoder: None,
+        }));
         match self.free.pop() {
             Some(slot) => {
                 let entry = &mut self.slots[slot as usize];

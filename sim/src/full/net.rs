@@ -295,16 +295,16 @@ impl Core {
         self.effects.wake(waker);
     }
 
-    /// Sends a packet of `payload` bytes over the link between two nodes. Returns false if it will not arrive.
+    /// Sends a packet of `payload` bytes over the link between two nodes. Returns its arrival time, unless it is lost.
     pub(super) fn send_packet(
         &mut self,
         from: u32,
         to: u32,
         payload: usize,
         packet: Packet,
-    ) -> bool {
+    ) -> Option<u64> {
         if to == NOWHERE {
-            return false;
+            return None;
         }
         let bytes = (payload + HEADERS) as u64;
         let (Packet::Segment { key, from: end, .. }
@@ -322,10 +322,7 @@ impl Core {
             self.event_queue
                 .insert(next_tick(*at), Event::Packet(packet));
         }
-        if payload > 0 {
-            self.draw_packet(from, to, deliveries.first(), || format!("{payload} bytes"));
-        }
-        deliveries.first().is_some()
+        deliveries.first()
     }
 
     fn send_parcel(&mut self, from: u32, parcel: Parcel) {

@@ -1,8 +1,9 @@
 //! Starts and ends a run, and drives its event loop (the pump).
 
 use super::{
-    core::{Core, Counts, Event},
+    core::{Core, Counts, Event, Machine},
     entropy, faults,
+    logs::Capture,
     tasks::{remember_panics, reset_access_count},
     world::{MARKS, World},
 };
@@ -10,7 +11,7 @@ use crate::plan::FaultPlan;
 use holdfast_record::{Failure, Lane, SeedRecord, Timeline};
 use std::{
     cell::Cell,
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     future::{Future, poll_fn},
     pin::Pin,
     sync::Arc,
@@ -209,11 +210,16 @@ async fn until_stopped(
     world: &World,
     mut scenario: Pin<Box<dyn Future<Output = ()> + '_>>,
 ) -> Option<()> {
+    let mut capture = Capture::start(world);
     poll_fn(|cx| {
         if world.with(|core| core.poll_stopped(cx)) {
             return Poll::Ready(None);
         }
-        scenario.as_mut().poll(cx).map(Some)
+        let mut poll = || scenario.as_mut().poll(cx).map(Some);
+        match &mut capture {
+            Some(capture) => capture.suspended(poll),
+            None => poll(),
+        }
     })
     .await
 }
@@ -261,14 +267,14 @@ impl World {
 impl Core {
     fn step(&mut self) -> Option<u64> {
         let Some(next) = self.event_queue.next_at() else {
-            self.stop(
+            self.stop_waiting(
                 "deadlock",
                 "all tasks are blocked and no events are pending",
             );
             return None;
         };
         if next > self.limit {
-            self.stop("time-limit", "the scenario exceeded its time limit");
+            self.stop_waiting("time-limit", "the scenario exceeded its time limit");
             return None;
         }
         self.now = self.now.max(next);
@@ -284,6 +290,39 @@ impl Core {
             return None;
         }
         Some(self.now)
+    }
+
+    /// Stops a run that does not end, and names the clients that have not returned.
+    fn stop_waiting(&mut self, property: &str, reason: &str) {
+        let running = (self.plan.nodes..self.nodes.len() as u32)
+            .filter(|client| self.nodes[*client as usize].machine == Machine::Running);
+        let running = Vec::from_iter(running);
+        let clients = Vec::from_iter(running.into_iter().map(|client| self.describe_wait(client)));
+        if clients.is_empty() {
+            return self.stop(property, reason);
+        }
+        let clients = clients.join(", ");
+        let message = format!("{reason}; clients that had not returned: {clients}");
+        self.stop(property, &message);
+    }
+
+    /// Returns the name of a client, with the machines on whose streams it is blocked.
+    fn describe_wait(&mut self, client: u32) -> String {
+        let mut peers = BTreeSet::new();
+        for (key, end) in self.connections.on_node(client) {
+            let sides = &self.connections.get(key).expect("it was just listed").sides;
+            let side = &sides[end as usize];
+            if side.reader.is_some() || side.writer.is_some() {
+                let peer = self.nodes.get(sides[end.other() as usize].node as usize);
+                peers.insert(peer.map_or_else(|| side.remote.to_string(), |it| it.name.clone()));
+            }
+        }
+        let name = &self.nodes[client as usize].name;
+        if peers.is_empty() {
+            return format!("`{name}`");
+        }
+        let peers = Vec::from_iter(peers).join(" and ");
+        format!("`{name}` (waiting on a connection to {peers})")
     }
 
     fn handle_event(&mut self, event: Event) {

@@ -11,7 +11,7 @@ use super::{
         INITIAL_RETRANSMIT_TIMEOUT, LINGER, Presence, Receipt, Segment, WINDOW,
     },
     core::{Core, Event, Packet},
-    net::ListenerState,
+    net::{ListenerState, NOWHERE},
 };
 use crate::draw::bytes_hash;
 use bytes::Bytes;
@@ -21,6 +21,14 @@ use std::io::ErrorKind;
 impl Core {
     pub(super) fn send_segment(&mut self, key: ConnectionKey, end: End, payload: Bytes, fin: bool) {
         let now = self.now;
+        let label = self.trace.is_drawn().then(|| {
+            let connection = self
+                .connections
+                .get(key)
+                .expect("only live connections send");
+            let decoder = connection.decoder.get_or_insert_default();
+            decoder.label(end, &payload).into()
+        });
         let side = self.held_side(key, end);
         assert!(!side.fin_sent, "cannot send a segment after FIN");
         if !side.outstanding() {
@@ -33,6 +41,7 @@ impl Core {
             fin,
             flight: Flight::Lost,
             receipt: Receipt::default(),
+            label,
         });
         let index = side.wire.len() - 1;
         self.launch(key, end, index);
@@ -54,9 +63,13 @@ impl Core {
         let segment = &mut side.wire[index];
         segment.receipt = receipt;
         let length = segment.payload.len();
+        let label = segment.label.clone();
         let arrives = self.send_packet(node, to, length, Packet::Segment { key, from, number });
+        if let Some(label) = label.filter(|_| length > 0 && to != NOWHERE) {
+            self.draw_packet(node, to, arrives, || label.into());
+        }
         let segment = &mut self.held_side(key, from).wire[index];
-        segment.flight = if arrives {
+        segment.flight = if arrives.is_some() {
             Flight::Flying
         } else {
             Flight::Lost

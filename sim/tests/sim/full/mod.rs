@@ -14,6 +14,7 @@ mod processes;
 mod speed;
 mod streams;
 mod time;
+mod timelines;
 
 use holdfast_host::{Host, Stream};
 use holdfast_sim::{
