@@ -1,7 +1,7 @@
 //! Compares two runs of one plan.
 
 use crate::search::Run;
-use holdfast_record::{Timeline, TimelineEvent};
+use holdfast_record::{Timeline, TimelineEvent, log_line::LogLine};
 use std::fmt;
 
 /// The number of common events that are shown before the first difference.
@@ -21,7 +21,7 @@ impl Divergence {
     /// Compares two runs that have timelines.
     pub(crate) fn between(one: &Run, other: &Run) -> Option<Divergence> {
         let mut divergence = Divergence::of_outcome(one.record.seed);
-        if one.timeline.events == other.timeline.events {
+        if compared_events(&one.timeline).eq(compared_events(&other.timeline)) {
             let is_same = one.record.trace_hash == other.record.trace_hash;
             return (!is_same).then_some(divergence);
         }
@@ -45,6 +45,14 @@ impl Divergence {
             next: None,
         }
     }
+}
+
+/// Returns all events but log lines, which may hold a process id or an address without affecting the run.
+fn compared_events(timeline: &Timeline) -> impl Iterator<Item = &TimelineEvent> {
+    timeline
+        .events
+        .iter()
+        .filter(|event| LogLine::of(event).is_none())
 }
 
 /// Describes each event at the time at which its description is known.
@@ -84,7 +92,7 @@ fn lines(timeline: &Timeline) -> Vec<String> {
         } => (*at, text.clone()),
     };
 
-    let mut lines = Vec::from_iter(timeline.events.iter().map(describe));
+    let mut lines = Vec::from_iter(compared_events(timeline).map(describe));
     lines.sort_by_key(|(at, _)| *at);
     let line = |(at, text): (u64, String)| format!("{:.6} s  {text}", at as f64 / 1e9);
     lines.into_iter().map(line).collect()
