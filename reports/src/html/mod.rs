@@ -55,7 +55,13 @@ pub fn page(page: &Page<'_>) -> String {
         }
         None => {
             let data = columns::encode(page.timeline, page.record.nodes);
-            TimelinePage { page, data }.to_string()
+            let failure_ns = story::failure_time(page.timeline).unwrap_or(0);
+            TimelinePage {
+                page,
+                data,
+                failure_ns,
+            }
+            .to_string()
         }
     }
 }
@@ -66,6 +72,8 @@ struct TimelinePage<'a> {
     page: &'a Page<'a>,
     /// JSON that is safe inside a `<script>` element.
     data: String,
+    /// The time at which the diagram opens if the run has failed.
+    failure_ns: u64,
 }
 
 #[derive(Template)]
@@ -90,7 +98,7 @@ struct Verdict<'a> {
     failure: Option<&'a Failure>,
     /// The name of the node on which the property failed.
     node: Option<String>,
-    /// A prose description of the run, if it is short enough.
+    /// A prose description of a run that has failed.
     story: Option<String>,
     /// A row of headings, and the state of each node at the end of the run.
     nodes: &'a [Vec<String>],
@@ -105,7 +113,7 @@ impl<'a> Verdict<'a> {
             lane.map_or_else(|| format!("node {}", node + 1), String::clone)
         });
         let story = failure.map(|_| story::story(timeline));
-        let story = story.filter(|story| (1..=story::SENTENCES).contains(&story.len()));
+        let story = story.filter(|story| !story.is_empty());
         Verdict {
             failure,
             node,

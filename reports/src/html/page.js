@@ -66,7 +66,7 @@ function windowOfAddress() {
 // The first thing to see: what the address says, what broke, else the first leader, else the busiest two seconds.
 function firstLook() {
   if (windowOfAddress()) return;
-  if (violations.length) return lookAt(violations[0].at);
+  if (violations.length) return lookAt(Number(canvas.dataset.failureNs));
   if (elections.length) return lookAt(elections[0].at, 0.5);
   let best = 0;
   let most = -1;

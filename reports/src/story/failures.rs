@@ -1,0 +1,123 @@
+//! Groups failed requests by cause and time.
+
+use super::{Line, Run, SECOND, calls::Call, seconds, truncate, without_numbers};
+use std::{cmp::Reverse, collections::BTreeMap};
+
+/// The maximum number of groups that are shown.
+const MAX_GROUPS: usize = 6;
+/// Failures with one cause that are further apart than this belong to different groups.
+const MAX_GAP_NS: u64 = 2 * SECOND;
+const MAX_CAUSE: usize = 160;
+/// A result without an HTTP status is a failure if it has one of these phrases.
+const FAILURE_PHRASES: [&str; 13] = [
+    "no response",
+    "not sent",
+    "timeout",
+    "timed out",
+    "outcome unknown",
+    "cannot reach",
+    "no leader",
+    "unavailable",
+    "deadline",
+    "overloaded",
+    "connection refused",
+    "connection reset",
+    "failed:",
+];
+
+/// The requests that failed for one cause in one period.
+pub(super) struct Group {
+    cause: String,
+    /// The indexes of the calls, in order.
+    pub(super) calls: Vec<usize>,
+}
+
+/// Returns the cause of a call's failure. A rejection of an invalid request is not a failure.
+pub(super) fn cause(call: &Call<'_>) -> Option<String> {
+    if call.until.is_none() {
+        return Some("no response".to_owned());
+    }
+    let result = call.result();
+    let first_word = result.split(' ').next().unwrap_or_default();
+    match first_word.parse::<u16>() {
+        Ok(408 | 429 | 500..600) => Some(without_boilerplate(result)),
+        Ok(_) => None,
+        // A body may mention any error.
+        Err(_) if result.starts_with(['{', '[']) => None,
+        Err(_) => {
+            let lower = result.to_lowercase();
+            let is_failure = FAILURE_PHRASES.iter().any(|phrase| lower.contains(phrase));
+            is_failure.then(|| result.to_owned())
+        }
+    }
+}
+
+/// Reduces a problem document (RFC 9457) in a result to its detail. The document may be truncated.
+pub(super) fn without_boilerplate(result: &str) -> String {
+    let shortened = || {
+        let (start, document) = result.split_once("{\"type\":\"urn:")?;
+        let (_, detail) = document.split_once("\"detail\":\"")?;
+        let end = [detail.find("\",\""), detail.find("\"}")]
+            .into_iter()
+            .flatten()
+            .min();
+        Some(format!("{start}{}", &detail[..end.unwrap_or(detail.len())]))
+    };
+    shortened().unwrap_or_else(|| result.to_owned())
+}
+
+/// Returns the largest groups, the largest first.
+pub(super) fn groups(calls: &[Call<'_>]) -> Vec<Group> {
+    let mut by_cause: BTreeMap<String, Vec<Group>> = BTreeMap::new();
+    for (index, call) in calls.iter().enumerate().filter(|(_, call)| call.is_logged) {
+        let Some(cause) = cause(call) else {
+            continue;
+        };
+        let groups = by_cause.entry(without_numbers(&cause)).or_default();
+        match groups.last_mut() {
+            Some(group) if call.at <= group.last(calls).end() + MAX_GAP_NS => {
+                group.calls.push(index)
+            }
+            _ => groups.push(Group {
+                cause,
+                calls: vec![index],
+            }),
+        }
+    }
+
+    // If the periods are too many, each cause gets one line.
+    if by_cause.values().map(Vec::len).sum::<usize>() > MAX_GROUPS {
+        for groups in by_cause.values_mut() {
+            let later = groups.split_off(1);
+            groups[0]
+                .calls
+                .extend(later.into_iter().flat_map(|group| group.calls));
+        }
+    }
+    let mut groups = Vec::from_iter(by_cause.into_values().flatten());
+    groups.sort_by_key(|group| Reverse(group.calls.len()));
+    groups.truncate(MAX_GROUPS);
+    groups
+}
+
+impl Group {
+    fn last<'a, 'b>(&self, calls: &'a [Call<'b>]) -> &'a Call<'b> {
+        &calls[self.calls[self.calls.len() - 1]]
+    }
+
+    pub(super) fn line(&self, run: &Run<'_>, calls: &[Call<'_>]) -> Line {
+        let first = &calls[self.calls[0]];
+        if self.calls.len() == 1 {
+            return first.line(run);
+        }
+        let text = format!(
+            "{} requests sent until {:.3} s failed: {} (the first: {}: {})",
+            self.calls.len(),
+            seconds(self.last(calls).at),
+            truncate(&self.cause, MAX_CAUSE),
+            run.name(first.lane),
+            truncate(first.request(), MAX_CAUSE / 2),
+        );
+        Line::new(first.at, first.index, text)
+    }
+}
