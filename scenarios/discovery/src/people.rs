@@ -278,7 +278,7 @@ impl Person {
         let must = self.stage.ledger().must_be_there(begun);
         match response.head.status {
             StatusCode::NOT_FOUND if must => {
-                let message = format!("{id} was stored but is not found");
+                let message = format!("blob {id} was stored but is not found");
                 self.fail("blob-lost", message, member);
             }
             StatusCode::OK | StatusCode::PARTIAL_CONTENT if must && started > 1 => {
@@ -360,7 +360,7 @@ impl Person {
             let id = self.stage.blobs[blob].id;
             let is_listed = listed.iter().any(|one| one.id == id.to_string());
             if !is_listed && self.stage.ledger().must_be_there(begun) {
-                let message = format!("{id} was stored but is not listed");
+                let message = format!("blob {id} was stored but is not listed");
                 self.fail("blob-lost", message, member);
             }
         }

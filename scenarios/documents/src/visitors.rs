@@ -187,7 +187,7 @@ impl Visits {
         if let Some(lost) = self.saved.difference(&distinct).next() {
             return Err((
                 "durability",
-                format!("expected {lost}, which was reported as saved, got {found:?}"),
+                format!("expected visit {lost}, which was reported as saved, got {found:?}"),
             ));
         }
 

@@ -78,7 +78,7 @@ async fn apply(client: &RestClient, key: &str, base: u64) -> Checked {
     let version = response.body()?["version"].as_u64().unwrap_or(0);
     expect_equal(
         "exactly-once",
-        format!("the version made from version {base}"),
+        format!("`{SET}`: the version after an accepted edit with `from_version` {base}"),
         base + 1,
         version,
     )?;

@@ -100,10 +100,12 @@ impl Session {
     pub(super) async fn call(&mut self, request: &Request) -> Checked<(u64, Vec<u8>)> {
         let began = self.world.now();
         let frame = self.frame(request.operation(), &[], request.body());
-        let reply = self.execute(&frame).await?;
-        self.world.log_call(began, || {
-            format!("{request}: {}", request.0[0].summarize(&reply.body))
+        let reply = self.execute(&frame).await;
+        self.world.log_call(began, || match &reply {
+            Ok(reply) => format!("{request} -> {}", request.0[0].summarize(&reply.body)),
+            Err(_) => format!("{request} -> no valid reply"),
         });
+        let reply = reply?;
 
         let result = (reply.get(REPLY_TIMESTAMP) as u64, reply.body.clone());
         self.last_write = request.is_write().then_some((frame, reply));
@@ -247,9 +249,14 @@ impl Session {
         let reply = self.exchange(request).await?;
         if reply.get(common::COMMAND) == EVICTION {
             let reason = reply.get(EVICTION_REASON);
+            let meaning = if reason == Eviction::NoSession as u128 {
+                " (no such session)"
+            } else {
+                ""
+            };
             let message = format!(
-                "expected a reply to request {}, got an eviction with reason {reason}",
-                self.number
+                "expected a reply to request {} of client {}, got an eviction with reason {reason}{meaning}",
+                self.number, self.client
             );
             return Err(Violation::new("refusal", message));
         }

@@ -91,7 +91,7 @@ impl Operator<'_> {
         let number = changed.version.as_ref()?.number;
         let before = lock(self.history).marks.insert(number, mark);
         self.person.check(before.is_none(), "one-version", || {
-            format!("expected a new version number for a new file, got {number} again")
+            format!("expected a new version number for a new file, got version {number} again")
         })?;
         match role {
             0 => self.go_live(number),

@@ -211,7 +211,10 @@ pub(super) async fn judge(
             Err(why) => {
                 return world.fail(
                     "recall",
-                    format!("backup requested at {:?}: {why}", backup.called),
+                    format!(
+                        "after a restore and a power cut, the backup requested at {:?}: {why}",
+                        backup.called
+                    ),
                     None,
                 );
             }
