@@ -16,7 +16,7 @@ use holdfast_record::{Timeline, TimelineEvent, worker::TurnInfo};
 use std::collections::BTreeSet;
 
 /// The maximum number of lines in a description, besides its faults.
-pub const SENTENCES: usize = 56;
+pub const SENTENCES: usize = 58;
 /// The maximum length of a line, in characters. The page shows the full text.
 const LONGEST: usize = 600;
 /// The delay at which a message is considered late, in nanoseconds.
@@ -152,6 +152,13 @@ impl<'a> Run<'a> {
     fn events(&self) -> impl DoubleEndedIterator<Item = (usize, &'a TimelineEvent)> {
         let events = self.timeline.events.iter().enumerate();
         events.filter(|(_, event)| event.at() <= self.end)
+    }
+
+    fn first_fault(&self) -> Option<u64> {
+        self.events().find_map(|(_, event)| match event {
+            TimelineEvent::Fault { at, .. } => Some(*at),
+            _ => None,
+        })
     }
 
     fn name(&self, lane: u32) -> String {

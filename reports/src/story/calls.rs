@@ -228,7 +228,16 @@ impl<'a> Calls<'a> {
             .related
             .last()
             .map(|index| self.all[*index].end().min(self.run.end));
-        let failed = self.groups.first().map(|group| self.all[group.calls[0]].at);
+        // Requests also fail before the first election, which is rarely the failure.
+        let is_after_fault = |group: &&Group| {
+            self.run
+                .first_fault()
+                .is_some_and(|at| at <= group.last(&self.all).end())
+        };
+        let after_fault = self.groups.iter().find(is_after_fault);
+        let failed = after_fault
+            .or(self.groups.first())
+            .map(|group| self.all[group.calls[0]].at);
         related.or(failed).filter(|_| self.revealing.is_none())
     }
 }

@@ -4,7 +4,7 @@ use super::{Line, Run, SECOND, calls::Call, seconds, truncate, without_numbers};
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// The maximum number of groups that are shown.
-const MAX_GROUPS: usize = 6;
+const MAX_GROUPS: usize = 8;
 /// Failures with one cause that are further apart than this belong to different groups.
 const MAX_GAP_NS: u64 = 2 * SECOND;
 const MAX_CAUSE: usize = 160;
@@ -68,40 +68,42 @@ pub(super) fn without_boilerplate(result: &str) -> String {
 
 /// Returns the largest groups, the largest first.
 pub(super) fn groups(calls: &[Call<'_>]) -> Vec<Group> {
-    let mut by_cause: BTreeMap<String, Vec<Group>> = BTreeMap::new();
-    for (index, call) in calls.iter().enumerate().filter(|(_, call)| call.is_logged) {
-        let Some(cause) = cause(call) else {
-            continue;
-        };
-        let groups = by_cause.entry(without_numbers(&cause)).or_default();
-        match groups.last_mut() {
-            Some(group) if call.at <= group.last(calls).end() + MAX_GAP_NS => {
-                group.calls.push(index)
-            }
-            _ => groups.push(Group {
-                cause,
-                calls: vec![index],
-            }),
-        }
-    }
+    let logged = calls.iter().enumerate().filter(|(_, call)| call.is_logged);
+    let failed = Vec::from_iter(logged.filter_map(|(index, call)| Some((index, cause(call)?))));
+    let duration = calls.last().map_or(0, |call| call.at);
 
-    // If the periods are too many, each cause gets one line.
-    if by_cause.values().map(Vec::len).sum::<usize>() > MAX_GROUPS {
-        for groups in by_cause.values_mut() {
-            let later = groups.split_off(1);
-            groups[0]
-                .calls
-                .extend(later.into_iter().flat_map(|group| group.calls));
-        }
+    // While there are too many groups, join periods that are further apart.
+    let mut max_gap = MAX_GAP_NS;
+    let mut groups = split(calls, &failed, max_gap);
+    while groups.len() > MAX_GROUPS && max_gap < duration {
+        max_gap = max_gap.saturating_mul(2);
+        groups = split(calls, &failed, max_gap);
     }
-    let mut groups = Vec::from_iter(by_cause.into_values().flatten());
     groups.sort_by_key(|group| Reverse(group.calls.len()));
     groups.truncate(MAX_GROUPS);
     groups
 }
 
+/// Splits failed calls by their cause, and at each gap of more than `max_gap` nanoseconds.
+fn split(calls: &[Call<'_>], failed: &[(usize, String)], max_gap: u64) -> Vec<Group> {
+    let mut by_cause: BTreeMap<String, Vec<Group>> = BTreeMap::new();
+    for (index, cause) in failed {
+        let groups = by_cause.entry(without_numbers(cause)).or_default();
+        match groups.last_mut() {
+            Some(group) if calls[*index].at.saturating_sub(group.last(calls).end()) <= max_gap => {
+                group.calls.push(*index);
+            }
+            _ => groups.push(Group {
+                cause: cause.clone(),
+                calls: vec![*index],
+            }),
+        }
+    }
+    by_cause.into_values().flatten().collect()
+}
+
 impl Group {
-    fn last<'a, 'b>(&self, calls: &'a [Call<'b>]) -> &'a Call<'b> {
+    pub(super) fn last<'a, 'b>(&self, calls: &'a [Call<'b>]) -> &'a Call<'b> {
         &calls[self.calls[self.calls.len() - 1]]
     }
 

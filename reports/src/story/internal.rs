@@ -223,14 +223,7 @@ fn add_context(run: &Run<'_>, calls: &Calls<'_>, candidates: &mut [Candidate]) {
         .rate(candidates.iter().map(|it| it.text.as_str()));
     let periods = Vec::from_iter(calls.shown().map(|call| call.at..=call.end()));
     let lane = run.violation.as_ref().and_then(|violation| violation.lane);
-    let fault = run
-        .events()
-        .find(|(_, event)| matches!(event, TimelineEvent::Fault { .. }));
-    let start = calls
-        .start()
-        .into_iter()
-        .chain(fault.map(|(_, event)| event.at()))
-        .min();
+    let start = calls.start().into_iter().chain(run.first_fault()).min();
 
     for (candidate, relevance) in candidates.iter_mut().zip(ratings) {
         let at = candidate.at;

@@ -174,6 +174,14 @@ fn failed_requests_are_grouped_by_cause_and_period() {
 }
 
 #[test]
+fn the_page_opens_at_the_requests_that_failed_after_a_fault() {
+    let timeouts = [1, 2, 3, 9_000, 9_001].map(|ms| call(ms, "write a -> timeout"));
+    let others = [fault(8_000, "kill"), violation(40_000, "too many failed")];
+    let run = timeline(unrelated_calls().chain(timeouts).chain(others));
+    assert_eq!(failure_time(&run), Some(9_000 * MS));
+}
+
+#[test]
 fn a_long_run_has_a_short_story_with_every_fault() {
     let events = (1..500).flat_map(|step| {
         let ms = step * 3_000;
