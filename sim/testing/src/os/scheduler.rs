@@ -15,6 +15,7 @@ use std::{
     task::Waker,
     time::Duration,
 };
+use tracing::Dispatch;
 
 /// The number of clock reads and yields at one instant that counts as a busy loop.
 const MAX_SPINS: u64 = 1_000_000;
@@ -68,6 +69,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 pub(crate) struct Process {
     pub machine: Machine,
     pub context: ProcessContext,
+    /// Puts `tracing` events on the timeline, if one is recorded.
+    pub(super) logs: Option<Dispatch>,
     /// The monotonic clock at the start of the process.
     origin: Duration,
     /// The clocks in nanoseconds. They stand still while threads run, and need no lock because allocators read them.
@@ -110,6 +113,7 @@ impl Process {
         let process = Box::leak(Box::new(Process {
             origin: Clocks::BOOT + machine.world.now(),
             random: Mutex::new(machine.host.rng("scheduler")),
+            logs: machine.world.log_dispatch(machine.number),
             machine,
             context,
             monotonic_ns: AtomicU64::new(0),

@@ -226,6 +226,7 @@ unsafe extern "C" fn run_thread(launch: *mut c_void) -> *mut c_void {
     let seed = process.draw(usize::MAX) as u64;
     Runtime::with_seed_and_config(seed, Default::default()).block_on(async {
         drop(silence);
+        let _logs = process.logs.as_ref().map(dispatcher::set_default);
         // SAFETY: this is the call that `pthread_create` was asked to make.
         let start = || unsafe { (launch.start)(launch.argument) };
         process.context.enter(start)

@@ -1,6 +1,6 @@
 //! A machine behaves like a real one: its clocks, threads and crashes.
 
-use holdfast_testing::{OpenMode, Recipe, Sim, faults, faults_ended, host, note};
+use holdfast_testing::{OpenMode, Recipe, Sim, Simulation, faults, faults_ended, host, note};
 use std::{
     collections::HashSet,
     path::Path,
@@ -54,6 +54,43 @@ fn a_clock_step_moves_only_one_wall_clock(sim: &mut Sim) {
         assert_eq!(STEPS_SEEN.load(SeqCst), 1);
         assert!(start.elapsed().unwrap() < 55 * MS);
     });
+}
+
+#[test]
+fn log_lines_have_the_time_of_their_machine_and_are_in_the_report() {
+    use tracing_subscriber::fmt::{
+        format::Writer,
+        time::{FormatTime, SystemTime},
+    };
+
+    let name = concat!(
+        module_path!(),
+        "::log_lines_have_the_time_of_their_machine_and_are_in_the_report"
+    );
+    let simulation = Simulation::new(name).nodes(0).seeds(1).faults([]);
+    let found = simulation.shrink_seconds(0).search(|sim| {
+        sim.machine("idle", std::future::pending);
+        sim.client("test", async {
+            faults::step_clock("test", 86_400_000);
+            let mut timestamp = String::new();
+            SystemTime
+                .format_time(&mut Writer::new(&mut timestamp))
+                .unwrap();
+            tracing::info!("logged at {timestamp}");
+            panic!("the report is due");
+        });
+    });
+
+    let page = found.unwrap().expect("a failure").page();
+    assert!(page.contains("logged at 2026-01-02T00:00:00"));
+}
+
+#[holdfast_testing::test(nodes = 0, seeds = 1, faults = [], shrink_seconds = 0)]
+#[should_panic(expected = "clients that had not returned: `sleeper`")]
+fn a_client_that_hangs_is_named(sim: &mut Sim) {
+    sim.machine("idle", std::future::pending);
+    sim.client("quick", async {});
+    sim.client("sleeper", std::future::pending());
 }
 
 #[holdfast_testing::test(nodes = 0, seeds = 5, faults = [])]
