@@ -2,7 +2,12 @@
 
 use super::{entropy, gate::Gate, tasks, world::World};
 use holdfast_host::{Moment, UnixTime};
-use std::sync::Arc;
+use madsim::{runtime::Runtime, time::TimeHandle};
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+use tracing::{Dispatch, dispatcher};
 
 /// The identity of a process, which its tasks have implicitly.
 #[doc(hidden)]
@@ -18,9 +23,20 @@ impl ProcessContext {
         entropy::current_process().map(|(world, gate)| ProcessContext { world, gate })
     }
 
-    /// Runs `code` as part of the process. No other thread of the run may be running meanwhile.
-    pub fn enter<T>(&self, code: impl FnOnce() -> T) -> T {
-        entropy::within(&self.world, &self.gate, "main", code)
+    /// Runs `code` as part of the process, on a new thread whose entropy and hash seeds follow from `seed`. No other
+    /// thread of the run may be running meanwhile.
+    pub fn enter<T>(&self, seed: u64, code: impl FnOnce() -> T) -> T {
+        // madsim serves a thread's entropy only within a runtime, whose spans would clutter the program's log.
+        let silence = dispatcher::set_default(&Dispatch::none());
+        Runtime::with_seed_and_config(seed, madsim::Config::default()).block_on(async {
+            drop(silence);
+            entropy::within(&self.world, &self.gate, "main", code)
+        })
+    }
+
+    /// Reads madsim's monotonic and wall clocks, if this thread has them. They serve code that belongs to no process.
+    pub fn executor_clocks() -> Option<(Duration, SystemTime)> {
+        TimeHandle::try_current().map(|time| (time.elapsed(), time.now_time()))
     }
 
     /// Tells the detector of busy loops that this thread has waited.

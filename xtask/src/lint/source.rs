@@ -112,7 +112,9 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     ("scenarios/worker/src/cli", "*"),
     // Reads scenario files and writes reports.
     ("scenarios/simulator/src/command", "*"),
+    // Build scripts write files.
     ("scenarios/released/build.rs", "std::fs"),
+    ("sim/testing/build.rs", "std::fs"),
     // Runs real processes.
     ("scenarios/src/bin", "*"),
     // Reads its own peak memory usage after the simulation.

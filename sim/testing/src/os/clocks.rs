@@ -4,7 +4,6 @@ use super::scheduler::current_process;
 use holdfast_host::Moment;
 use holdfast_sim::full::ProcessContext;
 use libc::{c_int, c_void, clockid_t, timespec, timeval};
-use madsim::time::TimeHandle;
 use std::time::{Duration, UNIX_EPOCH};
 
 /// A reading of a machine's clocks.
@@ -30,10 +29,10 @@ impl Clocks {
                 wall: Duration::from_nanos(wall.as_nanos()),
             });
         }
-        let madsim = TimeHandle::try_current()?;
+        let (monotonic, wall) = ProcessContext::executor_clocks()?;
         Some(Clocks {
-            monotonic: madsim.elapsed(),
-            wall: madsim.now_time().duration_since(UNIX_EPOCH).ok()?,
+            monotonic,
+            wall: wall.duration_since(UNIX_EPOCH).ok()?,
         })
     }
 }

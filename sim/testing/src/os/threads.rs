@@ -7,13 +7,12 @@ use super::{
 };
 use holdfast_sim::full::ProcessContext;
 use libc::{c_int, c_long, c_void, clockid_t, pthread_attr_t, pthread_t, timespec};
-use madsim::runtime::Runtime;
 use std::{
     cell::OnceCell,
     sync::atomic::{AtomicU32, Ordering::Relaxed},
     time::Duration,
 };
-use tracing::{Dispatch, dispatcher};
+use tracing::dispatcher;
 
 type Start = unsafe extern "C" fn(*mut c_void) -> *mut c_void;
 
@@ -220,16 +219,11 @@ unsafe extern "C" fn run_thread(launch: *mut c_void) -> *mut c_void {
     ROLE.set(Role::Thread(thread));
     EXIT.with(|exit| _ = exit.set(Exit(thread)));
 
-    // Within a runtime of its own, madsim derives the thread's entropy and hash seeds from the seed. Its spans would
-    // clutter the program's log.
-    let silence = dispatcher::set_default(&Dispatch::none());
     let seed = process.draw(usize::MAX) as u64;
-    Runtime::with_seed_and_config(seed, Default::default()).block_on(async {
-        drop(silence);
+    process.context.enter(seed, || {
         let _logs = process.logs.as_ref().map(dispatcher::set_default);
-        // SAFETY: this is the call that `pthread_create` was asked to make.
-        let start = || unsafe { (launch.start)(launch.argument) };
-        process.context.enter(start)
+        // SAFETY: this is the call that the caller of `pthread_create` has requested.
+        unsafe { (launch.start)(launch.argument) }
     })
 }
 
