@@ -83,6 +83,9 @@ pub(crate) fn record_panics() {
 
         let message = info.payload_as_str().unwrap_or("panic without a message");
         let mut message = Vec::from_iter(message.lines().map(str::trim)).join("; ");
+        if message.contains("IO is disabled") {
+            message = "tokio's I/O driver is not simulated, so its sockets, pipes and signals do not work".to_owned();
+        }
         if let Some(location) = info.location() {
             message += &format!(" ({location})");
         }
