@@ -27,7 +27,7 @@ pub(crate) struct Machine {
     pub name: String,
     pub number: u32,
     /// The number of nodes in the cluster.
-    #[cfg_attr(not(feature = "node"), allow(dead_code))]
+    #[cfg(feature = "node")]
     pub nodes: u32,
     pub outbox: Arc<Mutex<Outbox>>,
 }

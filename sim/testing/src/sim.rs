@@ -67,6 +67,7 @@ impl Sim {
 
     /// Starts the programs in a world that has the cluster's nodes, and waits for the clients.
     pub(crate) async fn run(self, world: &World) {
+        #[cfg(feature = "node")]
         let nodes = world.next_number();
         let next_machine = |name: &str| {
             let (world, name, number) = (world.clone(), name.to_owned(), world.next_number());
@@ -77,6 +78,7 @@ impl Sim {
                     host,
                     name: name.clone(),
                     number,
+                    #[cfg(feature = "node")]
                     nodes,
                     outbox: Default::default(),
                 }
