@@ -31,7 +31,7 @@ const NOTES: [&str; 7] = [
 /// Likewise, for the notes of a replica. They are ignored if the replicas' log lines are recorded.
 const REPLICA_NOTES: [&str; 5] = [
     "hands leadership",
-    "was told to campaign",
+    "received a request to campaign",
     "installed a snapshot",
     "replaced conflicting entries",
     "lost quorum",

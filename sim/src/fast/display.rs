@@ -86,7 +86,7 @@ fn raft_event(event: &RaftEvent) -> Option<String> {
         RaftEvent::QuorumRead { reads } => format!("a quorum confirmed {reads} reads"),
         RaftEvent::ReadForwarded => "forwarded a read to the leader".into(),
         RaftEvent::Transfer { to } => format!("hands leadership to node {to}"),
-        RaftEvent::CampaignOrdered => "was told to campaign".into(),
+        RaftEvent::CampaignOrdered => "received a request to campaign".into(),
         RaftEvent::LostQuorum => "lost quorum: stepped down".into(),
         RaftEvent::Silent { node } => format!("node {node} is unresponsive"),
         RaftEvent::Answers { node } => format!("node {node} is responsive again"),

@@ -1,4 +1,4 @@
-//! Records what each fault and event of a plan really did.
+//! Records the effect of each fault and event of a plan.
 
 use super::{core::Core, world::World};
 use crate::{
@@ -30,7 +30,7 @@ pub enum FaultEffect {
     None(String),
 }
 
-/// What one fault or event did.
+/// The recorded effect of one fault or event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultOutcome {
     /// The fault or event.

@@ -188,27 +188,27 @@ pub fn leader() -> Option<String> {
     current().world.leader().map(crate::node::name)
 }
 
-/// What one call of this module did.
+/// The effect of one injected fault or repair.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Outcome {
     /// The kind of fault and the location of the call.
     pub label: String,
     /// The reason that it had no effect, if it had none.
-    pub futility: Option<String>,
+    pub no_effect_reason: Option<String>,
 }
 
 /// Returns the outcomes of all calls of a run.
 pub(crate) fn outcomes(world: &World) -> Vec<Outcome> {
     let calls = Calls::with(|calls| std::mem::take(&mut calls.records));
     let outcome = |(label, evidence)| {
-        let futility = match evidence {
-            Evidence::Known(futility) => futility,
+        let no_effect_reason = match evidence {
+            Evidence::Known(no_effect_reason) => no_effect_reason,
             Evidence::Packets(fault) => (world.links(|links| links.affected_packets(fault)) == 0)
                 .then_some("it affected no packet"),
         };
         Outcome {
             label,
-            futility: futility.map(str::to_owned),
+            no_effect_reason: no_effect_reason.map(str::to_owned),
         }
     };
     calls.into_iter().map(outcome).collect()

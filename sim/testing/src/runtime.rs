@@ -32,7 +32,7 @@ pub(crate) struct Machine {
     pub outbox: Arc<Mutex<Outbox>>,
 }
 
-/// What a process's threads leave for the simulator's thread.
+/// The failure, jobs and exit that a process's threads report to the simulator's thread.
 #[derive(Default)]
 pub(crate) struct Outbox {
     /// The property and message of the first failure.

@@ -335,7 +335,7 @@ impl Simulation {
         if env::var_os(SEED).is_some() {
             return Ok(None);
         }
-        let mut problems = tally.futile_faults();
+        let mut problems = tally.ineffective_faults();
         if !is_named && problems.is_empty() {
             problems.extend(tally.emptiness());
         }
@@ -351,7 +351,7 @@ impl Simulation {
         let mut tally = Tally::default();
         tally.add(plan.seed, &Source::Plan, outcomes);
         print!("{tally}");
-        require_none(tally.futile_faults())
+        require_none(tally.ineffective_faults())
     }
 
     fn run_child(&self, plan: &Plan, detail: Detail) -> Result<(Run, Outcomes), RunError> {

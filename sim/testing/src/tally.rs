@@ -8,7 +8,7 @@ use holdfast_sim::{
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt};
 
-/// What the faults of one run did.
+/// The effects of one run's planned and injected faults.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Outcomes {
     pub planned: Vec<FaultOutcome>,
@@ -29,7 +29,7 @@ struct Row {
     /// The number of runs in which it took effect.
     runs: u64,
     /// Why it had no effect, in the lowest seed that gives a reason.
-    futility: Option<(u64, String)>,
+    no_effect_reason: Option<(u64, String)>,
 }
 
 /// The source of a run's planned faults.
@@ -82,26 +82,31 @@ impl Tally {
         }
         for outcome in outcomes.injected {
             self.row(outcome.label.clone()).is_named = true;
-            results.push((outcome.label, outcome.futility));
+            results.push((outcome.label, outcome.no_effect_reason));
         }
 
         // Keep one result for each label: an effect, if it has one.
         results.sort();
         results.dedup_by(|next, first| next.0 == first.0);
         self.runs += 1;
-        for (label, futility) in results {
+        for (label, no_effect_reason) in results {
             let row = self.row(label);
-            row.runs += u64::from(futility.is_none());
-            let futility = futility.map(|reason| (seed, reason));
-            row.futility = row.futility.take().into_iter().chain(futility).min();
+            row.runs += u64::from(no_effect_reason.is_none());
+            let no_effect_reason = no_effect_reason.map(|reason| (seed, reason));
+            row.no_effect_reason = row
+                .no_effect_reason
+                .take()
+                .into_iter()
+                .chain(no_effect_reason)
+                .min();
         }
     }
 
     /// Describes each fault that the test names, and that took effect in no run.
-    pub fn futile_faults(&self) -> Vec<String> {
+    pub fn ineffective_faults(&self) -> Vec<String> {
         let rows = self.rows.iter();
-        let futile = rows.filter(|(_, row)| row.is_named && row.runs == 0);
-        futile.map(|(label, row)| row.explain(label)).collect()
+        let ineffective = rows.filter(|(_, row)| row.is_named && row.runs == 0);
+        ineffective.map(|(label, row)| row.explain(label)).collect()
     }
 
     /// Explains why no fault at all took effect, if none did.
@@ -129,7 +134,7 @@ const NOT_GENERATED: &str =
 
 impl Row {
     fn explain(&self, label: &str) -> String {
-        match &self.futility {
+        match &self.no_effect_reason {
             Some((seed, reason)) => format!("{label} had no effect: in seed {seed}, {reason}"),
             None => format!("{label} had no effect: {NOT_GENERATED}"),
         }

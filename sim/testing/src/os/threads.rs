@@ -65,7 +65,7 @@ pub(super) unsafe fn futex([address, operation, value, timeout]: [c_long; 4]) ->
     }
 }
 
-/// What a timeout counts from.
+/// The reference point of a timeout.
 enum Base {
     Now,
     MonotonicClock,

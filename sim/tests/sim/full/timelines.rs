@@ -1,4 +1,4 @@
-//! What a timeline shows of a run: log lines, decoded streams, and clients that have not returned.
+//! Tests log lines and decoded streams on a timeline, and the report of clients that hang.
 
 use holdfast_record::TimelineEvent;
 use holdfast_sim::{

@@ -475,7 +475,7 @@ async fn recall(
 }
 
 async fn resolve(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     ResolveRequest {
         payout,
         outcome,
@@ -484,10 +484,10 @@ async fn resolve(
 ) -> Result<Answer<Payout>, Problem> {
     let note = tidy_text(&note.unwrap_or_else(|| word(&outcome)))
         .map_err(|why| Problem::bad_request(format!("`note`: {why}")))?;
-    let required = asked.backend.tables.require(OVERRULES_SINCE).await;
-    required.map_err(|error| asked.backend.not_carried_out(error))?;
+    let required = context.backend.tables.require(OVERRULES_SINCE).await;
+    required.map_err(|error| context.backend.not_carried_out(error))?;
     change(
-        asked,
+        context,
         Order::Resolve {
             payout,
             outcome,
