@@ -143,13 +143,13 @@ pub fn repair_all() {
 /// down until it is [restarted](restart).
 #[track_caller]
 pub fn kill(machine: &str) {
-    Call::new("kill").take_down(machine, "is killed", World::kill);
+    Call::new("kill").take_down(machine, World::kill);
 }
 
 /// Cuts a machine's power. It stops responding, and may lose unsynced data. It stays down until it is [restarted](restart).
 #[track_caller]
 pub fn power_cut(machine: &str) {
-    Call::new("power_cut").take_down(machine, "loses power", World::power_cut);
+    Call::new("power_cut").take_down(machine, World::power_cut);
 }
 
 /// Starts a machine's program again, and kills it first if it is running.
@@ -370,20 +370,22 @@ impl Call {
     }
 
     #[track_caller]
-    fn take_down(&self, name: &str, verb: &str, stop: fn(&World, u32)) {
+    fn take_down(&self, name: &str, stop: fn(&World, u32)) {
         let number = self.machine(name);
-        let is_running = self.world.is_running(number);
-        if is_running {
-            self.draw(number, format!("{name} {verb}"));
-        }
-        self.record(Evidence::Known(
-            (!is_running).then_some("the machine was already down"),
-        ));
-
         let world = self.world.clone();
-        current().on_simulator(move || {
+        let has_effect = current().on_simulator(move || {
+            // The world counts only faults that have an effect, such as a power cut after a kill.
+            let before = world.counts().faults;
             stop(&world, number);
             world.keep_down(number);
+            world.counts().faults != before
         });
+
+        if has_effect {
+            self.draw(number, name.to_owned());
+        }
+        self.record(Evidence::Known(
+            (!has_effect).then_some("the machine was already down"),
+        ));
     }
 }

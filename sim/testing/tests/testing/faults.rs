@@ -82,6 +82,15 @@ fn another_node_leads_after_the_leader_is_killed(sim: &mut Sim) {
     });
 }
 
+#[holdfast_testing::test(nodes = 0, seeds = 1, faults = [])]
+fn a_power_cut_after_a_kill_has_an_effect(sim: &mut Sim) {
+    sim.machine("server", echo);
+    sim.client("test", async {
+        faults::kill("server");
+        faults::power_cut("server");
+    });
+}
+
 /// A client that expects to reach its only server at all times.
 fn optimist(sim: &mut Sim) {
     sim.machine("server", echo);
@@ -116,6 +125,11 @@ fn a_saved_plan_passes_once_the_bug_is_fixed(sim: &mut Sim) {
     });
 }
 
+/// The calls within one use of a macro share a location, and so count as one fault.
+fn kill_again() {
+    faults::kill("server");
+}
+
 /// Declares tests with an idle server that must fail with a message.
 macro_rules! rejected {
     ($($name:ident($($argument:tt)*) $body:block => $message:literal;)*) => {$(
@@ -137,6 +151,10 @@ rejected! {
         => "the run ended before it started); if the test needs none, pass `faults = []`";
     a_partition_without_traffic(seeds = 2, faults = []) { faults::partition("server", "test") }
         => "had no effect: in seed 0, it affected no packet";
+    a_second_kill(seeds = 1, faults = []) { faults::kill("server"); kill_again() }
+        => "the machine was already down";
+    a_failure_after_a_kill(seeds = 1, faults = [], shrink_seconds = 0) { faults::kill("server"); panic!("the end") }
+        => "s  server: killed, down";
     a_repair_without_a_partition(seeds = 1, faults = []) { faults::repair_all() }
         => "the test had not cut those links";
     a_plan_that_no_longer_has_an_effect(plan = include_str!("partition.json")) { faults_ended().await }
