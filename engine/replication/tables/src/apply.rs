@@ -162,6 +162,10 @@ fn dispatch(
             reader.need_version(Batch::SINCE)?;
             Ok(ApplyResult::Done(Reply::Done(Bytes::new())))
         }
+        Call::RecordVersion(version) => {
+            reader.need_version(version)?;
+            Ok(ApplyResult::Done(Reply::Done(Bytes::new())))
+        }
         Call::Acquire {
             service,
             holder,

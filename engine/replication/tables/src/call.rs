@@ -53,6 +53,8 @@ pub(crate) enum Call {
     Forget { ids: Vec<i64> },
     /// See [`Batch`].
     Batch(Vec<ServiceCall>),
+    /// Records that all members have this data version, which is 29 or later.
+    RecordVersion(u32),
 }
 
 impl Call {

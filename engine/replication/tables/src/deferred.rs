@@ -19,6 +19,7 @@ pub(crate) fn service_of(call: &Call) -> &str {
     match call {
         Call::Service(call) => &call.service,
         Call::Batch(calls) => calls.first().map_or(BASE.name, |call| &call.service),
+        Call::RecordVersion(_) => BASE.name,
         Call::Acquire { service, .. }
         | Call::Renew { service, .. }
         | Call::Release { service, .. }

@@ -139,15 +139,9 @@ impl TablesHandle {
     /// Returns [`CallError::NotUpgraded`] while any member may be older.
     #[doc(hidden)]
     pub async fn record_version(&self) -> Result<(), CallError> {
-        const {
-            assert!(
-                Batch::SINCE == DATA_VERSION,
-                "an empty batch records only its own version"
-            )
-        };
         self.require(DATA_VERSION).await?;
         if self.required_version().await? < DATA_VERSION {
-            self.call(&Call::Batch(Vec::new())).await?;
+            self.call(&Call::RecordVersion(DATA_VERSION)).await?;
         }
         Ok(())
     }
