@@ -18,7 +18,7 @@ use holdfast_runner::{
 use holdfast_sim::{
     first::first,
     full::{self, Settings, World},
-    plan::{Action, FaultKind, FaultPlan, Menu, Plan, Recipe},
+    plan::{Action, FaultKind, FaultPlan, MAX_NODES, MAX_RUN_NS, Menu, Plan, Recipe},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,10 +38,6 @@ const PLAN: &str = "HOLDFAST_PLAN";
 const STARTUP_NS: u64 = 6_000_000_000;
 /// The simulated time that clients have to finish once the faults have ended.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
-/// The maximum number of nodes and machines.
-const MAX_MACHINES: u32 = 256;
-/// The maximum of `seconds`: one day.
-const MAX_SECONDS: u32 = 86_400;
 /// The real time that one run may take.
 const RUN_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -235,8 +231,8 @@ impl Simulation {
     #[cfg(feature = "node")]
     fn prepare_nodes(&self) -> impl FnOnce(&World) + Send + use<> {
         assert!(
-            self.nodes <= MAX_MACHINES,
-            "`nodes` must be at most {MAX_MACHINES}"
+            self.nodes <= MAX_NODES,
+            "`nodes` must be at most {MAX_NODES}"
         );
         let configs = crate::node::configs(&self.config, self.nodes);
         let configs = configs.unwrap_or_else(|error| panic!("{error}"));
@@ -252,13 +248,14 @@ impl Simulation {
     /// Rejects the settings that are invalid, or that can have no effect.
     fn validate(&self, machines: u32) {
         assert!(
-            (1..=MAX_MACHINES).contains(&machines),
-            "a test needs 1 to {MAX_MACHINES} nodes and machines: see `Sim::machine`"
+            (1..=MAX_NODES).contains(&machines),
+            "a test needs 1 to {MAX_NODES} nodes and machines: see `Sim::machine`"
         );
-        let seconds = self.menu.horizon_ns / 1_000_000_000;
+        assert!(self.menu.horizon_ns > 0, "`seconds` must not be 0");
         assert!(
-            (1..=MAX_SECONDS.into()).contains(&seconds),
-            "`seconds` must be from 1 to {MAX_SECONDS}"
+            self.menu.horizon_ns <= MAX_RUN_NS,
+            "`seconds` must be at most {}",
+            MAX_RUN_NS / 1_000_000_000
         );
         assert!(self.menu.tempo_ns > 0, "`failover_ms` must not be 0");
 
