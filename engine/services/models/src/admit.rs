@@ -3,14 +3,19 @@
 use crate::{
     Blob, Version,
     entry::{Entry, Packed},
+    inputs::{Layout, arrange},
     runner::{join, rows_of, run},
-    runtimes::Runtimes,
+    runtimes::{Runtimes, encoder},
     trial::try_made_up,
 };
 use bytes::Bytes;
 use holdfast_host::Host;
-use holdfast_onnx::prove_independent_rows;
-use holdfast_tensor::{Model, Named, Spec, Tensor, text::TOKENIZER_KEY};
+use holdfast_onnx::{File, prove_independent_rows};
+use holdfast_tensor::{
+    Model, Named, Spec, Tensor,
+    categories::{Categories, Encoder},
+    text::TOKENIZER_KEY,
+};
 
 /// The default absolute or relative tolerance for golden outputs.
 pub(crate) const TOLERANCE: f64 = 1e-5;
@@ -38,11 +43,30 @@ pub(crate) struct Upload {
 pub(crate) struct Heritage {
     pub version: Version,
     pub sample: Option<Vec<Tensor>>,
+    pub categories: Categories,
+}
+
+impl Heritage {
+    /// Drops the sample if its codes mean other categories in a new version, and returns a note that says so.
+    fn check_codes(&mut self, categories: &Categories) -> Option<String> {
+        // A version without categories takes the codes that its clients have chosen.
+        if self.categories.features.is_empty() || self.categories == *categories {
+            return None;
+        }
+        self.sample = None;
+        Some(format!(
+            "the categories differ from those of version {}: clients that send codes must change them, and its sample \
+             is not inherited",
+            self.version.number
+        ))
+    }
 }
 
 impl Upload {
     fn inherit(&mut self, heritage: Heritage, inputs: &[Spec]) -> Option<String> {
-        let Heritage { version, sample } = heritage;
+        let Heritage {
+            version, sample, ..
+        } = heritage;
         if version.signature.inputs != inputs
             || !(self.columns.is_empty() || self.columns == version.columns)
         {
@@ -75,6 +99,7 @@ pub(crate) struct Admitted {
     /// The ONNX file to store.
     pub file: Bytes,
     pub model: Box<dyn Model>,
+    pub encoder: Encoder,
     pub sample: Option<Bytes>,
     pub notes: Vec<String>,
 }
@@ -86,7 +111,7 @@ impl Runtimes {
         &self,
         host: &Host,
         mut upload: Upload,
-        heritage: Option<Heritage>,
+        mut heritage: Option<Heritage>,
     ) -> Result<Admitted, String> {
         let mut notes = Vec::new();
         if let Some(converted) =
@@ -106,13 +131,20 @@ impl Runtimes {
         {
             upload.columns = serde_json::from_str(names).unwrap_or_default();
         }
+        notes.extend(check_tokenizer(&upload.file));
+        let encoder = encoder(&description)?;
         let has_sample = upload.sample.is_some();
+        notes.extend((heritage.as_mut()).and_then(|live| live.check_codes(encoder.categories())));
         notes.extend(heritage.and_then(|heritage| upload.inherit(heritage, &signature.inputs)));
+        let layout = Layout {
+            signature: &signature,
+            columns: &upload.columns,
+            encoder: &encoder,
+        };
         let mut tried = None;
         if let Some((inputs, outputs)) = upload.golden {
-            let inputs = signature
-                .arrange(inputs)
-                .map_err(|why| format!("golden inputs: {why}"))?;
+            let (inputs, _) =
+                arrange(layout, inputs).map_err(|why| format!("golden inputs: {why}"))?;
             notes.push(check_golden(
                 &*model,
                 &inputs,
@@ -123,9 +155,9 @@ impl Runtimes {
         }
         let mut sample = None;
         if let Some(inputs) = upload.sample {
-            let inputs = signature
-                .arrange(inputs)
-                .map_err(|why| format!("sample: {why}"))?;
+            let (inputs, warning) =
+                arrange(layout, inputs).map_err(|why| format!("sample: {why}"))?;
+            notes.extend(warning.map(|warning| format!("sample: {warning}")));
             match pack_sample(&*model, &inputs) {
                 Ok(packed) => sample = Some(packed),
                 Err(why) if has_sample => return Err(why),
@@ -170,10 +202,23 @@ impl Runtimes {
             version,
             file: upload.file,
             model,
+            encoder,
             sample,
             notes,
         })
     }
+}
+
+/// Returns a note if a file has the pattern that `skl2onnx` substitutes for scikit-learn's `(?u)\b\w\w+\b`.
+fn check_tokenizer(file: &[u8]) -> Option<String> {
+    let file = File::read(file).ok()?;
+    let is_substitute = file.graph.all_nodes().iter().any(|node| {
+        node.operator == "Tokenizer" && node.text("tokenexp") == Some(b"[a-zA-Z0-9_]+")
+    });
+    is_substitute.then(|| {
+        r"the tokenizer splits words at letters outside ASCII and keeps single letters, unlike scikit-learn's default; for its results, export with the skl2onnx option `tokenexp` set to `[\pL\pN_]{2,}`"
+            .to_owned()
+    })
 }
 
 fn check_golden(

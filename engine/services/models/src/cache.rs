@@ -7,6 +7,7 @@ use crate::{
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_flags::bucket::{Algorithm, Salted};
 use holdfast_planted::planted;
+use holdfast_tensor::categories::Encoder;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
@@ -184,23 +185,31 @@ impl ModelCache {
         name: &str,
         version: Version,
         model: Box<dyn holdfast_tensor::Model>,
+        encoder: Encoder,
     ) -> Arc<Runner> {
         let tally = self.tally(name, version.number);
         Arc::new(Runner::new(
             &self.store.backend.host,
             version,
             model,
+            encoder,
             tally,
             self.mutant,
         ))
     }
 
     /// Caches a version that this node has just validated, to avoid loading it again.
-    pub fn keep(&self, name: &str, version: Version, model: Box<dyn holdfast_tensor::Model>) {
+    pub fn keep(
+        &self,
+        name: &str,
+        version: Version,
+        model: Box<dyn holdfast_tensor::Model>,
+        encoder: Encoder,
+    ) {
         let slot = self.slot(name, version.number);
         if self.reserve(name, &version) {
             // The `follow` task may already have loaded it.
-            let _ = slot.set(self.ready(name, version, model));
+            let _ = slot.set(self.ready(name, version, model, encoder));
         }
     }
 
@@ -246,9 +255,9 @@ impl ModelCache {
             }
             let runtimes = self.runtimes.clone();
             let (model, version) = host.blocking(move |_| (runtimes.warm(&mut version, &file), version)).await;
-            let model = model.map_err(|why| unloadable(&why))?;
+            let (model, encoder) = model.map_err(|why| unloadable(&why))?;
             tracing::info!(model = name, version = number, took = ?host.now().since(began), "model version loaded");
-            Ok(self.ready(name, version, model))
+            Ok(self.ready(name, version, model, encoder))
         });
         let loaded = loaded.await.cloned();
         if loaded.is_err()

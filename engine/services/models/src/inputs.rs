@@ -1,8 +1,10 @@
 //! Adapts the tensors of a request to a version's inputs, for clients that send arrays and data frames as they have
 //! them.
 
-use crate::Version;
-use holdfast_tensor::{Data, DataType, Mismatch, Named, Spec, Tensor, bf16_from_f32, f16_from_f32};
+use holdfast_tensor::{
+    Data, DataType, Mismatch, Named, Signature, Spec, Tensor, bf16_from_f32, categories::Encoder,
+    f16_from_f32,
+};
 use std::collections::BTreeMap;
 
 /// The names that the clients of KServe and MLServer give to an array.
@@ -10,16 +12,29 @@ const DEFAULT_NAMES: [&str; 2] = ["input-0", "input-1"];
 /// Whole numbers below this magnitude are exact as `f64`.
 const EXACT_LIMIT: f64 = (1u64 << 53) as f64;
 
-/// Returns the tensors in the order and with the types of the signature.
-pub(crate) fn arrange(version: &Version, mut given: Vec<Named>) -> Result<Vec<Tensor>, Mismatch> {
-    let specs = &version.signature.inputs;
-    if let [spec] = &specs[..]
-        && given.iter().all(|(name, _)| *name != spec.name)
-    {
+/// The inputs of a version, and how a request's columns map to them.
+#[derive(Clone, Copy)]
+pub(crate) struct Layout<'a> {
+    pub signature: &'a Signature,
+    pub columns: &'a [String],
+    pub encoder: &'a Encoder,
+}
+
+/// Returns the tensors in the order and with the types of the signature, and a warning about their categories.
+pub(crate) fn arrange(
+    layout: Layout<'_>,
+    mut given: Vec<Named>,
+) -> Result<(Vec<Tensor>, Option<String>), Mismatch> {
+    let specs = &layout.signature.inputs;
+    let mut warning = None;
+    if let [spec] = &specs[..] {
         match &mut given[..] {
+            [(name, _)] if *name == spec.name => {}
             [(name, _)] if DEFAULT_NAMES.contains(&&**name) => name.clone_from(&spec.name),
-            [(name, _), ..] if version.columns.contains(name) => {
-                given = vec![(spec.name.clone(), matrix(spec, &version.columns, given)?)];
+            [(name, _), ..] if layout.columns.contains(name) => {
+                let joined;
+                (joined, warning) = matrix(spec, layout, &given)?;
+                given = vec![(spec.name.clone(), joined)];
             }
             _ => {}
         }
@@ -34,11 +49,16 @@ pub(crate) fn arrange(version: &Version, mut given: Vec<Named>) -> Result<Vec<Te
             *tensor = Tensor::new(shape, convert(name, tensor.data(), spec)?)?;
         }
     }
-    version.signature.arrange(given)
+    Ok((layout.signature.arrange(given)?, warning))
 }
 
-/// Joins named columns into a matrix.
-fn matrix(spec: &Spec, columns: &[String], given: Vec<Named>) -> Result<Tensor, Mismatch> {
+/// Joins named columns into a matrix, with categories as codes. Also returns the first warning about them.
+fn matrix(
+    spec: &Spec,
+    layout: Layout<'_>,
+    given: &[Named],
+) -> Result<(Tensor, Option<String>), Mismatch> {
+    let columns = layout.columns;
     let error = |what: String| {
         Mismatch(format!(
             "{what}; the model's columns are {:.400}",
@@ -46,10 +66,12 @@ fn matrix(spec: &Spec, columns: &[String], given: Vec<Named>) -> Result<Tensor, 
         ))
     };
     let rows = given[0].1.rows();
-    let mut found = BTreeMap::from_iter(columns.iter().map(|name| (name.as_str(), None)));
-    for (name, tensor) in &given {
-        let place = found
-            .get_mut(name.as_str())
+    let indexes: BTreeMap<&String, usize> = columns.iter().zip(0..).collect();
+    let mut found = vec![None; columns.len()];
+    let mut warning = None;
+    for (name, tensor) in given {
+        let index = *indexes
+            .get(name)
             .ok_or_else(|| error(format!("unknown column `{name:.100}`")))?;
         if tensor.rows() != rows || tensor.data().len() != rows {
             return Err(Mismatch(format!(
@@ -57,12 +79,19 @@ fn matrix(spec: &Spec, columns: &[String], given: Vec<Named>) -> Result<Tensor, 
                 tensor.shape()
             )));
         }
-        if place.replace(convert(name, tensor.data(), spec)?).is_some() {
+        let data = match layout.encoder.encode(index, name, tensor.data())? {
+            Some((codes, own_warning)) => {
+                warning = warning.or(own_warning);
+                convert(name, &codes, spec)?
+            }
+            None => convert(name, tensor.data(), spec)?,
+        };
+        if found[index].replace(data).is_some() {
             return Err(Mismatch(format!("column `{name}` is specified twice")));
         }
     }
     let column = |name: &String| {
-        found[name.as_str()]
+        found[indexes[name]]
             .as_ref()
             .ok_or_else(|| error(format!("column `{name}` is missing")))
     };
@@ -73,7 +102,7 @@ fn matrix(spec: &Spec, columns: &[String], given: Vec<Named>) -> Result<Tensor, 
             .iter()
             .for_each(|part| data.extend_from(part, row..row + 1));
     }
-    Tensor::new(vec![rows, columns.len()], data)
+    Ok((Tensor::new(vec![rows, columns.len()], data)?, warning))
 }
 
 /// Converts numbers to the type of an input. Floats may be rounded; any other change of value is an error.
@@ -125,10 +154,10 @@ mod tests {
 
     fn adapt(datatype: &str, given: &[(&str, &[usize], Data)]) -> Result<Data, String> {
         let signature = serde_json::json!({"inputs": [{"name": "x", "datatype": datatype, "shape": [-1, 2]}], "outputs": []});
-        let version = Version {
-            signature: serde_json::from_value(signature).unwrap(),
-            columns: vec!["months".to_owned(), "fee".to_owned()],
-            ..Version::default()
+        let layout = Layout {
+            signature: &serde_json::from_value(signature).unwrap(),
+            columns: &["months".to_owned(), "fee".to_owned()],
+            encoder: &Encoder::default(),
         };
         let named = |(name, shape, data): &(&str, &[usize], Data)| {
             (
@@ -136,8 +165,8 @@ mod tests {
                 Tensor::new(shape.to_vec(), data.clone()).unwrap(),
             )
         };
-        let tensors = arrange(&version, given.iter().map(named).collect());
-        Ok(tensors.map_err(|error| error.0)?[0].data().clone())
+        let tensors = arrange(layout, given.iter().map(named).collect());
+        Ok(tensors.map_err(|error| error.0)?.0[0].data().clone())
     }
 
     #[test]

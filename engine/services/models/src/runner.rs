@@ -1,14 +1,16 @@
 //! A version in memory, and the tasks that run its batches.
 
 use crate::{
-    Mutant, Tuning, Version, lock,
+    Mutant, Tuning, Version,
+    inputs::Layout,
+    lock,
     queue::{Queue, Step, Waiting},
     tally::Tally,
 };
 use holdfast_api::{Problem, ProblemKind, units::format_duration};
 use holdfast_host::{Host, contained, race::first};
 use holdfast_planted::planted;
-use holdfast_tensor::{Failed, Model, Signature, Tensor};
+use holdfast_tensor::{Failed, Model, Signature, Tensor, categories::Encoder};
 use std::{
     sync::{Arc, Mutex},
     time::Duration,
@@ -29,6 +31,7 @@ type Outputs = Result<(Vec<Tensor>, Option<String>), Problem>;
 pub(crate) struct Runner {
     pub version: Version,
     pub model: Box<dyn Model>,
+    pub encoder: Encoder,
     pub tally: Arc<Tally>,
     host: Host,
     state: Mutex<State>,
@@ -115,6 +118,7 @@ impl Runner {
         host: &Host,
         version: Version,
         model: Box<dyn Model>,
+        encoder: Encoder,
         tally: Arc<Tally>,
         mutant: Option<Mutant>,
     ) -> Runner {
@@ -126,11 +130,20 @@ impl Runner {
         Runner {
             version,
             model,
+            encoder,
             tally,
             host: host.clone(),
             state: Mutex::new(state),
             arrived: Notify::new(),
             mutant,
+        }
+    }
+
+    pub fn layout(&self) -> Layout<'_> {
+        Layout {
+            signature: &self.version.signature,
+            columns: &self.version.columns,
+            encoder: &self.encoder,
         }
     }
 

@@ -7,8 +7,12 @@ use crate::{
     trial::{made_up, try_made_up},
 };
 use holdfast_host::{Host, contained};
-use holdfast_onnx::prove_independent_rows;
-use holdfast_tensor::{Data, Model, ModelError, Runtime, Tensor, text::RUNTIME_SUFFIX};
+use holdfast_onnx::{Description, prove_independent_rows};
+use holdfast_tensor::{
+    Data, Model, ModelError, Runtime, Tensor,
+    categories::{CATEGORIES_KEY, Encoder},
+    text::RUNTIME_SUFFIX,
+};
 use std::{sync::Arc, time::Duration};
 
 /// The duration of a run in `exact` from which the next runtime is measured too.
@@ -45,13 +49,18 @@ impl Runtimes {
     }
 
     /// Loads the file of a version, and runs it once.
-    pub fn warm(&self, version: &mut Version, file: &[u8]) -> Result<Box<dyn Model>, String> {
+    pub fn warm(
+        &self,
+        version: &mut Version,
+        file: &[u8],
+    ) -> Result<(Box<dyn Model>, Encoder), String> {
         // Earlier releases enabled batching without this proof.
         version.is_batched &= prove_independent_rows(file).is_ok();
         let model = load(self.named(&version.runtime)?, file).map_err(|error| error.to_string())?;
         // Some models reject synthetic inputs, but are still served.
         let _ = try_made_up(&*model);
-        Ok(model)
+        let description = holdfast_onnx::describe(file).map_err(|error| error.to_string())?;
+        Ok((model, encoder(&description)?))
     }
 
     /// Loads an upload with the runtime that it names, or else with the first that supports it. If that is `exact` and
@@ -109,6 +118,16 @@ impl Runtimes {
             reasons.join(". ")
         ))
     }
+}
+
+/// Returns the encoder for the categories in a file.
+pub(crate) fn encoder(description: &Description) -> Result<Encoder, String> {
+    let Some(json) = description.metadata.get(CATEGORIES_KEY) else {
+        return Ok(Encoder::default());
+    };
+    let categories = serde_json::from_str(json);
+    (categories.map(Encoder::new))
+        .map_err(|error| format!("the metadata `{CATEGORIES_KEY}` is invalid: {error}"))
 }
 
 fn load(runtime: &dyn Runtime, file: &[u8]) -> Result<Box<dyn Model>, ModelError> {

@@ -6,6 +6,7 @@ use crate::{
     apply::{Order, Placing},
     cache::{ModelCache, Served},
     entry::{Entry, Packed},
+    inputs::arrange,
     journal::{Id, Journal, MAX_ENTRY_BYTES},
     lock,
     names::check_name,
@@ -24,7 +25,7 @@ use holdfast_inference::{Malformed, Output, Parameter, Reply, Request, WARNING, 
 use holdfast_onnx::Exact;
 use holdfast_planted::planted;
 use holdfast_tables::Caller;
-use holdfast_tensor::{Runtime, Signature, Tensor};
+use holdfast_tensor::{Named, Runtime, Signature, Tensor};
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use std::{
     sync::{Arc, Mutex},
@@ -34,6 +35,8 @@ use tokio::sync::watch;
 
 /// The default request priority.
 pub(crate) const PRIORITY: u64 = 5;
+/// The data version from which nodes encode categories. An older node would take their values for codes.
+const CATEGORIES_SINCE: u32 = 29;
 const MAX_ID_BYTES: usize = 256;
 /// The limit on the other dimensions of an empty input, which the request size does not bound.
 const MAX_EMPTY_SIZE: usize = 1 << 20;
@@ -297,7 +300,13 @@ impl Server {
         };
         let version = self.store().version(name, live).await?;
         let sample = self.sample_inputs(&version).await?;
-        Ok(Some(Heritage { version, sample }))
+        let runner = self.cache.try_load(name, live).await?;
+        let categories = runner.map(|runner| runner.encoder.categories().clone());
+        Ok(Some(Heritage {
+            version,
+            sample,
+            categories: categories.unwrap_or_default(),
+        }))
     }
 
     /// Validates a file, and gives it a trial run unless validation has already run it.
@@ -343,9 +352,14 @@ impl Server {
             mut version,
             file,
             model,
+            encoder,
             sample,
             notes,
         } = self.admit(name, upload, place).await?;
+        if !encoder.categories().features.is_empty() {
+            let supported = store.backend.tables.require(CATEGORIES_SINCE).await;
+            supported.map_err(|error| store.backend.not_carried_out(error))?;
+        }
         (version.number, version.added_by) = (number, caller.actor.clone());
         let blobs = version
             .sample
@@ -366,7 +380,7 @@ impl Server {
             None => store.order(caller, name, &order).await?,
         };
         if let Some(version) = changed.version.clone().filter(|_| !is_replayed) {
-            self.cache.keep(name, version, model);
+            self.cache.keep(name, version, model, encoder);
         }
         changed.notes = notes;
         self.serve(&mut changed).await;
@@ -465,8 +479,12 @@ impl Server {
         options: &RequestOptions,
     ) -> Result<Reply, Problem> {
         let (model, signature) = (&served.model, &runner.version.signature);
-        let inputs =
-            Arc::new(crate::inputs::arrange(&runner.version, request.inputs).map_err(mismatch)?);
+        // The shadow arranges the inputs for itself, since its categories may have other codes.
+        let shadow = shadow
+            .filter(|number| options.is_logged && *number != runner.version.number)
+            .map(|number| (number, request.inputs.clone()));
+        let (inputs, input_warning) = arrange(runner.layout(), request.inputs).map_err(mismatch)?;
+        let inputs = Arc::new(inputs);
         let wanted = request
             .outputs
             .into_iter()
@@ -494,6 +512,7 @@ impl Server {
             .predict(&inputs, &model.tuning, options.urgency)
             .await?;
         let mut parameters = vec![("revision".to_owned(), Parameter::Int(model.revision as i64))];
+        let warning = input_warning.or(warning);
         parameters.extend(warning.map(|text| (WARNING.to_owned(), Parameter::Text(text))));
         let tuning = &model.tuning;
         let is_logged = options.is_logged
@@ -504,9 +523,7 @@ impl Server {
         {
             parameters.push(("prediction".to_owned(), Parameter::Text(id.to_string())));
         }
-        if let Some(number) =
-            shadow.filter(|number| options.is_logged && *number != runner.version.number)
-        {
+        if let Some((number, inputs)) = shadow {
             let copy = Shadowed {
                 served: served.clone(),
                 number,
@@ -562,18 +579,7 @@ impl Server {
             return;
         };
         let (began, model) = (self.host.now(), &copy.served.model);
-        let names = copy
-            .first
-            .version
-            .signature
-            .inputs
-            .iter()
-            .map(|spec| spec.name.clone());
-        let Ok(inputs) = runner
-            .version
-            .signature
-            .arrange(names.zip(copy.inputs.iter().cloned()).collect())
-        else {
+        let Ok((inputs, _)) = arrange(runner.layout(), copy.inputs) else {
             return runner.tally.refused(ProblemKind::BadRequest);
         };
         let (inputs, urgency) = (
@@ -607,7 +613,7 @@ struct Shadowed {
     /// The version that served the request.
     first: Arc<Runner>,
     request: String,
-    inputs: Arc<Vec<Tensor>>,
+    inputs: Vec<Named>,
     outputs: Vec<Tensor>,
     is_logged: bool,
 }

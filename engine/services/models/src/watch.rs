@@ -203,7 +203,7 @@ impl Gathering {
 
 impl Server {
     /// Flushes this node's buffered predictions, then reads the model linearizably.
-    async fn current(&self, name: &str) -> Result<Arc<Served>, Problem> {
+    pub(crate) async fn current(&self, name: &str) -> Result<Arc<Served>, Problem> {
         self.flush(FLUSH).await;
         self.cache.find(name, |_| false).await
     }

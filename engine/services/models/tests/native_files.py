@@ -9,6 +9,7 @@ import lightgbm
 import numpy
 import onnx
 import onnx.parser
+import pandas
 import xgboost
 from node import NodeCase
 
@@ -88,6 +89,19 @@ def data(seed):
     return rows, targets, tests
 
 
+def train_on_frame(library, regions):
+    """Returns a data frame with categories that are words, numbers and ordered, and a model that was trained on it."""
+    generator = numpy.random.default_rng(1)
+    frame = pandas.DataFrame({"fee": generator.normal(size=600).round(2)})
+    for name, values in ("region", regions), ("store", [3, 1, 20, 2]), ("size", ["small", "medium", "large"]):
+        codes = generator.integers(-1, len(values), 600)
+        frame[name] = pandas.Categorical.from_codes(codes, values, ordered=name == "size")
+    target = frame.fee + frame.region.cat.codes % 2 + 2 * (frame.store == 1) + frame["size"].cat.codes
+    if library == "lightgbm":
+        return frame, lightgbm.train({"verbose": -1, "num_threads": 1}, lightgbm.Dataset(frame, target), 10)
+    return frame, xgboost.train({"nthread": 1}, xgboost.DMatrix(frame, target, enable_categorical=True))
+
+
 class Files(NodeCase):
     service = "models"
 
@@ -156,6 +170,43 @@ class Files(NodeCase):
         numpy.testing.assert_allclose(response["predictions"], booster.predict(tests))
         del records[7]["fee"]
         self.assertIn("must have `fee`", str(self.post("/v1/models/m:predict", {"instances": records}, 400)))
+
+    def test_categories_are_taken_by_value(self):
+        for library, ending in ("lightgbm", "txt"), ("xgboost", "json"), ("xgboost", "ubj"):
+            with self.subTest(ending=ending):
+                frame, booster = train_on_frame(library, ["west", "east", "a, b", "NA", "7"])
+                expected = booster.predict(frame) if library == "lightgbm" else booster.inplace_predict(frame)
+                booster.save_model(self.folder / f"m.{ending}")
+                frame[frame.columns[::-1]].rename(columns={"store": "Store"}).to_csv(self.folder / "rows.csv", index=False)
+                self.say("add", ending, f"m.{ending}", "--sample", "rows.csv")
+                self.assertIn('["west","east","a, b","NA","7"]', self.say("categories", ending))
+
+                self.say("predict", ending, "rows.csv", "--out", f"{ending}.csv")
+                actual = pandas.read_csv(self.folder / f"{ending}.csv").prediction
+                numpy.testing.assert_allclose(actual, expected, rtol=2e-5, atol=2e-5)
+
+                path = f"/v1/models/{ending}:predict"
+                codes = {name: frame[name].cat.codes.replace(-1, numpy.nan) for name in frame.columns[1:]}
+                actual = self.post(path, {"instances": frame.assign(**codes).to_numpy().tolist()})
+                numpy.testing.assert_allclose(actual["predictions"], expected, rtol=2e-5, atol=2e-5)
+
+                unknown = {"instances": [{"fee": 1, "region": "north", "Store": 3, "size": "small"}]}
+                response = self.post(path, unknown, 200 if library == "lightgbm" else 400)
+                self.assertIn("unknown category `north`", str(response))
+
+    def test_a_shadow_uses_its_own_codes(self):
+        for file, regions in ("live.txt", ["east", "west"]), ("shadow.txt", ["north", "west", "east"]):
+            _, booster = train_on_frame("lightgbm", regions)
+            booster.save_model(self.folder / file)
+        self.say("add", "m", "live.txt")
+        self.assertIn("categories differ", self.say("add", "m", "shadow.txt", "--shadow"))
+        self.post("/v1/models/m:predict", {"instances": [{"fee": 1, "region": "east", "store": 3, "size": "small"}]})
+
+        def regions():
+            entries = self.ask("GET", "/m/predictions")["items"]
+            return {entry["version"]: entry["inputs"][0]["data"][1] for entry in entries}
+
+        self.until(lambda: regions() == {1: 0, 2: 2})
 
     def test_a_model_that_mixes_rows_is_explained_row_by_row(self):
         model = onnx.parser.parse_model(SCALED)

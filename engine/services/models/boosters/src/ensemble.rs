@@ -1,6 +1,6 @@
 //! A tree ensemble, independent of the library that trained it.
 
-use holdfast_tensor::DataType;
+use holdfast_tensor::{DataType, categories::Categories};
 
 /// A version of a feature that a split can test.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,6 +77,7 @@ pub struct Ensemble {
     pub features: usize,
     /// The feature names; empty if the model was trained without.
     pub names: Vec<String>,
+    pub categories: Categories,
     pub trees: Vec<Tree>,
     /// The initial value of each score.
     pub base: Vec<f64>,
@@ -85,10 +86,6 @@ pub struct Ensemble {
     pub link: Link,
     pub notes: Vec<String>,
 }
-
-/// The note for models with categorical splits.
-pub const CODES: &str = "a categorical feature takes the number that the model was trained with, which for a pandas \
-                         category is its code";
 
 /// The maximum number of features, and of scores.
 pub const MAX_WIDTH: usize = 1 << 22;

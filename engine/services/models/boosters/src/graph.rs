@@ -5,7 +5,7 @@ use holdfast_onnx::{
     Attribute::{self, Int, Ints},
     Writer,
 };
-use holdfast_tensor::{Data, DataType, Spec, Tensor};
+use holdfast_tensor::{Data, DataType, Spec, Tensor, categories::CATEGORIES_KEY};
 
 const INPUT: &str = "input";
 const OUTPUT: &str = "prediction";
@@ -51,14 +51,18 @@ pub fn write(ensemble: &Ensemble, library: &str) -> Result<Vec<u8>, String> {
         labels: Vec::new(),
     };
     out.output(&spec(OUTPUT, shape));
-    let names = (
+    let mut metadata = vec![(
         "feature_names",
         serde_json::json!(ensemble.names).to_string(),
-    );
+    )];
+    if !ensemble.categories.features.is_empty() {
+        let categories = serde_json::json!(ensemble.categories);
+        metadata.push((CATEGORIES_KEY, categories.to_string()));
+    }
     Ok(out.into_file(
         &spec(INPUT, vec![-1, ensemble.features as i64]),
         library,
-        &[names],
+        &metadata,
     ))
 }
 
@@ -79,6 +83,9 @@ fn check(ensemble: &Ensemble) -> Result<(), String> {
     }
     if !names.is_empty() && names.len() != *features {
         return Err(format!("it names {} of {features} features", names.len()));
+    }
+    if (ensemble.categories.features.iter()).any(|feature| feature.index >= *features) {
+        return Err("it has categories for a feature that does not exist".to_owned());
     }
     for (at, tree) in ensemble.trees.iter().enumerate() {
         let exists = |child| match child {

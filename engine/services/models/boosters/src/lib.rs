@@ -6,10 +6,15 @@
 mod ensemble;
 mod graph;
 mod lightgbm;
+mod pandas;
 mod ubjson;
 mod xgboost;
 
 use holdfast_tensor::ModelError;
+
+/// The note for models with categories.
+const CODES: &str = "named columns take the values of categories, but the matrix `input` takes their codes; see `engine \
+                     models categories`";
 
 /// A model that was converted.
 #[derive(Clone, Debug)]
@@ -39,7 +44,8 @@ pub fn convert(file: &[u8]) -> Result<Option<Converted>, ModelError> {
     };
     let converted = ensemble.and_then(|ensemble| {
         let onnx = graph::write(&ensemble, library)?;
-        let notes = ensemble.notes;
+        let mut notes = ensemble.notes;
+        notes.extend((!ensemble.categories.features.is_empty()).then(|| CODES.to_owned()));
         Ok(Some(Converted { onnx, notes }))
     });
     converted.map_err(|reason| ModelError::Malformed(format!("the {library} model: {reason}")))

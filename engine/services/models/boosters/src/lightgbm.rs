@@ -1,8 +1,14 @@
 //! Reads LightGBM's text format: blocks of `key=value` lines, first the header and then one per tree.
 
-use crate::ensemble::{CODES, Child, Ensemble, Leaf, Link, MAX_WIDTH, Split, Test, Tree, View};
-use holdfast_tensor::DataType;
-use std::{collections::BTreeMap, str::FromStr};
+use crate::{
+    ensemble::{Child, Ensemble, Leaf, Link, MAX_WIDTH, Split, Test, Tree, View},
+    pandas::{self, Observed},
+};
+use holdfast_tensor::{DataType, categories::Categories};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    str::FromStr,
+};
 
 /// The bits of a split's `decision_type`.
 const CATEGORICAL: u8 = 1;
@@ -38,7 +44,7 @@ pub fn is_model(file: &[u8]) -> bool {
 
 pub fn read(file: &[u8]) -> Result<Ensemble, String> {
     let text = String::from_utf8_lossy(file);
-    let (text, _) = text
+    let (text, trailer) = text
         .split_once("\nend of trees")
         .ok_or("the file is truncated")?;
     let mut blocks = vec![Block::default()];
@@ -75,15 +81,12 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
     {
         names.clear();
     }
-    let has_categories = trees
-        .iter()
-        .flat_map(|tree| &tree.splits)
-        .any(|split| split.view == View::Truncated);
     let iterations = (trees.len() / targets) as f64;
     Ok(Ensemble {
         datatype: DataType::F64,
         features: header.number("max_feature_idx")? + 1,
         names,
+        categories: categories(header, trailer)?,
         trees,
         base: vec![0.0; targets],
         scale: if header.0.contains_key("average_output") {
@@ -92,7 +95,29 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
             1.0
         },
         link: link(header.0.get("objective").unwrap_or(&"custom"))?,
-        notes: Vec::from_iter(has_categories.then(|| CODES.to_owned())),
+        notes: Vec::new(),
+    })
+}
+
+/// Reads the categories that the Python package appends to the file.
+fn categories(header: &Block, trailer: &str) -> Result<Categories, String> {
+    let line = |prefix| trailer.lines().find_map(|line| line.strip_prefix(prefix));
+    let lists: Option<Vec<_>> = serde_json::from_str(line("pandas_categorical:").unwrap_or("null"))
+        .map_err(|_| "`pandas_categorical` is truncated or invalid")?;
+    let Some(lists) = lists.filter(|lists| !lists.is_empty()) else {
+        return Ok(Categories::default());
+    };
+
+    // Only the parameter tells whether a constant feature is categorical.
+    let listed = line("[categorical_feature: ").unwrap_or_default();
+    let listed = listed.trim_end_matches(']').split(',');
+    let listed: BTreeSet<usize> = listed.filter_map(|index| index.parse().ok()).collect();
+    let infos = header.0.get("feature_infos").unwrap_or(&"").split(' ');
+    let observed =
+        (infos.enumerate()).map(|(index, info)| Observed::parse(info, listed.contains(&index)));
+    Ok(Categories {
+        features: pandas::assign(&Vec::from_iter(observed), &lists),
+        unknown_is_missing: true,
     })
 }
 

@@ -1,11 +1,15 @@
 //! Reads XGBoost's JSON and UBJSON formats.
 
 use crate::{
-    ensemble::{CODES, Child, Ensemble, Leaf, Link, MAX_WIDTH, Split, Test, Tree, View},
-    ubjson,
+    ensemble::{Child, Ensemble, Leaf, Link, MAX_WIDTH, Split, Test, Tree, View},
+    pandas, ubjson,
 };
-use holdfast_tensor::DataType;
+use holdfast_tensor::{
+    DataType,
+    categories::{Categories, Feature, Values},
+};
 use serde::Deserialize;
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The first key of a model in UBJSON, after its length.
@@ -25,6 +29,8 @@ struct Learner {
     attributes: Parameters,
     #[serde(default)]
     feature_names: Vec<String>,
+    #[serde(default)]
+    feature_types: Vec<String>,
     gradient_booster: Booster,
     learner_model_param: Parameters,
     objective: Objective,
@@ -56,6 +62,21 @@ struct Forest {
     iteration_indptr: Vec<usize>,
     gbtree_model_param: Parameters,
     weight_drop: Vec<f64>,
+    /// The categories of a data frame, from version 3.1 on.
+    cats: Option<StoredCategories>,
+}
+
+#[derive(Deserialize)]
+struct StoredCategories {
+    /// The categories of each feature.
+    enc: Vec<StoredList>,
+}
+
+/// A list of integers or, with offsets, of strings as in Arrow.
+#[derive(Deserialize)]
+struct StoredList {
+    offsets: Option<Vec<usize>>,
+    values: Vec<Value>,
 }
 
 #[derive(Default, Deserialize)]
@@ -178,11 +199,6 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
         .enumerate()
         .map(tree)
         .collect::<Result<_, _>>()?;
-    let has_categories = forest
-        .trees
-        .iter()
-        .any(|tree| !tree.categories_nodes.is_empty());
-    notes.extend(has_categories.then(|| CODES.to_owned()));
     Ok(Ensemble {
         datatype: DataType::F32,
         features: count(parameters, "num_feature")?,
@@ -191,11 +207,53 @@ pub fn read(file: &[u8]) -> Result<Ensemble, String> {
             .into_iter()
             .map(to_score)
             .collect(),
+        categories: categories(&learner, forest),
         names: learner.feature_names,
         scale: 1.0,
         link,
         notes,
     })
+}
+
+fn categories(learner: &Learner, forest: &Forest) -> Categories {
+    let features = match &forest.cats {
+        Some(stored) => (stored.enc.iter().enumerate())
+            .filter(|(_, list)| !list.values.is_empty())
+            .map(|(index, list)| Feature {
+                index,
+                values: list.decode(),
+            })
+            .collect(),
+        // Without names, the training data was no data frame, so that values are codes.
+        None if learner.feature_names.is_empty() => Vec::new(),
+        None => (learner.feature_types.iter().enumerate())
+            .filter(|(_, kind)| *kind == "c")
+            .map(|(index, _)| Feature {
+                index,
+                values: None,
+            })
+            .collect(),
+    };
+    Categories {
+        features,
+        unknown_is_missing: false,
+    }
+}
+
+impl StoredList {
+    /// Returns `None` for a list that cannot be trusted. XGBoost 3.2 counts the offsets of strings in characters, and
+    /// cuts off as many bytes as that misses, so only ASCII is intact.
+    fn decode(&self) -> Option<Values> {
+        let Some(offsets) = &self.offsets else {
+            return pandas::values(&self.values);
+        };
+        let ascii = |value: &Value| u8::try_from(value.as_u64()?).ok().filter(u8::is_ascii);
+        let bytes: Vec<u8> = self.values.iter().map(ascii).collect::<Option<_>>()?;
+        let text = String::from_utf8(bytes).ok()?;
+        let name = |bounds: &[usize]| text.get(bounds[0]..bounds[1]).map(str::to_owned);
+        let names = offsets.windows(2).map(name).collect::<Option<_>>();
+        names.map(Values::Names)
+    }
 }
 
 /// Parses `base_score`, which is a number or, from version 3.1 on, a list with one for each target.

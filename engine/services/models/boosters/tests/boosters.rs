@@ -2,10 +2,13 @@
 
 use holdfast_boosters::convert;
 use holdfast_onnx::Exact;
-use holdfast_tensor::{Data, DataType, Runtime, Tensor};
+use holdfast_tensor::{
+    Data, DataType, Runtime, Tensor,
+    categories::{CATEGORIES_KEY, Categories},
+};
 use rand::{Rng, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Both models give 1 if the first feature is below 2, else 2 for the categories 1 and 3 of the second, else 4.
 const LIGHTGBM: &str = "tree\nnum_tree_per_iteration=1\nmax_feature_idx=1\nobjective=regression\n\nTree=0\nnum_leaves=3
@@ -95,8 +98,14 @@ fn a_truncated_file_is_rejected() {
 #[test]
 fn a_corrupt_file_causes_no_panic() {
     let (mut rng, mut accepted) = (ChaCha8Rng::seed_from_u64(1), 0);
+    let frames = [
+        lightgbm_frame("[0:1] -1:2", "1", r#"[["a", "b"], [1, 2, 3]]"#),
+        ubjson(&xgboost_frame(Some(
+            json!({"offsets": [0, 2, 3], "values": b"abc"}),
+        ))),
+    ];
     for _ in 0..2_000 {
-        for mut file in files() {
+        for mut file in files().into_iter().chain(frames.clone()) {
             for _ in 0..rng.random_range(1..3) {
                 let at = rng.random_range(0..file.len());
                 let byte = *b"012349- \0\x01\x02\xff".choose(&mut rng).unwrap();
@@ -106,4 +115,122 @@ fn a_corrupt_file_causes_no_panic() {
         }
     }
     assert!(accepted > 100, "{accepted}");
+}
+
+/// Returns the index and the categories of each categorical feature.
+fn categories(file: &[u8]) -> Value {
+    let onnx = convert(file).unwrap().unwrap().onnx;
+    let metadata = holdfast_onnx::describe(&onnx).unwrap().metadata;
+    let Some(stored) = metadata.get(CATEGORIES_KEY) else {
+        return json!([]);
+    };
+    let stored: Categories = serde_json::from_str(stored).unwrap();
+    let features = stored.features.iter();
+    features.map(|one| json!([one.index, one.values])).collect()
+}
+
+fn lightgbm_frame(infos: &str, listed: &str, lists: &str) -> Vec<u8> {
+    let last = infos.split(' ').count() - 1;
+    let header = format!("max_feature_idx={last}\nfeature_infos={infos}");
+    let model = LIGHTGBM.replace("max_feature_idx=1", &header);
+    format!("{model}\n[categorical_feature: {listed}]\n\npandas_categorical:{lists}\n").into()
+}
+
+#[test]
+fn a_lightgbm_feature_gets_a_list_only_if_no_other_can_be_its_own() {
+    let two = r#"[["a", "b"], ["x", "y", "z"]]"#;
+    let (first, second) = (json!(["a", "b"]), json!(["x", "y", "z"]));
+    for (infos, listed, lists, expected) in [
+        (
+            "[0:1] -1:1:0 -1:2",
+            "1,2",
+            two,
+            json!([[1, first], [2, second]]),
+        ),
+        // The first category is constant, or ordered.
+        (
+            "[0:1] none -1:2",
+            "1,2",
+            two,
+            json!([[1, first], [2, second]]),
+        ),
+        (
+            "[0:9] [0:1] -1:2",
+            "2",
+            two,
+            json!([[1, first], [2, second]]),
+        ),
+        // Either of two columns can be the ordered one.
+        (
+            "[0:1] [0:1] -1:2",
+            "2",
+            two,
+            json!([[0, null], [1, null], [2, second]]),
+        ),
+        // A column of integers is categorical too.
+        (
+            "-1:70 -1:1 -1:2",
+            "0,1,2",
+            two,
+            json!([[1, first], [2, second]]),
+        ),
+        (
+            "-1:70 [0:1] -1:2",
+            "0,2",
+            two,
+            json!([[1, first], [2, second]]),
+        ),
+        ("[0:9] -1:70", "1", two, json!([[1, null]])),
+        ("[0:9] -1:1", "1", "[[5, true]]", json!([[1, [5.0, 1.0]]])),
+        (
+            "[0:9] -1:0",
+            "1",
+            "[[9007199254740993]]",
+            json!([[1, ["9007199254740993"]]]),
+        ),
+        ("[0:9] -1:1", "1", "null", json!([])),
+        ("[0:9] -1:1", "1", "[]", json!([])),
+    ] {
+        let file = lightgbm_frame(infos, listed, lists);
+        assert_eq!(categories(&file), expected, "{infos} {lists}");
+    }
+    assert!(convert(&lightgbm_frame("[0:9] -1:1", "1", r#"[["a", "#)).is_err());
+}
+
+fn xgboost_frame(list: Option<Value>) -> Value {
+    let mut model: Value = serde_json::from_str(&XGBOOST.replace("NaN", "null")).unwrap();
+    let learner = &mut model["learner"];
+    learner["feature_names"] = json!(["fee", "store"]);
+    learner["feature_types"] = json!(["float", "c"]);
+    learner["gradient_booster"]["model"]["cats"] =
+        json!(list.map(|list| json!({"enc": [{"offsets": [], "values": []}, list]})));
+    model
+}
+
+#[test]
+fn the_categories_of_xgboost_are_read_if_they_are_intact() {
+    for (list, expected) in [
+        (
+            Some(json!({"type": 15, "values": [20, -3]})),
+            json!([20.0, -3.0]),
+        ),
+        (
+            Some(json!({"offsets": [0, 2, 3], "values": b"abc"})),
+            json!(["ab", "c"]),
+        ),
+        (
+            Some(json!({"offsets": [0, 1, 2], "values": [-61, -74]})),
+            json!(null),
+        ),
+        (
+            Some(json!({"offsets": [0, 9], "values": b"abc"})),
+            json!(null),
+        ),
+        (None, json!(null)),
+    ] {
+        let model = xgboost_frame(list);
+        for file in [model.to_string().into_bytes(), ubjson(&model)] {
+            assert_eq!(categories(&file), json!([[1, expected]]), "{model}");
+        }
+    }
 }

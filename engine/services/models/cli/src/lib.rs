@@ -173,6 +173,8 @@ impl Add {
         file: &Path,
         columns: &mut Vec<String>,
     ) -> Result<Vec<Named>, Failure> {
+        use holdfast_tensor::categories::{CATEGORIES_KEY, Categories};
+
         const SAMPLE_ROWS: usize = 1_000;
         let converted = holdfast_boosters::convert(onnx).map_err(|why| about(&self.file, why))?;
         let onnx = converted.as_ref().map_or(onnx, |converted| &converted.onnx);
@@ -183,26 +185,38 @@ impl Add {
         {
             described.signature.inputs = vec![holdfast_tensor::text::input()];
         }
-        if let Some(names) = described
-            .metadata
-            .get("feature_names")
-            .filter(|_| columns.is_empty())
-        {
-            *columns = serde_json::from_str(names).unwrap_or_default();
+        let features: Vec<String> = (described.metadata.get("feature_names"))
+            .and_then(|names| serde_json::from_str(names).ok())
+            .unwrap_or_default();
+        if columns.is_empty() {
+            columns.clone_from(&features);
         }
+        let mut is_split = false;
+        if let Some(json) = described.metadata.get(CATEGORIES_KEY) {
+            let categories: Categories =
+                serde_json::from_str(json).map_err(|why| about(&self.file, why))?;
+            if let Some(inputs) = categories.column_inputs(&described.signature, columns) {
+                described.signature.inputs = inputs;
+                is_split = true;
+            }
+        }
+
         let download = holdfast_cli::os::s3::Download::of(file);
         let download = download.map_err(|error| about(file, error))?;
         let file = download.as_ref().map_or(file, |copy| &copy.path);
         let read = holdfast_predict::read_sample(file, &described.signature, columns, SAMPLE_ROWS);
         let tensors;
         (tensors, *columns) = read.map_err(|error| Failure::Incomplete(error.0))?;
-        Ok(described
-            .signature
-            .inputs
-            .into_iter()
-            .map(|spec| spec.name)
-            .zip(tensors)
-            .collect())
+
+        // The version's columns are spelled as in the sample's header, if it has one.
+        let names = match (is_split, columns.is_empty()) {
+            (true, true) => features,
+            (true, false) => columns.clone(),
+            (false, _) => {
+                Vec::from_iter(described.signature.inputs.into_iter().map(|spec| spec.name))
+            }
+        };
+        Ok(names.into_iter().zip(tensors).collect())
     }
 
     #[cfg(not(feature = "columns"))]

@@ -13,9 +13,12 @@ use holdfast_inference::{
     Parameter, Request,
     rest::{HEADER_LENGTH, read_reply, write_request},
 };
-use holdfast_models::api::{Get, Named, Shown};
+use holdfast_models::{
+    Version,
+    api::{CategoriesRequest, Get, GetCategories, Named, Shown},
+};
 use holdfast_predict::{Job, RequestError, Served};
-use holdfast_tensor::Tensor;
+use holdfast_tensor::{Signature, Tensor, categories::Categories};
 use http::{HeaderName, Method};
 use serde::de::IgnoredAny;
 use std::{
@@ -114,6 +117,31 @@ async fn ask(
         .collect())
 }
 
+/// Returns the signature for the requests. A model with categories gets named columns, which the server encodes.
+async fn request_signature(
+    client: &Client,
+    name: &str,
+    version: &Version,
+) -> Result<Signature, Failure> {
+    let request = CategoriesRequest {
+        name: name.to_owned(),
+        version: Some(version.number.to_string()),
+    };
+    let categories = match client.ask::<GetCategories>(&request).await {
+        // A cluster with an older node has no model with categories.
+        Err(error) if error.problem_kind() == Some(ProblemKind::UnknownRoute) => {
+            Categories::default()
+        }
+        categories => categories?,
+    };
+
+    let mut signature = version.signature.clone();
+    if let Some(inputs) = categories.column_inputs(&signature, &version.columns) {
+        signature.inputs = inputs;
+    }
+    Ok(signature)
+}
+
 impl Predict {
     pub(super) async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let client = connection.client_for(host, Some(TIMEOUT)).await?;
@@ -161,10 +189,10 @@ impl Predict {
             (None, true, false) => 32,
         };
         let served = Served {
+            signature: request_signature(&client, &self.name, &version).await?,
             name: self.name,
             version: number,
             sha256: version.file.sha256,
-            signature: version.signature,
             columns: version.columns,
         };
         let (output, done) = (

@@ -13,6 +13,8 @@ pub use predictions::{
     Compare, CompareRequest, DriftRequest, Explain, ExplainRequest, Explained, GetDrift,
     GetPrediction, Log, LogRequest, Logged, PredictionName, Repeat, RepeatRequest,
 };
+#[doc(hidden)]
+pub use reads::{CategoriesRequest, GetCategories};
 pub use reads::{Get, List, Shown, Stats, StatsReply};
 pub use upload::{Package, versions_path};
 
@@ -50,6 +52,7 @@ const TYPED: &[Path] = typed_paths!("models":
     Load;
     Unload;
     Stats;
+    GetCategories;
     GetDrift;
     Compare;
     Log;

@@ -1,7 +1,7 @@
 //! The operations that show models.
 
 use super::{Named, OF_READS, READS};
-use crate::{Model, Server, Version, VersionStats, names::no_model};
+use crate::{Model, Server, Version, VersionStats, names::no_model, server::resolve};
 use holdfast_api::{
     Answer, Carrying, Consistency, Problem, RequestContext, Typed,
     call::cut,
@@ -11,6 +11,7 @@ use holdfast_api::{
     table::Operation,
     units::{format_bytes, format_duration},
 };
+use holdfast_tensor::categories::{Categories, Feature};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -57,6 +58,18 @@ pub struct StatsReply {
     pub live: Option<u64>,
     /// The versions that the node has loaded since it started.
     pub versions: Vec<VersionStats>,
+}
+
+/// A request for the categories of a version.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelCategoriesRequest")]
+pub struct CategoriesRequest {
+    /// The model name.
+    pub name: String,
+    /// The version; defaults to the live one.
+    pub version: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -173,6 +186,21 @@ async fn stats(server: &Server, Named { name }: Named) -> Result<StatsReply, Pro
     })
 }
 
+async fn categories(server: &Server, request: CategoriesRequest) -> Result<Categories, Problem> {
+    let served = server.current(&request.name).await?;
+    let number = resolve(&served.model, &request.version.unwrap_or_default())?;
+    let runner = server.cache.runner(&served, number).await?;
+    Ok(runner.encoder.categories().clone())
+}
+
+fn category_lines(categories: &Categories) -> String {
+    let line = |feature: &Feature| match &feature.values {
+        Some(values) => format!("{}\t{}\n", feature.index, serde_json::json!(values)),
+        None => format!("{}\tnot determined by the model file\n", feature.index),
+    };
+    categories.features.iter().map(line).collect()
+}
+
 fn counted(reply: &StatsReply) -> String {
     let lines = reply.versions.iter().map(|one| {
         let mean = format_duration(Duration::from_nanos(one.answer_nanos / one.answered.max(1)));
@@ -202,4 +230,10 @@ operations! {
     Stats: Named => StatsReply, at "/v1/models/{name}/stats", by on_server(stats),
         reading::<Self>("modelsStats", "Show a model's request counts, errors and latency on the contacted node").verb("stats", &[]),
         show: counted;
+
+    GetCategories: CategoriesRequest => Categories, at "/v1/models/{name}/categories", by on_server(categories),
+        reading::<Self>("modelsCategories", "List the categories of each categorical feature, in the order of their codes")
+            .verb("categories", &[]),
+        header: "COLUMN\tCATEGORIES",
+        show: category_lines;
 }

@@ -3,6 +3,8 @@
 //! A [`Runtime`] loads a file into a [`Model`]. The model's [`Signature`] declares which [`Tensor`]s it accepts, and
 //! validates them before a run.
 
+#[doc(hidden)]
+pub mod categories;
 mod compat;
 mod half;
 mod model;

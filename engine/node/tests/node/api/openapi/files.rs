@@ -121,6 +121,7 @@ pub(super) fn see_models(node: &TestNode, judge: &mut Judge<'_>) {
     for (id, path) in [
         ("modelsGet", ""),
         ("modelsStats", "/stats"),
+        ("modelsCategories", "/categories"),
         ("modelsLog", "/predictions"),
         ("modelsPrediction", &prediction),
         ("modelsRepeat", &format!("{prediction}/repeat")),
