@@ -5,6 +5,9 @@ use holdfast_events::{Attributes, Row};
 use holdfast_flags::Filter;
 use std::collections::BTreeSet;
 
+/// The parameter in which Google Analytics 4 has the testing tool, the experiment and the variant.
+const GA4_VARIANT: &str = "exp_variant_string";
+
 /// Excludes the rows of other flags, and of units outside the audience or the experiment.
 #[derive(Debug)]
 pub struct Admission {
@@ -42,6 +45,16 @@ impl Admission {
         }
     }
 
+    /// Returns the experience and the variant of `TOOL-EXPERIENCE-VARIANT`. Only the plan's names may contain hyphens.
+    fn split_ga4<'r>(&self, text: &'r str) -> Option<(&'r str, &'r str)> {
+        let (_, rest) = text.split_once('-')?;
+        let own = self.flags.iter().find_map(|flag| {
+            let variant = rest.strip_prefix(flag.as_str())?.strip_prefix('-')?;
+            Some((&rest[..flag.len()], variant))
+        });
+        own.or_else(|| rest.rsplit_once('-'))
+    }
+
     /// Returns the row, if it counts. Once its flag matches, its own name for the experiment is irrelevant.
     pub fn admit<'r>(
         &mut self,
@@ -50,10 +63,14 @@ impl Admission {
         attributes: &Attributes<'_>,
     ) -> Option<Row<'r>> {
         let mut row = *row;
-        if let Some(flag) = attributes
-            .flag()
-            .filter(|_| row.experiment != Some(&design.plan.id))
+        let mut flag = attributes.flag();
+        if design.arm_of(&row).is_err()
+            && attributes.has_column(GA4_VARIANT)
+            && let Some((experience, variant)) = self.split_ga4(row.name)
         {
+            (flag, row.name) = (Some(experience), variant);
+        }
+        if let Some(flag) = flag.filter(|_| row.experiment != Some(&design.plan.id)) {
             if !self.flags.iter().any(|own| own == flag) {
                 self.of_other_flags += 1;
                 self.other_flags.insert(flag.to_owned());

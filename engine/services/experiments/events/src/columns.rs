@@ -100,10 +100,11 @@ const ANONYMOUS: [&str; 6] = [
     "userpseudoid",
     "deviceid",
 ];
-const FLAGS: &str = "feature_flag|flag_key|feature_flag_key|feature_key|flag_name|flag";
+const FLAGS: &str =
+    "feature_flag|flag_key|experiment_flag_key|feature_flag_key|feature_key|flag_name|flag";
 const TRIGGERS: &str = "event|event_name|event_type|type";
 const VARIANTS: &str = "variant|variant_name|variant_key|variant_id|variation|variation_name|variation_key|variation_id|experiment_variant|\
-    feature_flag_response|variante|arm|treatment|treatment_group|test_group|experiment_group|ab_group|group|group_name|assignment|bucket|\
+    feature_flag_response|exp_variant_string|variante|arm|treatment|treatment_group|test_group|experiment_group|ab_group|group|group_name|assignment|bucket|\
     condition|branch|testgruppe|gruppe|groupe|traitement|grupo|tratamiento|cohort";
 const EVENTS: &str = "event_name|event|metric_name|metric|event_key|metric_key|event_type|ereignisname|ereignis|metrik|kennzahl|\
     nom_événement|nom_de_l'événement|événement|métrique|nombre_evento|nombre_del_evento|evento|métrica|goal|action|aktion|acción|name|type";
@@ -176,6 +177,12 @@ fn meaning(kind: Kind, name: &str) -> Option<(Field, usize)> {
     if let Some((outer, inner)) = bare.split_once('.')
         && CONTAINERS.contains(&key(outer).as_str())
     {
+        // Amplitude's names begin with brackets, as in `event_properties.[Experiment] Variant`.
+        let inner = if inner.is_empty() {
+            name.split_once('.')?.1
+        } else {
+            inner
+        };
         let (field, rank) = look_up(inner).filter(|_| !VAGUE.contains(&key(inner).as_str()))?;
         return Some((field, INNER_RANK + rank));
     }

@@ -9,6 +9,8 @@ use crate::{
 };
 use holdfast_tabular::{Ending, Mark};
 
+/// The name of an exposure in Segment's specification. Its product events have a `variant` too, such as a colour.
+const SEGMENT_EXPOSURE: &str = "Experiment Viewed";
 const MAX_NOTES: usize = 20;
 const MAX_SKIPPED_NOTES: usize = 10;
 /// The maximum number of notes on columns and titles, which leaves room for those on times, values and skipped rows.
@@ -97,6 +99,7 @@ pub trait Sink {
 pub struct Survey {
     times: Times,
     numbers: Numbers,
+    has_segment_exposures: bool,
 }
 
 impl Survey {
@@ -104,7 +107,23 @@ impl Survey {
         Ok(Survey {
             times: Times::new(options).map_err(Fault::of_file)?,
             numbers: Numbers::new(options),
+            has_segment_exposures: false,
         })
+    }
+
+    /// Returns whether a record in a file of exposures is another kind of event.
+    #[inline]
+    fn is_other_event(&self, record: &Record<'_>) -> bool {
+        let names_experiment = || {
+            [Field::Experiment, Field::Flag]
+                .iter()
+                .any(|field| !record.get(*field).is_empty())
+        };
+        match record.get(Field::Trigger) {
+            "" => false,
+            _ if record.layout.column(Field::Name).is_none() => true,
+            event => self.has_segment_exposures && event != SEGMENT_EXPOSURE && !names_experiment(),
+        }
     }
 
     #[inline]
@@ -143,6 +162,7 @@ impl Survey {
 
 impl Sink for Survey {
     fn take(&mut self, record: &Record<'_>) -> Result<(), Fault> {
+        self.has_segment_exposures |= record.get(Field::Trigger) == SEGMENT_EXPOSURE;
         // An assumption or a currency from one row must not mask the evidence in another.
         self.numbers.restart();
         let _ = self.value(record);
@@ -219,7 +239,7 @@ impl<'a> Rows<'a> {
 impl Sink for Rows<'_> {
     #[inline]
     fn take(&mut self, record: &Record<'_>) -> Result<(), Fault> {
-        if !record.get(Field::Trigger).is_empty() && record.layout.column(Field::Name).is_none() {
+        if self.survey.is_other_event(record) {
             self.other_events += 1;
             return Ok(());
         }

@@ -196,6 +196,14 @@ fn only_the_plans_flag_and_audience_count() {
 }
 
 #[test]
+fn ga4_has_the_experiment_and_the_variant_in_one_string() {
+    let exposures = "time,unit,exp_variant_string\n@,a,ABC-my-test-control\n@,b,ABC-my-test-new\n@,c,ABC-other-new";
+    let events = "time,unit,event,value\n@,b,e,4";
+    let report = analyse(&json!({"id": "my-test"}), exposures, &[events], &[]);
+    assert_eq!(values(&report, 0), [0.0, 4.0]);
+}
+
+#[test]
 fn an_anonymous_id_belongs_to_its_only_user() {
     let exposures = "time,unit,variant\n@,a,new\n@,shared,control";
     let events = "time,unit,event,value\n@,a,e,1\n@,ann,e,2\n@,bob,e,4";

@@ -42,6 +42,26 @@ fn parameters<'a>(outer: &Cow<'a, str>, list: &Value) -> Vec<Member<'a>> {
     members.collect()
 }
 
+/// The key under which PostHog has an object, which some of its exports write as JSON text.
+const PROPERTIES: &str = "properties";
+
+/// Returns the members of an object that is written as text, if the text is one.
+fn embedded<'a>(outer: &str, text: &str) -> Option<Vec<Member<'a>>> {
+    let (mut cursor, mut members) = (Cursor { text, at: 0 }, Vec::new());
+    cursor.expect(b'{').ok()?;
+    cursor
+        .members(Place::Within(&outer.into()), &mut members)
+        .ok()?;
+
+    let owned = members.into_iter().map(|member| Member {
+        outer: Some(outer.to_owned().into()),
+        key: member.key.into_owned().into(),
+        text: member.text.into_owned().into(),
+        of_type: member.of_type,
+    });
+    cursor.peek().is_err().then(|| owned.collect())
+}
+
 /// The reason why a cursor cannot continue.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Stop {
@@ -140,6 +160,11 @@ impl<'a> Cursor<'a> {
                 (b'[', Place::Top | Place::Listed) if PARAMETER_LISTS.contains(&&*key) => {
                     members.extend(parameters(&key, &self.by_serde()?));
                     ("".into(), Type::Nested)
+                }
+                (b'"', Place::Top | Place::Listed) if key == PROPERTIES => {
+                    let text = self.string()?;
+                    members.extend(embedded(&key, &text).unwrap_or_default());
+                    (text, Type::Text)
                 }
                 _ => self.value()?,
             };

@@ -96,3 +96,33 @@ fn amplitudes_event_counter_is_not_an_id() {
     let row = r#"{"amplitude_id": 5, "event_id": 1, "$insert_id": "x", "user_id": "a", "event_type": "buy", "event_time": "@", "event_properties": {"$revenue": 3}}"#;
     assert_rows(row, "{}", "@ a buy 3 x");
 }
+
+#[test]
+fn properties_may_have_brackets_or_be_json_text() {
+    let amplitude = json!({"[Experiment] Flag Key": "g", "[Experiment] Variant": "on"});
+    let posthog = json!({"$feature_flag": "f", "$feature_flag_response": "test", "$set": {"a": 1}});
+    let rows = [
+        json!({"event_type": "[Experiment] Exposure", "user_id": "a", "event_time": T, "event_properties": amplitude}),
+        json!({"event": "$feature_flag_called", "distinct_id": "b", "timestamp": T, "properties": posthog.to_string()}),
+        json!({"event": "$pageview", "distinct_id": "c", "timestamp": T, "properties": "{\"variant\": \"cut off"}),
+    ];
+    let found = described(Kind::Exposures, &rows, |row, more| {
+        format!("{} {} {:?}", row.unit, row.name, more.flag())
+    });
+    assert_eq!(found, ["a on Some(\"g\")", "b test Some(\"f\")"]);
+}
+
+#[test]
+fn the_variant_of_a_product_in_segment_is_no_exposure() {
+    let track = |event, properties| json!({"type": "track", "event": event, "userId": "a", "timestamp": T, "properties": properties});
+    let rows = [
+        track("Product Viewed", json!({"sku": "7", "variant": "new"})),
+        track(
+            "Experiment Viewed",
+            json!({"experiment_id": "e", "variation_name": "old"}),
+        ),
+    ];
+    let names = |rows| described(Kind::Exposures, rows, |row, _| row.name.to_owned());
+    assert_eq!(names(&rows[..]), ["old"]);
+    assert_eq!(names(&rows[..1]), ["new"]);
+}
