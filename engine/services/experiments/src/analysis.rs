@@ -92,7 +92,7 @@ impl ExperimentsHandle {
         let known = self.now() - design.plan.delay.unwrap_or_default().0;
         let horizon = stopped.map_or(Horizon::Running(known), Horizon::Stopped);
 
-        let [mut exposures, mut events] = design.wide_queries(horizon);
+        let [mut exposures, _] = design.wide_queries(horizon);
         if design.segments().is_empty() || !self.has_columns(Table::WIDE_EXPOSURES).await? {
             exposures = design.exposures_query();
         }
@@ -100,22 +100,35 @@ impl ExperimentsHandle {
         for query in [exposures, Design::aliases_query()] {
             reading = store.scan(&query, reading).await.map_err(reword)?;
         }
-        if !self.has_columns(Table::WIDE_EVENTS).await? {
-            events = design.events_query(horizon);
-        }
+        let is_wide = self.has_columns(Table::WIDE_EVENTS).await?;
+        let events = |design: &Design| {
+            let [_, wide] = design.wide_queries(horizon);
+            if is_wide {
+                wide
+            } else {
+                design.events_query(horizon)
+            }
+        };
 
         loop {
             let step = move |_: &mut dyn holdfast_host::Disk| match *reading {
-                Reading::Exposures(exposed) => Err(Box::new(Reading::Events(exposed.join()))),
+                Reading::Exposures(exposed) => Err(Box::new(exposed.join())),
                 Reading::Events(mut join) => match join.end_pass() {
-                    true => Err(Box::new(Reading::Events(join))),
+                    true => Err(Box::new(join)),
                     false => Ok(join.report()),
                 },
             };
-            reading = match self.backend.host.blocking(step).await {
+            let join = match self.backend.host.blocking(step).await {
                 Ok(report) => return Ok(report),
-                Err(unfinished) => store.scan(&events, unfinished).await.map_err(reword)?,
+                Err(unfinished) => unfinished,
             };
+
+            // A pass may move the pre-exposure periods, and the query must cover them.
+            let query = events(join.design());
+            reading = store
+                .scan(&query, Box::new(Reading::Events(*join)))
+                .await
+                .map_err(reword)?;
             for (event, query) in design.derived_queries() {
                 reading = store
                     .scan(&query, reading)

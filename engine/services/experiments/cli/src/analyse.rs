@@ -1,14 +1,14 @@
 //! `engine experiments analyse`, which needs no server.
 
 use crate::{Choices, design};
-use clap::Args;
+use clap::{Args, ValueEnum};
 use holdfast_cli::{
     Failure,
     os::files::{files_within, is_folder, open_input},
     upload::about,
 };
 use holdfast_experiment::{
-    Admission, Aliases, Design, Exposed, Horizon, Report, TableOptions, analyse_sums,
+    Admission, Aggregation, Aliases, Design, Exposed, Horizon, Report, TableOptions, analyse_sums,
     analyse_table,
     events::{self, Each, Kind, Options},
 };
@@ -52,15 +52,44 @@ struct PerUser {
     /// The planned split, such as old=90,new=10 [default: even]
     #[arg(long, value_name = "VARIANT=WEIGHT", value_delimiter = ',', value_parser = weight)]
     weights: Vec<(String, f64)>,
-    /// The columns to test [default: all with numbers or booleans]
+    /// The outcomes that decide [default: compare all columns with numbers or booleans, without a recommendation]
     #[arg(long, value_name = "COLUMN", value_delimiter = ',')]
     metrics: Vec<String>,
+    /// How to combine the rows of one unit [default: reject rows of a unit that differ]
+    #[arg(long, value_name = "HOW")]
+    aggregate: Option<Aggregate>,
+    /// The maximum value of a unit: a number, or a percentile of the values above 0, such as 99%
+    #[arg(long, value_name = "CAP")]
+    cap: Option<String>,
     /// The metrics for which lower values are better
     #[arg(long, value_name = "COLUMN", value_delimiter = ',')]
     lower_is_better: Vec<String>,
     /// The columns by which to break down the results
     #[arg(long, value_name = "COLUMN", value_delimiter = ',')]
     by: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+enum Aggregate {
+    Sum,
+    Mean,
+    Max,
+    /// Use each unit's first row
+    First,
+    /// Treat each row as an independent unit
+    None,
+}
+
+impl From<Aggregate> for Aggregation {
+    fn from(aggregate: Aggregate) -> Aggregation {
+        match aggregate {
+            Aggregate::Sum => Aggregation::Sum,
+            Aggregate::Mean => Aggregation::Mean,
+            Aggregate::Max => Aggregation::Max,
+            Aggregate::First => Aggregation::First,
+            Aggregate::None => Aggregation::Rows,
+        }
+    }
 }
 
 fn weight(pair: &str) -> Result<(String, f64), &'static str> {
@@ -116,7 +145,7 @@ impl Analyse {
         if !is_table && self.table != PerUser::default() {
             return Err(about(
                 &self.path,
-                "is a directory: put the control, the weights, the metrics and the segments in its plan",
+                "is a directory: put the control, the weights, the metrics, their caps and the segments in its plan",
             ));
         }
         if is_table {
@@ -137,6 +166,8 @@ impl Analyse {
         options.control.clone_from(&self.table.control);
         options.weights.clone_from(&self.table.weights);
         options.metrics.clone_from(&self.table.metrics);
+        options.aggregation = self.table.aggregate.map(Aggregation::from);
+        options.cap.clone_from(&self.table.cap);
         options.lower.clone_from(&self.table.lower_is_better);
         options.segments.clone_from(&self.table.by);
         options.delimiter = self.choices.table.delimiter;

@@ -461,7 +461,7 @@ fn metric_result(
         kind: metric.kind,
         role: metric.role,
         better: metric.better.unwrap_or_default(),
-        about: text::about(design, metric),
+        about: text::about(join, place),
         is_final,
         variants: design.variants().enumerate().map(variant).collect(),
         theta: last.and_then(|look| look.theta),

@@ -1,12 +1,13 @@
-//! The members of a plan that data version 23 added. They are kept apart, because [`Plan`] cannot gain fields.
+//! The members of a plan that data versions 23 and 29 added. They are kept apart, because [`Plan`] cannot gain fields.
 
 use crate::{
     Design, Plan, Share, Span,
     design::{check_names, require},
+    plan::Kind,
 };
 use holdfast_flags::Filter;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::{collections::BTreeMap, sync::Arc};
 
 const MEMBERS: [&str; 3] = ["ramp", "segments", "events"];
@@ -25,6 +26,34 @@ pub(crate) struct Extension {
     /// Events that are derived from others, or from a query.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     events: BTreeMap<String, Derived>,
+    /// The caps that are percentiles, as written, by the index of their metric.
+    #[serde(skip)]
+    caps: BTreeMap<usize, String>,
+}
+
+/// Parses a percentile such as `99%` or `p99` into a fraction.
+fn percentile(text: &str) -> Option<f64> {
+    let percent: f64 = text
+        .strip_suffix('%')
+        .or(text.strip_prefix('p'))?
+        .trim()
+        .parse()
+        .ok()?;
+    (percent > 0.0 && percent < 100.0).then_some(percent / 100.0)
+}
+
+/// Removes the caps that are text from a plan's metrics.
+fn take_caps(plan: &mut Map<String, Value>) -> BTreeMap<usize, String> {
+    let metrics = plan.get_mut("metrics").and_then(Value::as_array_mut);
+    let caps = metrics
+        .into_iter()
+        .flatten()
+        .enumerate()
+        .filter_map(|(index, metric)| {
+            let cap = metric.get_mut("cap").filter(|cap| cap.is_string())?;
+            Some((index, cap.take().as_str()?.to_owned()))
+        });
+    caps.collect()
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -80,14 +109,15 @@ impl Extension {
             .iter()
             .filter_map(|name| plan.remove_entry(*name))
             .collect();
-        if own.is_empty() {
+        let caps = take_caps(&mut plan);
+        if own.is_empty() && caps.is_empty() {
             return Ok(None);
         }
         let plan = serde_path_to_error::deserialize(Value::Object(plan))
             .map_err(|error| error.to_string())?;
         let extension = serde_path_to_error::deserialize(Value::Object(own))
             .map_err(|error| error.to_string())?;
-        Ok(Some((plan, extension)))
+        Ok(Some((plan, Extension { caps, ..extension })))
     }
 
     /// Returns the source of an event that a metric names.
@@ -153,6 +183,14 @@ impl Extension {
             "segments",
             "are not supported with `cluster`",
         )?;
+        for (index, cap) in &self.caps {
+            let metric = &design.plan.metrics[*index];
+            require(
+                percentile(cap).is_some() && matches!(metric.kind, Kind::Mean | Kind::Count),
+                &format!("metric `{}`", metric.name),
+                r#"`cap` must be a number or a percentile such as "99%", and applies only to a mean or a count"#,
+            )?;
+        }
         self.check_ramp(design)
     }
 
@@ -211,11 +249,32 @@ impl Design {
         if !self.is_extended() {
             return plan;
         }
+        if self.has_percentile_caps() {
+            let mut all = json!(self.plan);
+            for (name, member) in json!(self.extension).as_object().into_iter().flatten() {
+                all[name] = member.clone();
+            }
+            for (index, cap) in &self.extension.caps {
+                all["metrics"][*index]["cap"] = cap.as_str().into();
+            }
+            return all.to_string();
+        }
+
         let extension = serde_json::to_string(&self.extension).expect("a plan encodes");
         format!("{},{}", &plan[..plan.len() - 1], &extension[1..])
     }
 
-    /// Returns whether the plan has `ramp`, `segments` or `events`.
+    /// Returns whether a metric's `cap` is a percentile.
+    pub fn has_percentile_caps(&self) -> bool {
+        !self.extension.caps.is_empty()
+    }
+
+    /// Returns the percentile at which a metric is capped, as a fraction.
+    pub(crate) fn percentile_cap(&self, metric: usize) -> Option<f64> {
+        percentile(self.extension.caps.get(&metric)?)
+    }
+
+    /// Returns whether the plan has `ramp`, `segments`, `events` or a percentile cap.
     pub fn is_extended(&self) -> bool {
         self.extension != Extension::default()
     }

@@ -9,7 +9,8 @@ use crate::{
     design::{Fold, Measure},
     phases::Phases,
     quality::{Quality, midnights},
-    quantity::DAY,
+    quantity::{DAY, SECOND},
+    resolution::Timestamps,
     segments::Profiles,
 };
 use holdfast_events::{Attributes, MAX_VALUE, Row};
@@ -91,6 +92,19 @@ pub(crate) struct Tally {
     pub quality: Vec<Quality>,
 }
 
+impl Tally {
+    /// Resets the counts of events, and keeps those of exposures.
+    fn without_events(self, design: &Design) -> Tally {
+        Tally {
+            quality: vec![Quality::default(); design.events.len()],
+            events: vec![[0; 3]; design.events.len()],
+            around: vec![[0; 2]; design.events.len()],
+            event_rows: 0,
+            ..self
+        }
+    }
+}
+
 /// A function that returns the arm that the rules assign to an ID.
 type Drawing = Box<dyn Fn(&str) -> usize + Send + Sync>;
 
@@ -122,12 +136,7 @@ impl Exposed {
             drawing: design.has_flags().then(|| Box::new(design.drawing()) as _),
             aliases: Aliases::default(),
             profiles: Profiles::default(),
-            tally: Tally {
-                quality: vec![Quality::default(); design.events.len()],
-                events: vec![[0; 3]; design.events.len()],
-                around: vec![[0; 2]; design.events.len()],
-                ..Tally::default()
-            },
+            tally: Tally::default().without_events(&design),
             design,
         }
     }
@@ -297,6 +306,13 @@ impl Exposed {
             users,
             has_joined_ids,
             aggregates: None,
+            caps: design
+                .plan
+                .metrics
+                .iter()
+                .map(|metric| metric.cap)
+                .collect(),
+            timestamps: Timestamps::of(&design),
             horizon: self.horizon,
             origin,
             clusters: ranks.len(),
@@ -369,6 +385,10 @@ pub struct Join {
     pub(crate) has_joined_ids: bool,
     /// The results of the metrics' queries in another engine, which then stand for the units.
     pub(crate) aggregates: Option<crate::sums::Aggregates>,
+    /// The cap of each metric. Percentiles are known after the last pass.
+    pub(crate) caps: Vec<Option<f64>>,
+    /// The times of each event that CUPED uses, by event, until the end of the first pass.
+    timestamps: BTreeMap<usize, Timestamps>,
     /// The user of each anonymous id.
     users: BTreeMap<Key, Key>,
     midnights: [i64; 3],
@@ -486,6 +506,9 @@ impl Join {
             |measure: &Measure| measure.fold != Fold::Count && self.counts(measure, held);
         let has_amount =
             held.currency > 0 && !held.value.is_nan() && self.design.measures.iter().any(is_amount);
+        if let Some(timestamps) = self.timestamps.get_mut(&usize::from(held.event)) {
+            timestamps.add(held.time);
+        }
         let quality = &mut self.tally.quality[usize::from(held.event)];
         if has_amount {
             quality
@@ -598,9 +621,49 @@ impl Join {
         self.tally.events[usize::from(held.event)][2] += u64::from(lacks_value);
     }
 
+    /// Returns the design, whose pre-exposure periods may have been moved by the end of a pass.
+    #[doc(hidden)]
+    pub fn design(&self) -> &Design {
+        &self.design
+    }
+
+    /// Moves CUPED's periods back by the resolution of their events, so that each row in them ends before the exposure.
+    /// If one moves, it discards the events so far and returns true.
+    fn align_periods(&mut self) -> bool {
+        let mut resolutions = BTreeMap::new();
+        for (event, timestamps) in std::mem::take(&mut self.timestamps) {
+            let resolution = timestamps.resolution(self.midnights);
+            let is_aligned =
+                resolution <= SECOND && self.units.iter().all(|unit| unit.time % resolution == 0);
+            if !is_aligned {
+                resolutions.insert(event, resolution);
+            }
+        }
+        if resolutions.is_empty() {
+            return false;
+        }
+
+        for measure in &mut Arc::make_mut(&mut self.design).measures {
+            if let Some(resolution) = resolutions.get(&measure.event).filter(|_| measure.from < 0) {
+                measure.from -= resolution - 1;
+                measure.to -= resolution - 1;
+            }
+        }
+        self.tally = std::mem::take(&mut self.tally).without_events(&self.design);
+        self.cells.fill(0);
+        self.values.iter_mut().for_each(Vec::clear);
+        self.held.clear();
+        self.pass = 0..self.units.len() as u32;
+        true
+    }
+
     /// Ends a pass over all events. Returns whether another pass is needed.
     pub fn end_pass(&mut self) -> bool {
         self.place_waiting();
+        if self.align_periods() {
+            return true;
+        }
+
         let mut held = std::mem::take(&mut self.held);
         held.sort_unstable_by_key(|held| (held.unit, held.event, held.id));
         for copies in held.chunk_by(|a, b| (a.unit, a.event, a.id) == (b.unit, b.event, b.id)) {
@@ -618,6 +681,7 @@ impl Join {
             self.values
                 .iter_mut()
                 .for_each(|values| values.sort_unstable_by(order));
+            self.caps = (0..self.caps.len()).map(|place| self.cap(place)).collect();
         }
         !self.pass.is_empty()
     }

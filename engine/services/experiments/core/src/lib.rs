@@ -8,7 +8,7 @@
 //! - A report does not depend on row order, on duplicate exposures, or on duplicate events that have an ID. It is
 //!   bit-identical on every machine.
 //! - A unit counts for a metric only after its window has closed. Each look therefore adds new units and changes no
-//!   earlier ones, as sequential tests require.
+//!   earlier ones, as sequential tests require. Only a percentile cap is recomputed from all units that count.
 
 mod admission;
 mod aliases;
@@ -26,6 +26,7 @@ mod quality;
 mod quantity;
 mod ratio;
 pub mod report;
+mod resolution;
 mod segments;
 mod series;
 mod sizing;
@@ -50,4 +51,4 @@ pub use report::Report;
 pub use sizing::{Need, Sizing};
 pub use sql::{EVENTS, EXPOSURES};
 pub use sums::{SumsError, analyse_sums};
-pub use table::{TableOptions, analyse_table};
+pub use table::{Aggregation, TableOptions, analyse_table};

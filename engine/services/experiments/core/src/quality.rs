@@ -1,6 +1,11 @@
 //! Finds events that would be misread: amounts in several currencies, rows that say "no", and dates without a time.
 
-use crate::{Design, Join, design::Fold, quantity::DAY, text::count};
+use crate::{
+    Design, Join, Span,
+    design::Fold,
+    quantity::{DAY, SECOND},
+    text::count,
+};
 use std::collections::BTreeSet;
 
 /// Counts of the rows of one event of the plan.
@@ -83,6 +88,17 @@ impl Join {
                     count(quality.midnights_before)
                 ));
             }
+            let mut periods = design
+                .measures
+                .iter()
+                .filter(|measure| measure.event == event);
+            warnings.extend(periods.find(|measure| measure.to < -SECOND).map(|measure| {
+                format!(
+                    "The times of `{name}` events have a resolution of {}, so CUPED uses only those that are at least that long \
+                     before their unit's exposure.",
+                    Span(1 - measure.to)
+                )
+            }));
             let source = &design.sources[event];
             let read = source
                 .filter

@@ -5,7 +5,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 use serde_json::Value;
 use std::{borrow::Cow, fmt, str::FromStr};
 
-const SECOND: i64 = 1_000_000;
+pub(crate) const SECOND: i64 = 1_000_000;
 pub(crate) const DAY: i64 = 86_400 * SECOND;
 /// The duration units, longest first, each with its symbol, singular and plural.
 const UNITS: [(i64, [&str; 3]); 4] = [

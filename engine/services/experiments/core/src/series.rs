@@ -141,6 +141,7 @@ struct Reading<'a> {
     segment: Option<&'a Segment>,
     /// The measure that marks the units without a value.
     omission: Option<usize>,
+    cap: Option<f64>,
     window: i64,
     schedule: Schedule,
     /// The number of looks. The step after the last look holds the units whose window is open.
@@ -158,6 +159,7 @@ impl Series {
             inputs: join.design.inputs[place],
             segment,
             omission: join.design.omissions.get(place).copied(),
+            cap: join.caps[place],
             window,
             schedule,
             open: schedule.looks(),
@@ -177,6 +179,26 @@ impl Series {
             looks,
             so_far,
         }
+    }
+}
+
+impl Join {
+    /// Returns the cap of a metric. A percentile is taken over the values above 0 in all variants together, among the
+    /// units whose window has closed. With the zeros, the cap of a rare purchase would be 0.
+    pub(crate) fn cap(&self, place: usize) -> Option<f64> {
+        let metric = &self.design.plan.metrics[place];
+        let Some(share) = self.design.percentile_cap(place) else {
+            return metric.cap;
+        };
+
+        let window = self.design.window(metric);
+        let last_look = Schedule::of(self, window).last;
+        let closed =
+            (0..self.units.len()).filter(|unit| self.units[*unit].time + window <= last_look);
+        let values = closed.map(|unit| self.measured(unit, self.design.inputs[place].0));
+        let mut values: Vec<f64> = values.filter(|value| *value > 0.0).collect();
+        values.sort_unstable_by(f64::total_cmp);
+        quantile(&values, share)
     }
 }
 
@@ -214,7 +236,7 @@ impl Reading<'_> {
         let most = if self.metric.kind.is_binary() {
             1.0
         } else {
-            self.metric.cap.unwrap_or(f64::MAX)
+            self.cap.unwrap_or(f64::MAX)
         };
         let measured = |measure| self.join.measured(unit, measure).min(most);
         (measured(self.inputs.0), self.inputs.1.map(measured))

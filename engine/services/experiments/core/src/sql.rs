@@ -116,10 +116,16 @@ fn counts(design: &Design, measure: &Measure) -> String {
         ),
     };
     let event = quoted(&design.events[measure.event]);
+    // A pre-exposure period that is aligned with its events begins and ends one microsecond after a whole second.
+    let (shift, [from, to]) = if measure.to < 0 {
+        (1, [">", "<="])
+    } else {
+        (0, [">=", "<"])
+    };
     format!(
-        "e.event = {event} AND e.occurred_at >= {} AND e.occurred_at < {}",
-        bound(measure.from),
-        bound(measure.to)
+        "e.event = {event} AND e.occurred_at {from} {} AND e.occurred_at {to} {}",
+        bound(measure.from - shift),
+        bound(measure.to - shift)
     )
 }
 
@@ -218,7 +224,7 @@ pub(crate) fn of_metric(join: &Join, place: usize, look: i64) -> String {
         let most = if metric.kind.is_binary() {
             Some(1.0)
         } else {
-            metric.cap
+            join.caps[place]
         };
         most.map_or(total.clone(), |most| format!("least({total}, {most})"))
     };

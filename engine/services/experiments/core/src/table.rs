@@ -2,19 +2,23 @@
 //!
 //! The table is turned into a plan, exposures and events, so it gets the same tests and the same report as any experiment.
 
+mod repeats;
 mod survey;
+mod values;
 
 use crate::{
     Design, Exposed, Horizon, Join, Report,
     design::{Fold, Measure},
     extension::Source,
-    text::{count, percent},
+    plan::Direction,
+    report::Decision,
+    text::{capping, percent},
 };
-use holdfast_events::{Attributes, Options, Row};
+use holdfast_events::{Attributes, Options};
 use serde_json::{Map, Value, json};
-use std::{collections::BTreeSet, sync::Arc};
-use survey::{Reading, Table};
-use xxhash_rust::xxh3::xxh3_128;
+use std::sync::Arc;
+use survey::Table;
+use values::add_values;
 
 /// The usual names of a control, in order of preference.
 const CONTROLS: [&str; 11] = [
@@ -22,6 +26,22 @@ const CONTROLS: [&str; 11] = [
 ];
 /// The relative distance from an even split beyond which the split is taken to be intended.
 const UNEVEN: f64 = 0.15;
+
+/// The way in which the rows of one unit are combined.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Aggregation {
+    /// The sum of the unit's values.
+    Sum,
+    /// Their mean.
+    Mean,
+    /// The largest, such as whether the unit ever converted.
+    Max,
+    /// The value in the unit's first row.
+    First,
+    /// Each row is an independent unit.
+    Rows,
+}
 
 /// The choices for a table with one row per unit. All have defaults.
 #[derive(Clone, Debug, Default)]
@@ -33,8 +53,12 @@ pub struct TableOptions {
     pub control: Option<String>,
     /// The planned weight of each variant.
     pub weights: Vec<(String, f64)>,
-    /// The columns to test. Defaults to all that hold numbers or booleans.
+    /// The columns to test. Without them, all that hold numbers or booleans are compared, and no decision is recommended.
     pub metrics: Vec<String>,
+    /// The way to combine the rows of a unit. Without it, they must have the same values.
+    pub aggregation: Option<Aggregation>,
+    /// The cap of all metrics that are not binary: a number, or a percentile such as `99%`.
+    pub cap: Option<String>,
     /// The metrics for which lower values are better.
     pub lower: Vec<String>,
     /// The columns by which results are broken down.
@@ -60,6 +84,7 @@ pub struct TableOptions {
 pub fn analyse_table(text: &str, options: &TableOptions) -> Result<Report, String> {
     let mut table = Table::survey(text, options)?;
     let mut notes = std::mem::take(&mut table.notes);
+    let cluster = repeats::find_cluster(&table)?;
     let (weights, is_assumed) = weights(&table, options, &mut notes)?;
     let design = Arc::new(design(&table, options, &weights)?);
 
@@ -96,21 +121,70 @@ pub fn analyse_table(text: &str, options: &TableOptions) -> Result<Report, Strin
             Vec::from_iter(shares).join(", ")
         );
     }
-    for metric in &mut report.metrics {
+    describe_metrics(&mut report, &join, options);
+
+    if let Some(cluster) = &cluster {
+        notes.push(format!("{cluster}. If so, the intervals are too narrow."));
+        let next = format!(
+            "Name the unit with --columns unit=COLUMN. For `{}`, also pass --aggregate.",
+            cluster.column
+        );
+        withhold(&mut report, "The unit is unclear", next);
+    }
+    if options.metrics.is_empty() {
+        let names = table
+            .metrics
+            .iter()
+            .map(|(column, _)| table.names[*column].as_str());
+        let next = format!(
+            "Name the outcome with --metrics (available: {}). If lower values are better, also pass --lower-is-better.",
+            Vec::from_iter(names).join(", ")
+        );
+        withhold(&mut report, "No metric was named", next);
+    }
+    report.warnings.extend(notes);
+    Ok(report)
+}
+
+/// Replaces the recommendation with a request for an input. A broken split is still reported.
+fn withhold(report: &mut Report, reason: &str, next: String) {
+    if report.decision != Decision::Distrust {
+        report.decision = Decision::Inconclusive;
+        report.headline = format!("{reason}, so there is no recommendation.");
+        report.next = next;
+    }
+}
+
+/// Describes the metrics as columns. A column that the user did not name is higher or lower, not better or worse.
+fn describe_metrics(report: &mut Report, join: &Join, options: &TableOptions) {
+    let planned = &join.design.plan.metrics;
+    let segments = (report.metrics.len() - planned.len()) / planned.len();
+    let of_segments = (0..planned.len()).flat_map(|place| std::iter::repeat_n(place, segments));
+
+    for (metric, place) in report
+        .metrics
+        .iter_mut()
+        .zip((0..planned.len()).chain(of_segments))
+    {
         let how = if metric.kind.is_binary() {
             "The fraction of units with"
         } else {
             "The mean of"
         };
-        let better = if metric.better == crate::plan::Direction::Lower {
-            "Lower"
+        metric.about = format!("{how} `{}`{}.", metric.name, capping(join, place));
+        if metric.better == Direction::Lower {
+            metric.about += " Lower is better.";
+        } else if !options.metrics.is_empty() {
+            metric.about += " Higher is better.";
         } else {
-            "Higher"
-        };
-        metric.about = format!("{how} `{}`. {better} is better.", metric.name);
+            for one in &mut metric.comparisons {
+                one.words = one
+                    .words
+                    .replacen("Better:", "Higher:", 1)
+                    .replacen("Worse:", "Lower:", 1);
+            }
+        }
     }
-    report.warnings.extend(notes);
-    Ok(report)
 }
 
 /// Returns the variants with their weights, the control first, and whether the weights are only the observed ones.
@@ -199,8 +273,16 @@ fn design(
     {
         return Err(format!("`{}` is not a metric", table.names[*column]));
     }
+    let cap = options
+        .cap
+        .as_deref()
+        .map(|cap| cap.parse::<f64>().map_or(json!(cap), Value::from));
+    if cap.is_some() && table.metrics.iter().all(|(_, is_binary)| *is_binary) {
+        return Err("--cap does not apply to metrics that are 0 or 1".to_owned());
+    }
     let metrics = table.metrics.iter().map(|(column, is_binary)| {
         json!({
+            "cap": cap.as_ref().filter(|_| !is_binary),
             "name": table.names[*column], "event": format!("value-{column}"),
             "kind": if *is_binary { "proportion" } else { "mean" },
             "better": if lower.contains(column) { "lower" } else { "higher" },
@@ -232,56 +314,4 @@ fn design(
         design.events.push(name);
     }
     Ok(design)
-}
-
-/// Adds the cells of each unit's first row as events. Returns notes on what was left out.
-fn add_values(table: &Table<'_>, design: &Design, join: &mut Join) -> Result<Vec<String>, String> {
-    let (mut seen, mut repeated, mut missing) = (BTreeSet::new(), 0, vec![0; table.metrics.len()]);
-    table.each(|row, cells| {
-        if table.has_units() && !seen.insert(xxh3_128(row.unit.as_bytes())) {
-            repeated += 1;
-            return Ok(());
-        }
-        for (metric, (column, is_binary)) in table.metrics.iter().enumerate() {
-            let (event, value) = match table.read(&cells[*column]) {
-                Reading::Number(0.0) if *is_binary => continue,
-                Reading::Number(value) => (metric, Some(value)),
-                Reading::Missing | Reading::Text => (table.metrics.len() + metric, None),
-            };
-            missing[metric] += u64::from(value.is_none());
-            join.take(&Row {
-                name: &design.events[event],
-                value,
-                ..*row
-            });
-        }
-        Ok(())
-    })?;
-    if repeated * 10 > seen.len() as u64 {
-        return Err(format!(
-            "{} rows repeat a unit, so the file does not have one row per unit: analyse it as exposures and events, with a plan",
-            count(repeated)
-        ));
-    }
-
-    let missing = design
-        .plan
-        .metrics
-        .iter()
-        .zip(missing)
-        .filter(|(_, missing)| *missing > 0);
-    let notes = missing.map(|(metric, missing)| {
-        format!(
-            "{} units have no `{}`, and are left out of it.",
-            count(missing),
-            metric.name
-        )
-    });
-    let repeats = (repeated > 0).then(|| {
-        format!(
-            "{} rows repeat a unit. Only each unit's first row counts.",
-            count(repeated)
-        )
-    });
-    Ok(notes.chain(repeats).collect())
 }

@@ -1,7 +1,7 @@
 //! Formats numbers, comparison results, and the terminal report.
 
 use crate::{
-    Design, Join, Report, Span,
+    Join, Report, Span,
     compare::LEAST_UNITS,
     plan::{Direction, Kind, Method, Metric, Role, Term},
     report::{Comparison, MetricResult, Status},
@@ -116,8 +116,24 @@ pub(crate) fn change(metric: &MetricResult, one: &Comparison) -> String {
     )
 }
 
+/// Describes a metric's cap, as part of its definition.
+pub(crate) fn capping(join: &Join, place: usize) -> String {
+    let percentile = join
+        .design
+        .percentile_cap(place)
+        .map(|share| format!("the {} quantile of the values above 0", percent(share)));
+    match (join.caps[place].map(number), percentile) {
+        (Some(cap), Some(percentile)) => format!(", capped at {cap} per unit ({percentile})"),
+        (Some(cap), None) => format!(", capped at {cap} per unit"),
+        (None, Some(percentile)) => format!(", capped at {percentile}"),
+        (None, None) => String::new(),
+    }
+}
+
 /// Returns a human-readable definition of a metric.
-pub(crate) fn about(design: &Design, metric: &Metric) -> String {
+pub(crate) fn about(join: &Join, place: usize) -> String {
+    let design = &join.design;
+    let metric = &design.plan.metrics[place];
     let event = metric.event.as_deref().unwrap_or_default();
     let term = |term: &Option<Term>| match term {
         Some(Term::Sum(event)) => format!("the sum of `{event}`"),
@@ -143,11 +159,7 @@ pub(crate) fn about(design: &Design, metric: &Metric) -> String {
         Some(after) => write!(words, ", from {after} to {window} after the first exposure"),
         None => write!(words, ", within {window} of the first exposure"),
     };
-    words.extend(
-        metric
-            .cap
-            .map(|cap| format!(", capped at {} per unit", number(cap))),
-    );
+    words += &capping(join, place);
     words.extend(
         metric
             .cuped

@@ -243,8 +243,9 @@ impl Join {
 
     fn outlier_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        for (metric, (measure, _)) in self.design.plan.metrics.iter().zip(&self.design.inputs) {
-            if self.design.measures[*measure].fold != Fold::Sum || metric.cap.is_some() {
+        let metrics = self.design.plan.metrics.iter().zip(&self.design.inputs);
+        for ((metric, (measure, _)), cap) in metrics.zip(&self.caps) {
+            if self.design.measures[*measure].fold != Fold::Sum || cap.is_some() {
                 continue;
             }
             let sizes = (0..self.units.len()).map(|unit| self.measured(unit, *measure).abs());

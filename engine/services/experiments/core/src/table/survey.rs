@@ -1,10 +1,14 @@
 //! Finds out what the columns of a table with one row per unit hold.
 
-use super::TableOptions;
+use super::{Aggregation, TableOptions};
 use crate::text::count;
 use holdfast_events::{Decimal, ExposureColumns, MAX_VALUE, OnError, Row, parse_time};
 use holdfast_tabular::{Form, Layout, Mark, Rows, is_missing, number};
-use std::{borrow::Cow, collections::BTreeMap};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
+use xxhash_rust::xxh3::xxh3_128;
 
 /// The maximum number of variants.
 const MAX_VARIANTS: usize = 32;
@@ -31,14 +35,20 @@ struct Column {
 pub(super) struct Table<'t> {
     text: &'t str,
     layout: Layout,
-    mark: Mark,
-    options: &'t TableOptions,
+    /// The decimal mark of each column.
+    marks: Vec<Mark>,
+    /// For each column whose decimal mark is unknown, the line and the content of a cell that depends on it.
+    ambiguous: BTreeMap<usize, (u64, String)>,
+    pub options: &'t TableOptions,
     pub names: Vec<String>,
-    time: Option<usize>,
-    unit: Option<usize>,
-    variant: usize,
-    /// The number of rows of each variant.
+    pub time: Option<usize>,
+    pub unit: Option<usize>,
+    pub variant: usize,
+    /// The number of units of each variant.
     pub variants: BTreeMap<String, u64>,
+    /// The hashes of the units that have several rows.
+    pub repeated: BTreeSet<u128>,
+
     /// The columns to test, each with whether it holds only 0 and 1.
     pub metrics: Vec<(usize, bool)>,
     pub segments: Vec<usize>,
@@ -46,12 +56,15 @@ pub(super) struct Table<'t> {
 }
 
 /// Returns whether a column's name suggests a row number or an identifier.
-fn is_identifier(name: &str) -> bool {
+pub(super) fn is_identifier(name: &str) -> bool {
     let lower = name.to_lowercase();
     ["", "id", "index", "unnamed: 0"].contains(&lower.as_str())
         || lower.ends_with("_id")
         || lower.ends_with(" id")
         || name.ends_with("Id")
+        || name
+            .strip_suffix("ID")
+            .is_some_and(|stem| stem.ends_with(char::is_lowercase))
 }
 
 impl<'t> Table<'t> {
@@ -70,21 +83,18 @@ impl<'t> Table<'t> {
             .iter()
             .map(|cell| cell.unescaped().into_owned())
             .collect();
-        let mark = match options.files.decimal {
-            Some(Decimal::Point) => Mark::Point,
-            Some(Decimal::Comma) => Mark::Comma,
-            None => Mark::customary(layout.separator),
-        };
         let mut table = Table {
             text,
             layout,
-            mark,
+            marks: Vec::new(),
+            ambiguous: BTreeMap::new(),
             options,
             names,
             time: None,
             unit: None,
             variant: 0,
             variants: BTreeMap::new(),
+            repeated: BTreeSet::new(),
             metrics: Vec::new(),
             segments: Vec::new(),
             notes: Vec::new(),
@@ -99,8 +109,9 @@ impl<'t> Table<'t> {
         }
 
         let known = ExposureColumns::of(&table.names, &options.files);
+        table.choose_marks()?;
         let columns = table.count_cells(known.time)?;
-        table.unit = known.unit;
+        table.choose_unit(known.unit)?;
         table.choose_variant(known.variant, &columns)?;
         if let Some(column) = known
             .experiment
@@ -134,17 +145,85 @@ impl<'t> Table<'t> {
         })
     }
 
-    pub fn has_units(&self) -> bool {
-        self.unit.is_some()
+    fn choose_unit(&mut self, known: Option<usize>) -> Result<(), String> {
+        let is_named = self.options.files.columns.contains_key("unit");
+        self.unit = match self.options.aggregation {
+            None => known,
+            Some(Aggregation::Rows) if is_named => {
+                return Err(
+                    "--aggregate none makes each row a unit, so it excludes --columns unit"
+                        .to_owned(),
+                );
+            }
+            Some(Aggregation::Rows) => None,
+            Some(_) => Some(known.ok_or("--aggregate needs the unit: use --columns unit=NAME")?),
+        };
+        Ok(())
     }
 
-    pub fn read(&self, cell: &str) -> Reading {
+    /// Chooses the decimal mark of each column: by the option, or else by its own cells that are valid with only one mark,
+    /// or else by those of the other columns.
+    fn choose_marks(&mut self) -> Result<(), String> {
+        if let Some(decimal) = self.options.files.decimal {
+            let mark = if decimal == Decimal::Point {
+                Mark::Point
+            } else {
+                Mark::Comma
+            };
+            self.marks = vec![mark; self.names.len()];
+            return Ok(());
+        }
+
+        let mut evidence = vec![[false; 2]; self.names.len()];
+        let mut ambiguous = BTreeMap::new();
+        self.rows(|line, cells| {
+            for (column, cell) in cells
+                .iter()
+                .enumerate()
+                .filter(|(_, cell)| cell.contains(['.', ',']))
+            {
+                match [Mark::Point, Mark::Comma].map(|mark| number(cell, mark).is_some()) {
+                    [true, false] => evidence[column][0] = true,
+                    [false, true] => evidence[column][1] = true,
+                    [true, true] if cell.contains('.') => {
+                        ambiguous
+                            .entry(column)
+                            .or_insert_with(|| (line, cell.to_string()));
+                    }
+                    _ => {}
+                }
+            }
+            Ok(())
+        })?;
+
+        let proven = |evidence: [bool; 2]| match evidence {
+            [true, false] => Some(Mark::Point),
+            [false, true] => Some(Mark::Comma),
+            _ => None,
+        };
+        let customary = Mark::customary(self.layout.separator);
+        // In other files, a column such as `1,2` is more likely a list than proof of a decimal comma everywhere.
+        let of_file = match customary {
+            Mark::Comma => proven([0, 1].map(|mark| evidence.iter().any(|own| own[mark]))),
+            Mark::Point => Some(Mark::Point),
+        };
+        let marks: Vec<Option<Mark>> = evidence
+            .iter()
+            .map(|own| proven(*own).or(of_file))
+            .collect();
+        ambiguous.retain(|column, _| marks[*column].is_none());
+        self.ambiguous = ambiguous;
+        self.marks = marks.iter().map(|mark| mark.unwrap_or(customary)).collect();
+        Ok(())
+    }
+
+    pub fn read(&self, column: usize, cell: &str) -> Reading {
         let truth = [["false", "no"], ["true", "yes"]]
             .iter()
             .position(|words| words.iter().any(|word| word.eq_ignore_ascii_case(cell)));
         let value = truth
             .map(|bit| bit as f64)
-            .or_else(|| number(cell, self.mark)?.parse().ok());
+            .or_else(|| number(cell, self.marks[column])?.parse().ok());
         match value.filter(|value: &f64| value.abs() <= MAX_VALUE) {
             Some(value) => Reading::Number(value),
             None if cell.is_empty() || is_missing(cell) => Reading::Missing,
@@ -233,8 +312,8 @@ impl<'t> Table<'t> {
             time = time.filter(|column| {
                 is_time_required || parse_time(&cells[*column], &self.options.files).is_ok()
             });
-            for (column, cell) in columns.iter_mut().zip(cells) {
-                match self.read(cell) {
+            for (index, (column, cell)) in columns.iter_mut().zip(cells).enumerate() {
+                match self.read(index, cell) {
                     Reading::Number(value) => {
                         column.numbers += 1;
                         column.has_other_than_bits |= value != 0.0 && value != 1.0;
@@ -293,8 +372,26 @@ impl<'t> Table<'t> {
                 self.names[self.variant]
             ));
         }
-        self.variants.clone_from(&columns[self.variant].values);
-        let skipped = self.each(|_, _| Ok(()))?;
+        self.count_units(&columns[self.variant])
+    }
+
+    /// Counts the units of each variant, and finds those with several rows.
+    fn count_units(&mut self, variant: &Column) -> Result<(), String> {
+        let mut variants = variant.values.clone();
+        let (mut seen, mut repeated) = (BTreeSet::new(), BTreeSet::new());
+        let skipped = self.each(|row, _| {
+            let hash = xxh3_128(row.unit.as_bytes());
+            if self.unit.is_some() && !seen.insert(hash) {
+                repeated.insert(hash);
+                // Each variant keeps a weight above 0.
+                if let Some(units) = variants.get_mut(row.name).filter(|units| **units > 1) {
+                    *units -= 1;
+                }
+            }
+            Ok(())
+        })?;
+
+        (self.variants, self.repeated) = (variants, repeated);
         self.notes
             .extend((skipped > 0).then(|| format!("Skipped {} invalid rows.", count(skipped))));
         Ok(())
@@ -339,8 +436,19 @@ impl<'t> Table<'t> {
                     self.names[column]
                 ));
             }
+            if let Some((line, text)) = self.ambiguous.get(&column) {
+                return Err(format!(
+                    "line {line}, column {}: the point in `{text}` may be a decimal mark or a thousands separator; use --decimal",
+                    self.names[column]
+                ));
+            }
+            let keeps_bits = self.repeated.is_empty()
+                || !matches!(
+                    self.options.aggregation,
+                    Some(Aggregation::Sum | Aggregation::Mean)
+                );
             self.metrics
-                .push((column, !columns[column].has_other_than_bits));
+                .push((column, keeps_bits && !columns[column].has_other_than_bits));
         }
         if self.metrics.is_empty() {
             return Err("no column holds numbers or booleans to compare".to_owned());

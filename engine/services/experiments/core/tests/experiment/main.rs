@@ -2,6 +2,8 @@
 
 mod assignment;
 mod calibration;
+mod caps;
+mod cuped;
 mod data;
 mod join;
 mod phases;

@@ -1,7 +1,7 @@
 //! Tables with one row per unit.
 
 use crate::data::assert_close;
-use holdfast_experiment::{Report, TableOptions, analyse_table, report::Decision};
+use holdfast_experiment::{Aggregation, Report, TableOptions, analyse_table, report::Decision};
 use rand::{Rng, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
@@ -57,12 +57,128 @@ fn the_tests_are_those_of_scipy() {
             .sum::<u64>(),
         514
     );
+}
+
+#[test]
+fn only_a_named_metric_decides() {
+    let report = analyse(&game(), |_| {}).unwrap();
+    assert_eq!(report.decision, Decision::Inconclusive);
+    assert!(
+        report
+            .next
+            .contains("--metrics (available: rounds, retained)")
+    );
+    assert!(
+        report.metrics[1].comparisons[0]
+            .words
+            .starts_with("Lower: ")
+    );
+
+    let report = analyse(&game(), |options| {
+        options.metrics = vec!["retained".to_owned()]
+    })
+    .unwrap();
     assert_eq!(report.decision, Decision::Stop);
     let report = analyse(&game(), |options| {
+        options.metrics = vec!["retained".to_owned()];
         options.lower = vec!["retained".to_owned()]
     })
     .unwrap();
     assert_eq!(report.decision, Decision::Ship);
+}
+
+fn means(report: &Report) -> Vec<f64> {
+    let variants = report.metrics[0].variants.iter();
+    variants.map(|variant| variant.value.unwrap()).collect()
+}
+
+#[test]
+fn the_rows_of_a_unit_are_combined_as_requested() {
+    let table = "time,user,group,spent\n2026-03-03,1,a,4\n2026-03-02,1,a,8\n2026-03-04,1,a,\n2026-03-02,2,b,1\n2026-03-02,3,b,3\n";
+    for (aggregation, expected) in [
+        (Aggregation::Sum, 12.0),
+        (Aggregation::Mean, 6.0),
+        (Aggregation::Max, 8.0),
+        (Aggregation::First, 4.0),
+    ] {
+        let mut options = TableOptions::default();
+        options.aggregation = Some(aggregation);
+        assert_eq!(
+            means(&analyse_table(table, &options).unwrap()),
+            [expected, 2.0]
+        );
+    }
+
+    let report = analyse(
+        "user,group,spent\n1,a,4\n1,a,4\n2,b,2\n3,a,7\n3,b,9\n",
+        |_| {},
+    )
+    .unwrap();
+    assert_eq!(
+        (means(&report), report.split.units_in_two_variants),
+        (vec![4.0, 2.0], 1)
+    );
+}
+
+/// Ten rows for each of 40 stores, which have one variant each. Weekdays and regions have both.
+fn stores(header: &str) -> String {
+    let rows = (0..400).map(|row| {
+        let store = row / 10;
+        format!(
+            "{row},s{store},r{},{},{}\n",
+            store / 4,
+            ["a", "b"][store % 2],
+            store % 2 * 5 + row % 3
+        )
+    });
+    format!("{header}\n{}", rows.collect::<String>())
+}
+
+#[test]
+fn a_column_that_determines_the_variant_may_be_the_unit() {
+    for name in ["store_id", "LocationID", "branch name"] {
+        let error =
+            analyse(&stores(&format!("index,{name},region,group,sales")), |_| {}).unwrap_err();
+        assert!(
+            error.contains(&format!("--columns unit={name} ")),
+            "{error}"
+        );
+    }
+
+    let mut options = TableOptions::default();
+    options.metrics = vec!["sales".to_owned()];
+    let report = analyse_table(&stores("user,store,region,group,sales"), &options).unwrap();
+    assert!(report.decision == Decision::Inconclusive && report.next.contains("`store`"));
+
+    let table = stores("index,store,region,group,sales");
+    options.aggregation = Some(Aggregation::Rows);
+    assert_eq!(
+        analyse_table(&table, &options).unwrap().split.variants[0].units,
+        200
+    );
+    options.aggregation = Some(Aggregation::Mean);
+    options
+        .files
+        .columns
+        .insert("unit".to_owned(), "store".to_owned());
+    let report = analyse_table(&table, &options).unwrap();
+    assert_eq!(
+        (report.split.variants[0].units, report.decision),
+        (20, Decision::Ship)
+    );
+}
+
+#[test]
+fn the_decimal_mark_follows_the_cells() {
+    for (text, expected) in [
+        ("group;spent\na;12.50\nb;1.250\n", [12.5, 1.25]),
+        ("group;spent\na;12,50\nb;1.250\n", [12.5, 1_250.0]),
+        ("group;spent\na;1,250\nb;2\n", [1.25, 2.0]),
+        ("group;spent;tax\na;1.250;0.5\nb;2;1\n", [1.25, 2.0]),
+        ("group,spent\na,\"12,50\"\nb,2\n", [12.5, 2.0]),
+    ] {
+        assert_eq!(means(&analyse(text, |_| {}).unwrap()), expected, "{text}");
+    }
 }
 
 #[test]
@@ -128,6 +244,7 @@ fn a_table_that_would_be_misread_is_rejected() {
             "experiment,group,spent\nx,a,1\ny,b,2\n",
             "several experiments",
         ),
+        ("group;spent\na;1.250\nb;2\n", "use --decimal"),
         ("group,city\na,x\nb,y\n", "no column holds numbers"),
     ] {
         let found = analyse(text, |_| {})
