@@ -18,20 +18,25 @@ use std::{
 const LAYERED: [&str; 2] = ["left", "right"];
 const USERS: u64 = 160;
 /// The flag `ramped` excludes one user in this many.
-const EXCLUDED: usize = 5;
+const EXCLUDED: u64 = 5;
 /// Longer than a node buffers exposures before storing them, and longer than its flags may be stale.
 const QUIET: Duration = Duration::from_secs(8);
 
 /// The variant assigned to each user in each experiment.
 pub(super) type Assignments = BTreeMap<(String, String), String>;
 
+fn is_excluded(user: u64) -> bool {
+    user.is_multiple_of(EXCLUDED)
+}
+
 /// Applies the flag file as its authors maintain it, without the experiments' rules.
 async fn apply(person: &mut Person, edition: u64) -> Option<()> {
     let flag = json!({"state": "ENABLED", "variants": {"none": 0, "control": 1, "new": 2}, "defaultVariant": "none"});
     let mut ramped = flag.clone();
-    let excluded = Vec::from_iter((0..USERS).step_by(EXCLUDED).map(|user| format!("u{user}")));
-    ramped["targeting"] =
-        json!({"if": [{"in": [{"var": "targetingKey"}, excluded]}, "none", null]});
+    // The rule lists the allowed users, so those whom it does not mention must stay out.
+    let allowed = (0..USERS).filter(|user| !is_excluded(*user));
+    let allowed = Vec::from_iter(allowed.map(|user| format!("u{user}")));
+    ramped["targeting"] = json!({"if": [{"in": [{"var": "targetingKey"}, allowed]}, "none", null]});
     let file = json!({"metadata": {"edition": edition}, "flags": {"left": flag, "right": flag, "risky": flag, "ramped": ramped}});
     let body = json!({"definition": file.to_string()}).to_string();
     person
@@ -79,10 +84,11 @@ async fn visit(person: &mut Person, served: &mut Assignments, user: u64) -> Opti
 async fn visit_ramped(person: &mut Person, served: &mut Assignments, user: u64) -> Option<()> {
     let variant = evaluate(person, "ramped", user).await?;
     let before = served.insert(("ramped".to_owned(), format!("u{user}")), variant.clone());
-    let is_excluded = (user as usize).is_multiple_of(EXCLUDED);
-    let expected = before
-        .filter(|before| before != "none")
-        .or(is_excluded.then(|| "none".to_owned()));
+    person.check(!is_excluded(user) || variant == "none", "audience", || {
+        format!("expected u{user} to stay outside the rule that ramped replaces, got {variant}")
+    })?;
+
+    let expected = before.filter(|before| before != "none");
     person.check(
         expected
             .as_ref()
@@ -213,7 +219,11 @@ pub(super) async fn serve(person: &mut Person) -> Option<Assignments> {
     }
     let metrics = json!([{"name": "clicked", "kind": "proportion", "event": "click"}]);
     let mut percent = 30;
-    person.start(json!({"id": "ramped", "flag": "ramped", "variants": ["control", "new"], "traffic": "30%", "metrics": metrics})).await?;
+    let plan = json!({"id": "ramped", "flag": "ramped", "variants": ["control", "new"], "traffic": "30%", "metrics": metrics});
+    person.post("", json!({"plan": plan}).to_string()).await?;
+    person
+        .post("/ramped/start?replaces=1", String::new())
+        .await?;
     person
         .host
         .sleep(holdfast_flags_service::FRESH * 3 / 2)
@@ -259,8 +269,34 @@ fn ramp(percent: u32) -> Call {
     call.json(&json!({"traffic": format!("{percent}%")}))
 }
 
-/// Checks the stored exposures and the guardrail.
+/// Checks that `assign` and a shipped variant reach the users of the replaced rule, and no others.
+async fn check_audience(person: &mut Person) -> Option<()> {
+    person
+        .post("/ramped/ship", json!({"variant": "new"}).to_string())
+        .await?;
+    person.host.sleep(QUIET).await;
+    for user in 0..=EXCLUDED {
+        let variant = evaluate(person, "ramped", user).await?;
+        let expected = if is_excluded(user) { "none" } else { "new" };
+        person.check(variant == expected, "audience", || {
+            format!("expected {expected} for u{user} after ramped shipped new, got {variant}")
+        })?;
+    }
+
+    let target = format!("/v1/experiments/ramped/assignment?unit=u{EXCLUDED}");
+    let reply = person
+        .send(None, Method::GET, &target, String::new())
+        .await?;
+    let reply: Value = serde_json::from_slice(&reply).expect("it is JSON");
+    let reason = reply["reason"].as_str().unwrap_or_default();
+    person.check(reason.contains("does not reach"), "audience", || {
+        format!("expected no assignment for u{EXCLUDED} outside the rule that ramped replaces, got {reply}")
+    })
+}
+
+/// Checks the stored exposures, the audience and the guardrail.
 pub(super) async fn check(person: &mut Person, served: Option<Assignments>) -> Option<()> {
     check_exposures(person, served?).await?;
+    check_audience(person).await?;
     check_guardrail(person).await
 }

@@ -2,14 +2,15 @@
 
 import { lineChart } from "../../../cluster/src/console/chart.js";
 import { approximate, count, percent, time } from "../../../cluster/src/console/format.js";
-import { apiKey, download, get, path, send } from "../../../cluster/src/console/http.js";
+import { apiKey, download, get, path, send, withQuery } from "../../../cluster/src/console/http.js";
 import {
   badge, button, card, confirmed, empty, facts, field, formDialog, h, heading, input, link, list, loader, notice, prose, quiet, select, stats, table, toast,
 } from "../../../cluster/src/console/ui.js";
 
 /**
  * @typedef {{id: string, state: string, started: string | null, stopped: string | null, shipped: string | null, reason: string | null,
- *   plan: {hypothesis?: string, flag?: string, set?: string, traffic: number, variants?: {name: string}[]}, phases?: {traffic: number}[]}} Experiment
+ *   plan: {hypothesis?: string, flag?: string, set?: string, traffic: number, variants?: {name: string}[]}, phases?: {traffic: number}[],
+ *   enrolment?: {description: string, needs_rule: boolean}}} Experiment
  * @typedef {{name: string, status: string, words: string, looks: {time: string, effect: number | null, ci: (number | null)[] | null}[]}} Comparison
  * @typedef {{name: string, kind: string, role: string, about: string, comparisons: Comparison[],
  *   variants: {variant: string, units: number, value: number | null, so_far: number | null}[]}} Metric
@@ -52,15 +53,23 @@ const traffic = ({ phases, plan }) => phases?.at(-1)?.traffic ?? plan.traffic;
  * @param {() => Promise<void>} refresh
  */
 function actions(experiment, variants, refresh) {
-  const { id, state } = experiment;
-  /** @type {(verb: string, body: object, done: string) => Promise<void>} */
-  const post = async (verb, body, done) => {
-    await send("POST", path`/v1/experiments/${id}/${verb}`, body);
+  const { id, state, enrolment } = experiment;
+  /** @type {(verb: string, body: object, done: string, query?: {replaces?: string}) => Promise<void>} */
+  const post = async (verb, body, done, query = {}) => {
+    await send("POST", withQuery(path`/v1/experiments/${id}/${verb}`, query), body);
     toast(done);
     await refresh();
   };
+  /** @param {HTMLInputElement} rule */
+  const ruleField = (rule) => [h("pre", {}, enrolment?.description), field("Rule to replace", rule, "Its number. Only the users who reach it are affected.")];
   const start = async () => {
-    if (await confirmed(`Start ${id}?`, "Users are enrolled from now on, and the plan is fixed.", "Start experiment")) await post("start", {}, "The experiment has started.");
+    const done = "The experiment has started.";
+    if (enrolment?.needs_rule) {
+      const rule = input({ required: true });
+      formDialog(`Start ${id}?`, ruleField(rule), "Start experiment", () => post("start", {}, done, { replaces: rule.value }));
+    } else if (await confirmed(`Start ${id}?`, "Users are enrolled from now on, and the plan is fixed.", "Start experiment")) {
+      await post("start", {}, done);
+    }
   };
   const ramp = () => {
     const share = input({ type: "number", required: true, min: 100 * traffic(experiment), max: 100, step: "any" });
@@ -74,8 +83,10 @@ function actions(experiment, variants, refresh) {
   };
   const ship = () => {
     const variant = select(variants);
-    formDialog(`Ship a variant of ${id}?`, field("Variant", variant, "The experiment ends, and its whole audience gets this variant."), "Ship variant", () =>
-      post("ship", { variant: variant.value }, `${variant.value} was shipped.`));
+    const rule = input({ required: true });
+    const fields = [field("Variant", variant, "The experiment ends, and its whole audience gets this variant."), enrolment?.needs_rule && ruleField(rule)];
+    formDialog(`Ship a variant of ${id}?`, fields, "Ship variant", () =>
+      post("ship", { variant: variant.value, replaces: rule.value || undefined }, `${variant.value} was shipped.`));
   };
 
   if (state === "draft") return button("Start", start, { class: "primary" });
@@ -140,7 +151,8 @@ function show(main, signal, id) {
       ]),
       experiment.reason && notice("info", `Stopped: ${experiment.reason}`),
     ];
-    if (!report) return [top, card("", empty("No results yet", "They appear once the experiment has started."))];
+    const enrolment = experiment.enrolment && card("Who is enrolled", h("pre", {}, experiment.enrolment.description));
+    if (!report) return [top, enrolment, card("", empty("No results yet", "They appear once the experiment has started."))];
     if (report instanceof Error) return [top, notice("bad", prose(report.message))];
 
     return [

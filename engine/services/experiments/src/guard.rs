@@ -179,7 +179,7 @@ fn breach(design: &Design, report: &Report) -> Option<String> {
 /// Stops an experiment, and makes its flags serve the control to all units.
 async fn stop(handle: &ExperimentsHandle, design: &Design, reason: String) -> Result<(), Problem> {
     let control = design.variants().next().expect("there is a control");
-    let rules = handle.shipping_rules(design, control).await?;
+    let rules = handle.flag_states(design).await?.reverting_rules(control)?;
     let flags = FlagChange::of(design, ACTOR, "is stopped by a guardrail")
         .map(|change| FlagChange { rules, ..change });
     let flags = flags.filter(|_| !planted!(handle.mutant, FlagLeftOn));

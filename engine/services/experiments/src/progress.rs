@@ -124,9 +124,8 @@ impl ExperimentsHandle {
             ));
         }
 
-        let rules = self
-            .starting_rules(&design, record.place.first_slot)
-            .await?;
+        let states = self.flag_states(&design).await?;
+        let rules = states.ramping_rules(record.place.first_slot);
         let flags = FlagChange::of(
             &design,
             author,

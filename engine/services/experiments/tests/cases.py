@@ -29,9 +29,9 @@ class Case(NodeCase):
         (self.folder / name).write_text(content if isinstance(content, str) else json.dumps(content))
         return name
 
-    def start(self, **plan):
+    def start(self, replaces=None, **plan):
         self.ask("POST", "", {"plan": {"metrics": [BUY], **plan}})
-        return self.ask("POST", f"/{plan['id']}/start")
+        return self.ask("POST", f"/{plan['id']}/start" + (f"?replaces={replaces}" if replaces else ""))
 
     def report(self, name):
         return json.loads(self.say("report", name, "--json"))
@@ -114,7 +114,7 @@ class Life(Case):
         file = lambda **flags: self.write("flags.json", {"flags": flags})
         self.engine("flags", "apply", file(f=own))
         plan = {"flag": "f", "variants": ["old", "new"], "audience": {"==": [{"var": "country"}, "NL"]}, "holdout": {"name": "h", "share": "20%"}}
-        self.start(id="e", **plan)
+        self.start(id="e", replaces=2, **plan)
         got = {user: self.evaluate("f", user, country="NL") for user in map(str, range(60))}
         self.assertEqual(set(got.values()), {"none", "old", "new"})
         for user, variant in got.items():
@@ -132,7 +132,7 @@ class Life(Case):
         self.refuses("cannot be changed or deleted", "apply", self.write("plan.json", {"id": "e", "variants": ["a", "b"], "metrics": [BUY]}))
         self.refuses("cannot be changed or deleted", "delete", "e")
         self.ask("POST", "", {"plan": {"id": "second", "metrics": [BUY], **plan}})
-        self.refuses("is in use by the running experiment `e`", "start", "second")
+        self.refuses("is in use by the running experiment `e`", "start", "second", "--replaces=2")
 
         self.node.terminate(), self.node.wait(), self.serve()
         units = [one["units"] for one in self.report("e")["split"]["variants"]]
@@ -202,7 +202,7 @@ class Life(Case):
         self.serve()
         of = lambda kind, **more: {"name": kind, "kind": kind, "event": "buy", **more}
         ratio = {"name": "basket", "kind": "ratio", "numerator": {"sum": "buy"}, "denominator": {"count": "buy"}}
-        metrics = [BUY, ratio, of("retention", after="1d"), of("count", cap=2), of("quantile", quantile=0.5)]
+        metrics = [BUY, ratio, of("retention", after="1d"), of("count", cap=2), of("quantile", quantile=0.5), of("mean", name="capped", cap="90%")]
         self.history("u", metrics=metrics + [of("mean", cuped="1d")], duration="8d")
         self.history("c", metrics=metrics + [of("mean")], cluster="company")
         duck = duckdb.connect()

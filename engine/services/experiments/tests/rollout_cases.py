@@ -25,7 +25,7 @@ class Rollouts(Case):
     def test_a_ramp_keeps_variants_and_exclusions(self):
         self.serve()
         self.apply(f=flag("none", "old", "new", targeting={"if": [{"==": [{"var": "country"}, "XX"]}, "none", None]}))
-        self.start(id="e", flag="f", variants=["old", "new"], traffic="20%")
+        self.start(id="e", flag="f", variants=["old", "new"], traffic="20%", replaces=2)
         before = self.served()
         for share in "50%", "1":
             self.say("ramp", "e", share)
@@ -45,6 +45,50 @@ class Rollouts(Case):
         self.assertRegex(" ".join(report["warnings"]), "raised to 50 % at .* to 100 % at .* was paused from .* until ")
         self.say("stop", "e")
         self.assertIn("which has ended", self.engine("flags", "rollback", 2, code=1).stderr)
+
+    def test_only_the_users_of_the_replaced_rule_are_affected(self) -> None:
+        def assigned(age: int) -> set[str]:
+            return {self.say("assign", "e", user, "--context", json.dumps({"age": age})).split()[0] for user in USERS[:12]}
+
+        self.serve()
+        adults = flag("off", "on", targeting={"if": [{">=": [{"var": "age"}, 18]}, "on"]})
+        self.apply(f=adults)
+        plan = self.write("plan.json", {"id": "e", "flag": "f", "variants": ["off", "on"], "metrics": [BUY]})
+        self.assertIn("2. all other users: the default variant", self.say("apply", plan))
+        self.refuses("name the rule that the experiment replaces", "start", "e")
+        self.refuses("has no rule 3", "start", "e", "--replaces=3")
+        self.assertIn('* 1. if {">=":[{"var":"age"},18]}: `on`', self.say("start", "e", "--replaces=1"))
+        self.refuses("replaces other rules", "start", "e", "--replaces=2")
+        self.assertEqual([set(self.served(age=age).values()) for age in (12, 30)], [{"off"}, {"off", "on"}])
+        self.say("stop", "e")
+        self.assertEqual([assigned(12), assigned(30)], [{"no"}, {"off", "on"}])
+
+        # The unchanged file does not undo the shipped control, although it is the flag's default.
+        self.say("ship", "e", "off")
+        self.assertIn("keeps the variant `off`", self.apply(f=adults))
+        self.assertEqual(set(self.served(age=30).values()), {"off"})
+
+        # Rule 1 now has other users.
+        self.apply("--force", f=flag("off", "on", targeting={"if": [{"<": [{"var": "age"}, 21]}, "off"]}))
+        self.refuses("name the rule that the experiment replaces", "ship", "e", "on")
+        self.say("ship", "e", "on", "--replaces=2")
+        self.assertEqual([set(self.served(age=age).values()) for age in (19, 30)], [{"off"}, {"on"}])
+
+    def test_daily_totals_give_the_same_cuped_estimate_on_a_server_and_without(self) -> None:
+        plan = {"id": "e", "variants": ["old", "new"], "start": NOON, "window": "2d"}
+        plan["metrics"] = [{"name": "spent", "kind": "mean", "event": "buy", "cuped": "1d"}]
+        exposures = [f"{NOON},u{n},{n % 2}" for n in range(60)]
+        events = [f"2026-03-0{day},u{n},buy,{n // 2 + 50 * (day == 2 and n % 2)}" for n in range(60) for day in range(1, 6)]
+        self.write("d/plan.json", plan)
+        self.write("d/exposures.csv", "\n".join(["time,unit,variant", *exposures]))
+        self.write("d/events.csv", "\n".join(["date,unit,event,value", *events]))
+
+        self.serve()
+        self.start(**plan)
+        self.say("exposures", "--experiment=e", "d/exposures.csv")
+        self.say("events", "d/events.csv")
+        for report in self.report("e"), json.loads(self.say("analyse", "d", "--json")):
+            self.assertAlmostEqual(report["metrics"][0]["theta"], 2)
 
     def test_scheduled_phases_wait_while_the_flag_is_off(self):
         self.serve()
@@ -129,6 +173,6 @@ class OwnData(Case):
 
         rows = "SELECT range AS user_id, ['a', 'b'][range % 2 + 1] AS variant, range % 4 = 1 AS bought FROM range(400)"
         duckdb.sql(f"COPY ({rows}) TO '{self.folder}/users.parquet'")
-        report = json.loads(self.say("analyse", "users.parquet", "--json"))
+        report = json.loads(self.say("analyse", "users.parquet", "--metrics=bought", "--json"))
         self.assertEqual(([round(value, 9) for value in values(report)], report["decision"]), ([0, 0.5], "ship"))
         self.refuses("is not a directory", "analyse", "users.parquet", "--as-of", NOON)

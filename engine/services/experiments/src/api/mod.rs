@@ -19,6 +19,7 @@ use holdfast_api::{
     table::{Path, Service, joined},
     typed_paths,
 };
+use plans::{ApplyDraft, ShipOnRules, StartOnRules};
 use rollout::{GetRollout, Ramp};
 
 holdfast_api::export_service!(DEFINITION);
@@ -33,10 +34,10 @@ const DEFINITION: Service = Service {
 };
 
 const TYPED: &[Path] = typed_paths!("experiments":
-    List, Apply;
-    GetRollout, Delete; Start; Ramp;
+    List, ApplyDraft;
+    GetRollout, Delete; StartOnRules; Ramp;
     Stop;
-    Ship;
+    ShipOnRules;
     Assign;
     GetReport;
 );

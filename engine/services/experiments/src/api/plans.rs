@@ -6,6 +6,7 @@ use crate::{
     apply::{Command, Order},
     lookup, ramps,
     record::{Place, Record},
+    rules::Enrolment,
 };
 use holdfast_api::{
     Answer, Consistency, HandlerResult, Problem, RequestContext, Scope, Typed, operations,
@@ -21,8 +22,11 @@ use serde_json::Value;
 
 /// The additional scope required for an experiment with flags.
 const FLAGS: Scope = Scope::new("flags:write");
-const PRECEDENCE: &str = "Users whom the flag's own rules name keep their variant. Unleash and GrowthBook SDKs that evaluate locally \
-    keep the flag's own rules for all users; see `engine flags clients`.\n";
+/// The additional scope required to see the rules of an experiment's flags.
+const FLAG_READS: Scope = Scope::new("flags:read");
+const LOCAL_SDKS: &str = "Unleash and GrowthBook SDKs that evaluate locally keep the flag's own rules for all users; see `engine flags clients`.\n";
+/// The data version that added percentile caps.
+const PERCENTILE_CAPS_SINCE: u32 = 29;
 const PAGE: usize = 100;
 const MAX_REASON_BYTES: usize = 1_000;
 
@@ -81,7 +85,71 @@ pub struct ShipRequest {
     pub variant: String,
 }
 
-pub(super) fn text(one: &Experiment) -> String {
+/// A request to start an experiment.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ExperimentStartRequest")]
+pub struct StartRequest {
+    /// The experiment ID.
+    id: String,
+    /// The rules of the flag that the experiment replaces, as `show` numbers them: 2, or 2,3, or FLAG=2 for factors.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    replaces: Option<String>,
+}
+
+/// A request to roll out one variant to the whole audience.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ExperimentShipRequest")]
+pub struct ShipRulesRequest {
+    /// The experiment ID.
+    id: String,
+    /// The variant.
+    variant: String,
+    /// The rules of the flag that the variant replaces, if they differ from those of the start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    replaces: Option<String>,
+}
+
+/// An experiment with the users whom it enrols.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ExperimentWithEnrolment")]
+pub struct WithEnrolment {
+    #[serde(flatten)]
+    experiment: Experiment,
+    /// The users whom its flags leave to it. It requires the scope `flags:read` or `flags:write`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    enrolment: Option<Enrolment>,
+}
+
+impl WithEnrolment {
+    pub(super) async fn new(
+        context: &RequestContext<'_>,
+        design: &Design,
+        experiment: Experiment,
+    ) -> Result<WithEnrolment, Problem> {
+        let may_read = [FLAG_READS, FLAGS]
+            .into_iter()
+            .any(|scope| context.identity.check(scope).is_ok());
+        let states = experiments_handle(context.parts)
+            .flag_states(design)
+            .await?;
+        let enrolment = states.enrolment().filter(|_| may_read);
+        Ok(WithEnrolment {
+            experiment,
+            enrolment,
+        })
+    }
+
+    pub(super) fn text(&self) -> String {
+        let enrolment = self.enrolment.iter();
+        enrolment.fold(text(&self.experiment), |text, enrolment| {
+            text + &enrolment.description + "\n"
+        })
+    }
+}
+
+fn text(one: &Experiment) -> String {
     let id = &one.id;
     match one.state {
         State::Draft => format!(
@@ -109,11 +177,12 @@ pub(super) fn text(one: &Experiment) -> String {
     }
 }
 
-async fn carry(
+/// Proposes a command. Returns the experiment, and whether the request was a replay.
+async fn propose(
     asked: &RequestContext<'_>,
     id: String,
     order: Order,
-) -> Result<Answer<Experiment>, Problem> {
+) -> Result<(Experiment, bool), Problem> {
     let has_flags = matches!(
         order,
         Order::Start { flags: Some(_), .. } | Order::Stop { flags: Some(_), .. }
@@ -123,7 +192,26 @@ async fn carry(
     if let Some(Refresh(refresh)) = asked.parts.get().filter(|_| has_flags) {
         refresh().await;
     }
-    Ok(Answer::from(carried.outcome?.view()?).replayed(carried.replayed))
+    Ok((carried.outcome?.view()?, carried.replayed))
+}
+
+async fn carry(asked: &RequestContext<'_>, id: String, order: Order) -> HandlerResult<Experiment> {
+    let (experiment, is_replay) = propose(asked, id, order).await?;
+    Ok(Answer::from(experiment).replayed(is_replay))
+}
+
+/// Adds the enrolment to the result of a command. The command has taken effect, so a failed read only omits it.
+async fn with_enrolment(
+    context: &RequestContext<'_>,
+    design: &Design,
+    (experiment, is_replay): (Experiment, bool),
+) -> Answer<WithEnrolment> {
+    let reply = WithEnrolment::new(context, design, experiment.clone()).await;
+    let reply = reply.unwrap_or(WithEnrolment {
+        experiment,
+        enrolment: None,
+    });
+    Answer::from(reply).replayed(is_replay)
 }
 
 /// Returns a flag change that serves variants. It requires permission to change flags, and admin permission for a
@@ -146,10 +234,23 @@ pub(super) fn giving(
     }))
 }
 
-async fn apply(
-    asked: RequestContext<'_>,
+async fn apply(context: RequestContext<'_>, request: ApplyRequest) -> HandlerResult<Experiment> {
+    let (_, (experiment, is_replay)) = save(&context, request).await?;
+    Ok(Answer::from(experiment).replayed(is_replay))
+}
+
+async fn apply_draft(
+    context: RequestContext<'_>,
     request: ApplyRequest,
-) -> Result<Answer<Experiment>, Problem> {
+) -> HandlerResult<WithEnrolment> {
+    let (design, saved) = save(&context, request).await?;
+    Ok(with_enrolment(&context, &design, saved).await)
+}
+
+async fn save(
+    asked: &RequestContext<'_>,
+    request: ApplyRequest,
+) -> Result<(Design, (Experiment, bool)), Problem> {
     let design = Design::read(&request.plan.0).map_err(Problem::bad_request)?;
     if ["events", "exposures"].contains(&design.plan.id.as_str()) {
         return Err(Problem::bad_request(
@@ -169,56 +270,67 @@ async fn apply(
             .await?;
     }
     if design.is_extended() {
-        let required = asked.backend.tables.require(ramps::SINCE).await;
+        let version = if design.has_percentile_caps() {
+            PERCENTILE_CAPS_SINCE
+        } else {
+            ramps::SINCE
+        };
+        let required = asked.backend.tables.require(version).await;
         required.map_err(|error| asked.backend.not_carried_out(error))?;
     }
     let plan = design.definition();
     // With its defaults filled in, the plan may exceed the size limit.
     Design::read(&plan).map_err(Problem::bad_request)?;
-    carry(
-        &asked,
-        design.plan.id,
-        Order::Put {
-            plan,
-            author: asked.identity.actor.to_string(),
-        },
-    )
-    .await
+    let author = asked.identity.actor.to_string();
+    let saved = propose(asked, design.plan.id.clone(), Order::Put { plan, author }).await?;
+    Ok((design, saved))
 }
 
-async fn start(
-    asked: RequestContext<'_>,
-    Named { id }: Named,
-) -> Result<Answer<Experiment>, Problem> {
-    let (handle, record) = (
-        experiments_handle(asked.parts),
-        lookup::record(asked.backend, &id).await?,
-    );
+async fn start(context: RequestContext<'_>, Named { id }: Named) -> HandlerResult<Experiment> {
+    let (_, (experiment, is_replay)) = begin(&context, StartRequest { id, replaces: None }).await?;
+    Ok(Answer::from(experiment).replayed(is_replay))
+}
+
+async fn start_on_rules(
+    context: RequestContext<'_>,
+    request: StartRequest,
+) -> HandlerResult<WithEnrolment> {
+    let (design, started) = begin(&context, request).await?;
+    Ok(with_enrolment(&context, &design, started).await)
+}
+
+async fn begin(
+    context: &RequestContext<'_>,
+    StartRequest { id, replaces }: StartRequest,
+) -> Result<(Design, (Experiment, bool)), Problem> {
+    let handle = experiments_handle(context.parts);
+    let record = lookup::record(context.backend, &id).await?;
     handle.store()?;
     let design = record.design(handle.mutant)?;
-    let place = Place::among(
-        &design,
-        &asked
-            .backend
-            .read_tables(Consistency::Stale, Record::running)
-            .await?,
-    );
-    let flags = giving(
-        &asked,
-        &design,
-        "starts",
-        handle.starting_rules(&design, place.first_slot).await?,
-    )?;
-    carry(
-        &asked,
-        id,
-        Order::Start {
-            plan: record.plan,
-            place,
-            flags,
-        },
-    )
-    .await
+    let running = context
+        .backend
+        .read_tables(Consistency::Stale, Record::running);
+    let place = Place::among(&design, &running.await?);
+
+    // Check the permission first, because an error about the flag shows its rules.
+    let mut flags = giving(context, &design, "starts", Vec::new())?;
+    let named = handle.named_rules(&design, replaces.as_deref()).await?;
+    let states = handle.flag_states(&design).await?;
+    match (&mut flags, record.started, record.stopped) {
+        (Some(change), None, _) => {
+            change.rules = states.starting_rules(&named, place.first_slot)?
+        }
+        (Some(_), Some(_), None) => states.check_unchanged(&named)?,
+        _ => {}
+    }
+
+    let order = Order::Start {
+        plan: record.plan,
+        place,
+        flags,
+    };
+    let started = propose(context, id, order).await?;
+    Ok((design, started))
 }
 
 async fn stop(
@@ -250,18 +362,43 @@ async fn stop(
 }
 
 async fn ship(
-    asked: RequestContext<'_>,
+    context: RequestContext<'_>,
     ShipRequest { id, variant }: ShipRequest,
-) -> Result<Answer<Experiment>, Problem> {
-    let design = lookup::started(asked.backend, &id).await?.design(None)?;
-    let flags = giving(
-        &asked,
-        &design,
-        &format!("ships {variant}"),
-        experiments_handle(asked.parts)
-            .shipping_rules(&design, &variant)
-            .await?,
-    )?;
+) -> HandlerResult<Experiment> {
+    ship_on_rules(
+        context,
+        ShipRulesRequest {
+            id,
+            variant,
+            replaces: None,
+        },
+    )
+    .await
+}
+
+async fn ship_on_rules(
+    asked: RequestContext<'_>,
+    ShipRulesRequest {
+        id,
+        variant,
+        replaces,
+    }: ShipRulesRequest,
+) -> HandlerResult<Experiment> {
+    let handle = experiments_handle(asked.parts);
+    let record = lookup::started(asked.backend, &id).await?;
+    let design = record.design(None)?;
+
+    let mut flags = giving(&asked, &design, &format!("ships {variant}"), Vec::new())?;
+    let named = handle.named_rules(&design, replaces.as_deref()).await?;
+    // Shipping the same variant again changes nothing, however the flag has changed since.
+    if record.shipped.as_ref() != Some(&variant) {
+        let rules = handle
+            .flag_states(&design)
+            .await?
+            .shipping_rules(&named, &variant)?;
+        flags = flags.map(|change| FlagChange { rules, ..change });
+    }
+
     let order = Order::Stop {
         reason: "a variant was shipped".to_owned(),
         shipped: Some(variant),
@@ -299,7 +436,22 @@ operations! {
 
     Start: Named => Experiment, at "/v1/experiments/{id}/start", by start,
         changing::<Self>(Method::POST, "experimentsStart", "Freeze the plan and start assigning variants through its flags").verb("start", &[]),
-        show: |one| text(one) + if one.plan.flag.is_some() { PRECEDENCE } else { "" };
+        show: text;
+
+    /// Saves a draft, and returns whom it would enrol. It serves the route of [`Apply`].
+    ApplyDraft: ApplyRequest => WithEnrolment, at Apply::PATH, by apply_draft,
+        changing::<Self>(Method::POST, "experimentsApply", "Validate a plan, save it as a draft, and show whom it would enrol")
+            .with_body::<Self>("The plan.").verb("apply", &[("plan", "")]), show: WithEnrolment::text;
+
+    /// Starts an experiment on some rules of its flags. It serves the route of [`Start`].
+    StartOnRules: StartRequest => WithEnrolment, at Start::PATH, by start_on_rules,
+        changing::<Self>(Method::POST, "experimentsStart", "Freeze the plan and start assigning variants through its flags").verb("start", &[]),
+        show: |reply| reply.text() + if reply.experiment.plan.flag.is_some() { LOCAL_SDKS } else { "" };
+
+    /// Ships a variant to the users of some rules. It serves the route of [`Ship`].
+    ShipOnRules: ShipRulesRequest => Experiment, at Ship::PATH, by ship_on_rules,
+        changing::<Self>(Method::POST, "experimentsShip", "Stop an experiment and roll out one variant to its whole audience")
+            .with_body::<Self>("The variant.").verb("ship", &[("variant", "")]), show: text;
 
     Stop: StopRequest => Experiment, at "/v1/experiments/{id}/stop", by stop,
         changing::<Self>(Method::POST, "experimentsStop", "Stop an experiment and restore the previous rules of its flags")

@@ -25,7 +25,7 @@ pub struct AssignRequest {
     /// The unit's cluster, if the plan randomizes by cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
-    /// Additional attributes of the unit as a JSON object, if the plan has an audience.
+    /// Additional attributes of the unit as a JSON object, if the plan has an audience or its flag has conditions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub context: Option<String>,
 }
@@ -77,9 +77,8 @@ async fn assign(asked: RequestContext<'_>, request: AssignRequest) -> HandlerRes
         .map_err(|error| Problem::bad_request(format!("context: must be a JSON object: {error}")))?
         .into();
     let record = lookup::started(asked.backend, &request.id).await?;
-    let design = experiments_handle(asked.parts)
-        .current_design(&record)
-        .await?;
+    let handle = experiments_handle(asked.parts);
+    let design = handle.current_design(&record).await?;
     if design.changes_weights() {
         return Err(Problem::new(
             P::WrongStatus,
@@ -90,6 +89,22 @@ async fn assign(asked: RequestContext<'_>, request: AssignRequest) -> HandlerRes
     if let Some((attribute, cluster)) = design.plan.cluster.as_ref().zip(request.cluster) {
         set(&mut context, attribute, cluster);
     }
+
+    let seconds = (handle.now() / 1_000_000).cast_unsigned();
+    if let Some(flag) = handle
+        .flag_states(&design)
+        .await?
+        .excluding(&context, seconds)
+    {
+        let reason =
+            format!("the unit does not reach a rule of flag `{flag}` that the experiment replaces");
+        return Ok(Assigned {
+            variant: None,
+            reason: Some(reason),
+        }
+        .into());
+    }
+
     let assigner = Assignment {
         design: &design,
         first_slot: record.place.first_slot,

@@ -2,9 +2,9 @@
 
 use super::{
     Get, Named, experiments_handle,
-    plans::{changing, giving, text},
+    plans::{WithEnrolment, changing, giving},
 };
-use crate::{Experiment, ExperimentsHandle, Ramps, Refresh, lookup, record::Record};
+use crate::{Ramps, Refresh, lookup, record::Record};
 use holdfast_api::{Answer, HandlerResult, Problem, RequestContext, operations, table::Operation};
 use holdfast_experiment::{Share, events::format_time, plan::Role};
 use http::Method;
@@ -18,7 +18,7 @@ use std::fmt::Write;
 #[schemars(rename = "ExperimentRollout")]
 pub struct Rollout {
     #[serde(flatten)]
-    experiment: Experiment,
+    experiment: WithEnrolment,
     /// The whole plan. Unlike `plan`, it includes `ramp`, `segments` and `events`.
     definition: Value,
     /// The flags that assign the variants.
@@ -82,7 +82,7 @@ operations! {
 }
 
 fn summary(rollout: &Rollout) -> String {
-    let mut text = text(&rollout.experiment);
+    let mut text = rollout.experiment.text();
     let percent = |phase: &Phase| (phase.traffic * 1e4).round() / 100.0;
     for phase in &rollout.phases {
         let _ = writeln!(text, "{} % of units from {}", percent(phase), phase.start);
@@ -100,7 +100,8 @@ fn summary(rollout: &Rollout) -> String {
     text
 }
 
-async fn view(handle: &ExperimentsHandle, record: Record) -> Result<Rollout, Problem> {
+async fn view(context: &RequestContext<'_>, record: Record) -> Result<Rollout, Problem> {
+    let handle = experiments_handle(context.parts);
     let (design, progress) = (record.design(None)?, handle.progress(&record).await?);
     let phase = |(start, traffic), author| Phase {
         start: format_time(start),
@@ -130,15 +131,13 @@ async fn view(handle: &ExperimentsHandle, record: Record) -> Result<Rollout, Pro
         phases: first.into_iter().chain(later).collect(),
         next_phase: progress.next_phase(&record).map(|next| phase(next, None)),
         pauses: pauses.collect(),
-        experiment: record.view()?,
+        experiment: WithEnrolment::new(context, &design, record.view()?).await?,
     })
 }
 
 async fn get(context: RequestContext<'_>, Named { id }: Named) -> HandlerResult<Rollout> {
     let record = lookup::record(context.backend, &id).await?;
-    Ok(view(experiments_handle(context.parts), record)
-        .await?
-        .into())
+    Ok(view(&context, record).await?.into())
 }
 
 async fn ramp(
@@ -177,5 +176,5 @@ async fn ramp(
             refresh().await;
         }
     }
-    Ok(Answer::from(view(handle, record).await?).replayed(first.is_some()))
+    Ok(Answer::from(view(&context, record).await?).replayed(first.is_some()))
 }

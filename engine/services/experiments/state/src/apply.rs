@@ -72,7 +72,8 @@ pub trait FlagTables: Send + Sync + 'static {
         ))
     }
 
-    /// Returns the condition under which a flag's own rules leave a unit to an experiment.
+    /// Returns the state of a flag that determines which units an experiment may enrol, as the JSON of the flags'
+    /// `Eligibility`, or `true` if the flag excludes none.
     fn eligibility(&self, _tables: Reader<'_>, _set: &str, _flag: &str) -> Result<Value, SqlError> {
         Ok(true.into())
     }

@@ -15,6 +15,8 @@ mod cost;
 mod depend;
 mod difference;
 mod edit;
+#[doc(hidden)]
+pub mod eligibility;
 mod evaluate;
 mod flagd;
 mod growthbook;

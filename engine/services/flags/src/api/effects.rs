@@ -8,7 +8,9 @@ use super::{
 use crate::{LiveSet, export::Export};
 use holdfast_api::{Problem, ProblemKind as P, RequestContext};
 use holdfast_flags::{
-    Flag, FlagSet, Library, line_of,
+    Flag, FlagSet, Library,
+    eligibility::is_adopted,
+    line_of,
     overlay::{Shipped, layers},
     retarget, rules_and_variants,
 };
@@ -133,8 +135,16 @@ fn shipped_effects(
         };
         let written = rules_and_variants(&file.0, key).map(|(rules, _)| rules);
         let is_kept = |new: &Value| *new == rules || hold.is_some_and(|hold| hold.rules == *new);
-        if written.as_ref().is_some_and(is_kept) || hold.is_none() && adopts(&file.1, key, variant)
-        {
+        let default = file.1.get(key).and_then(Flag::default_variant);
+        let replaces_overlay = |new: &Value| {
+            hold.is_none()
+                && is_adopted(&rules, new, default).unwrap_or_else(|| adopts(&file.1, key, variant))
+        };
+        let is_served = match &written {
+            Some(new) => is_kept(new) || replaces_overlay(new),
+            None => hold.is_none() && adopts(&file.1, key, variant),
+        };
+        if is_served {
             continue;
         }
 
@@ -149,7 +159,7 @@ fn shipped_effects(
         } else {
             definition = retarget(&definition, key, &rules).expect("it has the flag");
             format!(
-                "keeps the variant `{variant}`, which experiment `{experiment}` shipped: make it the default in the file"
+                "keeps the variant `{variant}`, which experiment `{experiment}` shipped: serve it in the file, in place of the rule that the experiment replaced"
             )
         };
         effects.push(Effect {

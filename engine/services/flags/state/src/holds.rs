@@ -4,9 +4,11 @@
 
 use crate::{
     drafts::is_protected,
-    service::{FlagsError, New, count, definition_of, put},
+    service::{Applied, FlagsError, New, count, definition_of, put},
 };
-use holdfast_flags::{is_disabled, overlay, retarget, rules_and_variants};
+use holdfast_flags::{
+    eligibility::Eligibility, is_disabled, overlay::layers, retarget, rules_and_variants,
+};
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -199,25 +201,36 @@ pub fn pauses(
         .collect())
 }
 
-/// Returns the condition under which a flag's own rules leave a user to an experiment.
+/// Returns the state of a flag that determines which users an experiment may enrol, as the JSON of an `Eligibility`.
 ///
 /// # Errors
 /// Fails if the tables cannot be read.
 pub fn eligibility(reader: Reader<'_>, set: &str, flag: &str) -> Result<Value, SqlError> {
-    if let Some(hold) = of_set(reader, set)?
-        .into_iter()
-        .find(|hold| hold.flag == flag)
-    {
-        // An experiment that an earlier version started has no such condition, and adding it would change variants.
-        let condition = overlay::eligibility(&hold.before);
-        let is_used = hold.rules["if"][0]["and"]
-            .as_array()
-            .is_some_and(|all| all.contains(&condition));
-        return Ok(if is_used { condition } else { true.into() });
+    // The holder of an earlier phase has a space in its name.
+    let sql = "SELECT holder, rules, rules_before FROM flag_holds WHERE set_name = ?1 AND flag = ?2 UNION ALL \
+               SELECT holder, rules, NULL FROM flag_ended_holds WHERE set_name = ?1 AND flag = ?2 AND instr(holder, ' ') = 0";
+    let holds: Vec<(String, String, Option<String>)> =
+        reader.all(sql, params![set, flag], |row| {
+            Ok((row.get(0)?, row.get(1)?, row.get(2)?))
+        })?;
+
+    let parse = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
+    let (mut state, mut targeting) = (Eligibility::default(), None);
+    flag.clone_into(&mut state.flag);
+    for (holder, rules, before) in holds {
+        state.overlays.insert(holder, parse(&rules));
+        targeting = targeting.or(before.as_deref().map(parse));
     }
-    let rules = definition_of(reader, set, None)?
-        .and_then(|current| rules_and_variants(&current.definition, flag));
-    Ok(overlay::eligibility(&rules.unwrap_or_default().0))
+
+    let needs_file = state.needs_file();
+    if (needs_file || targeting.is_none())
+        && let Some(Applied { definition, .. }) = definition_of(reader, set, None)?
+    {
+        targeting = targeting.or_else(|| Some(rules_and_variants(&definition, flag)?.0));
+        state.file = needs_file.then_some(definition);
+    }
+    state.own = targeting.and_then(|targeting| layers(&targeting).last());
+    Ok(json!(state))
 }
 
 impl Edit<'_> {

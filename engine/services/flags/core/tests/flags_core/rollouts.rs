@@ -2,6 +2,7 @@
 
 use holdfast_flags::{
     FlagSet, Library, add_flag,
+    eligibility::{Eligibility, SelectionError, is_adopted},
     overlay::{Shipped, eligibility, layers},
     rules_and_variants, set_percentage,
 };
@@ -83,42 +84,132 @@ fn a_numeric_id_is_bucketed_like_its_text() {
     }
 }
 
+fn state(own: &Value) -> Eligibility {
+    let mut state = Eligibility::default();
+    state.flag = "f".to_owned();
+    state.own = Some(own.clone());
+    state
+}
+
 #[test]
-fn an_experiment_gets_only_the_users_that_the_rules_leave_open() {
-    let (is, is_not) = (
-        json!({"==": [{"var": "country"}, "XX"]}),
-        json!({"!=": [{"var": "country"}, "XX"]}),
-    );
+fn an_experiment_gets_only_the_users_of_the_rule_that_it_replaces() {
+    let adult = json!({">=": [{"var": "age"}, 18]});
+    let minor = json!({"<": [{"var": "age"}, 18]});
     let split = json!({"fractional": [["on", 1], ["off", 9]]});
-    for rules in [
-        json!({"if": [is, "off", "on"]}),
-        json!({"if": [is, "on"]}),
-        json!({"if": [is_not, "on", "off"]}),
-        json!({"if": [{"!": is}, "on"]}),
-        json!({"if": [is, null, split]}),
-        json!({"if": [is_not, split, "off"]}),
-        json!({"if": [{"var": "staff"}, "on", {"if": [is, "off", null]}]}),
+    let paused = json!({"fractional": [["on", 0], ["off", 9]]});
+    for (rules, number, is_implied) in [
+        (json!({"if": [adult, "on"]}), 1, false),
+        (json!({"if": [adult, "on", "off"]}), 1, false),
+        (json!({"if": [minor, "off"]}), 2, false),
+        (json!({"?:": [{"!": adult}, "off", "on"]}), 2, false),
+        (
+            json!({"if": [{"var": "staff"}, "on", {"if": [minor, "off", null]}]}),
+            3,
+            false,
+        ),
+        (json!({"if": [adult, split, paused]}), 1, false),
+        (json!({"and": [adult, {"!": {"var": "barred"}}]}), 1, false),
+        (json!({"!": minor}), 1, false),
+        (json!({"if": [minor, null, split]}), 2, true),
+        (json!({"if": [adult, split, "off"]}), 1, true),
     ] {
-        let shipped = json!({"if": [Shipped::condition("e", []), "on", rules]});
-        assert_eq!(layers(&shipped).last().as_ref(), Some(&rules));
-        let condition = eligibility(&shipped);
-        assert!(
-            holds(&condition, &json!({"country": "NL"}))
-                && !holds(&condition, &json!({"country": "XX"})),
-            "{rules}"
-        );
+        let state = state(&rules);
+        let condition = state.select(&[number], &["off", "on"]).unwrap().condition;
+        assert!(holds(&condition, &json!({"age": 30})), "{rules}");
+        assert!(!holds(&condition, &json!({"age": 12})), "{rules}");
+
+        let implied = state
+            .select(&[], &["off", "on"])
+            .map(|selection| selection.numbers);
+        let expected = if is_implied {
+            Ok(vec![number])
+        } else {
+            Err(SelectionError::Unnamed)
+        };
+        assert_eq!(implied, expected, "{rules}");
     }
+
+    let shipped = json!({"if": [Shipped::condition("e", []), "on", split]});
+    assert_eq!(layers(&shipped).last().as_ref(), Some(&split));
     assert_eq!(
-        [json!({}), split].map(|rules| eligibility(&rules)),
+        [json!({}), shipped].map(|rules| eligibility(&rules)),
         [true, true]
     );
 }
 
 #[test]
+fn a_rule_that_may_hide_conditions_cannot_be_replaced() {
+    let adult = json!({">=": [{"var": "age"}, 18]});
+    for rules in [
+        json!({"$ref": "rollout"}),
+        json!({"var": "tier"}),
+        json!({"or": [{"and": [adult, "on"]}, "off"]}),
+        json!({"fractional": [["on", {"if": [adult, 1, 0]}], ["off", 1]]}),
+        json!({"fractional": [[{"if": [adult, "on", "off"]}, 1], ["off", 1]]}),
+    ] {
+        for numbers in [&[][..], &[1]] {
+            let error = state(&rules).select(numbers, &["off", "on"]).unwrap_err();
+            assert_eq!(error, SelectionError::Opaque(1), "{rules}");
+        }
+    }
+    for number in [0, 2] {
+        let error = state(&json!({})).select(&[number], &[]).unwrap_err();
+        assert_eq!(error, SelectionError::Unknown(number));
+    }
+}
+
+#[test]
+fn an_overlay_remembers_its_rule_until_the_flag_changes() {
+    let own = json!({"if": [{"$ref": "adult"}, "on"]});
+    let mut state = state(&own);
+    let selection = state.select(&[1], &[]).unwrap();
+    let has_id = json!({"!=": [{"var": "targetingKey"}, ""]});
+    let condition =
+        json!({"and": [selection.marker(), selection.condition, has_id, {"if": [true]}]});
+    state
+        .overlays
+        .insert("e".to_owned(), json!({"if": [condition, "off", own]}));
+    assert_eq!((state.named("e"), state.operands("e").len()), (vec![1], 2));
+
+    assert!(state.needs_file());
+    let mut whole: Value = serde_json::from_str(&file(&own)).unwrap();
+    whole["$evaluators"] = json!({"adult": {">=": [{"var": "age"}, 18]}});
+    state.file = Some(whole.to_string());
+    assert_eq!(
+        [30, 12].map(|age| state.admits("e", &json!({"age": age}), 0)),
+        [true, false]
+    );
+
+    state.own = Some(json!({"if": [{"var": "minor"}, "off", "on"]}));
+    assert!(state.named("e").is_empty());
+}
+
+#[test]
+fn a_file_adopts_a_shipped_variant_only_if_it_serves_it_to_the_same_users() {
+    let adult = json!({">=": [{"var": "age"}, 18]});
+    let own = json!({"if": [adult, "on"]});
+    let condition = state(&own).select(&[1], &[]).unwrap().condition;
+    let shipped = json!({"if": [Shipped::condition("e", [condition]), "off", own]});
+    for (new, default, expected) in [
+        (own.clone(), "off", false),
+        (json!({"if": [{"var": "staff"}, "on"]}), "off", false),
+        (json!({}), "on", false),
+        (json!({}), "off", true),
+        (json!({"if": [adult, "off"]}), "on", true),
+    ] {
+        assert_eq!(
+            is_adopted(&shipped, &new, Some(default)),
+            Some(expected),
+            "{new}"
+        );
+    }
+}
+
+#[test]
 fn libraries_receive_a_shipped_variant_with_its_exclusions() {
     let own = json!({"if": [{"==": [{"var": "country"}, "XX"]}, "off", null]});
-    let definition =
-        file(&json!({"if": [Shipped::condition("e", [eligibility(&own)]), "on", own]}));
+    let condition = state(&own).select(&[2], &[]).unwrap().condition;
+    let definition = file(&json!({"if": [Shipped::condition("e", [condition]), "on", own]}));
     for library in [Library::Unleash, Library::GrowthBook, Library::Flagd] {
         let given = FlagSet::read(&definition)
             .unwrap()
@@ -213,9 +304,27 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
+    fn a_user_reaches_at_most_one_rule_and_gets_its_variant(rules in rule(), a in any::<bool>()) {
+        let (state, context) = (state(&rules), json!({"a": a}));
+        let lines = state.describe();
+        let reached = Vec::from_iter((1..=lines.len()).filter(|number| {
+            state.select(&[*number], &[]).is_ok_and(|selection| holds(&selection.condition, &context))
+        }));
+        prop_assert!(reached.len() <= 1);
+
+        let is_valid = FlagSet::read(&file(&rules)).is_ok_and(|(_, faults)| faults.is_empty());
+        if let ([number], true) = (&reached[..], is_valid && rules.is_object()) {
+            let line = &lines[number - 1];
+            if line.ends_with(": `on`") || line.ends_with(": the default variant") {
+                prop_assert_eq!(is_on(&file(&rules), &context), line.ends_with("`on`"));
+            }
+        }
+    }
+
+    #[test]
     fn any_rules_can_be_overlaid_and_edited(rules in rule()) {
         let condition = eligibility(&rules);
-        prop_assert!(condition == true || condition["if"].is_array());
+        prop_assert!(condition.is_boolean() || condition["if"].is_array());
         if let Ok(edited) = set_percentage(&file(&rules), "f", "on", 10) {
             prop_assert!(FlagSet::read(&edited).is_ok());
         }
