@@ -3,6 +3,7 @@
 use crate::{
     Kind, Options,
     cells::{quote, shorten},
+    json::PROPERTIES,
     zones::HeaderZone,
 };
 use holdfast_money::{
@@ -410,10 +411,19 @@ impl Layout {
         !is_time && !self.names[column].is_empty() && !self.columns.contains(&Some(column))
     }
 
+    /// Returns the column in which a table from PostHog has the other fields, as JSON text.
+    pub fn embedded(&self) -> Option<usize> {
+        let position = |wanted: &str| self.names.iter().position(|name| name == wanted);
+        position("distinct_id").and(position(PROPERTIES))
+    }
+
     /// Returns the first required field that has no column.
     pub fn missing(&self) -> Option<Field> {
         [Field::Time, Field::Unit, Field::Name]
             .into_iter()
+            .filter(|field| {
+                *field != Field::Name || self.column(Field::Trigger).and(self.embedded()).is_none()
+            })
             .find(|field| self.column(*field).is_none())
     }
 
@@ -427,8 +437,9 @@ impl Layout {
             .take(5)
             .map(|column| quote(&self.names[column]))
             .collect();
-        let lacks_values =
-            self.kind == Kind::Events && self.column(Field::Value).is_none() && !unread.is_empty();
+        let lacks_values = self.kind == Kind::Events
+            && self.column(Field::Value).or(self.embedded()).is_none()
+            && !unread.is_empty();
         lacks_values.then(|| {
             format!(
                 "No value column was detected: set `columns.value` if it is {}.",

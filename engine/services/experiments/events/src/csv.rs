@@ -6,6 +6,7 @@ use crate::{
     Fault, Kind, MAX_ROW, Options,
     cells::{is_digits, quote},
     columns::{FIELDS, Field},
+    json::Json,
     rows::{Record, Scanner, Sink},
 };
 use header::Header;
@@ -29,6 +30,8 @@ pub struct Csv<'a> {
     /// The minimum number of trailing empty cells by which rows exceed the header, if known.
     padding: Option<usize>,
     is_announced: bool,
+    /// The scanner of the rows that have fields as JSON text.
+    objects: Json<'a>,
 }
 
 impl<'a> Csv<'a> {
@@ -58,6 +61,7 @@ impl<'a> Csv<'a> {
                 line: start.line,
                 padding: None,
                 is_announced: false,
+                objects: Json::new(kind, options),
             }
         }))
     }
@@ -84,6 +88,19 @@ impl<'a> Csv<'a> {
             false => {}
         }
         let layout = &self.header.layout;
+        match self.header.embedded.and_then(|column| cells.get(column)) {
+            Some(cell) if cell.text.starts_with('{') => {
+                let names = layout.names().iter().map(String::as_str);
+                let named = names.zip(cells.iter().map(|cell| cell.unescaped()));
+                return self.objects.take_cells(self.line, named, sink);
+            }
+            // A later header must not pass for an event without a variant.
+            Some(_) if layout.column(Field::Name).is_none() && !self.has_time(cells) => {
+                return Err(Fault::of_line(self.line, "the row has no time"));
+            }
+            _ => {}
+        }
+
         let mut record = Record {
             line: self.line,
             layout,
@@ -270,5 +287,6 @@ impl Scanner for Csv<'_> {
 
     fn learn(&mut self, scout: Self) {
         self.padding = scout.padding;
+        self.objects.learn(scout.objects);
     }
 }

@@ -8,10 +8,14 @@ use crate::{
     columns::{FIELDS, Field, Layout},
     rows::{Record, Scanner, Sink},
 };
-use cursor::{Cursor, Member, Place, Reached, Stop, Type};
+pub use cursor::PROPERTIES;
+use cursor::{Cursor, Member, Place, Reached, Stop, Type, embedded};
 use holdfast_money::text::key;
 use holdfast_tabular::{Ending, Mark, line_breaks, trim};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 /// The layout cache is cleared when its keys exceed this many bytes.
 const MAX_REMEMBERED: usize = 256 << 10;
@@ -118,6 +122,34 @@ impl<'a> Json<'a> {
             _ if cursor.eat(b'{')? => cursor.members(Place::Listed, members).map(|_| Step::Row)?,
             _ => cursor.value().map(|_| Step::NoObject)?,
         })
+    }
+
+    /// Passes a row of a table to the sink as an object. `cells` has its column names and cells, and its `properties` are
+    /// an object as JSON text.
+    pub fn take_cells<'t>(
+        &mut self,
+        line: u64,
+        cells: impl Iterator<Item = (&'t str, Cow<'t, str>)>,
+        sink: &mut impl Sink,
+    ) -> Result<(), Fault> {
+        let mut members = Vec::new();
+        for (name, text) in cells {
+            if name == PROPERTIES {
+                let invalid =
+                    || Fault::of_line(line, format!("`{PROPERTIES}` is not a JSON object"));
+                members.extend(embedded(name, &text).ok_or_else(invalid)?);
+            } else {
+                members.push(Member {
+                    outer: None,
+                    key: name.into(),
+                    text,
+                    of_type: Type::Text,
+                });
+            }
+        }
+
+        self.line = line;
+        self.take(&members, sink)
     }
 
     /// Passes an object to the sink.

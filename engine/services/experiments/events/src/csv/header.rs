@@ -18,6 +18,8 @@ pub struct Header {
     pub separator: u8,
     /// The number of columns up to the last one that has a name.
     pub named: usize,
+    /// The column that has further fields as JSON text.
+    pub embedded: Option<usize>,
 }
 
 impl Header {
@@ -35,9 +37,11 @@ impl Header {
                 return None;
             }
             let names = split.cells.iter().map(|cell| cell.unescaped().into_owned());
+            let layout = Layout::new(kind, options, names.collect());
             let header = Header {
                 named: split.cells.iter().rposition(|cell| !cell.text.is_empty())? + 1,
-                layout: Layout::new(kind, options, names.collect()),
+                embedded: layout.embedded(),
+                layout,
                 separator: split.separator,
             };
             Some((header, split.extent))

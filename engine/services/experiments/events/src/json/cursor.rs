@@ -43,10 +43,10 @@ fn parameters<'a>(outer: &Cow<'a, str>, list: &Value) -> Vec<Member<'a>> {
 }
 
 /// The key under which PostHog has an object, which some of its exports write as JSON text.
-const PROPERTIES: &str = "properties";
+pub const PROPERTIES: &str = "properties";
 
 /// Returns the members of an object that is written as text, if the text is one.
-fn embedded<'a>(outer: &str, text: &str) -> Option<Vec<Member<'a>>> {
+pub fn embedded<'a>(outer: &str, text: &str) -> Option<Vec<Member<'a>>> {
     let (mut cursor, mut members) = (Cursor { text, at: 0 }, Vec::new());
     cursor.expect(b'{').ok()?;
     cursor

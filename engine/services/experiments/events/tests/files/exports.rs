@@ -1,6 +1,6 @@
 //! The exports of analytics products.
 
-use crate::{T, assert_rows};
+use crate::{T, assert_refused, assert_rows, run};
 use holdfast_events::{Attributes, Kind, Row, read_with_attributes};
 use serde_json::{Value, json};
 
@@ -125,4 +125,28 @@ fn the_variant_of_a_product_in_segment_is_no_exposure() {
     let names = |rows| described(Kind::Exposures, rows, |row, _| row.name.to_owned());
     assert_eq!(names(&rows[..]), ["old"]);
     assert_eq!(names(&rows[..1]), ["new"]);
+}
+
+#[test]
+fn posthogs_tables_have_properties_as_json_text() {
+    let table = r#"event,distinct_id,timestamp,properties
+$feature_flag_called,a,@,"{""$feature_flag"": ""f"", ""$feature_flag_response"": ""test""}"
+properties,event,distinct_id,timestamp
+"{""revenue"": 2.5}",buy,b,@
+,view,c,@
+"{""$feature_flag_response"": ""control""}",$feature_flag_called,d,@
+"#;
+    assert_rows(
+        table,
+        "{}",
+        "@ a $feature_flag_called|@ b buy 2.5|@ c view|@ d $feature_flag_called",
+    );
+    let text = table.replace('@', T);
+    let (exposures, _) = run(Kind::Exposures, &mut text.as_bytes(), &Default::default()).unwrap();
+    assert_eq!(exposures, ["@ a test", "@ d control"]);
+    assert_refused(
+        "event,distinct_id,timestamp,properties\nbuy,a,@,{cut",
+        "{}",
+        "line 2: `properties` is not a JSON object",
+    );
 }
