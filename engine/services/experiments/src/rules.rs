@@ -143,6 +143,10 @@ impl FlagStates<'_> {
                     self.design.set()
                 ),
                 Ok(_) => format!("Only users who reach a marked rule of flag `{flag}` are enrolled. The first match applies:"),
+                Err(SelectionError::Unnamed) if state.overlays.contains_key(self.id()) => format!(
+                    "No rule of flag `{flag}` was named at the start, or its rules have changed since, so `ship` needs \
+                     `--replaces NUMBER`. The first match applies:"
+                ),
                 Err(error) => format!("Flag `{flag}` {error}. The first match applies:"),
             });
 
