@@ -3,41 +3,160 @@
 //!
 //! The Markdown is converted to HTML with one tag per line, and each line is mapped to its source position.
 
+mod anchors;
+mod autolinks;
+mod characters;
+mod render;
+
 use crate::{
-    Page,
+    Limits, Link, LinkKind, Page, Problem,
+    link::Draft,
     page::{self, Options},
     text::Cursor,
 };
-use pulldown_cmark::{Event, LinkType, Parser, Tag, TagEnd, TextMergeWithOffset};
-use std::{collections::BTreeMap, ops::Range};
+use pulldown_cmark::{BrokenLink, LinkType, Options as Syntax, Parser, TextMergeWithOffset};
+use render::Html;
+use std::{borrow::Cow, collections::BTreeMap, ops::Range};
 use url::Url;
 
-/// Schemes of bare URLs.
-const SCHEMES: [&str; 2] = ["https://", "http://"];
+/// The [`Link::element`] of a reference without a definition, such as `[text][label]`. It has no target.
+#[doc(hidden)]
+pub const UNDEFINED_REFERENCE: &str = "[reference]";
+
+/// The prefix of the ids in GitHub's HTML. A script there makes fragments without it work.
+#[doc(hidden)]
+pub const ID_PREFIX: &str = "user-content-";
+
+/// GitHub's extensions of CommonMark, apart from bare URLs.
+const SYNTAX: Syntax = Syntax::ENABLE_TABLES
+    .union(Syntax::ENABLE_FOOTNOTES)
+    .union(Syntax::ENABLE_STRIKETHROUGH)
+    .union(Syntax::ENABLE_TASKLISTS);
 
 /// Parses a decoded document.
 pub fn parse(markdown: &str, document: &Url, options: &Options) -> Page {
     // Strip the byte order mark that some editors write.
     let markdown = markdown.strip_prefix('\u{feff}').unwrap_or(markdown);
     let markdown = &boxes_as_list_items(markdown);
-    let mut html = Html::new(markdown);
-    let syntax = pulldown_cmark::Options::all()
-        // These extensions parse brackets differently from GitHub.
-        - pulldown_cmark::Options::ENABLE_WIKILINKS
-        - pulldown_cmark::Options::ENABLE_OLD_FOOTNOTES;
-    let events = Parser::new_ext(markdown, syntax).into_offset_iter();
-    for (event, at) in TextMergeWithOffset::new(events) {
-        html.take(event, at);
-    }
+    let (html, undefined) = render(markdown);
+
     let mut page = page::parse(&html.text, document, options);
     for link in &mut page.links {
-        (link.line, link.column) = html.place(link.line, link.column);
+        (link.line, link.column) = html.source_position(link.line, link.column);
     }
     // In MDX, an attribute in braces is code.
     let is_mdx = document.path().ends_with(".mdx");
     page.links
         .retain(|link| !(is_mdx && link.raw.starts_with('{')));
+
+    add_undefined(&mut page, markdown, undefined, &options.limits);
+    add_anchors(&mut page, &html.text, &options.limits);
     page
+}
+
+/// Returns the HTML, and the source ranges of the undefined references in order.
+fn render(markdown: &str) -> (Html<'_>, Vec<Range<usize>>) {
+    let body = front_matter_len(markdown).unwrap_or(0);
+    let shift = |range: Range<usize>| range.start + body..range.end + body;
+    let mut html = Html::new(markdown);
+    html.front_matter(body);
+
+    // The parser may report a reference more than once, and not in order.
+    let mut undefined = BTreeMap::new();
+    let on_undefined = |link: BrokenLink<'_>| {
+        let mut range = shift(link.span.clone());
+        if link.link_type == LinkType::Collapsed && markdown[range.end..].starts_with("[]") {
+            range.end += "[]".len();
+        }
+        if is_reference(markdown, &link, &range) {
+            undefined.insert(range.start, range);
+        }
+        None
+    };
+    let parser =
+        Parser::new_with_broken_link_callback(&markdown[body..], SYNTAX, Some(on_undefined));
+    for (event, range) in TextMergeWithOffset::new(parser.into_offset_iter()) {
+        html.event(event, shift(range));
+    }
+    (html, undefined.into_values().collect())
+}
+
+/// Returns the length of the YAML mapping between two `---` lines at the start of a document.
+fn front_matter_len(markdown: &str) -> Option<usize> {
+    let mut lines = markdown.split_inclusive('\n');
+    let mut length = lines.next().filter(|line| line.trim_end() == "---")?.len();
+    let mut has_key = false;
+    for line in lines {
+        length += line.len();
+        let line = line.trim_end();
+        if line == "---" {
+            return has_key.then_some(length);
+        }
+        let is_blank_or_comment = line.is_empty() || line.trim_start().starts_with('#');
+        has_key |= !is_blank_or_comment && (line.ends_with(':') || line.contains(": "));
+        if !has_key && !is_blank_or_comment {
+            return None;
+        }
+    }
+    None
+}
+
+/// Returns whether brackets without a definition have the form `[text][label]` or `[label][]`. A single pair is
+/// ordinary text, and so are subscripts such as `rows[0][1]`, footnotes, and longer sequences of brackets.
+fn is_reference(markdown: &str, link: &BrokenLink<'_>, range: &Range<usize>) -> bool {
+    let is_subscript = markdown[..range.start]
+        .ends_with(|last: char| last.is_ascii_alphanumeric() || matches!(last, ']' | ')'));
+    matches!(link.link_type, LinkType::Reference | LinkType::Collapsed)
+        && !is_subscript
+        && !link.reference.starts_with('^')
+        && !markdown[range.end..].starts_with(['[', '('])
+}
+
+/// Inserts a link without a target for each undefined reference.
+fn add_undefined(page: &mut Page, markdown: &str, references: Vec<Range<usize>>, limits: &Limits) {
+    let mut cursor = Cursor::new(markdown);
+    for range in references {
+        if page.links.len() >= limits.links {
+            add_problem(
+                page,
+                Problem::TooManyLinks {
+                    limit: limits.links,
+                },
+            );
+            break;
+        }
+        let (line, column) = cursor.at(range.start);
+        let element = Cow::Borrowed(UNDEFINED_REFERENCE);
+        let draft = Draft::new(LinkKind::Anchor, &markdown[range], element, "", limits);
+        page.links.push(Link {
+            line,
+            column,
+            ..draft.link
+        });
+    }
+
+    page.links.sort_by_key(|link| (link.line, link.column));
+    for (link, ordinal) in page.links.iter_mut().zip(0..) {
+        link.ordinal = ordinal;
+    }
+}
+
+/// Adds the anchors of the headings, and the prefixed form of every anchor.
+fn add_anchors(page: &mut Page, html: &str, limits: &Limits) {
+    let mut names = anchors::of_headings(html);
+    names.extend(page.fragments.names().map(str::to_owned));
+    for name in names {
+        let prefixed = format!("{ID_PREFIX}{name}");
+        if !page.fragments.add(&name, limits) || !page.fragments.add(&prefixed, limits) {
+            return add_problem(page, Problem::TooManyFragments);
+        }
+    }
+}
+
+fn add_problem(page: &mut Page, problem: Problem) {
+    if !page.problems.contains(&problem) {
+        page.problems.push(problem);
+    }
 }
 
 /// Replaces the marker of each note box or tab with a list marker of the same width. Their indented contents would
@@ -59,204 +178,6 @@ fn boxes_as_list_items(markdown: &str) -> String {
         }
     }
     text
-}
-
-/// Returns the ids that a text declares as `{#id}`, `{: .class #id }` or, as a whole, `(id)=`.
-fn explicit_ids(text: &str) -> impl Iterator<Item = &str> {
-    let lists = text
-        .split('{')
-        .skip(1)
-        .filter_map(|rest| Some(rest.split_once('}')?.0));
-    let words = lists.flat_map(|list| list.trim_start_matches(':').split_whitespace());
-    let target = text
-        .strip_prefix('(')
-        .and_then(|rest| rest.strip_suffix(")="));
-    words
-        .filter_map(|word| word.strip_prefix('#'))
-        .chain(target)
-}
-
-struct Html<'a> {
-    markdown: &'a str,
-    text: String,
-    /// The 1-based source line and column of each line of `text`.
-    places: Vec<(u32, u32)>,
-    /// Converts byte offsets to lines and columns.
-    cursor: Cursor<'a>,
-    /// The number of enclosing links and code blocks, in which bare URLs are not links.
-    depth: u32,
-    /// Text of the current heading.
-    heading: Option<String>,
-    /// The number of occurrences of each anchor.
-    slugs: BTreeMap<String, u32>,
-}
-
-impl<'a> Html<'a> {
-    fn new(markdown: &'a str) -> Self {
-        Html {
-            markdown,
-            text: String::new(),
-            places: Vec::new(),
-            cursor: Cursor::new(markdown),
-            depth: 0,
-            heading: None,
-            slugs: BTreeMap::new(),
-        }
-    }
-
-    fn take(&mut self, event: Event<'_>, at: Range<usize>) {
-        match event {
-            Event::Start(Tag::Link {
-                link_type: LinkType::Email,
-                dest_url,
-                ..
-            }) => {
-                self.depth += 1;
-                self.tag("a", "href", &format!("mailto:{dest_url}"), at.start);
-            }
-            Event::Start(Tag::Link { dest_url, .. }) => {
-                self.depth += 1;
-                self.tag("a", "href", &dest_url, at.start);
-            }
-            Event::End(TagEnd::Link) => {
-                self.depth -= 1;
-                self.line("</a>", at.start);
-            }
-            Event::Start(Tag::Image { dest_url, .. }) => {
-                self.depth += 1;
-                self.tag("img", "src", &dest_url, at.start);
-            }
-            Event::End(TagEnd::Image) => self.depth -= 1,
-            Event::Start(Tag::CodeBlock(_)) => self.depth += 1,
-            Event::End(TagEnd::CodeBlock) => self.depth -= 1,
-            Event::Start(Tag::Heading { id, .. }) => {
-                if let Some(id) = id {
-                    self.anchor(&id, at.start);
-                }
-                self.heading = Some(String::new());
-            }
-            Event::End(TagEnd::Heading(_)) => {
-                let text = self.heading.take().unwrap_or_default();
-                let slug = self.slug(&text);
-                self.anchor(&slug, at.start);
-                // This is the id in GitHub's HTML. A script there makes the short form work.
-                self.anchor(&format!("user-content-{slug}"), at.start);
-            }
-            // A footnote definition gets the id that its references link to.
-            Event::Start(Tag::FootnoteDefinition(name)) => {
-                self.anchor(&format!("fn-{name}"), at.start);
-            }
-            Event::Text(text) => {
-                self.note(&text);
-                self.line(&escaped(&text), at.start);
-                if self.depth == 0 {
-                    explicit_ids(&text).for_each(|id| self.anchor(id, at.start));
-                    self.urls(at);
-                }
-            }
-            Event::Code(text) => {
-                self.note(&text);
-                self.line(&escaped(&text), at.start);
-            }
-            Event::SoftBreak | Event::HardBreak => self.note(" "),
-            // Copy raw HTML verbatim, line by line.
-            Event::Html(html) | Event::InlineHtml(html) => {
-                let mut start = at.start;
-                for line in html.split_inclusive('\n') {
-                    self.line(line.trim_end_matches('\n'), start);
-                    start += line.len();
-                }
-            }
-            _ => {}
-        }
-    }
-
-    fn note(&mut self, text: &str) {
-        if let Some(heading) = &mut self.heading {
-            heading.push_str(text);
-        }
-    }
-
-    /// Adds links for the bare URLs in a range of text.
-    fn urls(&mut self, at: Range<usize>) {
-        let text = &self.markdown[at.clone()];
-        let mut from = 0;
-        while let Some((start, end)) = next_url(text, from) {
-            self.tag("a", "href", &text[start..end], at.start + start);
-            self.line(&escaped(&text[start..end]), at.start + start);
-            self.line("</a>", at.start + start);
-            from = end;
-        }
-    }
-
-    fn anchor(&mut self, id: &str, start: usize) {
-        self.tag("i", "id", id, start);
-        self.line("</i>", start);
-    }
-
-    fn tag(&mut self, name: &str, attribute: &str, value: &str, start: usize) {
-        let value = escaped(value).replace('"', "&quot;");
-        self.line(&format!("<{name} {attribute}=\"{value}\">"), start);
-    }
-
-    /// Adds a line of HTML whose source begins at byte `start`.
-    fn line(&mut self, html: &str, start: usize) {
-        self.places.push(self.cursor.at(start));
-        self.text.extend(html.chars().map(|c| match c {
-            '\n' | '\r' => ' ',
-            c => c,
-        }));
-        self.text.push('\n');
-    }
-
-    fn place(&self, line: u32, column: u32) -> (u32, u32) {
-        let at = self.places.get(line.saturating_sub(1) as usize);
-        at.map_or((line, column), |(line, first)| (*line, first + column - 1))
-    }
-
-    /// Returns GitHub's anchor for a heading.
-    fn slug(&mut self, heading: &str) -> String {
-        let mut slug = String::new();
-        for c in heading.trim().to_lowercase().chars() {
-            match c {
-                ' ' => slug.push('-'),
-                '-' | '_' => slug.push(c),
-                c if c.is_alphanumeric() => slug.push(c),
-                _ => {}
-            }
-        }
-        let before = self.slugs.entry(slug.clone()).or_default();
-        *before += 1;
-        match *before {
-            1 => slug,
-            times => format!("{slug}-{}", times - 1),
-        }
-    }
-}
-
-/// Finds the next bare URL in a text (GitHub Flavored Markdown, section 6.9).
-fn next_url(text: &str, from: usize) -> Option<(usize, usize)> {
-    let found = SCHEMES
-        .iter()
-        .filter_map(|scheme| text[from..].find(scheme));
-    let start = from + found.min()?;
-    let rest = &text[start..];
-    let end = rest.find(|c: char| c.is_whitespace() || c == '<');
-    let mut url = &rest[..end.unwrap_or(rest.len())];
-    loop {
-        let count = |c| url.matches(c).count();
-        let has_odd_bracket = url.ends_with(')') && count(')') > count('(');
-        match url.strip_suffix(['?', '!', '.', ',', ':', ';', '*', '_', '~', '\'', '"']) {
-            Some(shorter) => url = shorter,
-            None if has_odd_bracket => url = &url[..url.len() - 1],
-            None => break,
-        }
-    }
-    Some((start, start + url.len()))
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;")
 }
 
 #[cfg(test)]
@@ -314,7 +235,8 @@ mod tests {
     fn explicit_ids_are_anchors() {
         let page = read("(myst)=\n# Usage\n\nText.\n{: .note #remark }\n\n```\n{#code}\n```\n");
         let names: Vec<&str> = page.fragments.names().collect();
-        assert_eq!(names, ["myst", "remark", "usage", "user-content-usage"]);
+        assert_eq!(names[..3], ["myst", "remark", "usage"]);
+        assert!(!page.fragments.contains("code"));
     }
 
     #[test]
@@ -322,7 +244,7 @@ mod tests {
         let page =
             read("# What's *new*, 2.0?\n\nA\n=\n\n## A\n\n### B {#own}\n\n<a name=old></a>\n");
         let names: Vec<&str> = page.fragments.names().collect();
-        for name in ["whats-new-20", "a", "a-1", "b", "own", "old"] {
+        for name in ["whats-new-20", "a", "a-1", "b-own", "own", "old"] {
             assert!(names.contains(&name), "{name} of {names:?}");
         }
     }

@@ -326,14 +326,15 @@ fn is_social(name: &str) -> bool {
 }
 
 /// Returns the link kind for the `rel` of a `<link>` or a `Link` header; the first match below wins. Returns `None` if
-/// there is no relation, or only connection hints.
+/// there is no relation, or only hints that no browser requests: hosts to connect to, and the page's own short URL.
 pub fn relation_kind(rel: &str) -> Option<LinkKind> {
     let has = |names: &[&str]| {
         rel.split_ascii_whitespace()
             .any(|token| names.iter().any(|name| token.eq_ignore_ascii_case(name)))
     };
     let is_hint = |token: &str| {
-        token.eq_ignore_ascii_case("dns-prefetch") || token.eq_ignore_ascii_case("preconnect")
+        let hints = ["dns-prefetch", "preconnect", "shortlink"];
+        hints.iter().any(|hint| token.eq_ignore_ascii_case(hint))
     };
     const ICONS: [&str; 5] = [
         "icon",

@@ -2,6 +2,7 @@
 #![allow(clippy::disallowed_methods, reason = "a test reads its data")]
 
 mod content;
+mod markdown;
 mod page;
 mod random;
 mod robots;
